@@ -8,7 +8,7 @@ mod machines;
 mod tables;
 
 use bigfleet_engine::Event;
-use bigfleet_types::{ResourceName, Resources};
+use bigfleet_types::{ClusterId, Need, ResourceName, Resources};
 
 use crate::catalogue::GPU;
 use crate::compare::{Recorded, Timed};
@@ -42,6 +42,16 @@ impl Realistic {
     #[must_use]
     pub fn changing(profile: Profile, name: &str, rows: u64) -> Self {
         Self { name: name.to_owned(), changes: Some(rows), ..Self::new(profile) }
+    }
+
+    /// How many clusters there are.
+    pub(crate) fn clusters(&self) -> u64 {
+        self.profile.clusters
+    }
+
+    /// All that the cluster of a number wants in a round.
+    pub(crate) fn rollup(&self, number: u64, round: u64) -> (ClusterId, Vec<Need>) {
+        (cluster(number), self.plan(number).needs(&self.tables, number, round))
     }
 
     fn plan(&self, cluster: u64) -> Plan {

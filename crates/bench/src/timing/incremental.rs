@@ -123,7 +123,6 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
     let (mut applies, mut decides) = (Vec::new(), Vec::new());
     let mut phases: BTreeMap<&'static str, Duration> = BTreeMap::new();
     let mut sum = Second::NONE;
-    let start = Instant::now();
     for second in 0..how.warm {
         let (events, rows) = world.second(second, &decisions.actions, &failing);
         drop(decisions);
@@ -148,9 +147,6 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
         sum.add(&measured);
         applies.push(apply);
         decides.push(decide);
-        if start.elapsed() > how.budget && second >= 10 {
-            break;
-        }
     }
     drop(decisions);
     let seconds = decides.len() as u64;
@@ -279,16 +275,13 @@ impl World {
     /// What happens in one second, what was decided before first, and how many rows are sent.
     fn second(&mut self, second: u64, decided: &[Action], failing: &[usize]) -> (Vec<Event>, u64) {
         self.now = self.now.after(Duration::from_secs(1));
-        let (mut number, mut rows, mut events) = (0u64, 0u64, self.carry_out(decided));
-        self.workload.churn(1 + second / ROLLUP_SECONDS, &mut |event| {
-            if number % ROLLUP_SECONDS == second % ROLLUP_SECONDS {
-                if let Event::Demand { rows: sent, .. } = &event {
-                    rows += sent.len() as u64;
-                }
-                events.push(event);
-            }
-            number += 1;
-        });
+        let (mut rows, mut events) = (0, self.carry_out(decided));
+        let is_due = |number: &u64| number % ROLLUP_SECONDS == second % ROLLUP_SECONDS;
+        for number in (0..self.workload.clusters()).filter(is_due) {
+            let (cluster, sent) = self.workload.rollup(number, 1 + second / ROLLUP_SECONDS);
+            rows += sent.len() as u64;
+            events.push(Event::Demand { cluster, rows: sent, at: START });
+        }
         if failing.is_empty() {
             return (events, rows);
         }
@@ -331,13 +324,7 @@ impl World {
 
     /// One cluster says that its first row is another, and then that it is not.
     fn one_row(&self) -> Vec<Event> {
-        let mut first: Option<Event> = None;
-        self.workload.churn(1, &mut |event| {
-            if first.is_none() {
-                first = Some(event);
-            }
-        });
-        let Some(Event::Demand { cluster, rows, at }) = first else { return Vec::new() };
+        let ((cluster, rows), at) = (self.workload.rollup(0, 1), START);
         let mut other = rows.clone();
         other[0].aggregate = other[0].aggregate.scale(2);
         vec![Event::Demand { cluster: cluster.clone(), rows: other, at }, Event::Demand { cluster, rows, at }]

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::{World, event};
 use crate::measure::millis;
-use crate::workload::{START, Workload as _};
+use crate::workload::START;
 
 /// What one of them took, in milliseconds.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -48,7 +48,7 @@ pub(super) fn all(world: &mut World) -> Result<BTreeMap<&'static str, Worst>> {
     worst.insert("a whole zone fails", lost);
     worst.insert("and comes back", world.change(|machine| machine.zone == zone, |_| ()));
 
-    let (cluster, rows) = biggest_cluster(world);
+    let (cluster, rows) = biggest_cluster(world).context("the fleet has no clusters")?;
     worst.insert("the biggest cluster wants nothing", world.demand(&cluster, Vec::new()));
     worst.insert("and all of it again", world.demand(&cluster, rows.clone()));
     worst.insert("a row has a new label key", world.demand(&cluster, with_new_key(rows)));
@@ -99,16 +99,9 @@ fn largest_kind(world: &World) -> Option<Kind> {
 }
 
 /// The cluster with the most rows, and these.
-fn biggest_cluster(world: &World) -> (ClusterId, Vec<Need>) {
-    let mut biggest: Option<(ClusterId, Vec<Need>)> = None;
-    world.workload.churn(1, &mut |event| {
-        if let Event::Demand { cluster, rows, .. } = event
-            && biggest.as_ref().is_none_or(|(_, known)| known.len() < rows.len())
-        {
-            biggest = Some((cluster, rows));
-        }
-    });
-    biggest.unwrap_or_else(|| (ClusterId::trusted("none"), Vec::new()))
+fn biggest_cluster(world: &World) -> Option<(ClusterId, Vec<Need>)> {
+    let rollups = (0..world.workload.clusters()).rev().map(|number| world.workload.rollup(number, 1));
+    rollups.max_by_key(|(_, rows)| rows.len())
 }
 
 fn with_new_key(mut rows: Vec<Need>) -> Vec<Need> {
