@@ -1,21 +1,32 @@
-//! Looking ahead. What a decision looks at lies all over memory, and most of its time it waits for one line after the other.
-//! A loop that knows what it comes to reads something of it in front and does not wait for it, so that the waits overlap.
+//! Prefetching. What a decision looks at lies all over memory. A loop that knows what it comes to asks for it in front, so
+//! that the waits overlap with each other and with work. Nothing here changes any result.
 
-use std::sync::Arc;
+use branches::prefetch_read_data;
 
-/// How many to read in front at most: the waits overlap as far as processors can, and nothing is gone again before it is
-/// looked at.
-pub(crate) const MANY: usize = 32;
+/// For how many items of a batch to ask at once: the waits overlap as far as processors can.
+pub(crate) const MANY: usize = 16;
 
-/// How many steps a loop that reads one in front at each step is to be ahead of itself.
-pub(crate) const NEAR: usize = 8;
+/// Bytes of a cache line.
+const LINE: usize = 64;
 
-/// Reads a value for nothing but that what stands beside it is near.
-pub(crate) fn fetch<T: Copy>(value: T) {
-    std::hint::black_box(value);
+/// Bytes of a list that are asked for at most. Processors notice by themselves that a longer one is read.
+const MOST: usize = 8192;
+
+/// Asks for a value.
+pub(crate) fn fetch<T>(value: &T) {
+    fetch_all(std::slice::from_ref(value));
 }
 
-/// Reads how many share a value.
-pub(crate) fn fetch_count<T: ?Sized>(shared: &Arc<T>) {
-    fetch(Arc::strong_count(shared));
+/// Asks for a value that lies in an `Arc`, and for the counts in front of it.
+pub(crate) fn fetch_shared<T>(value: &T) {
+    prefetch_read_data::<_, 0>(std::ptr::from_ref(value).cast::<usize>().wrapping_sub(2));
+    fetch(value);
+}
+
+/// Asks for a list.
+pub(crate) fn fetch_all<T>(list: &[T]) {
+    let start = list.as_ptr().cast::<u8>();
+    let skew = start.addr() % LINE;
+    let lines = if list.is_empty() { 0 } else { (skew + size_of_val(list).min(MOST)).div_ceil(LINE) };
+    (0..lines).for_each(|line| prefetch_read_data::<_, 0>(start.wrapping_add(line * LINE)));
 }

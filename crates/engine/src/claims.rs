@@ -1,14 +1,8 @@
 //! Who claims which machine, from one pass to the next.
 
-use smallvec::SmallVec;
-
-use crate::ahead;
-use crate::class::ClassIx;
 use crate::demand::RowIx;
 use crate::fleet::Fleet;
-use crate::intern::{ClusterIx, Map, Set, StampIx};
-use crate::members::{PoolIx, Slot};
-use crate::place::{Binding, Place};
+use crate::pools::{PoolIx, Slot};
 
 /// Who has claimed a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,157 +22,45 @@ impl Claim {
     }
 }
 
-/// Creditable bound pools of one cluster that may have unclaimed members.
-#[derive(Debug, Default)]
-pub(crate) struct Stock {
-    /// Stamped for no Need of today.
-    orphans: Vec<(ClassIx, PoolIx)>,
-    /// Stamped for Needs of today, in ascending order.
-    named: Vec<Block>,
+/// What is left of a pool.
+#[derive(Debug, Clone, Copy, Default)]
+struct Left {
+    /// How many members nobody claimed.
+    free: u32,
+    /// Every member before this position is claimed.
+    cursor: u32,
 }
 
-/// Pools of up to 64 classes, so that a profile is compared with all of them at once.
-#[derive(Debug)]
-struct Block {
-    /// Which word of a set of classes this is.
-    word: usize,
-    /// The classes that have a shelf.
-    bits: u64,
-    /// By class.
-    shelves: Vec<SmallVec<[(StampIx, PoolIx); 2]>>,
-}
-
-impl Block {
-    /// Where the shelf of a class is, given by its bit.
-    fn place(&self, bit: u64) -> usize {
-        (self.bits & (bit - 1)).count_ones() as usize
+impl Left {
+    fn all(fleet: &Fleet, pool: PoolIx) -> Self {
+        Self { free: fleet.pools.size(pool), cursor: 0 }
     }
 }
 
-impl Stock {
-    /// Adds a pool. `named`: the Need of today that it is stamped for.
-    pub(crate) fn enter(&mut self, class: ClassIx, pool: PoolIx, named: Option<StampIx>) {
-        let Some(stamp) = named else {
-            self.orphans.push((class, pool));
-            return;
-        };
-        let (word, bit) = (class.at() / 64, 1 << (class.at() % 64));
-        let at = self.named.binary_search_by_key(&word, |block| block.word).unwrap_or_else(|at| {
-            self.named.insert(at, Block { word, bits: 0, shelves: Vec::new() });
-            at
-        });
-        let block = &mut self.named[at];
-        let shelf = block.place(bit);
-        if block.bits & bit == 0 {
-            block.bits |= bit;
-            block.shelves.insert(shelf, SmallVec::new());
-        }
-        block.shelves[shelf].push((stamp, pool));
-    }
-
-    /// The orphans of classes that match. Those that are not to be kept go out of stock.
-    pub(crate) fn orphans(
-        &mut self,
-        matches: impl Fn(ClassIx) -> bool,
-        mut keep: impl FnMut(PoolIx) -> bool,
-    ) -> Few {
-        let mut found = Few::new();
-        self.orphans.retain(|(class, pool)| {
-            if !matches(*class) {
-                return true;
-            }
-            let stays = keep(*pool);
-            if stays {
-                found.push(*pool);
-            }
-            stays
-        });
-        found
-    }
-
-    /// The pools of the classes of a set, one bit each, that are stamped for other Needs than this one. Those that are not
-    /// to be kept go out of stock.
-    pub(crate) fn siblings(
-        &mut self,
-        classes: &[u64],
-        own: StampIx,
-        mut keep: impl FnMut(PoolIx) -> bool,
-    ) -> Few {
-        let mut found = Few::new();
-        for block in &mut self.named {
-            let mut hits = block.bits & classes.get(block.word).copied().unwrap_or(0);
-            while hits != 0 {
-                let bit = hits & hits.wrapping_neg();
-                hits ^= bit;
-                let shelf = block.place(bit);
-                let pools = &mut block.shelves[shelf];
-                pools.retain(|(_, pool)| keep(*pool));
-                found.extend(pools.iter().filter(|(stamp, _)| *stamp != own).map(|(_, pool)| *pool));
-            }
-        }
-        found
-    }
-}
-
-/// A few pools, in no particular order.
-pub(crate) type Few = SmallVec<[PoolIx; 8]>;
-
-/// All claims, from one pass to the next.
+/// All claims. Those on machines of rosters outlive a pass; those on machines of pools are made anew in each.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
-    pub(crate) by_slot: Vec<Claim>,
-    /// What machines may be stamped with that is not dead.
-    pub(crate) live: Set<(ClusterIx, StampIx)>,
-    /// By pool: how many members nobody claimed.
-    pub(crate) free: Vec<u32>,
-    /// By pool: every member before this position is claimed.
-    pub(crate) cursor: Vec<u32>,
-    /// By cluster.
-    pub(crate) open: Map<ClusterIx, Stock>,
-    /// By pool: dropped from `open` because nothing was left.
-    pub(crate) exhausted: Vec<bool>,
-    /// Draining machines that some Need counts on.
-    pub(crate) counted: Vec<Slot>,
+    by_slot: Vec<Claim>,
+    by_pool: Vec<Left>,
+    /// What was claimed of pools. Perhaps repeatedly, or given back.
+    pooled: Vec<(Slot, PoolIx)>,
 }
 
 impl Claims {
     /// Nobody claims anything.
     pub(crate) fn none(fleet: &Fleet) -> Self {
-        let mut claims = Self::default();
-        claims.start_over(fleet);
-        claims
+        let by_pool = (0..fleet.pools.len()).map(|at| Left::all(fleet, PoolIx::new(at))).collect();
+        Self { by_slot: vec![Claim::NOBODY; fleet.slots()], by_pool, pooled: Vec::new() }
     }
 
-    /// Gives every claim back and takes in the fleet as it is now.
-    pub(crate) fn start_over(&mut self, fleet: &Fleet) {
-        let pools = fleet.pools.len();
-        self.by_slot.clear();
+    /// Gives all claims on pools back and takes in the pools that changed. Names every pool of which something else is left.
+    pub(crate) fn catch_up(&mut self, fleet: &Fleet, mut changed: impl FnMut(PoolIx)) {
         self.by_slot.resize(fleet.slots(), Claim::NOBODY);
-        self.live.clear();
-        self.free.clear();
-        self.free.extend(fleet.pools.sizes());
-        self.cursor.clear();
-        self.cursor.resize(pools, 0);
-        self.open.clear();
-        self.exhausted.clear();
-        self.exhausted.resize(pools, false);
-        self.counted.clear();
-    }
-
-    /// Takes in what became of the fleet: these machines left their pools, and these pools have other members now.
-    pub(crate) fn catch_up(&mut self, fleet: &Fleet, moved: &[Slot], settled: &[PoolIx]) {
-        self.by_slot.resize(fleet.slots(), Claim::NOBODY);
-        moved.iter().for_each(|slot| self.by_slot[slot.at()] = Claim::NOBODY);
-        let pools = fleet.pools.len();
-        self.free.resize(pools, 0);
-        self.cursor.resize(pools, 0);
-        self.exhausted.resize(pools, false);
-        for ix in settled {
-            let members = fleet.pools.get(*ix).members().iter();
-            let free = members.filter(|slot| self.by_slot[slot.at()] == Claim::NOBODY).count();
-            self.free[ix.at()] = u32::try_from(free).unwrap_or(u32::MAX);
-            self.cursor[ix.at()] = 0;
-            self.exhausted[ix.at()] = false;
+        self.by_pool.resize(fleet.pools.len(), Left::default());
+        self.pooled.iter().for_each(|(slot, _)| self.by_slot[slot.at()] = Claim::NOBODY);
+        for pool in self.pooled.drain(..).map(|(_, pool)| pool).chain(fleet.changes.pools.iter().copied()) {
+            self.by_pool[pool.at()] = Left::all(fleet, pool);
+            changed(pool);
         }
     }
 
@@ -199,82 +81,46 @@ impl Claims {
 
     /// How many machines of a pool nobody claimed.
     pub(crate) fn free(&self, pool: PoolIx) -> u32 {
-        self.free[pool.at()]
+        self.by_pool[pool.at()].free
     }
 
-    /// Has what is known of machines brought near.
-    pub(crate) fn fetch(&self, fleet: &Fleet, slots: &[Slot]) {
-        for slot in slots {
-            ahead::fetch(self.by_slot[slot.at()]);
-            ahead::fetch(fleet.pool(*slot));
-        }
+    /// Whether some Need has claimed the machine, or counts on it.
+    pub(crate) fn is_taken(&self, slot: Slot) -> bool {
+        self.by_slot[slot.at()] != Claim::NOBODY
     }
 
-    /// Gives back those of a row's claims that it has still, and names the pools.
-    pub(crate) fn release(
-        &mut self,
-        fleet: &Fleet,
-        row: RowIx,
-        slots: &[Slot],
-        mut given_back: impl FnMut(PoolIx),
-    ) {
-        for slot in slots {
-            if self.by_slot[slot.at()] == Claim::of(row) {
-                given_back(self.give_back(fleet, *slot));
-            }
-        }
+    /// Says who claims a machine of a roster.
+    pub(crate) fn set(&mut self, slot: Slot, by: Claim) {
+        self.by_slot[slot.at()] = by;
     }
 
-    /// Forgets on which draining machines Needs count.
-    pub(crate) fn release_counted(&mut self, fleet: &Fleet) {
-        for slot in std::mem::take(&mut self.counted) {
-            if self.by_slot[slot.at()] == Claim::COUNTED {
-                self.give_back(fleet, slot);
-            }
-        }
+    /// Claims a machine of a pool.
+    pub(crate) fn take(&mut self, slot: Slot, pool: PoolIx, by: Claim) {
+        debug_assert!(!self.is_taken(slot), "a machine is claimed at most once");
+        self.set(slot, by);
+        self.by_pool[pool.at()].free -= 1;
+        self.pooled.push((slot, pool));
     }
 
-    /// Whether a pool has unclaimed members, so that it stays in stock. It comes back with what is given back.
-    pub(crate) fn keep_in_stock(&mut self, pool: PoolIx) -> bool {
-        let has_some = self.free[pool.at()] > 0;
-        self.exhausted[pool.at()] = !has_some;
-        has_some
+    /// Gives a machine back to its pool.
+    pub(crate) fn give_back(&mut self, fleet: &Fleet, slot: Slot, pool: PoolIx) {
+        self.set(slot, Claim::NOBODY);
+        let Left { free, cursor } = &mut self.by_pool[pool.at()];
+        let passed = &fleet.pools.get(pool).members()[..*cursor as usize];
+        *cursor =
+            u32::try_from(passed.partition_point(|other| fleet.rank(*other) < fleet.rank(slot))).unwrap_or(0);
+        *free += 1;
     }
 
-    /// Forgets what was in stock in a cluster.
-    pub(crate) fn forget_stock(&mut self, cluster: ClusterIx) {
-        self.open.remove(&cluster);
-    }
-
-    pub(crate) fn give_back(&mut self, fleet: &Fleet, slot: Slot) -> PoolIx {
-        self.by_slot[slot.at()] = Claim::NOBODY;
-        let ix = fleet.pool(slot);
-        self.free[ix.at()] += 1;
-        let pool = fleet.pools.get(ix);
-        let position = if pool.is_for_the_taking() {
-            let rank = fleet.rank(slot);
-            pool.members().partition_point(|other| fleet.rank(*other) < rank)
-        } else {
-            // Such pools are small.
-            0
+    /// The first unclaimed machine of a pool, and how many were passed on the way to it.
+    pub(crate) fn head(&mut self, fleet: &Fleet, pool: PoolIx) -> (Option<Slot>, usize) {
+        let Left { free, cursor } = &mut self.by_pool[pool.at()];
+        let ahead = &fleet.pools.get(pool).members()[*cursor as usize..];
+        let passed = match ahead.len() - *free as usize {
+            0 => 0,
+            _ => ahead.iter().take_while(|slot| self.by_slot[slot.at()] != Claim::NOBODY).count(),
         };
-        let cursor = &mut self.cursor[ix.at()];
-        *cursor = (*cursor).min(u32::try_from(position).unwrap_or(u32::MAX));
-        if std::mem::take(&mut self.exhausted[ix.at()])
-            && let Place::Bound(binding) = fleet.place(ix)
-            && let Some(stock) = self.open.get_mut(&binding.cluster)
-        {
-            stock.enter(fleet.class_of(ix), ix, named(&self.live, binding));
-        }
-        ix
+        *cursor = cursor.saturating_add(u32::try_from(passed).unwrap_or(u32::MAX));
+        (ahead.get(passed).copied(), passed)
     }
-
-    /// The Need of today that machines so bound are stamped for.
-    pub(crate) fn named(&self, binding: Binding) -> Option<StampIx> {
-        named(&self.live, binding)
-    }
-}
-
-fn named(live: &Set<(ClusterIx, StampIx)>, binding: Binding) -> Option<StampIx> {
-    live.contains(&(binding.cluster, binding.stamp)).then_some(binding.stamp)
 }

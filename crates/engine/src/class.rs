@@ -80,6 +80,8 @@ impl Supply {
 pub(crate) struct Class {
     pub(crate) traits: Arc<Traits>,
     pub(crate) capacity: CapacityIx,
+    /// That of the traits, which are seldom at hand.
+    pub(crate) price: NanoDollars,
     pub(crate) supply: Supply,
     population: u32,
 }
@@ -89,6 +91,8 @@ pub(crate) struct Class {
 pub(crate) struct Classes {
     by_traits: Map<Arc<Traits>, ClassIx>,
     all: Vec<Class>,
+    /// Those of the traits, by key and class.
+    attributes: Vec<Vec<ValueIx>>,
     capacities: Vec<Lanes>,
     by_capacity: Map<Lanes, CapacityIx>,
     empty: usize,
@@ -122,7 +126,19 @@ impl Classes {
             capacities.push(traits.capacity.clone());
             CapacityIx::new(capacities.len() - 1)
         });
-        self.all.push(Class { traits, capacity, supply: Supply::default(), population: 0 });
+        for (key, value) in traits.attributes.iter().enumerate() {
+            if key == self.attributes.len() {
+                self.attributes.push(vec![ValueIx::ABSENT; ix.at()]);
+            }
+            self.attributes[key].push(*value);
+        }
+        self.all.push(Class {
+            price: traits.price,
+            traits,
+            capacity,
+            supply: Supply::default(),
+            population: 0,
+        });
         self.empty += 1;
         ix
     }
@@ -153,7 +169,7 @@ impl Classes {
 
     /// The value of a key as a domain; an absent or empty one is none.
     pub(crate) fn domain(&self, ix: ClassIx, key: KeyIx) -> Option<ValueIx> {
-        let value = self.all[ix.at()].traits.attributes.get(key.at()).copied()?;
+        let value = self.attributes.get(key.at())?[ix.at()];
         (value != ValueIx::ABSENT && value != ValueIx::EMPTY).then_some(value)
     }
 

@@ -119,13 +119,13 @@ impl Engine {
     /// What the last decision left behind on machines. To be asked for before anything else is applied.
     #[must_use]
     pub fn marks(&self) -> Marks {
-        Marks { claimed: self.ledger.claims.by_slot(), since: self.fleet.since().to_vec() }
+        Marks { claimed: self.ledger.claims.by_slot(), since: self.fleet.since() }
     }
 
     /// Whether anything was applied since the last decision.
     #[must_use]
     pub fn is_changed(&self) -> bool {
-        self.fleet.changes.any
+        !self.fleet.changes.none
     }
 
     /// Overlooks that anything was applied since the last decision, as a mistake in keeping track would: the next decision
@@ -133,6 +133,6 @@ impl Engine {
     #[cfg(feature = "faults")]
     pub fn overlook(&mut self) {
         self.fleet.changes.all();
-        self.fleet.changes.any = false;
+        self.fleet.changes.none = true;
     }
 }

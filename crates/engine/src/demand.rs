@@ -14,7 +14,7 @@ use rustc_hash::FxBuildHasher;
 pub(crate) use self::merge::earliest;
 use self::merge::merge;
 use crate::ahead;
-use crate::fold::{Filter, Forms, GangSet, Way};
+use crate::fold::{Folding, Forms, GangSet};
 use crate::intern::{ClusterIx, Map, Set, StampIx, Symbols, index};
 use crate::lanes::Lanes;
 use crate::matching::{Matching, ProfileIx};
@@ -57,14 +57,12 @@ impl Row {
     }
 }
 
-/// The order in which Needs have their turn. A fold comes after a row that has its key.
-pub(crate) fn compare(symbols: &Symbols, a: &Row, b: &Row) -> Ordering {
+/// The order in which the rows of one cluster have their turns. A fold comes after a row that has its key.
+pub(crate) fn compare_neighbours(a: &Row, b: &Row) -> Ordering {
     let first = |row: &Row| (row.precedence, row.arrival);
-    let ranks = || symbols.rank(a.cluster).cmp(&symbols.rank(b.cluster));
     let key = |row: &Row| row.need.profile.fingerprint();
     first(a)
         .cmp(&first(b))
-        .then_with(ranks)
         .then_with(|| key(a).cmp(&key(b)))
         .then_with(|| a.need.group.cmp(&b.need.group))
         .then_with(|| a.gangs.is_some().cmp(&b.gangs.is_some()))
@@ -78,18 +76,9 @@ pub(crate) struct Wants {
     /// Those that are no gangs.
     pub(crate) plain: Vec<RowIx>,
     /// The gangs, equal ones together.
-    sets: Vec<GangSet>,
-    /// Theirs.
-    filters: Vec<Filter>,
+    pub(crate) sets: Vec<GangSet>,
     /// Folds of parts of these, as they were folded last.
     made: Vec<RowIx>,
-}
-
-impl Wants {
-    /// The gangs, equal ones together.
-    pub(crate) fn sets(&self) -> impl Iterator<Item = (&Filter, &GangSet)> {
-        self.filters.iter().zip(&self.sets)
-    }
 }
 
 /// What rows are compiled with.
@@ -237,12 +226,12 @@ impl Demand {
     pub(crate) fn take_plan(
         &mut self,
         cluster: &ClusterId,
-        ways: Vec<Way>,
+        foldings: Vec<Folding>,
         folds: Vec<Row>,
         matching: &mut Matching,
     ) -> Vec<RowIx> {
         let Some(mut old) = self.clusters.get_mut(cluster).map(|wants| {
-            wants.sets.iter_mut().zip(ways).for_each(|(set, way)| set.way = Some(way));
+            wants.sets.iter_mut().zip(foldings).for_each(|(set, folding)| set.folding = Some(folding));
             std::mem::take(&mut wants.made)
         }) else {
             return Vec::new();
@@ -352,7 +341,6 @@ impl Demand {
         }
         wants.sets.extend(self.gang_sets(gangs, &mut folds, forms, symbols, matching));
         self.mark_shared(&mut wants.sets);
-        wants.filters = wants.sets.iter().map(Filter::of).collect();
         folds
     }
 
@@ -385,9 +373,19 @@ impl Demand {
             let members: Vec<&Row> = group.iter().filter_map(|ix| self.rows[ix.at()].as_ref()).collect();
             if let (Some(first), Some(fold)) = (members.first(), forms.fold(&members, symbols, matching)) {
                 let (profile, size) = (first.profile, first.aggregate.clone());
+                let fingerprint = first.need.profile.fingerprint();
                 let stamps = members.iter().map(|row| row.stamp).collect();
                 let fold = self.put(fold, old, matching);
-                sets.push(GangSet { profile, size, gangs: group, stamps, fold, shared: false, way: None });
+                sets.push(GangSet {
+                    profile,
+                    fingerprint,
+                    size,
+                    gangs: group,
+                    stamps,
+                    fold,
+                    shared: false,
+                    folding: None,
+                });
             }
         }
         sets
@@ -432,11 +430,10 @@ impl Demand {
         &'d self,
         sizes: &'d Set<(Fingerprint, Lanes)>,
     ) -> impl Iterator<Item = ClusterIx> + 'd {
-        let first = |set: &GangSet| self.row(*set.gangs.first()?);
-        let gangs = self.clusters.values().flat_map(|wants| &wants.sets).filter_map(first);
-        gangs
-            .filter(|row| sizes.contains(&(row.need.profile.fingerprint(), row.aggregate.clone())))
-            .map(|row| row.cluster)
+        let is_it = |set: &&GangSet| sizes.contains(&(set.fingerprint, set.size.clone()));
+        self.clusters
+            .values()
+            .filter_map(move |wants| Some(self.row(wants.sets.iter().find(is_it)?.fold)?.cluster))
     }
 
     /// All rows as they came, by cluster.
@@ -456,12 +453,9 @@ impl Demand {
         self.rows[ix.at()].as_ref()
     }
 
-    /// Has a row brought near.
+    /// Prefetches a row.
     pub(crate) fn fetch(&self, ix: RowIx) {
-        if let Some(row) = self.row(ix) {
-            ahead::fetch(row.arrival);
-            ahead::fetch(row.aggregate.is_zero());
-        }
+        ahead::fetch(&self.rows[ix.at()]);
     }
 
     /// The version of a row: whenever anything about it changes, and when another row takes its place, one that no row had.
@@ -481,6 +475,9 @@ fn hash(fingerprint: Fingerprint, group: &Group) -> u64 {
 
 fn compile(need: Arc<Need>, cluster: &ClusterId, symbols: &mut Symbols, matching: &mut Matching) -> Row {
     let (cluster, stamp) = symbols.destination(&need.key(cluster));
+    if need.profile.same().is_some() {
+        symbols.mention_gang(stamp);
+    }
     Row {
         precedence: need.precedence(),
         arrival: need.arrival.unwrap_or_default(),

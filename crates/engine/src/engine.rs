@@ -5,24 +5,23 @@ use std::time::Duration;
 
 use bigfleet_types::{ClusterId, MachineId, MachineState, UnixNanos};
 
-use crate::ahead;
 use crate::decision::{Action, ActionKind, Decisions, Shared, Shortfall};
 use crate::demand::{Demand, Row};
 use crate::event::Event;
 use crate::explain::{Explainer, Explanation, Question};
 use crate::fleet::Fleet;
 use crate::fold::Forms;
-use crate::intern::{Set, Symbols};
-use crate::ledger::{Ledger, Stirred};
+use crate::intern::{ClusterIx, Set, Symbols};
+use crate::ledger::Ledger;
 use crate::matching::Matching;
-use crate::members::Slot;
 use crate::observe::{Effort, Phase};
 use crate::pass::Pass;
-use crate::phase1::{self, Found, Outcome};
+use crate::phase1::{self, Outcome};
 use crate::phase2::{self, Taken};
 use crate::phase3;
 use crate::policy::Policy;
-use crate::verdict::{self, Judge};
+use crate::pools::Slot;
+use crate::verdict::{self};
 
 /// Owns the fleet and the demand of a shard.
 #[derive(Debug)]
@@ -79,7 +78,6 @@ impl Engine {
 
     /// Takes one change. Every event is total: what it names need not be known before.
     pub fn apply(&mut self, event: Event) {
-        self.ledger.discard();
         match event {
             Event::Machine { machine, facts } => self.fleet.upsert(&machine, &facts, &mut self.symbols),
             Event::Removed(id) => self.fleet.remove(&id),
@@ -99,7 +97,8 @@ impl Engine {
                     && let Some(known) = known
                 {
                     self.heard_by.clear();
-                    self.fleet.changes.cluster(known);
+                    self.ledger.stirred.push(known);
+                    self.fleet.changes.none = false;
                 }
             }
         }
@@ -114,10 +113,14 @@ impl Engine {
             self.matching.look_for_all(&self.fleet.classes);
         }
         let Some(cluster) = self.symbols.known_cluster(cluster).filter(|_| changed) else { return };
-        self.fleet.changes.demand(cluster);
+        self.fleet.changes.none = false;
+        // While its rows are at hand. What became of its machines in the meantime follows in the next decision.
         let tables = (&mut self.forms, &mut self.symbols, &mut self.matching);
-        if !tables.1.classes_stale && self.ledger.fold_early(cluster, &self.fleet, &mut self.demand, tables) {
-            self.fleet.changes.took_in(cluster);
+        if self.fleet.changes.is_everything()
+            || tables.1.classes_stale
+            || self.ledger.refold(cluster, Some(&[]), &self.fleet, &mut self.demand, tables).is_err()
+        {
+            self.forget();
         }
     }
 
@@ -164,7 +167,7 @@ impl Engine {
             self.start_afresh(false);
         }
         self.classed_early = false;
-        if !self.fleet.changes.any {
+        if self.fleet.changes.none {
             self.effort = Effort::default();
             let decisions = self.repeat(now, ended);
             return (decisions, Explanation::default());
@@ -173,56 +176,35 @@ impl Engine {
         self.live_symbols.get_or_insert(self.symbols.size() + self.fleet.places());
         self.hear();
         let Self { fleet, demand, symbols, matching, ledger, policy, heard_by, .. } = self;
-        let (turns, rest) = ledger.turns(&stirred, fleet, demand, symbols, matching);
-        ended(Phase::Fold);
-        let claims = std::mem::take(&mut ledger.claims);
-        let lookout = std::mem::take(&mut ledger.lookout);
-        let mut pass = Pass::new(fleet, demand, rest, symbols, matching, claims, lookout);
-        let Found { turns, mut outcomes, acquirers, unmet } = phase1::run(&mut pass, turns);
-        ledger.rested(std::mem::take(&mut pass.rest), &turns);
-        for at in &acquirers {
-            ledger.acquired(fleet, &turns[*at].acquired, &outcomes[*at].acquired);
-        }
-        ledger.retell(&mut pass, || {
-            let acquisition = |at: &usize| (turns[*at].ix, turns[*at].row, outcomes[*at].acquired.clone());
-            acquirers.iter().filter(|at| !outcomes[**at].acquired.is_empty()).map(acquisition).collect()
-        });
+        let (claims, lookout) = (std::mem::take(&mut ledger.claims), std::mem::take(&mut ledger.lookout));
+        let mut pass = Pass::new(fleet, demand, symbols, matching, claims, lookout);
+        let mut found =
+            phase1::run(&mut pass, &mut ledger.books, &mut ledger.listeners, &stirred, explainer.is_some());
         ended(Phase::Phase1);
         if let Some(explainer) = &mut explainer {
-            explainer.after_phase1(&pass, turns.iter().map(|turn| turn.ix).collect());
+            explainer.after_phase1(&pass, &found.outcomes);
         }
-        let taken = phase2::run(&mut pass, &mut outcomes, &unmet, heard_by, policy);
+        ledger.taken = phase2::run(&mut pass, &mut found.outcomes, heard_by, policy);
         ended(Phase::Phase2);
-        let mut actions = Vec::new();
-        for at in &acquirers {
-            acquisitions(&pass, turns[*at].row, &outcomes[*at], &mut actions);
-        }
-        for at in &unmet {
-            preemptions(&pass, turns[*at].row, &outcomes[*at], &taken, &mut actions);
-        }
+
+        let bids = || pass.rows.iter().copied().zip(&found.outcomes);
+        let mut actions = Vec::with_capacity(bids().map(|(_, outcome)| outcome.acquired.len()).sum());
+        bids().for_each(|(row, outcome)| acquisitions(&pass, row, outcome, &mut actions));
+        bids().for_each(|(row, outcome)| preemptions(&pass, row, outcome, &ledger.taken, &mut actions));
+        let shortfalls = verdict::shortfalls(symbols, bids());
+        verdict::write(&mut ledger.verdicts, &pass, &found);
+        ledger.stirred.extend(bids().filter(|(_, outcome)| outcome.is_open()).map(|(row, _)| row.cluster));
         if let Some(explainer) = &mut explainer {
-            explainer.after_phase2(&mut pass, &outcomes, &actions, heard_by, policy);
+            explainer.after_phase2(&mut pass, &found.outcomes, &actions, heard_by, policy);
         }
-        let shortfalls =
-            verdict::shortfalls(symbols, unmet.iter().map(|at| (turns[*at].row, &outcomes[*at])));
-        self.effort = Effort { needs: turns.len() as u64, machines: pass.looked_at() };
-        let had = turns.into_iter().zip(outcomes).map(|(turn, outcome)| (turn.seat, turn.row, outcome));
-        let mut judge = Judge::default();
-        let found = (ahead::NEAR..).zip(had).map(|(next, (seat, row, outcome))| {
-            if let Some(next) = pass.rows.get(next) {
-                ahead::fetch_count(&next.need);
-            }
-            let verdict = judge.of(&mut pass, row, &outcome);
-            (seat, row, outcome, verdict)
-        });
-        ledger.record(found);
+        self.effort = Effort { needs: found.rows, machines: pass.looked_at() };
         (ledger.claims, ledger.lookout) = pass.into_parts();
         ledger.lookout.tidy();
-        ledger.taken = taken;
         ended(Phase::Verdicts);
 
-        self.effort.machines += ledger.find_excess(&stirred, fleet, heard_by, now);
-        ledger.close();
+        self.effort.machines += ledger.excess.update(fleet, &ledger.claims, &found.unclaimed, heard_by, now);
+        drop(found);
+        fleet.changes.clear();
         let served = actions.len();
         let (actions, shortfalls) = (actions.into(), shortfalls.into());
         self.last = Last { actions, served, shortfalls, ..Last::default() };
@@ -237,17 +219,7 @@ impl Engine {
         let last = &mut self.last;
         let is_same = last.at.is_some_and(|at| at <= now) && last.next_deadline.is_none_or(|due| now < due);
         if !is_same {
-            let ledger = &self.ledger;
-            let releases = phase3::run(
-                &mut self.fleet,
-                &self.symbols,
-                &ledger.claims,
-                &ledger.taken,
-                ledger.excess(),
-                &ledger.holds,
-                &self.policy,
-                now,
-            );
+            let releases = phase3::run(&self.fleet, &self.symbols, &self.ledger, &self.policy, now);
             self.effort.machines += releases.looked_at;
             last.at = Some(now);
             last.next_deadline = releases.next_deadline;
@@ -298,15 +270,14 @@ impl Engine {
         self.last.next_deadline.map(|deadline| deadline.max(now))
     }
 
-    /// Brings every index up to date and folds the demand that changed.
-    fn settle(&mut self, ended: &mut impl FnMut(Phase)) -> Stirred {
+    /// Brings every index up to date and gives the clusters to walk.
+    fn settle(&mut self, ended: &mut impl FnMut(Phase)) -> Vec<ClusterIx> {
         loop {
             self.fleet.settle();
             self.symbols.settle();
             ended(Phase::Settle);
             let Self { fleet, demand, forms, symbols, matching, ledger, policy, .. } = self;
-            let mut stirred = ledger.open(fleet, demand, symbols, matching, policy);
-            if ledger.fold(&mut stirred, fleet, demand, (forms, symbols, matching)).is_ok() {
+            if let Ok(stirred) = ledger.open(fleet, demand, (forms, symbols, matching), policy) {
                 ended(Phase::Fold);
                 return stirred;
             }

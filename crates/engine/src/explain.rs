@@ -18,10 +18,10 @@ use crate::decision::{Action, ActionKind};
 use crate::demand::{Row, RowIx};
 use crate::fleet::Fleet;
 use crate::intern::{Map, Symbols};
-use crate::members::Slot;
 use crate::pass::Pass;
 use crate::phase1::Outcome;
 use crate::policy::Policy;
+use crate::pools::Slot;
 
 /// How many runners-up an action is given.
 pub(crate) const RUNNERS_UP: usize = 3;
@@ -271,21 +271,19 @@ pub(crate) struct Explainer<'q> {
     question: &'q Question,
     /// Which row claimed a slot when Phase 1 was over.
     claims: Vec<Option<usize>>,
-    rows: Vec<RowIx>,
     explanation: Explanation,
 }
 
 impl<'q> Explainer<'q> {
     pub(crate) fn new(question: &'q Question) -> Self {
-        Self { question, claims: Vec::new(), rows: Vec::new(), explanation: Explanation::default() }
+        Self { question, claims: Vec::new(), explanation: Explanation::default() }
     }
 
     /// Notes who claims what, before Phase 2 changes some of it.
-    pub(crate) fn after_phase1(&mut self, pass: &Pass<'_>, rows: Vec<RowIx>) {
-        let positions: Map<RowIx, usize> = rows.iter().copied().zip(0..).collect();
+    pub(crate) fn after_phase1(&mut self, pass: &Pass<'_>, outcomes: &[Outcome]) {
+        let positions: Map<RowIx, usize> = outcomes.iter().map(|outcome| outcome.ix).zip(0..).collect();
         let position = |at| positions.get(&pass.claiming_row(Slot::new(at))?).copied();
         self.claims = (0..pass.fleet.slots()).map(position).collect();
-        self.rows = rows;
     }
 
     /// Explains Needs, and the actions so far, which are all of those that serve one.
@@ -313,7 +311,7 @@ impl<'q> Explainer<'q> {
                     && self.question.is_about_machine_of(action.cluster.as_ref())
         };
         self.explanation.actions =
-            orders::explain(pass, &self.rows, &self.claims, outcomes, actions, heard, policy, &is_about);
+            orders::explain(pass, &self.claims, outcomes, actions, heard, policy, &is_about);
     }
 
     /// Explains what goes, which are the actions from `start` on.

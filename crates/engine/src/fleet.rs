@@ -1,19 +1,21 @@
-//! The machines: facts in parallel columns by slot; names, shapes, classes and pools beside them.
+//! The machines: one small record by slot; names, shapes, classes, rosters and pools beside them.
 //!
-//! Nothing of what a caller hands in is kept: a machine costs its row in the columns and its name, and shares the rest.
+//! Nothing of what a caller hands in is kept: a machine costs its record and its name, and shares the rest.
 
 use std::sync::Arc;
 
 use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars, UnixNanos};
 
+use crate::ahead;
 use crate::changes::Changes;
 use crate::class::{ClassIx, Classes};
 use crate::event::{Eligibility, Facts};
 use crate::ids::Ids;
 use crate::intern::{ClusterIx, Map, Symbols};
 use crate::lanes::Lanes;
-use crate::members::{PoolIx, Pools, Slot};
-use crate::place::{Place, PlaceIx, Places, place};
+use crate::place::{Binding, Place, PlaceIx, Places, place};
+use crate::pools::{PoolIx, Pools, Slot};
+use crate::roster::{Rosters, Sources};
 use crate::shape::{ShapeIx, Shapes, hostname};
 
 mod columns;
@@ -23,21 +25,47 @@ pub(crate) use columns::Columns;
 /// No point in time: not Idle, not excess.
 const NEVER: i64 = i64::MIN;
 
+/// What is known of one machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Record {
+    state: MachineState,
+    eligibility: Eligibility,
+    shape: ShapeIx,
+    pub(crate) class: ClassIx,
+    pub(crate) place: PlaceIx,
+    pub(crate) pool: PoolIx,
+    since: i64,
+}
+
+impl Record {
+    /// That of a slot without a machine.
+    fn vacant() -> Self {
+        Self {
+            state: MachineState::Failed,
+            eligibility: Eligibility::WITHHELD,
+            shape: ShapeIx::new(0),
+            class: ClassIx::new(0),
+            place: PlaceIx::NONE,
+            pool: PoolIx::NONE,
+            since: NEVER,
+        }
+    }
+
+    /// Since when the machine is Idle or, if it is Configured, excess.
+    pub(crate) fn since(&self) -> Option<UnixNanos> {
+        (self.since != NEVER).then_some(UnixNanos(self.since))
+    }
+}
+
 /// All machines.
 #[derive(Debug, Default)]
 pub(crate) struct Fleet {
     pub(crate) ids: Ids,
-    // Columns, by slot.
-    state: Vec<MachineState>,
-    eligibility: Vec<Eligibility>,
-    shape: Vec<ShapeIx>,
-    class: Vec<ClassIx>,
-    pool: Vec<PoolIx>,
-    /// Since when the machine is Idle or, if it is Configured, excess.
-    since: Vec<i64>,
+    /// By slot.
+    records: Vec<Record>,
     /// Hostnames that are labels and not the machine's name.
     hosts: Map<Slot, Box<str>>,
-    /// Slots given up since the last settling. Nothing may reuse them before pools and order have forgotten them.
+    /// Slots given up since the last settling. Nothing may reuse them before rosters, pools and order have forgotten them.
     retired: Vec<Slot>,
     free: Vec<Slot>,
     shapes: Shapes,
@@ -45,6 +73,7 @@ pub(crate) struct Fleet {
     /// How often a machine left its class and place since the last fresh start.
     pub(crate) moves: usize,
     pub(crate) classes: Classes,
+    pub(crate) rosters: Rosters,
     pub(crate) pools: Pools,
     /// Since the last decision.
     pub(crate) changes: Changes,
@@ -57,17 +86,18 @@ impl Fleet {
         // No other state has a place in a cluster.
         let bound = matches!(machine.state, MachineState::Configured | MachineState::Configuring);
         let cluster = machine.cluster.as_ref().filter(|_| bound).map(|id| symbols.cluster(id));
-        let shape = self.shapes.of(machine, known.map(|slot| self.shape[slot.at()]));
+        let shape = self.shapes.of(machine, known.map(|slot| self.records[slot.at()].shape));
         let since = match (machine.state, facts.excess_since, facts.idle_since) {
             (MachineState::Configured, Some(since), _) | (MachineState::Idle, _, Some(since)) => since.0,
             (MachineState::Configured, None, _) => known.map_or(NEVER, |slot| self.excess_of(slot, cluster)),
             _ => NEVER,
         };
-        let place = place(machine, facts, cluster, symbols).map(|place| self.places.number(place));
+        let place = place(machine, facts, cluster, symbols);
+        let place = place.map_or(PlaceIx::NONE, |place| self.places.number(place));
         let host = hostname(machine).filter(|host| ***host != *machine.id.as_str());
         // What changes most often is where a machine is, and not what it is.
         let is_same_kind =
-            known.is_some_and(|slot| self.shape[slot.at()] == shape && self.has_host(slot, host));
+            known.is_some_and(|slot| self.records[slot.at()].shape == shape && self.has_host(slot, host));
         if !is_same_kind {
             self.shapes.join(shape);
         }
@@ -85,15 +115,15 @@ impl Fleet {
             None => self.take_slot(&machine.id),
         };
         let at = slot.at();
-        self.state[at] = machine.state;
-        self.eligibility[at] = facts.eligibility;
-        self.since[at] = since;
+        self.records[at].state = machine.state;
+        self.records[at].eligibility = facts.eligibility;
+        self.records[at].since = since;
         if !is_same_kind {
             match host {
                 Some(host) => drop(self.hosts.insert(slot, (**host).into())),
                 None => drop(self.hosts.remove(&slot)),
             }
-            self.shape[at] = shape;
+            self.records[at].shape = shape;
             self.join_class(slot, symbols);
         }
         self.join_place(slot, place);
@@ -110,20 +140,20 @@ impl Fleet {
         slot: Slot,
         state: MachineState,
         facts: &Facts,
-        place: Option<PlaceIx>,
+        place: PlaceIx,
         since: i64,
     ) -> bool {
         let at = slot.at();
-        self.state[at] == state
-            && self.eligibility[at] == facts.eligibility
-            && self.since[at] == since
-            && self.known_pool(slot).map(|pool| self.pools.get(pool).place) == place
+        self.records[at].state == state
+            && self.records[at].eligibility == facts.eligibility
+            && self.records[at].since == since
+            && self.records[at].place == place
     }
 
     /// Since when a machine is excess, if it stays in this cluster.
     fn excess_of(&self, slot: Slot, cluster: Option<ClusterIx>) -> i64 {
         let stays = self.state(slot) == MachineState::Configured && self.cluster(slot) == cluster;
-        if stays { self.since[slot.at()] } else { NEVER }
+        if stays { self.records[slot.at()].since } else { NEVER }
     }
 
     /// Forgets a machine. An unknown id is no matter.
@@ -133,7 +163,7 @@ impl Fleet {
             self.leave_class(slot);
             self.ids.vacate(slot);
             self.hosts.remove(&slot);
-            self.state[slot.at()] = MachineState::Failed;
+            self.records[slot.at()].state = MachineState::Failed;
             self.retired.push(slot);
         }
     }
@@ -144,40 +174,37 @@ impl Fleet {
         self.classes = Classes::default();
         self.moves = 0;
         self.shapes.forget_classes();
-        let (pools, places) = (std::mem::take(&mut self.pools), std::mem::take(&mut self.places));
+        (self.pools, self.rosters) = Default::default();
+        let places = std::mem::take(&mut self.places);
         let mut renumbered: Vec<Option<PlaceIx>> = vec![None; places.len()];
         for position in 0..self.ids.slots() {
             let slot = Slot::new(position);
             if !self.ids.is_named(slot) {
                 continue;
             }
-            let pool = self.pool[position];
-            let place = (pool != PoolIx::NONE).then(|| {
-                let place = pools.get(pool).place;
-                let number = || self.places.number(places.get(place).renumbered(old, new));
-                *renumbered[place.at()].get_or_insert_with(number)
+            let ix = self.records[position].place;
+            let place = places.get(ix).map_or(PlaceIx::NONE, |place| {
+                *renumbered[ix.at()].get_or_insert_with(|| self.places.number(place.renumbered(old, new)))
             });
             self.join_class(slot, new);
             self.join_place(slot, place);
         }
     }
 
-    /// Brings order and pools up to date. Every pass begins with it.
+    /// Brings order, rosters and pools up to date. Every pass begins with it.
     pub(crate) fn settle(&mut self) {
         self.ids.settle();
-        self.pools.settle(&self.pool, self.ids.ranks(), &self.places, &self.classes);
+        let (records, ranks) = (&self.records, self.ids.ranks());
+        self.pools.settle(records, ranks, |pool| self.changes.pool(pool));
+        let sources = Sources { records, ranks, places: &self.places, classes: &self.classes };
+        self.rosters.settle(&sources, |shift| self.changes.shifted(shift));
         self.free.append(&mut self.retired);
     }
 
     fn take_slot(&mut self, id: &MachineId) -> Slot {
         let slot = self.free.pop().unwrap_or_else(|| {
-            self.state.push(MachineState::Failed);
-            self.eligibility.push(Eligibility::WITHHELD);
-            self.shape.push(ShapeIx::new(0));
-            self.class.push(ClassIx::new(0));
-            self.pool.push(PoolIx::NONE);
-            self.since.push(NEVER);
-            Slot::new(self.state.len() - 1)
+            self.records.push(Record::vacant());
+            Slot::new(self.records.len() - 1)
         });
         self.ids.name(slot, id.as_str());
         slot
@@ -190,49 +217,53 @@ impl Fleet {
             Some(host) => symbols.host(host),
             None => symbols.host(self.ids.text(slot)),
         };
-        let Some(shape) = self.shapes.get_mut(self.shape[at]) else { return };
-        self.class[at] = self.classes.join(shape, host, symbols);
+        let Some(shape) = self.shapes.get_mut(self.records[at].shape) else { return };
+        self.records[at].class = self.classes.join(shape, host, symbols);
     }
 
     /// Takes the machine of a slot, which is in no place any more, out of its shape and class.
     fn leave_class(&mut self, slot: Slot) {
-        self.shapes.leave(self.shape[slot.at()]);
-        self.classes.leave(self.class[slot.at()]);
+        self.shapes.leave(self.records[slot.at()].shape);
+        self.classes.leave(self.records[slot.at()].class);
     }
 
     /// Enters the machine of a slot, whose class and state are known, into a place.
-    fn join_place(&mut self, slot: Slot, place: Option<PlaceIx>) {
-        let at = slot.at();
-        self.pool[at] = PoolIx::NONE;
-        self.changes.machine(slot, place.map(|place| self.places.get(place)));
-        if let Some(place) = place {
-            let pool = self.pools.join(slot, self.class[at], place, &self.places);
-            self.pool[at] = pool;
-            if self.state[at] == MachineState::Configured && self.since[at] != NEVER {
-                self.pools.set_clocks(pool, true);
-            }
-        }
-        self.count(at, 1);
+    fn join_place(&mut self, slot: Slot, ix: PlaceIx) {
+        let record = &mut self.records[slot.at()];
+        let is_pooled = self.places.get(ix).is_some_and(|place| place.owner().is_none());
+        record.pool = if is_pooled { self.pools.open(record.class, ix) } else { PoolIx::NONE };
+        record.place = ix;
+        self.touch(slot);
+        self.count(slot.at(), 1);
     }
 
     /// Takes the machine of a slot out of its place.
     fn leave_place(&mut self, slot: Slot) {
-        let at = slot.at();
-        let pool = self.pool[at];
-        self.changes.left(slot, self.known_pool(slot).map(|pool| self.place(pool)));
-        self.count(at, -1);
+        self.touch(slot);
+        self.count(slot.at(), -1);
         self.moves += 1;
-        self.pools.leave(pool);
-        self.pool[at] = PoolIx::NONE;
+        let record = &mut self.records[slot.at()];
+        (record.place, record.pool) = (PlaceIx::NONE, PoolIx::NONE);
+    }
+
+    /// Notes that a machine came to where its record says, or is about to leave.
+    fn touch(&mut self, slot: Slot) {
+        let place = self.place(slot);
+        self.changes.machine(slot, place);
+        match place.map(Place::owner) {
+            Some(Some(owner)) => self.rosters.touch(owner, slot),
+            Some(None) => self.pools.touch(self.pool(slot), slot),
+            None => {}
+        }
     }
 
     /// Keeps the class's supply numbers. A withheld machine is invisible; a Configured one is never withheld.
     fn count(&mut self, at: usize, change: i32) {
-        let withheld = self.eligibility[at] == Eligibility::WITHHELD;
-        let class = self.class[at];
+        let withheld = self.records[at].eligibility == Eligibility::WITHHELD;
+        let class = self.records[at].class;
         let supply = self.classes.supply_mut(class);
         let was_free = supply.is_free();
-        let number = match self.state[at] {
+        let number = match self.records[at].state {
             MachineState::Configured => &mut supply.configured,
             MachineState::Idle if !withheld => &mut supply.idle,
             MachineState::Speculative if !withheld => &mut supply.speculative,
@@ -265,15 +296,15 @@ impl Fleet {
     }
 
     pub(crate) fn state(&self, slot: Slot) -> MachineState {
-        self.state[slot.at()]
+        self.records[slot.at()].state
     }
 
     pub(crate) fn releasable(&self, slot: Slot) -> bool {
-        self.eligibility[slot.at()].releasable
+        self.records[slot.at()].eligibility.releasable
     }
 
     pub(crate) fn class(&self, slot: Slot) -> ClassIx {
-        self.class[slot.at()]
+        self.records[slot.at()].class
     }
 
     /// The class of the machines of a pool.
@@ -286,41 +317,45 @@ impl Fleet {
     }
 
     pub(crate) fn pool(&self, slot: Slot) -> PoolIx {
-        self.pool[slot.at()]
+        self.records[slot.at()].pool
     }
 
-    /// The pool of a machine, if it is in one.
-    pub(crate) fn known_pool(&self, slot: Slot) -> Option<PoolIx> {
-        Some(self.pool(slot)).filter(|pool| *pool != PoolIx::NONE)
+    /// Where a machine is; `None`: no phase has a use for it.
+    pub(crate) fn place(&self, slot: Slot) -> Option<Place> {
+        self.places.get(self.records[slot.at()].place)
     }
 
     /// Where the machines of a pool are.
-    pub(crate) fn place(&self, pool: PoolIx) -> Place {
-        self.places.get(self.pools.get(pool).place)
+    pub(crate) fn place_of(&self, pool: PoolIx) -> Place {
+        self.places.all()[self.pools.get(pool).place.at()]
+    }
+
+    /// How a machine is bound, if it is.
+    pub(crate) fn binding(&self, slot: Slot) -> Option<Binding> {
+        self.place(slot)?.binding()
     }
 
     /// Where a bound machine is bound.
     pub(crate) fn cluster(&self, slot: Slot) -> Option<ClusterIx> {
-        match self.pool(slot) {
-            PoolIx::NONE => None,
-            pool => match self.place(pool) {
-                Place::Bound(binding) => Some(binding.cluster),
-                _ => None,
-            },
-        }
+        self.binding(slot).map(|binding| binding.cluster)
     }
 
-    /// How the machines of a pool are paid for.
-    pub(crate) fn capacity_type(&self, pool: PoolIx) -> CapacityType {
-        self.classes.get(self.pools.get(pool).class).traits.capacity_type
+    /// How a machine is paid for.
+    pub(crate) fn capacity_type(&self, slot: Slot) -> CapacityType {
+        self.classes.get(self.class(slot)).traits.capacity_type
     }
 
-    pub(crate) fn price(&self, pool: PoolIx) -> NanoDollars {
-        self.classes.get(self.pools.get(pool).class).traits.price
+    pub(crate) fn price(&self, slot: Slot) -> NanoDollars {
+        self.classes.get(self.class(slot)).price
+    }
+
+    /// Prefetches the record of a machine.
+    pub(crate) fn fetch(&self, slot: Slot) {
+        ahead::fetch(&self.records[slot.at()]);
     }
 
     pub(crate) fn eligibility(&self, slot: Slot) -> Eligibility {
-        self.eligibility[slot.at()]
+        self.records[slot.at()].eligibility
     }
 
     /// Since when the Configured machine is excess, if it is.
@@ -330,21 +365,33 @@ impl Fleet {
 
     /// Since when the machine is Idle, if that is known.
     pub(crate) fn idle_since(&self, slot: Slot) -> Option<UnixNanos> {
-        Some(UnixNanos(self.since[slot.at()])).filter(|since| since.0 != NEVER)
+        self.records[slot.at()].since()
     }
 
     /// Starts the clock of excess unless it runs; says since when it runs.
     pub(crate) fn start_excess(&mut self, slot: Slot, now: UnixNanos) -> UnixNanos {
-        let since = &mut self.since[slot.at()];
+        let since = &mut self.records[slot.at()].since;
         if *since == NEVER {
             *since = now.0;
         }
         UnixNanos(*since)
     }
 
-    /// Stops the clock of excess.
-    pub(crate) fn clear_excess(&mut self, slot: Slot) {
-        self.since[slot.at()] = NEVER;
+    /// Replaces the list of a cluster's excess. Of those that were on it, the clock stops where `is_not_excess` says so.
+    pub(crate) fn set_excess(
+        &mut self,
+        cluster: ClusterIx,
+        excess: &[Slot],
+        is_not_excess: impl Fn(Slot) -> bool,
+    ) {
+        let Some(listed) = self.rosters.excess_mut(cluster).filter(|listed| *listed != excess) else {
+            return;
+        };
+        listed
+            .drain(..)
+            .filter(|slot| is_not_excess(*slot))
+            .for_each(|slot| self.records[slot.at()].since = NEVER);
+        listed.extend(excess);
     }
 }
 
@@ -383,7 +430,7 @@ mod tests {
             let expected =
                 (u32::from(state == MachineState::Idle), u32::from(state == MachineState::Speculative));
             assert_eq!((supply.idle, supply.speculative), expected, "{state:?}");
-            let members: usize = fleet.pools.all().map(|(_, pool)| pool.members().len()).sum();
+            let members: usize = fleet.pools.all().map(|pool| pool.members().len()).sum();
             assert_eq!(members, usize::from(state != MachineState::Failed), "{state:?}");
         }
         assert!(!fleet.classes.mostly_empty());

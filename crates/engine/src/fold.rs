@@ -7,18 +7,23 @@ use std::sync::Arc;
 
 use bigfleet_types::{Fingerprint, Group, Need, Operator, Profile, Requirement, Resources, keys};
 use sha2::{Digest, Sha256};
+use smallvec::SmallVec;
 
+use crate::bits::has;
 use crate::class::ClassIx;
 use crate::demand::{Demand, Row, RowIx, Tables, Wants, earliest};
 use crate::fleet::Fleet;
 use crate::intern::{ClusterIx, Map, Set, StampIx, Symbols};
 use crate::lanes::Lanes;
 use crate::matching::{Matching, ProfileIx};
+use crate::roster::{Member, Shift};
 
 /// All gangs of one cluster with one profile and size.
 #[derive(Debug)]
 pub(crate) struct GangSet {
     pub(crate) profile: ProfileIx,
+    /// That of the profile.
+    pub(crate) fingerprint: Fingerprint,
     /// What each of them wants.
     pub(crate) size: Lanes,
     /// By arrival and group.
@@ -30,12 +35,29 @@ pub(crate) struct GangSet {
     /// Gangs of another profile fold into the same row.
     pub(crate) shared: bool,
     /// How they folded last; `None`: they are not as they were then.
-    pub(crate) way: Option<Way>,
+    pub(crate) folding: Option<Folding>,
 }
 
-/// How a set of gangs folds.
+/// How a set of gangs folds, and why.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Folding {
+    way: Way,
+    room: Room,
+}
+
+/// Where there is a machine that holds a whole gang.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Way {
+enum Room {
+    /// Among the free ones.
+    Free,
+    /// Only in its cluster.
+    Home,
+    Nowhere,
+}
+
+/// Which gangs of a set fold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Way {
     /// All into the fold of the set.
     Whole,
     /// None.
@@ -107,45 +129,20 @@ pub(crate) struct Reach {
     free: Map<(Fingerprint, Lanes), bool>,
 }
 
-/// A pool of bound machines, or of machines being created for a Need, of which the members changed: the cluster, the class
-/// and the stamp.
-pub(crate) type Shifted = (ClusterIx, ClassIx, StampIx);
-
-/// Rules most sets out when machines came or went. Those of a cluster lie together, for the sets themselves are large.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Filter {
-    profile: ProfileIx,
-    /// One bit of 64 for each stamp of the set.
-    stamps: u64,
-}
-
-impl Filter {
-    pub(crate) fn of(set: &GangSet) -> Self {
-        let stamps = set.stamps.iter().fold(0, |bits, stamp| bits | Self::bit(*stamp));
-        Self { profile: set.profile, stamps }
+impl GangSet {
+    /// How the gangs folded last, unless machines came or went that have a say in it.
+    fn folding_after(&self, shifts: &[Shift], fleet: &Fleet, matching: &mut Matching) -> Option<Folding> {
+        let folding = self.folding?;
+        let mut is_large = |class| {
+            has(matching.look(self.profile, &fleet.classes), class)
+                && fleet.classes.capacity(class).covers(&self.size)
+        };
+        let has_a_say = |shift: &Shift| {
+            folding.room != Room::Nowhere && self.stamps.contains(&shift.stamp)
+                || folding.room != Room::Free && is_large(shift.class)
+        };
+        (!shifts.iter().any(has_a_say)).then_some(folding)
     }
-
-    fn bit(stamp: StampIx) -> u64 {
-        1 << (stamp.at() % 64)
-    }
-}
-
-/// Whether machines came or went, all of them in these pools of its cluster, that decide whether gangs of a set fold.
-fn may_move(
-    shifted: &[Shifted],
-    (filter, set): (&Filter, &GangSet),
-    fleet: &Fleet,
-    matching: &mut Matching,
-) -> bool {
-    if shifted.is_empty() {
-        return false;
-    }
-    matching.look(filter.profile, &fleet.classes);
-    shifted.iter().any(|(_, class, stamp)| {
-        let is_large = || fleet.classes.capacity(*class).covers(&set.size);
-        filter.stamps & Filter::bit(*stamp) != 0 && set.stamps.contains(stamp)
-            || matching.matches(filter.profile, *class) && is_large()
-    })
 }
 
 /// The demand of one cluster, folded.
@@ -156,22 +153,24 @@ pub(crate) struct Plan {
     /// Other folds.
     pub(crate) made: Vec<Row>,
     /// How each set folds.
-    pub(crate) ways: Vec<Way>,
+    pub(crate) foldings: Vec<Folding>,
+    /// The profiles of gangs that no free machine holds whole.
+    pub(crate) homebound: SmallVec<[ProfileIx; 4]>,
     /// A gang that stays wants one host, and the classes do not tell hosts apart yet.
     pub(crate) needs_hosts: bool,
 }
 
 impl Plan {
-    /// Whether the demand of a cluster folds as it did last time: it did not change, and machines did in these pools.
-    pub(crate) fn stands(wants: &Wants, shifted: &[Shifted], fleet: &Fleet, matching: &mut Matching) -> bool {
-        !wants.sets().any(|set| may_move(shifted, set, fleet, matching))
+    /// Whether the demand of a cluster folds as it did last time: it did not change, and these machines came or went.
+    pub(crate) fn stands(wants: &Wants, shifts: &[Shift], fleet: &Fleet, matching: &mut Matching) -> bool {
+        wants.sets.iter().all(|set| set.folding_after(shifts, fleet, matching).is_some())
     }
 
-    /// Sorts what a cluster wants into what folds and what does not. `shifted`: its pools that changed since the last time;
+    /// Sorts what a cluster wants into what folds and what does not. `shifts`: those of its roster since the last time;
     /// `None`: all has to be asked again.
     pub(crate) fn of(
         wants: &Wants,
-        shifted: Option<&[Shifted]>,
+        shifts: Option<&[Shift]>,
         fleet: &Fleet,
         demand: &Demand,
         reach: &mut Reach,
@@ -181,21 +180,22 @@ impl Plan {
         // Folds that are not those of one whole set.
         let mut parts: Map<StampIx, Vec<&Row>> = Map::default();
         plan.rows.extend(&wants.plain);
-        for (filter, set) in wants.sets() {
-            let stands = |shifted| !may_move(shifted, (filter, set), fleet, matching);
-            let known = set.way.filter(|_| shifted.is_some_and(stands));
-            let way = match known {
-                Some(Way::Whole) if !set.shared => {
+        for set in &wants.sets {
+            let folding = match shifts.and_then(|shifts| set.folding_after(shifts, fleet, matching)) {
+                Some(known) if known.way == Way::Whole && !set.shared => {
                     plan.rows.push(set.fold);
-                    Way::Whole
+                    known
                 }
-                Some(Way::Apart) => {
+                Some(known) if known.way == Way::Apart => {
                     plan.rows.extend(&set.gangs);
-                    Way::Apart
+                    known
                 }
                 _ => plan.sort(set, &mut parts, fleet, demand, reach, (symbols, matching)),
             };
-            plan.ways.push(way);
+            if folding.room != Room::Free && !plan.homebound.contains(&set.profile) {
+                plan.homebound.push(set.profile);
+            }
+            plan.foldings.push(folding);
         }
         for mut gangs in parts.into_values() {
             gangs.sort_by_key(|row| (row.arrival, row.need.profile.fingerprint(), row.need.group.clone()));
@@ -213,16 +213,19 @@ impl Plan {
         demand: &'a Demand,
         reach: &mut Reach,
         (symbols, matching): (&Symbols, &mut Matching),
-    ) -> Way {
+    ) -> Folding {
         let rows = || set.gangs.iter().filter_map(|ix| Some((*ix, demand.row(*ix)?)));
-        let (Some((_, first)), Some(fold)) = (rows().next(), demand.row(set.fold)) else { return Way::Mixed };
-        matching.look(first.profile, &fleet.classes);
-        let fits = reach.holds(fleet, matching, first, fold.stamp);
-        let folds = |stamp: StampIx| fits && keeps_whole(fleet, first.cluster, stamp, &set.size);
+        let Some(fold) = demand.row(set.fold) else {
+            return Folding { way: Way::Mixed, room: Room::Nowhere };
+        };
+        matching.look(set.profile, &fleet.classes);
+        let room = reach.room(fleet, matching, set, fold.cluster);
+        let folds =
+            |stamp: StampIx| room != Room::Nowhere && keeps_whole(fleet, fold.cluster, stamp, &set.size);
         // Nearly always, and found without a look at the gangs.
         if !set.shared && set.stamps.iter().all(|stamp| folds(*stamp)) {
             self.rows.push(set.fold);
-            return Way::Whole;
+            return Folding { way: Way::Whole, room };
         }
         let mut way = Way::Apart;
         for (ix, row) in rows() {
@@ -235,36 +238,37 @@ impl Plan {
                 self.rows.push(ix);
             }
         }
-        way
+        Folding { way, room }
     }
 }
 
 /// Whether no machine serves a gang of this stamp and size already as one of several.
 fn keeps_whole(fleet: &Fleet, cluster: ClusterIx, stamp: StampIx, size: &Lanes) -> bool {
-    let pools = &fleet.pools;
-    if !pools.is_stamped(stamp) {
-        return true;
-    }
-    let own = pools.own_bound(cluster, stamp).iter().chain(pools.own_creating(cluster, stamp));
-    own.map(|ix| pools.get(*ix).class).all(|class| fleet.classes.capacity(class).covers(size))
+    !fleet.rosters.is_stamped(stamp)
+        || fleet.rosters.line(cluster, stamp).iter().all(|member| holds(fleet, member, size))
+}
+
+fn holds(fleet: &Fleet, member: &Member, size: &Lanes) -> bool {
+    fleet.classes.amounts(fleet.rosters.terms(member).capacity).covers(size)
 }
 
 impl Reach {
-    /// Whether some machine within reach of the row's cluster holds the whole gang. `fold`: the stamp of its fold.
-    fn holds(&mut self, fleet: &Fleet, matching: &Matching, row: &Row, fold: StampIx) -> bool {
-        let pools = &fleet.pools;
-        let is_large = |class: ClassIx| {
-            matching.matches(row.profile, class) && fleet.classes.capacity(class).covers(&row.aggregate)
-        };
-        // Where such gangs are folded already, there is one.
-        if pools.line(row.cluster, fold).first().is_some_and(|standing| is_large(standing.class)) {
-            return true;
+    /// Where some machine within reach of a cluster holds a whole gang of a set.
+    fn room(&mut self, fleet: &Fleet, matching: &Matching, set: &GangSet, cluster: ClusterIx) -> Room {
+        let matches = matching.bits(set.profile);
+        let free = self.free.entry((set.fingerprint, set.size.clone()));
+        if *free.or_insert_with(|| is_free(fleet, matching, set.profile, &set.size)) {
+            Room::Free
+        } else if fleet
+            .rosters
+            .of(cluster)
+            .iter()
+            .any(|member| has(matches, member.class) && holds(fleet, member, &set.size))
+        {
+            Room::Home
+        } else {
+            Room::Nowhere
         }
-        let size = (row.need.profile.fingerprint(), row.aggregate.clone());
-        let free =
-            *self.free.entry(size).or_insert_with(|| is_free(fleet, matching, row.profile, &row.aggregate));
-        let mut home = pools.bound(row.cluster).iter().chain(pools.creating(row.cluster));
-        free || home.any(|ix| is_large(pools.get(*ix).class))
     }
 
     /// Looks again after some classes got their first free machine or lost the last one. Gives the profiles and sizes

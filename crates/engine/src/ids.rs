@@ -5,7 +5,7 @@ use std::hash::BuildHasher;
 use bigfleet_types::MachineId;
 use rustc_hash::FxBuildHasher;
 
-use crate::members::Slot;
+use crate::pools::Slot;
 
 mod index;
 

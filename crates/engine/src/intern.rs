@@ -136,6 +136,8 @@ pub(crate) struct Symbols {
     stamps: Map<(ValueIx, ValueIx), StampIx>,
     /// Fingerprint and group by [`StampIx`], but for the first.
     stamped: Vec<(ValueIx, ValueIx)>,
+    /// By [`StampIx`]: it is or was that of some gang.
+    of_gangs: Vec<bool>,
     hosts: Set<ValueIx>,
     /// Some gang wants one host: classes tell all hostnames apart.
     pub(crate) distinct_hosts: bool,
@@ -158,6 +160,7 @@ impl Default for Symbols {
             values,
             stamps: Map::default(),
             stamped: Vec::new(),
+            of_gangs: Vec::new(),
             hosts: Set::default(),
             distinct_hosts: false,
             dimensions: Dimensions::default(),
@@ -237,6 +240,17 @@ impl Symbols {
             self.stamped.push(pair);
             next
         })
+    }
+
+    /// Notes the stamp of a gang.
+    pub(crate) fn mention_gang(&mut self, stamp: StampIx) {
+        self.of_gangs.resize(self.stamped.len() + 1, false);
+        self.of_gangs[stamp.at()] = true;
+    }
+
+    /// Whether a stamp is or was that of some gang.
+    pub(crate) fn is_of_gang(&self, stamp: StampIx) -> bool {
+        self.of_gangs.get(stamp.at()) == Some(&true)
     }
 
     /// A copy of the texts behind clusters and stamps.

@@ -75,10 +75,9 @@ impl Clone for Lanes {
     }
 }
 
-#[cfg(test)]
-impl From<&[i64]> for Lanes {
-    fn from(amounts: &[i64]) -> Self {
-        Self(amounts.into())
+impl FromIterator<i64> for Lanes {
+    fn from_iter<I: IntoIterator<Item = i64>>(amounts: I) -> Self {
+        Self(amounts.into_iter().collect())
     }
 }
 
@@ -114,14 +113,8 @@ impl Lanes {
 
     /// Takes a capacity off what is missing, never below zero.
     pub(crate) fn subtract(&mut self, capacity: &Self) {
-        self.subtract_times(capacity, 1);
-    }
-
-    /// Takes so many capacities off what is missing, never below zero.
-    pub(crate) fn subtract_times(&mut self, capacity: &Self, number: usize) {
-        let number = i64::try_from(number).unwrap_or(i64::MAX);
         for (missing, offer) in self.0.iter_mut().zip(&capacity.0) {
-            *missing = missing.saturating_sub(offer.saturating_mul(number)).max(0);
+            *missing = missing.saturating_sub(*offer).max(0);
         }
     }
 
@@ -143,14 +136,6 @@ impl Lanes {
     /// How many whole units fit; as many as can be said when a unit is nothing.
     pub(crate) fn whole_units(&self, unit: &Self) -> i64 {
         unit.positive().map(|lane| self.get(lane) / unit.get(lane)).min().unwrap_or(i64::MAX)
-    }
-
-    /// How many such units cover it, if each lane takes part in every unit.
-    pub(crate) fn units(&self, unit: &Self) -> usize {
-        let lanes = unit
-            .positive()
-            .map(|lane| self.get(lane).max(0).saturating_add(unit.get(lane) - 1) / unit.get(lane));
-        lanes.max().and_then(|units| usize::try_from(units).ok()).unwrap_or(0)
     }
 
     /// The sum over the lanes of `deficit` of the share that this covers, in 10^-9; `capped` counts no lane for more

@@ -7,6 +7,7 @@ use bigfleet_types::{
 };
 use smallvec::SmallVec;
 
+use crate::bits::has;
 use crate::class::{ClassIx, Classes, Traits};
 use crate::intern::{KeyIx, Map, Symbols, ValueIx, index};
 
@@ -110,6 +111,22 @@ struct Entry {
     matching: Vec<ClassIx>,
 }
 
+impl Entry {
+    #[cold]
+    fn look(&mut self, classes: &Classes) {
+        self.bits.resize(classes.len().div_ceil(64), 0);
+        for position in self.looked_at..classes.len() {
+            let class = ClassIx::new(position);
+            let traits = &classes.get(class).traits;
+            if self.terms.iter().all(|term| term.meets(traits)) {
+                self.bits[position / 64] |= 1 << (position % 64);
+                self.matching.push(class);
+            }
+        }
+        self.looked_at = classes.len();
+    }
+}
+
 /// The match memo, profile by class.
 #[derive(Debug, Default)]
 pub(crate) struct Matching {
@@ -174,27 +191,18 @@ impl Matching {
         }
     }
 
-    /// Looks at the classes that are new since the last time. Answers below hold for these.
-    pub(crate) fn look(&mut self, ix: ProfileIx, classes: &Classes) {
-        let Some(entry) = &mut self.entries[ix.at()] else { return };
-        if entry.looked_at == classes.len() {
-            return;
+    /// Looks at the classes that are new since the last time, and gives [`Self::bits`]. Answers below hold for these.
+    pub(crate) fn look(&mut self, ix: ProfileIx, classes: &Classes) -> &[u64] {
+        let Some(entry) = &mut self.entries[ix.at()] else { return &[] };
+        if entry.looked_at < classes.len() {
+            entry.look(classes);
         }
-        entry.bits.resize(classes.len().div_ceil(64), 0);
-        for position in entry.looked_at..classes.len() {
-            let class = ClassIx::new(position);
-            let traits = &classes.get(class).traits;
-            if entry.terms.iter().all(|term| term.meets(traits)) {
-                entry.bits[position / 64] |= 1 << (position % 64);
-                entry.matching.push(class);
-            }
-        }
-        entry.looked_at = classes.len();
+        &entry.bits
     }
 
     /// [`Self::look`] for all profiles.
     pub(crate) fn look_for_all(&mut self, classes: &Classes) {
-        (0..self.entries.len()).map(ProfileIx::new).for_each(|ix| self.look(ix, classes));
+        self.entries.iter_mut().flatten().for_each(|entry| entry.look(classes));
     }
 
     /// The first requirement, by its place in the profile, that a class does not meet.
@@ -203,13 +211,7 @@ impl Matching {
     }
 
     pub(crate) fn matches(&self, ix: ProfileIx, class: ClassIx) -> bool {
-        let (word, bit) = (class.at() / 64, class.at() % 64);
-        self.entries[ix.at()].as_ref().is_some_and(|e| e.bits.get(word).is_some_and(|w| w >> bit & 1 == 1))
-    }
-
-    /// Whether some class matches both profiles.
-    pub(crate) fn overlap(&self, a: ProfileIx, b: ProfileIx) -> bool {
-        self.bits(a).iter().zip(self.bits(b)).any(|(a, b)| a & b != 0)
+        has(self.bits(ix), class)
     }
 
     /// By class, 64 in a word: whether it matches. Those beyond the end were not looked at.

@@ -13,10 +13,10 @@ mod victims;
 use crate::demand::Row;
 use crate::intern::Set;
 use crate::lanes::Lanes;
-use crate::members::Slot;
 use crate::pass::Pass;
 use crate::phase1::Outcome;
 use crate::policy::Policy;
+use crate::pools::Slot;
 
 pub(crate) use self::again::{Again, may_count_on, score_of};
 pub(crate) use self::score::grace;
@@ -48,23 +48,14 @@ struct Pick {
     left: Lanes,
 }
 
-/// Runs the phase. `unmet`: the positions of rows that lack something. `heard` is by cluster: it has spoken.
-pub(crate) fn run(
-    pass: &mut Pass<'_>,
-    outcomes: &mut [Outcome],
-    unmet: &[usize],
-    heard: &[bool],
-    policy: &Policy,
-) -> Taken {
+/// Runs the phase for those rows of the pass that lack something. `heard` is by cluster: it has spoken.
+pub(crate) fn run(pass: &mut Pass<'_>, outcomes: &mut [Outcome], heard: &[bool], policy: &Policy) -> Taken {
     let mut taken = Taken::default();
-    let Some(highest) = unmet.iter().map(|at| pass.rows[*at].need.profile.priority()).max() else {
-        return taken;
-    };
-    let mut victims = Victims::below(pass, highest, heard);
+    let unmet: Vec<_> =
+        pass.rows.iter().copied().zip(outcomes).filter(|(_, outcome)| !outcome.residual.is_zero()).collect();
+    let mut victims = Victims::of(pass, unmet.iter().map(|(row, _)| *row), heard);
     pass.serve_nobody();
-    for position in unmet {
-        let (row, outcome) = (pass.rows[*position], &mut outcomes[*position]);
-        pass.matching.look(row.profile, &pass.fleet.classes);
+    for (row, outcome) in unmet {
         let mut deficit = outcome.residual.clone();
         let drains = drains::count_on(pass, row, outcome, &mut deficit);
         if !drains.is_empty() {

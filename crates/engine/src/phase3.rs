@@ -1,5 +1,6 @@
 //! Phase 3: what no Need claims goes. Configured machines are reclaimed, Idle ones given back when their hold ends.
 
+mod excess;
 mod holds;
 
 use std::cmp::Reverse;
@@ -7,15 +8,14 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
+pub(crate) use self::excess::{Excess, Unclaimed};
 pub(crate) use self::holds::Holds;
-use crate::claims::Claims;
 use crate::decision::{Action, ActionKind};
 use crate::fleet::Fleet;
-use crate::intern::{ClusterIx, Symbols};
-use crate::members::Slot;
-use crate::phase2::Taken;
-use crate::place::Place;
+use crate::intern::Symbols;
+use crate::ledger::Ledger;
 use crate::policy::Policy;
+use crate::pools::Slot;
 
 /// What the phase found.
 #[derive(Debug, Default)]
@@ -26,21 +26,6 @@ pub(crate) struct Releases {
     pub(crate) next_deadline: Option<UnixNanos>,
     /// At how many machines the phase looked.
     pub(crate) looked_at: u64,
-}
-
-/// Configured machines of a cluster that nobody claims.
-#[derive(Debug, Default)]
-pub(crate) struct Excess {
-    slots: Vec<Slot>,
-    /// Since when the first of them waits that may go.
-    earliest: Option<UnixNanos>,
-}
-
-impl Excess {
-    /// Whether there are none.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.slots.is_empty()
-    }
 }
 
 impl Releases {
@@ -55,73 +40,30 @@ impl Releases {
     }
 }
 
-/// Finds the excess of a cluster: Configured machines that nobody claims, once it has spoken. Starts their clocks and
-/// stops those of all others. Says at how many machines it looked.
-pub(crate) fn find_excess(
-    fleet: &mut Fleet,
-    claims: &Claims,
-    cluster: ClusterIx,
-    spoken: bool,
-    now: UnixNanos,
-    excess: &mut Excess,
-) -> u64 {
-    excess.slots.clear();
-    excess.earliest = None;
-    let mut looked_at = 0;
-    for listed in 0..fleet.pools.bound(cluster).len() {
-        let ix = fleet.pools.bound(cluster)[listed];
-        if !fleet.pools.has_clocks(ix) && (!spoken || claims.free(ix) == 0) {
-            continue;
-        }
-        if matches!(fleet.place(ix), Place::Bound(binding) if binding.configuring) {
-            continue;
-        }
-        let mut clocks = false;
-        let pool = fleet.pools.get(ix);
-        looked_at += pool.members().len() as u64;
-        for at in 0..pool.members().len() {
-            let slot = fleet.pools.get(ix).members()[at];
-            // The clock stands still while demand that is not known does not make a machine excess.
-            if claims.has(slot) || !spoken {
-                fleet.clear_excess(slot);
-                continue;
-            }
-            clocks = true;
-            let since = fleet.start_excess(slot, now);
-            excess.slots.push(slot);
-            if fleet.releasable(slot) {
-                excess.earliest = Some(excess.earliest.map_or(since, |earliest| earliest.min(since)));
-            }
-        }
-        fleet.pools.set_clocks(ix, clocks);
-    }
-    looked_at
-}
-
 /// Runs the phase over the excess of all clusters and the Idle machines with a hold.
-#[allow(clippy::too_many_arguments, reason = "all that the other phases left")]
-pub(crate) fn run<'e>(
-    fleet: &mut Fleet,
+pub(crate) fn run(
+    fleet: &Fleet,
     symbols: &Symbols,
-    claims: &Claims,
-    taken: &Taken,
-    excess: impl Iterator<Item = &'e Excess>,
-    holds: &Holds,
+    ledger: &Ledger,
     policy: &Policy,
     now: UnixNanos,
 ) -> Releases {
+    let Ledger { claims, taken, excess, holds, .. } = ledger;
     let mut releases = Releases::default();
     let (mut reclaims, mut deletes): (Vec<Slot>, Vec<Slot>) = Default::default();
-    for Excess { slots, earliest } in excess {
-        let Some(earliest) = *earliest else { continue };
-        // Where the first is not due no other is. Those that are taken do not wait.
-        if taken.is_empty() && !releases.is_due(earliest, policy.reclaim_after, now) {
-            continue;
+    for (earliest, cluster) in excess.in_order() {
+        // Where the first is not due no other is, nor any of the clusters that follow. But those that are taken do not wait.
+        let is_later = |deadline| deadline <= earliest.after(policy.reclaim_after);
+        if (taken.is_empty() || releases.next_deadline.is_some_and(is_later))
+            && !releases.is_due(earliest, policy.reclaim_after, now)
+        {
+            break;
         }
+        let slots = fleet.rosters.excess(cluster);
         releases.looked_at += slots.len() as u64;
         for slot in slots {
-            // It runs, unless it was started at the very time that means never.
-            let since = fleet.start_excess(*slot, now);
+            // A clock that does not seem to run was started at the very time that means never.
+            let since = fleet.excess_since(*slot).unwrap_or(UnixNanos(i64::MIN));
             if fleet.releasable(*slot)
                 && !taken.has(*slot)
                 && releases.is_due(since, policy.reclaim_after, now)
@@ -144,12 +86,9 @@ pub(crate) fn run<'e>(
         }
     }
     reclaims.sort_by_cached_key(|slot| {
-        let pool = fleet.pool(*slot);
-        let (cluster, reclamation) = match fleet.place(pool) {
-            Place::Bound(binding) => (Some(symbols.rank(binding.cluster)), Some(binding.reclamation)),
-            _ => (None, None),
-        };
-        (cluster, Reverse(fleet.price(pool)), reclamation, Reverse(fleet.rank(*slot)))
+        let (cluster, reclamation) =
+            fleet.binding(*slot).map(|binding| (symbols.rank(binding.cluster), binding.reclamation)).unzip();
+        (cluster, Reverse(fleet.price(*slot)), reclamation, Reverse(fleet.rank(*slot)))
     });
     deletes.sort_unstable_by_key(|slot| fleet.rank(*slot));
     let reclaims = reclaims.iter().map(|slot| (ActionKind::Reclaim, *slot, policy.reclaim_grace));

@@ -2,6 +2,7 @@
 
 use bigfleet_types::{Machine, MachineState, NanoDollars, StampedPenalty};
 
+use crate::ahead;
 use crate::event::{Eligibility, Facts, Purpose};
 use crate::intern::{ClusterIx, Map, StampIx, Symbols, index};
 
@@ -15,6 +16,10 @@ impl PlaceIx {
     pub(crate) const IDLE: Self = Self(0);
     /// That of [`Place::Speculative`].
     pub(crate) const SPECULATIVE: Self = Self(1);
+    /// That of [`Place::Held`].
+    pub(crate) const HELD: Self = Self(2);
+    /// No phase has a use for the machine.
+    pub(crate) const NONE: Self = Self(u32::MAX);
 }
 
 /// All places that some machine is or was in. They are only ever added; a fresh start drops the empty ones.
@@ -29,6 +34,7 @@ impl Default for Places {
         let mut places = Self { numbers: Map::default(), all: Vec::new() };
         places.number(Place::Idle);
         places.number(Place::Speculative);
+        places.number(Place::Held);
         places
     }
 }
@@ -42,8 +48,12 @@ impl Places {
         })
     }
 
-    pub(crate) fn get(&self, ix: PlaceIx) -> Place {
-        self.all[ix.at()]
+    pub(crate) fn get(&self, ix: PlaceIx) -> Option<Place> {
+        self.all.get(ix.at()).copied()
+    }
+
+    pub(crate) fn fetch(&self, ix: PlaceIx) {
+        self.all.get(ix.at()).into_iter().for_each(ahead::fetch);
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -101,7 +111,30 @@ pub(crate) enum Drain {
     Unknown,
 }
 
+/// On which roster a machine is, and in which line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Owner {
+    /// `None`: it is created for nobody known.
+    pub(crate) cluster: Option<ClusterIx>,
+    pub(crate) stamp: StampIx,
+}
+
 impl Place {
+    /// `None`: machines here are in pools.
+    pub(crate) fn owner(self) -> Option<Owner> {
+        match self {
+            Self::Bound(Binding { cluster, stamp, .. }) | Self::CreatingFor { cluster, stamp, .. } => {
+                Some(Owner { cluster: Some(cluster), stamp })
+            }
+            Self::CreatingForAnyone => Some(Owner { cluster: None, stamp: StampIx::NONE }),
+            Self::Idle | Self::Speculative | Self::Held | Self::Draining(_) => None,
+        }
+    }
+
+    pub(crate) fn binding(self) -> Option<Binding> {
+        if let Self::Bound(binding) = self { Some(binding) } else { None }
+    }
+
     /// The same place in other numbers.
     pub(crate) fn renumbered(self, old: &Symbols, new: &mut Symbols) -> Self {
         match self {

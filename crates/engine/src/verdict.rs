@@ -2,66 +2,146 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::{MachineState, Need};
+use bigfleet_types::{MachineState, Resources};
 
+use crate::ahead;
 use crate::decision::{
-    Candidate, Gangs, MatchingSupply, Preemption, SameVerdict, Shortfall, UnmetReason, Verdict,
+    Candidate, Gangs, MatchingSupply, Preemption, SameVerdict, Shortfall, UnmetReason, Verdict, Verdicts,
 };
 use crate::demand::Row;
 use crate::intern::{Map, Symbols};
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::ProfileIx;
 use crate::pass::Pass;
-use crate::phase1::{Choice, Outcome, Told};
+use crate::phase1::{Choice, Found, Outcome};
+use crate::turn::Seat;
 
 /// Counts above this are cut.
 const SUPPLY_CAP: u16 = 256;
 
-/// Builds verdicts, and counts supply once for all Needs that see the same.
+/// The verdict of a row that came, until the next decision says what became of it.
+pub(crate) fn blank(row: &Row, symbols: &Symbols) -> Verdict {
+    let gangs = |needs: &Arc<[_]>| Gangs::new(symbols.name(row.cluster).clone(), needs.clone(), needs.len());
+    Verdict {
+        need: row.need.clone(),
+        key: row.key(symbols),
+        arrival: row.arrival,
+        satisfied: true,
+        residual: Resources::EMPTY,
+        claimed: 0,
+        bootstraps: 0,
+        provisions: 0,
+        reason: UnmetReason::Unspecified,
+        supply: None,
+        same: None,
+        preemption: None,
+        gangs: row.gangs.as_ref().map(gangs).unwrap_or_default(),
+    }
+}
+
+/// Writes down what a pass found. A verdict that stays as it is stays the same value in memory.
+pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, found: &Found) {
+    for served in found.served.chunks(ahead::MANY) {
+        verdicts.fetch_all(served.iter().map(|(seat, _)| *seat));
+        for (seat, claimed) in served {
+            Finding::served(*claimed).write(verdicts, *seat);
+        }
+    }
+    for told in found.told.chunks(ahead::MANY) {
+        verdicts.fetch_all(told.iter().map(|(seat, _)| *seat));
+        told.iter().for_each(|(seat, choice)| tell(verdicts, *seat, choice, pass.symbols));
+    }
+    let mut judge = Judge::default();
+    for (rows, outcomes) in pass.rows.chunks(ahead::MANY).zip(found.outcomes.chunks(ahead::MANY)) {
+        verdicts.fetch_all(outcomes.iter().map(|outcome| outcome.seat));
+        for (row, outcome) in rows.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_open()) {
+            judge.of(pass, row, outcome).write(verdicts, outcome.seat);
+            outcome.choice.iter().for_each(|choice| tell(verdicts, outcome.seat, choice, pass.symbols));
+        }
+    }
+}
+
+/// The part of a verdict that says what became of a row.
+#[derive(PartialEq)]
+struct Finding {
+    residual: Resources,
+    /// Claimed, to be bootstrapped, to be provisioned.
+    machines: [u32; 3],
+    reason: UnmetReason,
+    supply: Option<MatchingSupply>,
+    preemption: Option<Preemption>,
+    /// How many gangs of a fold are not satisfied.
+    unmet_gangs: usize,
+}
+
+impl Finding {
+    /// That of a row which so many credited machines cover.
+    fn served(claimed: u32) -> Self {
+        let (residual, reason) = (Resources::EMPTY, UnmetReason::Unspecified);
+        Self { residual, machines: [claimed, 0, 0], reason, supply: None, preemption: None, unmet_gangs: 0 }
+    }
+
+    fn read(verdict: &Verdict) -> Self {
+        Self {
+            residual: verdict.residual.clone(),
+            machines: [verdict.claimed, verdict.bootstraps, verdict.provisions],
+            reason: verdict.reason,
+            supply: verdict.supply,
+            preemption: verdict.preemption.clone(),
+            unmet_gangs: verdict.gangs.len() - verdict.gangs.satisfied,
+        }
+    }
+
+    fn write(self, verdicts: &mut Verdicts, seat: Seat) {
+        if verdicts.get(seat).is_some_and(|known| Self::read(known) != self)
+            && let Some(verdict) = verdicts.edit(seat)
+        {
+            verdict.satisfied = self.reason == UnmetReason::Unspecified;
+            [verdict.claimed, verdict.bootstraps, verdict.provisions] = self.machines;
+            (verdict.residual, verdict.reason) = (self.residual, self.reason);
+            (verdict.supply, verdict.preemption) = (self.supply, self.preemption);
+            verdict.gangs.satisfied = verdict.gangs.len() - self.unmet_gangs;
+        }
+    }
+}
+
+/// Judges rows that credit does not cover, and counts supply once for all that see the same.
 #[derive(Debug, Default)]
-pub(crate) struct Judge {
+struct Judge {
     supply: Map<(ProfileIx, Lanes, LaneSet), MatchingSupply>,
 }
 
 impl Judge {
-    /// The verdict of one row.
-    pub(crate) fn of(&mut self, pass: &mut Pass<'_>, row: &Row, outcome: &Outcome) -> Verdict {
-        let satisfied = outcome.residual.is_zero();
-        let supply = (!satisfied).then(|| self.supply(pass, row));
+    fn of(&mut self, pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> Finding {
+        let supply = (!outcome.residual.is_zero()).then(|| self.supply(pass, row));
         let dimensions = &pass.symbols.dimensions;
         let preemption = (!outcome.victims().is_empty()).then(|| {
             let mut freed = Lanes::default();
             outcome.victims().iter().for_each(|slot| freed.add(pass.fleet.capacity(*slot)));
             Preemption { victims: count(outcome.victims().len()), freed: dimensions.resources(&freed) }
         });
-        Verdict {
-            need: row.need.clone(),
-            key: row.key(pass.symbols),
-            arrival: row.arrival,
-            satisfied,
+        let from = |state| outcome.acquired_from(pass, state);
+        let claimed = outcome.credited.len() + outcome.acquired.len();
+        Finding {
             residual: dimensions.resources(&outcome.residual),
-            claimed: count(outcome.credited.len() + outcome.acquired.len()),
-            bootstraps: count(outcome.acquired_from(pass, MachineState::Idle)),
-            provisions: count(outcome.acquired_from(pass, MachineState::Speculative)),
+            machines: [claimed, from(MachineState::Idle), from(MachineState::Speculative)].map(count),
             reason: reason(outcome, supply),
             supply,
-            same: outcome.choice.as_ref().map(|choice| same(pass.symbols, choice)),
             preemption,
-            gangs: gangs(pass, row, outcome),
+            unmet_gangs: unmet_gangs(pass, row, outcome),
         }
     }
 
-    fn supply(&mut self, pass: &mut Pass<'_>, row: &Row) -> MatchingSupply {
+    fn supply(&mut self, pass: &Pass<'_>, row: &Row) -> MatchingSupply {
         let demanded: LaneSet = row.aggregate.positive().collect();
         let key = (row.profile, row.min_unit.clone(), demanded);
         if let Some(supply) = self.supply.get(&key) {
             return *supply;
         }
-        pass.matching.look(row.profile, &pass.fleet.classes);
         let (mut idle, mut configured, mut speculative) = (0u64, 0u64, 0u64);
         for class in pass.matching.classes(row.profile) {
             let class = pass.fleet.classes.get(*class);
-            let capacity = &class.traits.capacity;
+            let capacity = pass.fleet.classes.amounts(class.capacity);
             if capacity.covers(&row.min_unit) && capacity.reduces(&row.aggregate) {
                 idle += u64::from(class.supply.idle);
                 configured += u64::from(class.supply.configured);
@@ -81,15 +161,13 @@ impl Judge {
     }
 }
 
-/// Brings the verdict of a row up to date that wants something else and is satisfied by what it had. Gives what is not needed
-/// any more.
-pub(crate) fn renew(verdict: &mut Verdict, row: &Row) -> Arc<Need> {
-    let before = std::mem::replace(&mut verdict.need, row.need.clone());
+/// Says in the verdict of a row what it wants now.
+pub(crate) fn renew(verdict: &mut Verdict, row: &Row) {
+    verdict.need = row.need.clone();
     if let Some(needs) = &row.gangs {
         verdict.gangs.satisfied = needs.len();
         verdict.gangs.needs = Some(needs.clone());
     }
-    before
 }
 
 /// The first reason that holds.
@@ -106,38 +184,41 @@ fn reason(outcome: &Outcome, supply: Option<MatchingSupply>) -> UnmetReason {
     }
 }
 
-fn same(symbols: &Symbols, choice: &Choice) -> SameVerdict {
-    SameVerdict {
-        domain: choice.domain.and_then(|domain| symbols.value_text(domain.value).cloned()),
-        satisfiable: choice.satisfiable,
-        candidates: candidates(symbols, &choice.outlook.candidates),
+/// Writes down where a gang goes.
+fn tell(verdicts: &mut Verdicts, seat: Seat, choice: &Choice, symbols: &Symbols) {
+    let domain = choice.domain.and_then(|domain| symbols.value_text(domain.value));
+    let told = || {
+        choice.candidates.iter().filter_map(|told| Some((symbols.value_text(told.value)?, told.per_mille)))
+    };
+    // Each text is kept once.
+    let stays = |known: &SameVerdict| {
+        let candidates = known.candidates.iter().map(|known| (known.domain.as_ptr(), known.per_mille));
+        (known.domain.as_deref().map(str::as_ptr), known.satisfiable)
+            == (domain.map(|text| text.as_ptr()), choice.satisfiable)
+            && candidates.eq(told().map(|(text, per_mille)| (text.as_ptr(), per_mille)))
+    };
+    if !verdicts.get(seat).and_then(|verdict| verdict.same.as_ref()).is_some_and(stays)
+        && let Some(verdict) = verdicts.edit(seat)
+    {
+        let mut candidates = verdict.same.take().map(|same| same.candidates).unwrap_or_default();
+        candidates.clear();
+        candidates.reserve_exact(choice.candidates.len());
+        candidates.extend(told().map(|(text, per_mille)| Candidate {
+            domain: text.clone(),
+            per_mille,
+            satisfiable: per_mille == 1000,
+        }));
+        verdict.same =
+            Some(SameVerdict { domain: domain.cloned(), satisfiable: choice.satisfiable, candidates });
     }
 }
 
-/// What a gang is told of domains, in words.
-pub(crate) fn candidates(symbols: &Symbols, told: &[Told]) -> Vec<Candidate> {
-    let candidate = |told: &Told| {
-        Some(Candidate {
-            domain: symbols.value_text(told.value)?.clone(),
-            per_mille: told.per_mille,
-            satisfiable: told.satisfiable,
-        })
-    };
-    told.iter().filter_map(candidate).collect()
-}
-
 /// Of a folded Need's gangs the first are satisfied, as many as its machines hold.
-fn gangs(pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> Gangs {
-    let Some(needs) = &row.gangs else { return Gangs::default() };
+fn unmet_gangs(pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> usize {
+    let Some(needs) = row.gangs.as_ref().filter(|_| !outcome.residual.is_zero()) else { return 0 };
     let whole = |slot| pass.fleet.capacity(slot).whole_units(&row.min_unit);
-    let satisfied = if outcome.residual.is_zero() {
-        needs.len()
-    } else {
-        let covered = outcome.claimed().map(whole).fold(0, i64::saturating_add);
-        usize::try_from(covered).unwrap_or(0).min(needs.len())
-    };
-    let cluster = Some(pass.symbols.name(row.cluster).clone());
-    Gangs { cluster, needs: Some(needs.clone()), satisfied }
+    let covered = outcome.claimed().map(whole).fold(0, i64::saturating_add);
+    needs.len().saturating_sub(usize::try_from(covered).unwrap_or(0))
 }
 
 /// What no phase could meet of Needs that lack something, in the order of the report.

@@ -6,6 +6,8 @@ use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
 use super::Verdict;
+use crate::ahead;
+use crate::turn::Seat;
 
 /// One verdict per Need after folding. As a slice they are in precedence order, which whoever reads them first pays for; a copy
 /// is cheap and stays as it is.
@@ -60,13 +62,32 @@ impl Verdicts {
         self.0.by_cluster.iter().flat_map(|list| list.iter().flatten())
     }
 
-    /// The verdict at a place in the list of a cluster, both by number.
-    pub(crate) fn get(&self, (cluster, place): (usize, usize)) -> Option<&Arc<Verdict>> {
-        self.0.by_cluster.get(cluster)?.get(place)?.as_ref()
+    /// The verdict of a row.
+    pub(crate) fn get(&self, seat: Seat) -> Option<&Verdict> {
+        self.0.by_cluster.get(seat.cluster.at())?.get(seat.at as usize)?.as_deref()
     }
 
-    /// The same, to be replaced.
-    pub(crate) fn get_mut(&mut self, (cluster, place): (usize, usize)) -> &mut Option<Arc<Verdict>> {
+    /// Prefetches it.
+    pub(crate) fn fetch(&self, seat: Seat) {
+        self.get(seat).into_iter().for_each(ahead::fetch_shared);
+    }
+
+    /// Prefetches those of some rows, and the way to them step by step.
+    pub(crate) fn fetch_all(&self, seats: impl Iterator<Item = Seat> + Clone) {
+        let list = |seat: Seat| self.0.by_cluster.get(seat.cluster.at()).map(|list| &**list);
+        seats.clone().filter_map(list).for_each(ahead::fetch_shared);
+        seats.clone().filter_map(|seat| list(seat)?.get(seat.at as usize)).for_each(ahead::fetch);
+        seats.for_each(|seat| self.fetch(seat));
+    }
+
+    /// The verdict of a row, to be changed. Whoever has a copy keeps the old one.
+    pub(crate) fn edit(&mut self, seat: Seat) -> Option<&mut Verdict> {
+        self.place(seat).as_mut().map(Arc::make_mut)
+    }
+
+    /// Where it is kept.
+    pub(crate) fn place(&mut self, seat: Seat) -> &mut Option<Arc<Verdict>> {
+        let (cluster, place) = (seat.cluster.at(), seat.at as usize);
         let Kept { by_cluster, ordered } = Arc::make_mut(&mut self.0);
         ordered.take();
         if cluster >= by_cluster.len() {
@@ -78,9 +99,7 @@ impl Verdicts {
         }
         &mut list[place]
     }
-}
 
-impl Verdicts {
     fn ordered(&self) -> Vec<Arc<Verdict>> {
         let all = self.unordered();
         let mut keyed: Vec<_> = all.map(|v| ((v.need.precedence(), v.arrival), v)).collect();

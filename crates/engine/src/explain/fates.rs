@@ -12,11 +12,11 @@ use crate::demand::Row;
 use crate::event::Eligibility;
 use crate::intern::{KeyIx, Map, Set};
 use crate::lanes::{LaneSet, Lanes};
-use crate::members::{PoolIx, Slot};
 use crate::pass::Pass;
 use crate::phase1::Outcome;
 use crate::phase2;
 use crate::place::{Binding, Place};
+use crate::pools::Slot;
 
 /// How far machines of a class get: they could serve, are too small, or do not match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -211,21 +211,19 @@ impl<'p, 'a> Fates<'p, 'a> {
             return Rule::Withdrawn;
         }
         let fleet = self.pass.fleet;
-        let pool = fleet.pool(slot);
-        if pool == PoolIx::NONE || fleet.place(pool) == Place::Held {
+        let Some(place) = fleet.place(slot).filter(|place| *place != Place::Held) else {
             let state = fleet.state(slot);
             let draining =
                 state == MachineState::Draining && fleet.eligibility(slot) != Eligibility::WITHHELD;
             let dead = matches!(state, MachineState::Failed | MachineState::Deleting);
             return if draining || dead { Rule::NotUsable } else { Rule::Withheld };
-        }
+        };
         if let Some(at) = failing {
             let requirement = self.row.need.profile.requirements().get(at);
             return Rule::Requirement(
                 requirement.map(|requirement| requirement.key.clone()).unwrap_or_default(),
             );
         }
-        let place = fleet.place(pool);
         if !self.is_own(place) && !fleet.capacity(slot).covers(&self.row.min_unit) {
             return Rule::BelowMinUnit;
         }

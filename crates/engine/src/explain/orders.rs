@@ -6,16 +6,15 @@ use super::fates::cost;
 use super::{ActionExplanation, Alternative, RUNNERS_UP, Victim, Why};
 use crate::class::ClassIx;
 use crate::decision::{Action, ActionKind};
-use crate::demand::{Row, RowIx};
+use crate::demand::Row;
 use crate::fleet::Fleet;
 use crate::intern::Map;
 use crate::lanes::Lanes;
-use crate::members::Slot;
 use crate::pass::Pass;
 use crate::phase1::{self, Outcome};
 use crate::phase2::{self, Again};
-use crate::place::Place;
 use crate::policy::Policy;
+use crate::pools::Slot;
 
 /// What credit left missing, raised to the floor where no credited machine is as large as the largest pod.
 pub(super) fn missing(pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> Lanes {
@@ -33,10 +32,8 @@ pub(super) fn missing(pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> Lanes {
 }
 
 /// Explains the actions that serve a Need and are asked about, by the position of the row and the action.
-#[allow(clippy::too_many_arguments, reason = "a decision as it was taken")]
 pub(super) fn explain(
     pass: &mut Pass<'_>,
-    ixs: &[RowIx],
     claims: &[Option<usize>],
     outcomes: &[Outcome],
     actions: &[Action],
@@ -66,7 +63,7 @@ pub(super) fn explain(
             number += 1;
         }
         while let Some((by, slot)) = claimed.next_if(|(by, _)| *by <= position) {
-            again.serve(ixs[by]);
+            again.serve(outcomes[by].ix);
             again.claim(slot);
         }
     }
@@ -189,17 +186,17 @@ pub(super) fn release(
     let slot = fleet.ids.find(action.machine.as_str())?;
     let why = match action.kind {
         ActionKind::Reclaim => Why::Excess {
-            reclamation: match fleet.place(fleet.pool(slot)) {
-                Place::Bound(binding) => binding.reclamation,
-                _ => StampedPenalty::from(PenaltyBucket::ZERO),
+            reclamation: match fleet.binding(slot) {
+                Some(binding) => binding.reclamation,
+                None => StampedPenalty::from(PenaltyBucket::ZERO),
             },
             since: fleet.excess_since(slot)?,
         },
         _ => Why::HoldOver {
             since: fleet.idle_since(slot)?,
-            hold: policy.idle_hold(fleet.capacity_type(fleet.pool(slot)))?,
+            hold: policy.idle_hold(fleet.capacity_type(slot))?,
         },
     };
-    let cost = EffectiveCost::new(fleet.price(fleet.pool(slot)), Probability::ZERO, PenaltyBucket::ZERO);
+    let cost = EffectiveCost::new(fleet.price(slot), Probability::ZERO, PenaltyBucket::ZERO);
     Some(ActionExplanation { action: number, cost, why })
 }

@@ -1,32 +1,26 @@
-//! A copy of the columns, and the machines that they tell of.
+//! A copy of the records, and the machines that they tell of.
 
 use std::sync::Arc;
 
 use bigfleet_types::{Attribution, Fingerprint, Group, Machine, MachineState, NeedKey, UnixNanos, keys};
 
-use super::{Fleet, NEVER};
+use super::{Fleet, NEVER, Record};
 use crate::content::{Mark, Marks};
-use crate::event::{Eligibility, Facts, PreemptedFor, Purpose};
+use crate::event::{Facts, PreemptedFor, Purpose};
 use crate::ids::Names;
 use crate::intern::{ClusterIx, StampIx, Texts};
-use crate::members::{PoolIx, Slot};
-use crate::place::{Binding, Drain, Place, PlaceIx};
-use crate::shape::{Shape, ShapeIx};
+use crate::place::{Binding, Drain, Place};
+use crate::pools::Slot;
+use crate::shape::Shape;
 
 /// What is known of machines, by slot, and the tables that it refers to.
 #[derive(Debug)]
 pub(crate) struct Columns {
     names: Names,
-    state: Vec<MachineState>,
-    eligibility: Vec<Eligibility>,
-    shape: Vec<ShapeIx>,
-    pool: Vec<PoolIx>,
-    since: Vec<i64>,
+    records: Vec<Record>,
     /// In ascending order of slots.
     hosts: Vec<(Slot, Box<str>)>,
     shapes: Vec<Option<Shape>>,
-    /// By pool.
-    place: Vec<PlaceIx>,
     places: Vec<Place>,
 }
 
@@ -37,27 +31,22 @@ impl Fleet {
         hosts.sort_unstable_by_key(|(slot, _)| *slot);
         Columns {
             names: self.ids.names(),
-            state: self.state.clone(),
-            eligibility: self.eligibility.clone(),
-            shape: self.shape.clone(),
-            pool: self.pool.clone(),
-            since: self.since.clone(),
+            records: self.records.clone(),
             hosts,
             shapes: self.shapes.all().to_vec(),
-            place: (0..self.pools.len()).map(|at| self.pools.get(PoolIx::new(at)).place).collect(),
             places: self.places.all().to_vec(),
         }
     }
 
     /// By slot: since when the machine is Idle or excess.
-    pub(crate) fn since(&self) -> &[i64] {
-        &self.since
+    pub(crate) fn since(&self) -> Vec<i64> {
+        self.records.iter().map(|record| record.since).collect()
     }
 }
 
 impl Columns {
     fn slots(&self) -> impl Iterator<Item = Slot> {
-        (0..self.state.len()).map(Slot::new).filter(|slot| self.names.text(*slot).is_some())
+        (0..self.records.len()).map(Slot::new).filter(|slot| self.names.text(*slot).is_some())
     }
 
     /// All machines by slot.
@@ -67,8 +56,8 @@ impl Columns {
 
     fn machine(&self, slot: Slot, texts: &Texts) -> Option<(Machine, Facts)> {
         let at = slot.at();
-        let shape = self.shapes.get(self.shape[at].at())?.as_ref()?;
-        let mut machine = Machine::new(self.names.id(slot)?, self.state[at]);
+        let shape = self.shapes.get(self.records[at].shape.at())?.as_ref()?;
+        let mut machine = Machine::new(self.names.id(slot)?, self.records[at].state);
         machine.instance_type = shape.instance_type.clone();
         machine.zone = shape.zone.clone();
         machine.capacity_type = shape.capacity_type;
@@ -79,9 +68,9 @@ impl Columns {
         if let Ok(host) = self.hosts.binary_search_by_key(&slot, |(slot, _)| *slot) {
             machine.labels.insert(keys::HOSTNAME.into(), Arc::from(&*self.hosts[host].1));
         }
-        let since = Some(UnixNanos(self.since[at])).filter(|since| since.0 != NEVER);
+        let since = self.records[at].since();
         let mut facts = Facts {
-            eligibility: self.eligibility[at],
+            eligibility: self.records[at].eligibility,
             idle_since: since.filter(|_| machine.state == MachineState::Idle),
             excess_since: since.filter(|_| machine.state == MachineState::Configured),
             ..Facts::default()
@@ -105,15 +94,14 @@ impl Columns {
     }
 
     fn place(&self, slot: Slot) -> Option<Place> {
-        let pool = Some(self.pool[slot.at()]).filter(|pool| *pool != PoolIx::NONE)?;
-        Some(self.places[self.place[pool.at()].at()])
+        self.places.get(self.records[slot.at()].place.at()).copied()
     }
 
     /// What `marks` say of every machine.
     pub(crate) fn marked(&self, marks: &Marks) -> impl Iterator<Item = Mark> {
         self.slots().filter_map(|slot| {
             let since = marks.since.get(slot.at()).filter(|since| **since != NEVER);
-            let configured = self.state[slot.at()] == MachineState::Configured;
+            let configured = self.records[slot.at()].state == MachineState::Configured;
             Some(Mark {
                 machine: self.names.id(slot)?,
                 claimed: marks.claimed.get(slot.at()).is_some_and(|claimed| *claimed),

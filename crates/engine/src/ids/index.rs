@@ -1,7 +1,7 @@
 //! Slots by the hashes of their names: an open-addressed table with linear probing. Hash and slot stand side by side, so
 //! that a look-up among millions waits for memory once, and growing reads no name again.
 
-use crate::members::Slot;
+use crate::pools::Slot;
 
 /// What stands at one position: the low bits of a hash, and whose they are.
 #[derive(Debug, Clone, Copy)]

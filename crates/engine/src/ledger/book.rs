@@ -1,76 +1,43 @@
 //! What is known of the rows of one cluster.
 
 use bigfleet_types::{Precedence, UnixNanos};
+use smallvec::SmallVec;
 
-use super::Minds;
+use super::news::{Minds, News};
 use crate::ahead;
-use crate::demand::{Demand, Row, RowIx, compare};
-use crate::fleet::Fleet;
-use crate::intern::{Map, StampIx, Symbols};
+use crate::demand::{Demand, Row, RowIx, compare_neighbours};
+use crate::intern::StampIx;
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;
-use crate::members::Slot;
-use crate::phase1::{Leeway, Listener, Order, Outcome};
-use crate::phase3::Excess;
+use crate::phase1::Leeway;
+use crate::roster::Member;
+use crate::turn::{Round, Turn};
 
-/// What is known of a row.
+/// What tells whether a row is the one that it was, and whether it keeps its machines when it wants something else.
 #[derive(Debug)]
-pub(super) struct Entry {
+pub(crate) struct Entry {
     precedence: Precedence,
     arrival: UnixNanos,
     /// The row is a fold.
     folded: bool,
-    pub(super) outcome: Outcome,
     /// The least that a machine of it had to have.
     min_unit: Lanes,
-    room: Room,
-}
-
-/// How much else a row may want.
-#[derive(Debug)]
-enum Room {
-    /// Nobody asked since it wanted this.
-    Unasked(Lanes),
-    /// It has its outcome only for what it wanted.
-    Exact,
-    Within(Leeway),
+    /// `None`: it has its machines only for what it wanted.
+    pub(crate) leeway: Option<Leeway>,
 }
 
 impl Entry {
-    /// That of a row of which nothing is known.
-    pub(super) fn new(row: &Row) -> Self {
-        Self {
-            precedence: row.precedence,
-            arrival: row.arrival,
-            folded: row.gangs.is_some(),
-            outcome: Outcome::default(),
-            min_unit: row.min_unit.clone(),
-            room: Room::Exact,
-        }
+    fn new(row: &Row) -> Self {
+        let (folded, min_unit) = (row.gangs.is_some(), row.min_unit.clone());
+        Self { precedence: row.precedence, arrival: row.arrival, folded, min_unit, leeway: None }
     }
 
-    /// Has what is asked first brought near.
-    pub(super) fn fetch(&self) {
-        ahead::fetch(self.arrival);
-        ahead::fetch(self.outcome.early);
-        ahead::fetch(matches!(self.room, Room::Exact));
-    }
-
-    /// When it has its turn. `rank`: that of its cluster; `place`: its own there.
-    pub(super) fn order(&self, rank: u32, place: u32) -> Order {
-        (self.precedence, self.arrival, rank, place)
-    }
-
-    /// Takes in what the row wants now. Says whether it has the same outcome, if nobody else changes.
-    pub(super) fn stands(&mut self, row: &Row, fleet: &Fleet) -> bool {
+    /// Takes in what the row wants now. Says whether it has the same machines, if nobody else changes.
+    pub(super) fn stands(&mut self, row: &Row) -> bool {
         if row.min_unit != self.min_unit {
-            self.min_unit.clone_from(&row.min_unit);
-            self.room = Room::Exact;
+            *self = Self::new(row);
         }
-        if let Room::Unasked(wanted) = &self.room {
-            self.room = self.outcome.leeway(fleet, row, wanted).map_or(Room::Exact, Room::Within);
-        }
-        matches!(&self.room, Room::Within(leeway) if leeway.allows(&row.aggregate))
+        self.leeway.as_ref().is_some_and(|leeway| leeway.allows(&row.aggregate))
     }
 }
 
@@ -81,65 +48,98 @@ pub(super) struct Planned {
     pub(super) at: u32,
     /// The one of which all is known.
     pub(super) version: u64,
-    /// As in its brief, which another row has when this one is gone.
-    pub(super) stamp: StampIx,
 }
 
-/// What is asked of a row most often, for its entry is seldom at hand.
+/// What tells whether a row takes its turns.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Brief {
-    pub(super) ix: RowIx,
-    pub(super) stamp: StampIx,
-    pub(super) profile: ProfileIx,
-    /// Of the outcome that was recorded last.
-    pub(super) kind: Kind,
-    /// What the row minds while it rests, with that outcome; `None`: it does not rest.
-    pub(super) minds: Option<Minds>,
+pub(crate) struct Brief {
+    pub(crate) ix: RowIx,
+    pub(crate) stamp: StampIx,
+    pub(crate) profile: ProfileIx,
+    /// By round: how many machines of the roster it claims.
+    pub(crate) held: [u32; 2],
+    /// By round: for what it takes its turn again.
+    pub(crate) minds: [Minds; 2],
+    /// It claims machines in the first round that it gives back in the second, and the roster does not show these.
+    pub(crate) lends: bool,
+    /// By how many machines its verdict says that credit covers it; `None`: the verdict says something else.
+    pub(crate) served_by: Option<u32>,
 }
 
 impl Brief {
     /// That of a row of which nothing is known.
     fn new(ix: RowIx, row: &Row) -> Self {
-        Self { ix, stamp: row.stamp, profile: row.profile, kind: Kind::default(), minds: None }
-    }
-}
-
-/// What others may have to know of an outcome.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Kind {
-    pub(super) is_open: bool,
-    /// A gang.
-    pub(super) has_choice: bool,
-}
-
-impl Kind {
-    fn of(outcome: &Outcome) -> Self {
-        Self { is_open: outcome.is_open(), has_choice: outcome.choice.is_some() }
+        let minds = [Minds::Due; 2];
+        Self {
+            ix,
+            stamp: row.stamp,
+            profile: row.profile,
+            held: [0; 2],
+            minds,
+            lends: false,
+            served_by: None,
+        }
     }
 }
 
 /// One cluster. Each of its rows keeps its seat as long as it is there.
 #[derive(Debug, Default)]
-pub(super) struct Book {
+pub(crate) struct Book {
     /// By seat.
-    pub(super) briefs: Vec<Brief>,
+    pub(crate) briefs: Vec<Brief>,
     /// By seat.
-    pub(super) entries: Vec<Entry>,
+    pub(crate) entries: Vec<Entry>,
+    /// All turns in order.
+    pub(crate) turns: Vec<Turn>,
+    /// By turn: its place in that order, from 1 on.
+    ticks: Vec<u32>,
+    /// Those of all rows, in ascending order.
+    stamps: Vec<StampIx>,
+    /// Since the last walk ended.
+    pub(crate) news: News,
     /// Seats that nobody has.
     vacant: Vec<u32>,
-    /// The seats in precedence order.
-    pub(super) line: Vec<u32>,
     /// The rows in the order of the plan.
     pub(super) planned: Vec<Planned>,
-    /// The gangs that are told what is free, by seat.
-    pub(super) listeners: Map<u32, Listener>,
-    /// Configured machines that nobody claims.
-    pub(super) excess: Excess,
+    /// The profiles of gangs that no free machine holds whole: they fold if one of the cluster does.
+    pub(super) homebound: SmallVec<[ProfileIx; 4]>,
 }
 
 impl Book {
-    /// Whether the row at its place in the table is the one that it was, though it may want something else. One that went
-    /// and came back may have its profile under another number.
+    /// Prefetches what every walk reads.
+    pub(crate) fn fetch(&self) {
+        ahead::fetch_all(&self.briefs);
+        ahead::fetch_all(&self.turns);
+        ahead::fetch_all(&self.ticks);
+        ahead::fetch_all(&self.stamps);
+    }
+
+    /// Tells whether a machine is there for a turn: no earlier one claims it.
+    pub(crate) fn open_to(&self, turn: Turn) -> impl Fn(&Member) -> bool + Copy {
+        let (ticks, now) = (&self.ticks[..], self.ticks[turn.at()]);
+        move |member| ticks[member.claim.get().at()] >= now
+    }
+
+    /// The place of a turn in the order of the cluster, from 1 on.
+    pub(crate) fn tick(&self, turn: Turn) -> u32 {
+        self.ticks[turn.at()]
+    }
+
+    /// Whether a stamp names a Need of today.
+    pub(crate) fn names(&self, stamp: StampIx) -> bool {
+        self.stamps.binary_search(&stamp).is_ok()
+    }
+
+    /// A machine with this claim on it is gone, or an earlier turn took it.
+    pub(crate) fn lose(&mut self, claim: Turn) {
+        if let Some(seat) = claim.seat() {
+            let (brief, round) = (&mut self.briefs[seat as usize], claim.round() as usize);
+            brief.held[round] -= 1;
+            brief.minds[round] = Minds::Due;
+        }
+    }
+
+    /// Whether the row at its place in the table is the one that it was, though it may want something else.
     pub(super) fn stays(&self, planned: &Planned, demand: &Demand) -> bool {
         if planned.version == demand.version(planned.ix) {
             return true;
@@ -151,7 +151,7 @@ impl Book {
             .is_some_and(|row| (row.stamp, row.profile, row.gangs.is_some(), row.arrival) == key)
     }
 
-    /// Gives a row a seat. It is not in line yet.
+    /// Gives a row a seat. It has no turns before [`Self::line_up`].
     pub(super) fn seat(&mut self, ix: RowIx, row: &Row) -> u32 {
         let (brief, entry) = (Brief::new(ix, row), Entry::new(row));
         if let Some(at) = self.vacant.pop() {
@@ -164,71 +164,43 @@ impl Book {
         u32::try_from(self.entries.len() - 1).unwrap_or(u32::MAX)
     }
 
-    /// Takes a row's seat and what was known of it. It is in line still.
-    pub(super) fn vacate(&mut self, at: u32) -> Outcome {
-        self.vacant.push(at);
-        self.listeners.remove(&at);
-        self.briefs[at as usize].kind = Kind::default();
-        std::mem::take(&mut self.entries[at as usize].outcome)
+    /// Takes seats, which are in ascending order, and their turns. [`Self::line_up`] has to follow.
+    pub(super) fn vacate(&mut self, seats: &[u32]) {
+        self.turns.retain(|turn| turn.seat().is_some_and(|at| seats.binary_search(&at).is_err()));
+        self.vacant.extend(seats);
     }
 
-    /// When a row has its turn, how many machines it claims in the first round, and all that it claims. `rank`: that of the
-    /// cluster; `place`: that of the row in line.
-    pub(super) fn claims_of(&mut self, at: u32, rank: u32, place: u32) -> (Order, usize, &mut Vec<Slot>) {
-        let entry = &mut self.entries[at as usize];
-        let (order, outcome) = (entry.order(rank, place), &mut entry.outcome);
-        let own = outcome.first.of(&outcome.credited).len();
-        (order, own, &mut outcome.credited)
-    }
-
-    /// Gives a row back the machines that were taken from it when it was woken.
-    pub(super) fn take_back(&mut self, at: u32, credited: Vec<Slot>) {
-        self.entries[at as usize].outcome.credited = credited;
-    }
-
-    /// Takes some out of the line.
-    pub(super) fn leave_line(&mut self, mut seats: Vec<u32>) {
-        seats.sort_unstable();
-        self.line.retain(|at| seats.binary_search(at).is_err());
-    }
-
-    /// Brings some, which are in precedence order, in line.
-    pub(super) fn line_up(&mut self, seats: &[(u32, &Row)], demand: &Demand, symbols: &Symbols) {
-        if seats.is_empty() {
-            return;
-        }
-        let mut line = Vec::with_capacity(self.line.len() + seats.len());
-        let mut rest = &self.line[..];
-        for (at, row) in seats {
+    /// Gives rows, which are in precedence order, their turns among the others.
+    pub(super) fn line_up(&mut self, seated: &[(u32, &Row)], demand: &Demand) {
+        let firsts = self.turns.iter().filter(|turn| turn.round() == Round::First);
+        let known: Vec<u32> = firsts.filter_map(|turn| turn.seat()).collect();
+        let (mut all, mut rest) = (Vec::with_capacity(known.len() + seated.len()), &known[..]);
+        for (at, row) in seated {
             let is_before = |at: &u32| {
                 demand
                     .row(self.briefs[*at as usize].ix)
-                    .is_some_and(|other| compare(symbols, other, row).is_lt())
+                    .is_some_and(|other| compare_neighbours(other, row).is_lt())
             };
             let (before, behind) = rest.split_at(rest.partition_point(is_before));
-            line.extend(before);
-            line.push(*at);
+            all.extend(before);
+            all.push(*at);
             rest = behind;
         }
-        line.extend(rest);
-        self.line = line;
-    }
+        all.extend(rest);
 
-    /// Takes in the outcome of a row. Says whether it is of another kind than the one before.
-    pub(super) fn take(&mut self, at: u32, row: &Row, mut outcome: Outcome) -> bool {
-        let kind = Kind::of(&outcome);
-        let brief = &mut self.briefs[at as usize];
-        brief.minds = outcome.minds();
-        if let Some(outlook) = outcome.take_outlook() {
-            self.listeners.insert(at, Listener::new(brief.ix, row, outcome.early, outlook));
+        self.turns.clear();
+        self.turns.reserve(2 * all.len());
+        let precedence = |at: &u32| self.entries[*at as usize].precedence;
+        for equals in all.chunk_by(|a, b| precedence(a) == precedence(b)) {
+            for round in [Round::First, Round::Second] {
+                self.turns.extend(equals.iter().map(|at| Turn::of(*at, round)));
+            }
         }
-        let entry = &mut self.entries[at as usize];
-        (entry.outcome, entry.room) = (outcome, Room::Unasked(row.aggregate.clone()));
-        std::mem::replace(&mut brief.kind, kind) != kind
-    }
-
-    /// The kinds of all rows.
-    pub(super) fn kinds(&self) -> impl Iterator<Item = Kind> {
-        self.line.iter().map(|at| self.briefs[*at as usize].kind)
+        self.ticks.resize(Turn::count(self.briefs.len()), 0);
+        self.ticks[Turn::NOBODY.at()] = u32::MAX;
+        (1..).zip(&self.turns).for_each(|(tick, turn)| self.ticks[turn.at()] = tick);
+        self.stamps.clear();
+        self.stamps.extend(all.iter().map(|at| self.briefs[*at as usize].stamp));
+        self.stamps.sort_unstable();
     }
 }

@@ -2,13 +2,13 @@
 
 use super::queue::Queue;
 use super::terrain::{self, Wish};
-use super::{Work, lookout, trim};
+use super::{lookout, trim};
 use crate::cost::AcquireKey;
 use crate::demand::Row;
-use crate::lanes::LaneSet;
+use crate::lanes::{LaneSet, Lanes};
 use crate::matching::ProfileIx;
-use crate::members::{PoolIx, Slot};
 use crate::pass::{Domain, Pass, Step, Tier};
+use crate::pools::{PoolIx, Slot};
 
 /// What an acquisition is confined to.
 #[derive(Debug, Clone, Copy)]
@@ -29,22 +29,19 @@ impl Within {
 }
 
 /// Claims free machines until the Need is covered or nothing helps. Gives them in the order taken.
-pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, work: &mut Work, within: Within) -> Vec<Slot> {
+pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, remaining: &mut Lanes, within: Within) -> Vec<Slot> {
     let mut taken = Vec::new();
-    if work.remaining.is_zero() {
-        return taken;
-    }
-    let missing = work.remaining.clone();
+    let missing = remaining.clone();
     let visit = |pass: &mut Pass<'_>, slot: Slot, pool: PoolIx| {
-        if work.remaining.is_zero() {
+        if remaining.is_zero() {
             return Step::Stop;
         }
         let capacity = pass.fleet.classes.capacity(pass.fleet.class_of(pool));
         let worth = row.worth(capacity);
-        if !capacity.covers(&row.min_unit) || !worth.reduces(&work.remaining) {
+        if !capacity.covers(&row.min_unit) || !worth.reduces(remaining) {
             return Step::SkipPool;
         }
-        work.remaining.subtract(&worth);
+        remaining.subtract(&worth);
         pass.claim_in(slot, pool);
         taken.push(slot);
         Step::Claimed
@@ -60,7 +57,7 @@ pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, work: &mut Work, within: W
         // For the next Need that sees the same order.
         pass.candidates.insert(key, candidates);
     }
-    if work.remaining.is_zero() {
+    if remaining.is_zero() {
         for slot in trim::surplus(pass, row, &missing, &mut taken) {
             pass.unclaim(slot);
         }

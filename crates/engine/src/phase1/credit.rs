@@ -1,20 +1,20 @@
-//! The credit walk: machines that the cluster has or gets anyway, its five parts each in keep order.
-
-use std::borrow::Cow;
+//! What a row is credited with in one turn: machines that its cluster has or gets anyway, in five parts, each in keep order.
 
 use smallvec::SmallVec;
 
-use super::Work;
-use crate::claims::Few;
+use super::leeway::Gap;
+use super::stock::Stock;
+use crate::bits::has;
 use crate::class::CapacityIx;
-use crate::cost::{KeepKey, keep_key};
 use crate::demand::Row;
+use crate::fleet::Fleet;
 use crate::lanes::Lanes;
-use crate::lines::Standing;
-use crate::members::{PoolIx, Slot};
-use crate::pass::{Domain, Pass, Step};
+use crate::ledger::Book;
+use crate::pass::Domain;
+use crate::roster::Member;
+use crate::turn::Turn;
 
-/// A part of the walk.
+/// A part of credit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Part {
     /// Bound machines stamped for this Need.
@@ -34,158 +34,122 @@ pub(super) enum Part {
 impl Part {
     pub(super) const ALL: [Self; 5] =
         [Self::OwnBound, Self::Orphans, Self::OwnCreating, Self::Siblings, Self::CreatingForAnyone];
-
-    /// A machine of its own serves a Need even when it is smaller than the largest pod of today.
-    pub(super) fn is_own(self) -> bool {
-        matches!(self, Self::OwnBound | Self::OwnCreating)
-    }
 }
 
-/// The pools of a part with unclaimed machines that match, in no particular order.
-pub(super) fn unordered(pass: &mut Pass<'_>, row: &Row, part: Part) -> Few {
-    let fleet = pass.fleet;
-    let pools = &fleet.pools;
-    let is_useful = |pass: &Pass<'_>, ix: PoolIx| {
-        pass.free(ix) > 0
-            && pass.matching.matches(row.profile, pools.get(ix).class)
-            && fleet.place(ix).is_creditable()
-    };
-    let listed = match part {
-        Part::OwnBound => pools.own_bound(row.cluster, row.stamp),
-        Part::OwnCreating => pools.own_creating(row.cluster, row.stamp),
-        Part::CreatingForAnyone => pools.creating_for_anyone(),
-        Part::Orphans => {
-            pass.wake_behind(row);
-            return pass.orphans(row);
-        }
-        Part::Siblings => {
-            pass.wake_behind(row);
-            return pass.siblings(row);
-        }
-    };
-    listed.iter().copied().filter(|ix| is_useful(pass, *ix)).collect()
+/// The machines of a cluster as a row sees them in one turn.
+#[derive(Clone, Copy)]
+pub(super) struct View<'a, 't> {
+    pub(super) fleet: &'a Fleet,
+    pub(super) book: &'t Book,
+    pub(super) row: &'a Row,
+    pub(super) turn: Turn,
+    /// The machines with the row's stamp.
+    pub(super) line: &'a [Member],
+    /// The classes that match the row, 64 in a word.
+    pub(super) matches: &'t [u64],
 }
 
-/// The pools of a part that a row may be credited with, in keep order.
-pub(super) fn pools(
-    pass: &mut Pass<'_>,
-    row: &Row,
-    part: Part,
-    domain: Option<Domain>,
-) -> SmallVec<[(KeepKey, PoolIx); 4]> {
-    let found = unordered(pass, row, part);
-    let pools = &pass.fleet.pools;
-    let mut keyed: SmallVec<[_; 4]> = found
-        .into_iter()
-        .filter(|ix| {
-            let class = pools.get(*ix).class;
-            domain.is_none_or(|domain| domain.has(&pass.fleet.classes, class))
-                && (part.is_own() || pass.fleet.classes.capacity(class).covers(&row.min_unit))
-        })
-        .map(|ix| (keep_key(pass.fleet.place(ix), pass.fleet.price(ix)), ix))
-        .collect();
-    keyed.sort_unstable();
-    keyed
-}
-
-/// Credits the Need's own bound machines until they cover it. Says whether nobody had taken one of those passed.
-pub(super) fn own_bound(pass: &mut Pass<'_>, row: &Row, work: &mut Work) -> bool {
-    line(pass, row, work, None)
-}
-
-/// Credits machines with the Need's stamps, in the order of their line. Says whether nobody had taken one of those
-/// passed.
-fn line(pass: &mut Pass<'_>, row: &Row, work: &mut Work, domain: Option<Domain>) -> bool {
-    let fleet = pass.fleet;
-    let mut undisturbed = true;
-    let line = fleet.pools.line(row.cluster, row.stamp);
-    // The machines of a line are of few capacities, and those of one mostly stand together.
-    let mut worths: SmallVec<[(CapacityIx, Cow<'_, Lanes>, bool); 4]> = SmallVec::new();
-    for run in line.chunk_by(|a, b| a.capacity == b.capacity) {
-        if work.remaining.is_zero() {
-            break;
-        }
-        let known = worths.iter().position(|(known, ..)| *known == run[0].capacity).unwrap_or_else(|| {
-            let capacity = fleet.classes.amounts(run[0].capacity);
-            worths.push((run[0].capacity, row.worth(capacity), capacity.covers(&row.min_unit)));
-            worths.len() - 1
-        });
-        let (_, worth, is_large) = &worths[known];
-        let most = match run {
-            [_] => usize::from(worth.reduces(&work.remaining)),
-            _ => work.remaining.units(worth),
-        };
-        if work.credited.is_empty() {
-            work.credited.reserve(most.min(line.len()));
-        }
-        let before = work.credited.len();
-        undisturbed &= pass.claim_first(row, domain, run, most, &mut work.credited);
-        let taken = work.credited.len() - before;
-        if taken > 0 {
-            work.remaining.subtract_times(worth, taken);
-            work.floor_met |= *is_large;
-        }
-    }
-    undisturbed
-}
-
-/// The first of the Need's own bound machines that nobody claimed and that is as large as its largest pod.
-pub(super) fn first_large(pass: &Pass<'_>, row: &Row) -> Option<(Slot, PoolIx)> {
-    let is_it = |standing: &&Standing| {
-        !pass.is_claimed(standing.slot)
-            && pass.matching.matches(row.profile, standing.class)
-            && pass.fleet.classes.amounts(standing.capacity).covers(&row.min_unit)
-    };
-    let found = pass.fleet.pools.line(row.cluster, row.stamp).iter().find(is_it);
-    found.map(|standing| (standing.slot, standing.pool))
-}
-
-/// Credits the other parts. Nothing of the first can help any more: what was missing then can only have shrunk.
-pub(super) fn others(pass: &mut Pass<'_>, row: &Row, work: &mut Work) {
-    for part in Part::ALL.into_iter().skip(1) {
-        credit(pass, row, work, part, None);
-    }
-}
-
-/// Credits all parts inside one domain.
-pub(super) fn inside(pass: &mut Pass<'_>, row: &Row, work: &mut Work, domain: Domain) {
-    for part in Part::ALL {
-        credit(pass, row, work, part, Some(domain));
-    }
-}
-
-fn credit(pass: &mut Pass<'_>, row: &Row, work: &mut Work, part: Part, domain: Option<Domain>) {
-    if work.remaining.is_zero() {
-        return;
-    }
-    if part == Part::OwnBound {
-        line(pass, row, work, domain);
-        return;
-    }
-    let pools = pools(pass, row, part, domain);
-    let fleet = pass.fleet;
-    let mut last: Option<(PoolIx, Cow<'_, Lanes>, bool)> = None;
-    pass.walk(&pools, |pass, slot, pool| {
-        if work.remaining.is_zero() {
-            return Step::Stop;
-        }
-        // The members of a pool are worth the same, and a walk stays in one most of the time.
-        let (worth, is_large) = match &last {
-            Some((known, worth, is_large)) if *known == pool => (worth, *is_large),
-            _ => {
-                let capacity = fleet.classes.capacity(fleet.class_of(pool));
-                let (_, worth, is_large) =
-                    last.insert((pool, row.worth(capacity), capacity.covers(&row.min_unit)));
-                (&*worth, *is_large)
+impl<'a> View<'a, '_> {
+    /// Shows the machines of a part that the row may be credited with, in keep order, as long as `goes_on` says so. A machine
+    /// of its own serves a Need even when it is smaller than the largest pod of today.
+    pub(super) fn each(
+        &self,
+        part: Part,
+        stock: &mut Stock<'a>,
+        mut goes_on: impl FnMut(&'a Member) -> bool,
+    ) {
+        let is_open = self.book.open_to(self.turn);
+        if let Part::OwnBound | Part::OwnCreating = part {
+            let rosters = &self.fleet.rosters;
+            let creating = self.line.iter().rev().take_while(|member| rosters.terms(member).creating).count();
+            let (bound, creating) = self.line.split_at(self.line.len() - creating);
+            for member in if part == Part::OwnBound { bound } else { creating } {
+                stock.looked_at += 1;
+                let serves =
+                    is_open(member) && has(self.matches, member.class) && rosters.terms(member).creditable;
+                if serves && !goes_on(member) {
+                    return;
+                }
             }
-        };
-        if !worth.reduces(&work.remaining) {
-            return Step::SkipPool;
+            return;
         }
-        pass.claim_in(slot, pool);
-        work.remaining.subtract(worth);
-        work.floor_met |= is_large;
-        work.credited.push(slot);
-        Step::Claimed
-    });
+        let (members, are_large) = stock.of(self, part);
+        let serves = |member: &Member| {
+            is_open(member) && member.stamp != self.row.stamp && (are_large || self.is_large(member))
+        };
+        let last = members.iter().position(|member| serves(member) && !goes_on(member));
+        stock.looked_at += last.map_or(members.len(), |last| last + 1);
+    }
+
+    pub(super) fn capacity(&self, member: &Member) -> &'a Lanes {
+        self.fleet.classes.amounts(self.fleet.rosters.terms(member).capacity)
+    }
+
+    /// Whether a machine is as large as the row's largest pod.
+    pub(super) fn is_large(&self, member: &Member) -> bool {
+        self.capacity(member).covers(&self.row.min_unit)
+    }
+}
+
+/// What a row has picked so far. Nothing of it is claimed yet.
+#[derive(Default)]
+pub(super) struct Credit<'a> {
+    pub(super) gap: Gap,
+    /// In the order picked.
+    pub(super) picks: Vec<&'a Member>,
+    /// One of these is as large as the largest pod, or any is.
+    pub(super) floor_met: bool,
+    /// What machines of the last few capacities are worth to the row, and whether they are large.
+    worths: SmallVec<[(CapacityIx, Lanes, bool); 4]>,
+}
+
+impl<'a> Credit<'a> {
+    /// Begins anew for a row.
+    pub(super) fn reset(&mut self, row: &Row) {
+        self.gap.reset(&row.aggregate);
+        self.picks.clear();
+        self.worths.clear();
+        self.floor_met = row.min_unit.is_zero();
+    }
+
+    /// Picks a machine if it lessens what is missing.
+    #[inline]
+    pub(super) fn offer(&mut self, view: &View<'a, '_>, member: &'a Member) {
+        let capacity = view.fleet.rosters.terms(member).capacity;
+        let known = self.worths.iter().position(|(known, ..)| *known == capacity);
+        let at = known.unwrap_or_else(|| self.appraise(view, capacity));
+        let (_, worth, is_large) = &self.worths[at];
+        if self.gap.take(worth.amounts()) {
+            self.floor_met |= is_large;
+            self.picks.push(member);
+        }
+    }
+
+    fn appraise(&mut self, view: &View<'a, '_>, ix: CapacityIx) -> usize {
+        let capacity = view.fleet.classes.amounts(ix);
+        self.worths.truncate(self.worths.inline_size() - 1);
+        self.worths.push((ix, view.row.worth(capacity).into_owned(), capacity.covers(&view.row.min_unit)));
+        self.worths.len() - 1
+    }
+
+    /// Picks from parts, for a gang inside its domain, until the row is covered.
+    pub(super) fn pick(
+        &mut self,
+        view: &View<'a, '_>,
+        stock: &mut Stock<'a>,
+        parts: &[Part],
+        domain: Option<Domain>,
+    ) {
+        for part in parts {
+            if self.gap.is_closed() {
+                return;
+            }
+            view.each(*part, stock, |member| {
+                if domain.is_none_or(|domain| domain.has(&view.fleet.classes, member.class)) {
+                    self.offer(view, member);
+                }
+                !self.gap.is_closed()
+            });
+        }
+    }
 }

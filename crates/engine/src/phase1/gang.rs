@@ -4,12 +4,14 @@ use std::cmp::Reverse;
 
 use smallvec::SmallVec;
 
-use super::terrain::{self, Moment, Terrain, Wish};
-use super::{Outcome, Work, acquire, credit};
+use super::credit::{Part, View};
+use super::stock::Stock;
+use super::terrain::{self, Wish};
+use crate::bits::has;
+use crate::class::{CapacityIx, ClassIx};
 use crate::demand::Row;
-use crate::intern::{KeyIx, Map, ValueIx};
+use crate::intern::{KeyIx, Symbols, ValueIx};
 use crate::lanes::Lanes;
-use crate::members::PoolIx;
 use crate::pass::{Domain, Pass, Tier};
 use crate::place::{Drain, Place};
 
@@ -22,26 +24,19 @@ pub(crate) struct Choice {
     /// `None`: no machine anywhere helps.
     pub(crate) domain: Option<Domain>,
     pub(crate) satisfiable: bool,
-    pub(crate) outlook: Outlook,
+    pub(crate) candidates: Best,
 }
 
-/// What a gang is told of the domains that there are, and by what that can be found again.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Outlook {
-    /// The best covered values, at most [`TOLD`].
-    pub(crate) candidates: Vec<Told>,
-    /// What the terrain was like then.
-    pub(super) at: Moment,
-    /// The domains where the gang had a claim on something before it looked at what is free.
-    pub(super) own: SmallVec<[ValueIx; 8]>,
-    /// What that was, by domain.
-    pub(super) had: Vec<Lanes>,
-}
+/// The best covered values, at most [`TOLD`]; of equally covered ones those whose texts come first.
+pub(crate) type Best = SmallVec<[Told; TOLD]>;
+
+/// The values in which a gang has a claim on something, in ascending order.
+pub(super) type Offers = SmallVec<[(ValueIx, Offer); 6]>;
 
 impl Choice {
     /// That of a gang that wants nothing: it needs no domain.
     pub(crate) fn nothing_wanted() -> Self {
-        Self { domain: None, satisfiable: true, outlook: Outlook::default() }
+        Self { domain: None, satisfiable: true, candidates: Best::new() }
     }
 }
 
@@ -49,9 +44,8 @@ impl Choice {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Told {
     pub(crate) value: ValueIx,
-    /// The share of the scarcest lane, in thousandths.
+    /// The share of the scarcest lane, in thousandths and rounded down: 1000 if, and only if, the whole gang fits.
     pub(crate) per_mille: u16,
-    pub(crate) satisfiable: bool,
 }
 
 /// What one value offers.
@@ -123,8 +117,8 @@ impl Offer {
     }
 }
 
-/// What kind of offer a pool is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// What kind of offer a machine is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     Own,
     /// Credit that is stamped for no Need of today, or for whom is not known.
@@ -137,131 +131,133 @@ enum Kind {
     OwnDrain,
 }
 
-/// Whether the gang's own bound machines in one domain cover it.
-pub(super) fn own_suffice(pass: &Pass<'_>, row: &Row, key: KeyIx) -> bool {
-    let mut sums: Map<ValueIx, Lanes> = Map::default();
-    for ix in pass.fleet.pools.own_bound(row.cluster, row.stamp) {
-        let pool = pass.fleet.pools.get(*ix);
-        let matches = pass.fleet.place(*ix).is_creditable() && pass.matching.matches(row.profile, pool.class);
-        if let (true, Some(value)) = (matches, pass.fleet.classes.domain(pool.class, key)) {
-            let worth = pass.fleet.classes.capacity(pool.class);
-            sums.entry(value).or_default().add(&worth.times(i64::from(pass.free(*ix))));
+/// Machines that help a gang, each by its domain.
+#[derive(Default)]
+struct Census(SmallVec<[(ValueIx, Kind, CapacityIx, u32); 64]>);
+
+impl Census {
+    fn add(
+        &mut self,
+        view: &View<'_, '_>,
+        key: KeyIx,
+        kind: Kind,
+        (class, capacity): (ClassIx, CapacityIx),
+        machines: u32,
+    ) {
+        let Some(value) = view.fleet.classes.domain(class, key) else { return };
+        match self
+            .0
+            .iter_mut()
+            .rev()
+            .take(8)
+            .find(|known| (known.0, known.1, known.2) == (value, kind, capacity))
+        {
+            Some((.., number)) => *number += machines,
+            None => self.0.push((value, kind, capacity, machines)),
         }
     }
-    sums.values().any(|sum| sum.covers(&row.aggregate))
-}
 
-/// Chooses the domain, claims what it has and acquires what it lacks, all at once.
-pub(super) fn settle(pass: &mut Pass<'_>, row: &Row, key: KeyIx) -> Outcome {
-    let mut work = Work::new(row);
-    let (sight, mut terrain) = terrain::borrow(pass, Wish::of(row), key);
-    let mut offers = claims_on(pass, row, key);
-    let (own, had) = offers.iter().map(|(value, offer)| (*value, offer.total.clone())).unzip();
-    for (value, offer) in &mut offers {
-        terrain.free(*value).into_iter().for_each(|free| offer.join(free));
-    }
-    terrain.prepare(&row.aggregate);
-    let (chosen, candidates) = choose(pass, &mut terrain, &offers, &row.aggregate);
-    let outlook = Outlook { candidates, at: terrain.moment(), own, had };
-    terrain::give_back(pass, sight, terrain);
-    let Some((value, satisfiable)) = chosen else {
-        let choice = Choice { domain: None, satisfiable: false, outlook };
-        return Outcome { residual: work.remaining, choice: Some(Box::new(choice)), ..Outcome::default() };
-    };
-    let domain = Some(Domain { key, value });
-    credit::inside(pass, row, &mut work, Domain { key, value });
-    // No money for a gang that cannot start.
-    let acquired = acquire::acquire(pass, row, &mut work, acquire::Within { domain, buys: satisfiable });
-    let choice = Some(Box::new(Choice { domain, satisfiable, outlook }));
-    let (residual, credited) = (work.remaining, work.credited);
-    Outcome { residual, credited, acquired, choice, ..Outcome::default() }
-}
-
-/// The best value, whether it can hold the gang, and what is told of the choice. `offers` has the values where the gang
-/// has a claim on something; in all others there is but what is free.
-fn choose(
-    pass: &Pass<'_>,
-    terrain: &mut Terrain,
-    offers: &Map<ValueIx, Offer>,
-    deficit: &Lanes,
-) -> (Option<(ValueIx, bool)>, Vec<Told>) {
-    let text = |value: ValueIx| Reverse(pass.symbols.value_text(value));
-    let ours = offers.iter().map(|(value, offer)| (offer.rank(deficit), text(*value), *value, offer));
-    let ours = ours.max_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
-    let free = terrain.best(deficit, offers);
-    let free = free.map(|(rank, value, offer)| (*rank, text(value), value, offer));
-    let best = ours.into_iter().chain(free).max_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
-    let chosen = best.map(|(_, _, value, offer)| (value, offer.total.covers(deficit)));
-
-    let ours: SmallVec<[(ValueIx, &Lanes); 8]> =
-        offers.iter().map(|(value, offer)| (*value, &offer.total)).collect();
-    (chosen, tell(pass, terrain, &ours, deficit))
-}
-
-/// The best covered values. `ours` has those where the gang has a claim on something, with all that is there.
-pub(super) fn tell(
-    pass: &Pass<'_>,
-    terrain: &mut Terrain,
-    ours: &[(ValueIx, &Lanes)],
-    deficit: &Lanes,
-) -> Vec<Told> {
-    let known: SmallVec<[ValueIx; 8]> = ours.iter().map(|(value, _)| *value).collect();
-    let free = terrain.best_covered(deficit, &known, TOLD);
-    let free = free.map(|(value, per_mille, offer)| (value, per_mille, &offer.total));
-    let ours = ours.iter().map(|(value, total)| (*value, total.per_mille(deficit), *total));
-    let mut best: Vec<(ValueIx, u16, &Lanes)> = Vec::with_capacity(TOLD + 1);
-    for (value, per_mille, total) in free.chain(ours) {
-        let text = || pass.symbols.value_text(value);
-        let is_behind = |other: &(ValueIx, u16, &Lanes)| {
-            other.1.cmp(&per_mille).then_with(|| text().cmp(&pass.symbols.value_text(other.0))).is_lt()
+    fn add_part<'a>(&mut self, view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx, part: Part) {
+        let kind = match part {
+            Part::OwnBound | Part::OwnCreating => Kind::Own,
+            Part::Orphans | Part::CreatingForAnyone => Kind::Nobodys,
+            Part::Siblings => Kind::Siblings,
         };
-        let place = best.iter().rposition(|other| !is_behind(other)).map_or(0, |last| last + 1);
-        if place < TOLD {
-            best.insert(place, (value, per_mille, total));
-            best.truncate(TOLD);
-        }
+        view.each(part, stock, |member| {
+            self.add(view, key, kind, (member.class, view.fleet.rosters.terms(member).capacity), 1);
+            true
+        });
     }
-    let told = |(value, per_mille, total): (_, _, &Lanes)| Told {
-        value,
-        per_mille,
-        satisfiable: total.covers(deficit),
-    };
-    best.into_iter().map(told).collect()
+
+    fn offers(&mut self, view: &View<'_, '_>) -> Offers {
+        let classes = &view.fleet.classes;
+        self.0.retain(|(_, _, capacity, _)| classes.amounts(*capacity).reduces(&view.row.aggregate));
+        self.0.sort_unstable_by_key(|(value, ..)| *value);
+        let offers = self.0.chunk_by(|a, b| a.0 == b.0).map(|inside| {
+            let mut offer = Offer::default();
+            inside.iter().for_each(|(_, kind, capacity, machines)| {
+                offer.add(*kind, classes.amounts(*capacity), *machines)
+            });
+            (inside[0].0, offer)
+        });
+        offers.collect()
+    }
+}
+
+/// Whether the gang's own bound machines in one domain cover it.
+pub(super) fn own_suffice<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx) -> bool {
+    let mut census = Census::default();
+    census.add_part(view, stock, key, Part::OwnBound);
+    census.offers(view).iter().any(|(_, offer)| offer.own.covers(&view.row.aggregate))
 }
 
 /// What the cluster has or gets in each value: unclaimed machines that match and help, and the gang's own drains.
-fn claims_on(pass: &mut Pass<'_>, row: &Row, key: KeyIx) -> Map<ValueIx, Offer> {
-    let mut pools: Vec<(Kind, PoolIx)> = Vec::new();
-    for part in credit::Part::ALL {
-        let kind = match part {
-            credit::Part::OwnBound | credit::Part::OwnCreating => Kind::Own,
-            credit::Part::Orphans | credit::Part::CreatingForAnyone => Kind::Nobodys,
-            credit::Part::Siblings => Kind::Siblings,
-        };
-        pools.extend(credit::unordered(pass, row, part).into_iter().map(|ix| (kind, ix)));
-    }
-    for ix in pass.fleet.pools.draining() {
-        let place = pass.fleet.place(*ix);
-        if let Place::Draining(Drain::For { cluster, stamp, .. }) = place
+pub(super) fn claims_on<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx) -> Offers {
+    let (View { fleet, row, .. }, mut census) = (view, Census::default());
+    Part::ALL.into_iter().for_each(|part| census.add_part(view, stock, key, part));
+    for ix in fleet.pools.draining() {
+        let class = fleet.class_of(*ix);
+        if let Place::Draining(Drain::For { cluster, stamp, .. }) = fleet.place_of(*ix)
             && (cluster, stamp) == (row.cluster, row.stamp)
+            && has(view.matches, class)
+            && fleet.classes.capacity(class).covers(&row.min_unit)
         {
-            pools.push((Kind::OwnDrain, *ix));
+            census.add(
+                view,
+                key,
+                Kind::OwnDrain,
+                (class, fleet.classes.get(class).capacity),
+                fleet.pools.size(*ix),
+            );
         }
     }
-    let mut offers: Map<ValueIx, Offer> = Map::default();
-    for (kind, ix) in pools {
-        let (class, free) = (pass.fleet.pools.get(ix).class, pass.free(ix));
-        if kind == Kind::OwnDrain && (free == 0 || !pass.matching.matches(row.profile, class)) {
-            continue;
-        }
-        let capacity = pass.fleet.classes.capacity(class);
-        let fits = kind == Kind::Own || capacity.covers(&row.min_unit);
-        if !fits || !capacity.reduces(&row.aggregate) {
-            continue;
-        }
-        if let Some(value) = pass.fleet.classes.domain(class, key) {
-            offers.entry(value).or_default().add(kind, capacity, free);
+    census.offers(view)
+}
+
+/// The best domain in which credit covers a gang. Such a one is better than any other, whatever is free.
+pub(super) fn served_in(symbols: &Symbols, offers: &Offers, row: &Row, key: KeyIx) -> Option<Domain> {
+    let served = offers.iter().filter(|(_, offer)| offer.credit.covers(&row.aggregate));
+    let rank =
+        |(value, offer): &(ValueIx, Offer)| (offer.rank(&row.aggregate), Reverse(symbols.value_text(*value)));
+    served.max_by(|a, b| rank(a).cmp(&rank(b))).map(|(value, _)| Domain { key, value: *value })
+}
+
+/// Where a gang goes with what is free now.
+pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: KeyIx) -> Choice {
+    let (deficit, symbols) = (&row.aggregate, pass.symbols);
+    let (sight, mut terrain) = terrain::borrow(pass, Wish::of(row), key);
+    for (value, offer) in &mut offers {
+        terrain.free(*value).into_iter().for_each(|free| offer.join(free));
+    }
+    let told =
+        |(value, offer): &(ValueIx, Offer)| Told { value: *value, per_mille: offer.total.per_mille(deficit) };
+    let candidates =
+        tell(symbols, &terrain.best_covered(deficit), &offers.iter().map(told).collect::<Best>());
+
+    let is_ours = |value| offers.binary_search_by_key(&value, |(value, _)| *value).is_ok();
+    let ours = offers.iter().map(|(value, offer)| (offer.rank(deficit), *value));
+    let all = ours.chain(terrain.best(deficit, is_ours));
+    let best = all.max_by_key(|(rank, value)| (*rank, Reverse(symbols.value_text(*value))));
+    terrain::give_back(pass, sight, terrain);
+    let satisfiable = best.is_some_and(|((satisfiable, ..), _)| satisfiable);
+    Choice { domain: best.map(|(_, value)| Domain { key, value }), satisfiable, candidates }
+}
+
+/// The best covered values, from the best by what is `free` and those where the gang has a claim on something. A claim only adds
+/// to what is free, so no other value can be among them.
+pub(super) fn tell(symbols: &Symbols, free: &[Told], ours: &[Told]) -> Best {
+    let mut best: Best =
+        free.iter().filter(|free| ours.iter().all(|own| own.value != free.value)).copied().collect();
+    for own in ours {
+        let text = |told: &Told| symbols.value_text(told.value);
+        let is_in_front = |other: &Told| {
+            own.per_mille.cmp(&other.per_mille).then_with(|| text(other).cmp(&text(own))).is_lt()
+        };
+        let place = best.iter().rposition(is_in_front).map_or(0, |last| last + 1);
+        if place < TOLD {
+            best.truncate(TOLD - 1);
+            best.insert(place, *own);
         }
     }
-    offers
+    best
 }

@@ -1,48 +1,72 @@
-//! How much else a row may want and take the same machines.
-
-use std::ops::Deref;
+//! What a row still lacks as it takes machine after machine, and how much else it might want and take the same ones.
 
 use smallvec::SmallVec;
 
 use crate::lanes::Lanes;
 
+/// One resource of a row on its way.
+#[derive(Debug, Clone, Copy)]
+struct Lane {
+    wanted: i64,
+    /// What the machines so far offer, up to the one that covers the lane.
+    taken: i64,
+    /// The same without the last of them.
+    before: i64,
+}
+
+/// What a row lacks.
+#[derive(Debug, Default)]
+pub(super) struct Gap {
+    lanes: Vec<Lane>,
+    /// How many are not covered.
+    open: usize,
+}
+
+impl Gap {
+    /// Begins anew, with nothing taken.
+    pub(super) fn reset(&mut self, wanted: &Lanes) {
+        self.lanes.clear();
+        self.lanes.extend(wanted.amounts().iter().map(|wanted| Lane {
+            wanted: *wanted,
+            taken: 0,
+            before: -1,
+        }));
+        self.open = wanted.positive().count();
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.open == 0
+    }
+
+    /// Takes a machine of this worth, by lane, if it lessens what is missing. Says whether it does.
+    pub(super) fn take(&mut self, worth: &[i64]) -> bool {
+        let mut helps = false;
+        for (lane, amount) in self.lanes.iter_mut().zip(worth) {
+            if lane.taken < lane.wanted && *amount > 0 {
+                helps = true;
+                (lane.before, lane.taken) = (lane.taken, lane.taken.saturating_add(*amount));
+                self.open -= usize::from(lane.taken >= lane.wanted);
+            }
+        }
+        helps
+    }
+
+    pub(super) fn missing(&self) -> Lanes {
+        self.lanes.iter().map(|lane| (lane.wanted - lane.taken).max(0)).collect()
+    }
+
+    /// `None`: the row is not covered.
+    pub(super) fn leeway(&self) -> Option<Leeway> {
+        self.is_closed().then(|| Leeway(self.lanes.iter().map(|lane| (lane.before, lane.taken)).collect()))
+    }
+}
+
 /// Bounds of what a row wants, by lane: more than the first amount, and at most the second. Along the machines that it takes,
-/// each lane is covered by the same one for all amounts between them.
+/// each lane is covered by the same one for all amounts between them, so the walk passes and takes the same ones.
 #[derive(Debug)]
 pub(crate) struct Leeway(SmallVec<[(i64, i64); 4]>);
 
 impl Leeway {
-    /// That of a row which wants so much, and takes so many machines of each of these capacities, in this order. `None`: they
-    /// do not cover it.
-    pub(crate) fn of(
-        wanted: &Lanes,
-        machines: impl Iterator<Item = (impl Deref<Target = Lanes>, usize)>,
-    ) -> Option<Self> {
-        // Nothing is covered before the first machine but what is not wanted.
-        let mut bounds: SmallVec<[_; 4]> =
-            wanted.amounts().iter().map(|amount| if *amount > 0 { (0, i64::MAX) } else { (-1, 0) }).collect();
-        let mut taken: SmallVec<[i64; 4]> = SmallVec::from_elem(0, bounds.len());
-        for (machine, number) in machines {
-            let number = i64::try_from(number).unwrap_or(i64::MAX);
-            let lanes = wanted.amounts().iter().zip(machine.amounts()).zip(bounds.iter_mut().zip(&mut taken));
-            for ((wanted, amount), ((more_than, at_most), taken)) in lanes {
-                let missing = *wanted - *taken;
-                if missing <= 0 || *amount <= 0 {
-                    continue;
-                }
-                let last = (missing - 1) / amount;
-                let with = |machines: i64| taken.saturating_add(amount.saturating_mul(machines));
-                *more_than = with(last.min(number));
-                if last < number {
-                    *at_most = with(last + 1);
-                }
-                *taken = with(number);
-            }
-        }
-        let is_covered = wanted.amounts().iter().zip(&taken).all(|(wanted, taken)| taken >= wanted);
-        is_covered.then_some(Self(bounds))
-    }
-
     /// Whether a row that wants so much takes the same machines.
     pub(crate) fn allows(&self, wanted: &Lanes) -> bool {
         let amounts = wanted.amounts();
@@ -60,14 +84,19 @@ mod tests {
     use super::*;
 
     fn lanes(amounts: &[i64]) -> Lanes {
-        Lanes::from(amounts)
+        amounts.iter().copied().collect()
+    }
+
+    fn leeway(wanted: &[i64], machines: &[&[i64]]) -> Option<Leeway> {
+        let mut gap = Gap::default();
+        gap.reset(&lanes(wanted));
+        assert!(machines.iter().all(|machine| gap.take(machine)));
+        gap.leeway()
     }
 
     #[test]
     fn a_row_takes_the_same_machines_while_each_lane_ends_at_the_same_one() {
-        let machines = [lanes(&[4, 16]), lanes(&[4, 16]), lanes(&[8])];
-        let one = machines.iter().map(|machine| (machine, 1));
-        let leeway = Leeway::of(&lanes(&[9, 17]), one).expect("it is covered");
+        let leeway = leeway(&[9, 17], &[&[4, 16], &[4, 16], &[8]]).expect("it is covered");
         for (wanted, allowed) in [
             (&[9, 17][..], true),
             (&[16, 32], true),
@@ -85,33 +114,15 @@ mod tests {
 
     #[test]
     fn what_is_not_covered_has_no_leeway() {
-        assert!(Leeway::of(&lanes(&[9, 17]), [(&lanes(&[8, 32]), 1)].into_iter()).is_none());
-        let no_machines = std::iter::empty::<(&Lanes, usize)>;
-        assert!(Leeway::of(&lanes(&[1]), no_machines()).is_none());
-        let nothing = Leeway::of(&lanes(&[]), no_machines()).expect("nothing is covered by nothing");
+        assert!(leeway(&[9, 17], &[&[8, 32]]).is_none());
+        assert!(leeway(&[1], &[]).is_none());
+        let nothing = leeway(&[], &[]).expect("nothing is covered by nothing");
         assert!(nothing.allows(&lanes(&[0])) && !nothing.allows(&lanes(&[1])));
     }
 
     #[test]
     fn amounts_at_the_end_of_the_number_range_are_covered_in_sum() {
-        let machines = [(&lanes(&[i64::MAX - 1]), 1), (&lanes(&[i64::MAX]), 1)];
-        let leeway = Leeway::of(&lanes(&[i64::MAX]), machines.into_iter()).expect("it is covered");
+        let leeway = leeway(&[i64::MAX], &[&[i64::MAX - 1], &[i64::MAX]]).expect("it is covered");
         assert!(leeway.allows(&lanes(&[i64::MAX])) && !leeway.allows(&lanes(&[i64::MAX - 1])));
-    }
-
-    #[test]
-    fn machines_of_one_capacity_count_as_if_each_came_alone() {
-        let sizes = [lanes(&[3, 0, 5]), lanes(&[7, 2]), lanes(&[0, 0, 1])];
-        for number in 0..400usize {
-            let digits = [number % 5, number / 5 % 5, number / 25 % 4, number / 100];
-            let together: Vec<(&Lanes, usize)> = sizes.iter().zip(digits).collect();
-            let alone = || together.iter().flat_map(|(size, number)| vec![(*size, 1); *number]);
-            for wanted in [[10, 2, 8], [1, 0, 0], [12, 4, 20], [0, 0, 7]] {
-                let wanted = lanes(&wanted);
-                let [one, all] =
-                    [Leeway::of(&wanted, alone()), Leeway::of(&wanted, together.iter().copied())];
-                assert_eq!(one.map(|one| one.0), all.map(|all| all.0), "{wanted:?} {together:?}");
-            }
-        }
     }
 }

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use super::queue::Order;
 use super::spread::Key as SpreadKey;
-use super::terrain::{Moment, Sight, Terrain};
+use super::terrain::{Sight, Terrain};
 use crate::class::ClassIx;
 use crate::cost::{AcquireKey, acquire_key};
 use crate::demand::Row;
 use crate::intern::Map;
 use crate::lanes::LaneSet;
 use crate::matching::Serial;
-use crate::members::{PoolIx, Pools};
 use crate::pass::{Pass, Tier};
+use crate::pools::{PoolIx, Pools};
 
 /// How many notes are kept for terrains that did not read them yet.
 const NOTES: usize = 1 << 16;
@@ -32,8 +32,6 @@ pub(crate) struct Lookout {
     notes: Vec<ClassIx>,
     /// How many notes were dropped.
     dropped: u64,
-    /// How many terrains there ever were.
-    surveys: u64,
 }
 
 /// The classes that match a profile.
@@ -46,17 +44,6 @@ pub(super) struct Matched<K> {
 }
 
 impl Lookout {
-    /// Forgets everything.
-    pub(crate) fn forget(&mut self) {
-        *self = Self { surveys: self.surveys, ..Self::default() };
-    }
-
-    /// The first moment of a new terrain.
-    pub(super) fn next_terrain(&mut self) -> Moment {
-        self.surveys += 1;
-        Moment::first_of(self.surveys)
-    }
-
     /// Notes that machines of a pool are in other hands than before, if they are for the taking.
     pub(crate) fn note(&mut self, pools: &Pools, ix: PoolIx) {
         let pool = pools.get(ix);

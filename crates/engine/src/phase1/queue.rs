@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use crate::class::ClassIx;
 use crate::intern::Map;
-use crate::members::{PoolIx, Slot};
 use crate::pass::{Pass, Step, Tier};
+use crate::pools::{PoolIx, Slot};
 
 /// Classes, those of equal keys together. They say in which order free machines are taken, not whether there are any.
 #[derive(Debug)]

@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use super::Work;
 use super::lookout::{self, Matched};
 use super::queue::{Aside, Order, Queue};
+use crate::bits::has;
 use crate::class::ClassIx;
 use crate::cost::AcquireKey;
 use crate::demand::Row;
 use crate::intern::{Map, Set, ValueIx};
-use crate::lanes::LaneSet;
+use crate::lanes::{LaneSet, Lanes};
 use crate::matching::SpreadRule;
-use crate::members::Slot;
 use crate::pass::{Pass, Tier};
+use crate::pools::Slot;
 
 /// How a Need's machines lie in the domains of every rule.
 #[derive(Debug)]
@@ -106,7 +106,7 @@ fn free_universe(pass: &Pass<'_>, row: &Row) -> Universe {
         .copied()
         .filter(|class| {
             let class = classes.get(*class);
-            class.supply.is_free() && class.traits.capacity.covers(&row.min_unit)
+            class.supply.is_free() && classes.amounts(class.capacity).covers(&row.min_unit)
         })
         .collect();
     let domains = |rule: &SpreadRule| {
@@ -121,10 +121,12 @@ fn free_universe(pass: &Pass<'_>, row: &Row) -> Universe {
 /// The classes with a machine that could serve the Need and is bound to its cluster or being created for it, claimed
 /// or not.
 fn home(pass: &Pass<'_>, row: &Row) -> impl Iterator<Item = ClassIx> {
-    let (pools, classes) = (&pass.fleet.pools, &pass.fleet.classes);
-    let all = pools.bound(row.cluster).iter().chain(pools.own_creating(row.cluster, row.stamp));
-    all.map(|ix| pools.get(*ix).class).filter(|class| {
-        pass.matching.matches(row.profile, *class) && classes.capacity(*class).covers(&row.min_unit)
+    let (rosters, matches) = (&pass.fleet.rosters, pass.matching.bits(row.profile));
+    let members = rosters.of(row.cluster).iter().filter(move |member| has(matches, member.class));
+    members.filter_map(move |member| {
+        let terms = rosters.terms(member);
+        let is_large = pass.fleet.classes.amounts(terms.capacity).covers(&row.min_unit);
+        (is_large && (!terms.creating || member.stamp == row.stamp)).then_some(member.class)
     })
 }
 
@@ -133,12 +135,9 @@ pub(crate) type Key = (AcquireKey, SmallVec<[Option<Arc<str>>; 1]>);
 
 /// Claims free machines one by one, each the first that the spread allows, until the Need is covered or nothing goes.
 /// Gives them in the order taken.
-pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, work: &mut Work) -> Vec<Slot> {
+pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, credited: &[Slot], remaining: &mut Lanes) -> Vec<Slot> {
     let mut taken = Vec::new();
-    if work.remaining.is_zero() {
-        return taken;
-    }
-    let mut spread = Spread::of(pass, row, work.credited.iter().copied());
+    let mut spread = Spread::of(pass, row, credited.iter().copied());
     let requested = pass.symbols.dimensions.extended_in(&row.aggregate, &row.min_unit);
     let key = (row.profile, requested);
     let known = pass.spread_candidates.remove(&key);
@@ -151,16 +150,16 @@ pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, work: &mut Work) -> Vec<Sl
         Some((tier, (cost, texts(pass, row, pass.fleet.class_of(pool)))))
     });
     let mut aside = Aside::default();
-    while !work.remaining.is_zero() {
+    while !remaining.is_zero() {
         let allows = |pass: &Pass<'_>, class: ClassIx| spread.allows(pass, class);
         let helps = |pass: &Pass<'_>, class: ClassIx| {
             let capacity = pass.fleet.classes.capacity(class);
-            capacity.covers(&row.min_unit) && row.worth(capacity).reduces(&work.remaining)
+            capacity.covers(&row.min_unit) && row.worth(capacity).reduces(remaining)
         };
         let Some(slot) = candidates.first(pass, allows, helps, &mut aside) else { break };
         pass.claim(slot);
         spread.add(pass, pass.fleet.class(slot), false);
-        work.remaining.subtract(&row.worth(pass.fleet.capacity(slot)));
+        remaining.subtract(&row.worth(pass.fleet.capacity(slot)));
         taken.push(slot);
     }
     candidates.take_back(aside);

@@ -4,20 +4,19 @@
 //! the first domain of the best look. Claims are noted in the pass; a terrain catches up when it is used again.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
-use std::ops::Bound;
+use std::collections::BTreeSet;
 
 use smallvec::SmallVec;
 
-use super::gang::{Offer, Rank};
+use super::gang::{Best, Offer, Rank, TOLD, Told};
 use crate::class::ClassIx;
 use crate::cost::{AcquireKey, acquire_key};
 use crate::demand::Row;
 use crate::intern::{KeyIx, Map, ValueIx};
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::{ProfileIx, Serial};
-use crate::members::PoolIx;
 use crate::pass::{Pass, Tier};
+use crate::pools::PoolIx;
 
 /// What tells terrains apart: the profile, the floor, and the lanes in which machines are to help.
 pub(super) type Sight = (Serial, Lanes, LaneSet);
@@ -34,34 +33,10 @@ impl<'w> Wish<'w> {
     pub(super) fn of(row: &'w Row) -> Self {
         Self { profile: row.profile, min_unit: &row.min_unit, aggregate: &row.aggregate }
     }
-
-    /// Whether one of the same profile sees the same terrain.
-    pub(super) fn sees(self, (_, min_unit, lanes): &Sight) -> bool {
-        self.min_unit == min_unit && self.aggregate.positive().eq(lanes.iter().copied())
-    }
 }
 
 /// For how many deficits views are kept.
 const VIEWS: usize = 256;
-
-/// A state of a terrain. It is another one whenever some domain looks otherwise than before, and those of different
-/// terrains are different. The default is before all others.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub(crate) struct Moment(u64);
-
-impl Moment {
-    /// Between the first moments of two terrains.
-    const APART: u64 = 1 << 32;
-
-    /// The first one of the terrain with this number, from 1 on.
-    pub(super) fn first_of(terrain: u64) -> Self {
-        Self(terrain * Self::APART)
-    }
-
-    fn next(self) -> Self {
-        Self(self.0 + 1)
-    }
-}
 
 /// One domain.
 #[derive(Debug)]
@@ -69,8 +44,6 @@ struct Domain {
     value: ValueIx,
     classes: SmallVec<[ClassIx; 2]>,
     look: usize,
-    /// It looks like this since then.
-    since: Moment,
 }
 
 /// Domains that offer the same.
@@ -95,25 +68,9 @@ struct View {
 #[derive(Debug, Default)]
 struct Views {
     of_looks: Vec<View>,
-    /// The first domains by coverage.
-    covered: Vec<Covered>,
-    /// Those are all.
-    complete: bool,
-    /// They are the first since then.
-    covered_since: Moment,
-    /// They were found to be the first then.
-    covered_at: Moment,
-    /// Looks were looked at then.
-    seen: Moment,
-}
-
-/// A domain in the order of coverage.
-#[derive(Debug)]
-struct Covered {
-    per_mille: u16,
-    at: usize,
-    /// It and those in front of it are the first since then.
-    since: Moment,
+    best_covered: Best,
+    /// After how many changes of the terrain they were made.
+    as_of: u64,
 }
 
 /// All domains of one sight.
@@ -130,7 +87,8 @@ pub(crate) struct Terrain {
     unused: Vec<usize>,
     ages: u64,
     views: Map<Lanes, Views>,
-    now: Moment,
+    /// How often some domain came to look otherwise.
+    changes: u64,
     /// How many of the notes were read.
     read: u64,
 }
@@ -162,16 +120,15 @@ fn domain(pass: &Pass<'_>, wish: Wish<'_>, key: KeyIx, class: ClassIx) -> Option
 
 impl Terrain {
     fn survey(pass: &mut Pass<'_>, wish: Wish<'_>, key: KeyIx) -> Self {
-        let now = pass.lookout.next_terrain();
         let classes = pass.matching.classes(wish.profile);
-        let mut terrain = Self { read: pass.lookout.noted(), seen: classes.len(), now, ..Self::default() };
+        let mut terrain = Self { read: pass.lookout.noted(), seen: classes.len(), ..Self::default() };
         let mut found: Map<ValueIx, SmallVec<[ClassIx; 2]>> = Map::default();
         for class in classes {
             if let Some(value) = domain(pass, wish, key, *class) {
                 found.entry(value).or_default().push(*class);
             }
         }
-        let domain = |(value, classes)| Domain { value, classes, look: usize::MAX, since: now };
+        let domain = |(value, classes)| Domain { value, classes, look: usize::MAX };
         terrain.domains = found.into_iter().map(domain).collect();
         terrain.domains.sort_unstable_by_key(|domain| pass.symbols.value_text(domain.value));
         for position in 0..terrain.domains.len() {
@@ -228,29 +185,19 @@ impl Terrain {
                 self.by_offer.remove(&look.offer);
                 self.unused.push(before);
             }
-            self.change(position);
+            self.changes += 1;
         }
         self.domains[position].look = usize::MAX;
         if offer.count == 0 {
             return;
         }
-        self.change(position);
+        self.changes += 1;
         let look = match self.by_offer.get(&offer) {
             Some(look) => *look,
             None => self.open(offer),
         };
         self.domains[position].look = look;
         self.looks[look].domains.insert(position);
-    }
-
-    fn change(&mut self, position: usize) {
-        self.now = self.now.next();
-        self.domains[position].since = self.now;
-    }
-
-    /// The present moment.
-    pub(super) fn moment(&self) -> Moment {
-        self.now
     }
 
     fn open(&mut self, offer: Offer) -> usize {
@@ -276,13 +223,13 @@ impl Terrain {
         self.looks.get(domain.look).map(|look| &look.offer)
     }
 
-    /// Makes ready to compare for a deficit. Call it before any comparison with that deficit.
-    pub(super) fn prepare(&mut self, deficit: &Lanes) {
+    /// Brings the views for a deficit up to date.
+    fn prepare(&mut self, deficit: &Lanes) {
         if self.views.len() > VIEWS {
             self.views.clear();
         }
-        let Views { of_looks: views, seen, .. } = self.views.entry(deficit.clone()).or_default();
-        if std::mem::replace(seen, self.now) == self.now {
+        let Views { of_looks: views, best_covered, as_of } = self.views.entry(deficit.clone()).or_default();
+        if std::mem::replace(as_of, self.changes) == self.changes {
             return;
         }
         let view = |look: &Look| View {
@@ -290,106 +237,46 @@ impl Terrain {
             rank: look.offer.rank(deficit),
             per_mille: look.offer.total.per_mille(deficit),
         };
+        let mut first: SmallVec<[(Reverse<u16>, usize); TOLD]> = SmallVec::new();
         for (place, look) in self.looks.iter().enumerate() {
             match views.get_mut(place) {
                 Some(known) if known.age == look.age => {}
                 Some(known) => *known = view(look),
                 None => views.push(view(look)),
             }
-        }
-    }
-
-    fn views(&self, deficit: &Lanes) -> impl Iterator<Item = (&Look, &View)> {
-        let views = self.views.get(deficit).map_or(&[][..], |views| &views.of_looks);
-        self.looks.iter().zip(views).filter(|(look, _)| !look.domains.is_empty())
-    }
-
-    /// The best domain but for those left out, with what it offers.
-    pub(super) fn best(
-        &self,
-        deficit: &Lanes,
-        left_out: &Map<ValueIx, Offer>,
-    ) -> Option<(&Rank, ValueIx, &Offer)> {
-        let mut best: Option<(&Rank, Reverse<usize>, &Offer)> = None;
-        for (look, view) in self.views(deficit) {
-            if best.as_ref().is_some_and(|(rank, ..)| *rank > &view.rank) {
-                continue;
-            }
-            let first = look.domains.iter().find(|at| !left_out.contains_key(&self.domains[**at].value));
-            if let Some(first) = first {
-                let candidate = (&view.rank, Reverse(*first), &look.offer);
-                if best.as_ref().is_none_or(|best| (best.0, best.1) < (candidate.0, candidate.1)) {
-                    best = Some(candidate);
+            for covered in look.domains.iter().map(|at| (Reverse(views[place].per_mille), *at)) {
+                if first.get(TOLD - 1).is_some_and(|last| *last < covered) {
+                    break;
                 }
+                first.truncate(TOLD - 1);
+                first.insert(first.partition_point(|other| *other < covered), covered);
             }
         }
-        best.map(|(rank, at, offer)| (rank, self.domains[at.0].value, offer))
+        let told = |(Reverse(per_mille), at): (_, usize)| Told { value: self.domains[at].value, per_mille };
+        *best_covered = first.into_iter().map(told).collect();
     }
 
-    /// The best covered domains but for those left out, at most so many.
-    pub(super) fn best_covered(
+    /// The best domain for a deficit, but for those left out.
+    pub(super) fn best(
         &mut self,
         deficit: &Lanes,
-        left_out: &[ValueIx],
-        most: usize,
-    ) -> impl Iterator<Item = (ValueIx, u16, &Offer)> {
-        self.find_covered(deficit, most + left_out.len());
-        let covered = self.views.get(deficit).map_or(&[][..], |views| &views.covered);
-        let told = covered.iter().filter_map(|Covered { per_mille, at, .. }| {
-            let domain = &self.domains[*at];
-            let look = self.looks.get(domain.look)?;
-            (!left_out.contains(&domain.value)).then_some((domain.value, *per_mille, &look.offer))
-        });
-        told.take(most)
-    }
-
-    /// Whether what a gang is told of the best covered domains, its own ones among them, is what it was told then.
-    pub(super) fn is_as_of(&mut self, moment: Moment, deficit: &Lanes, own: &[ValueIx], most: usize) -> bool {
-        self.find_covered(deficit, most + own.len());
-        let Some(Views { covered, covered_since, .. }) = self.views.get(deficit) else { return false };
-        // It is told of its own ones in any case, and of so many others.
-        let mut others = covered.iter().filter(|covered| !own.contains(&self.domains[covered.at].value));
-        let since = others.nth(most.saturating_sub(1)).map_or(*covered_since, |last| last.since);
-        let is_same = |value| self.of_value.get(value).is_none_or(|at| self.domains[*at].since <= moment);
-        since <= moment && own.iter().all(is_same)
-    }
-
-    /// Finds the first domains by coverage, at least so many, unless they are known or nothing is ready for this deficit.
-    fn find_covered(&mut self, deficit: &Lanes, most: usize) {
-        let Some(known) = self.views.get(deficit) else { return };
-        if known.covered_at == self.now && (known.complete || known.covered.len() >= most) {
-            return;
-        }
-        let most = most.max(known.covered.len());
-        let heads = self.views(deficit).filter_map(|(look, view)| {
-            let first = *look.domains.first()?;
-            Some((view.per_mille, Reverse(first)))
-        });
-        let mut heads: BinaryHeap<_> = heads.collect();
-        let mut covered: Vec<Covered> = Vec::with_capacity(most);
-        let mut before = known.covered.iter();
-        while covered.len() < most
-            && let Some((per_mille, Reverse(at))) = heads.pop()
-        {
-            // Behind the first that is another one, all are.
-            let same = before.next().filter(|before| (before.per_mille, before.at) == (per_mille, at));
-            if same.is_none() {
-                before = [].iter();
+        is_left_out: impl Fn(ValueIx) -> bool,
+    ) -> Option<(Rank, ValueIx)> {
+        self.prepare(deficit);
+        let mut best: Option<(&Rank, Reverse<usize>)> = None;
+        for (look, view) in self.looks.iter().zip(&self.views[deficit].of_looks) {
+            if best.is_none_or(|(rank, _)| *rank <= view.rank) {
+                let first = look.domains.iter().find(|at| !is_left_out(self.domains[**at].value));
+                best = best.max(first.map(|first| (&view.rank, Reverse(*first))));
             }
-            covered.push(Covered { per_mille, at, since: same.map_or(self.now, |same| same.since) });
-            let look = &self.looks[self.domains[at].look];
-            let rest = look.domains.range((Bound::Excluded(at), Bound::Unbounded)).next();
-            heads.extend(rest.map(|next| (per_mille, Reverse(*next))));
         }
-        let (complete, now) = (heads.is_empty(), self.now);
-        let stays = complete == known.complete
-            && covered.len() == known.covered.len()
-            && covered.last().map(|last| last.since) == known.covered.last().map(|last| last.since);
-        let covered_since = if stays { known.covered_since } else { now };
-        if let Some(views) = self.views.get_mut(deficit) {
-            (views.covered, views.complete) = (covered, complete);
-            (views.covered_since, views.covered_at) = (covered_since, now);
-        }
+        best.map(|(rank, Reverse(at))| (*rank, self.domains[at].value))
+    }
+
+    /// The domains that cover most of a deficit.
+    pub(super) fn best_covered(&mut self, deficit: &Lanes) -> Best {
+        self.prepare(deficit);
+        self.views[deficit].best_covered.clone()
     }
 
     /// The free pools of a domain in the order of acquisition, those of some tiers.
@@ -435,7 +322,7 @@ mod tests {
         let mut terrain = Terrain::default();
         for (asked, kept) in (1..=VIEWS + 1).chain(1..3).enumerate() {
             let size = [(bigfleet_types::ResourceName::new("cpu"), 1 + i64::try_from(asked).unwrap_or(0))];
-            terrain.prepare(&dimensions.lanes(&bigfleet_types::Resources::from_amounts(size)));
+            terrain.best_covered(&dimensions.lanes(&bigfleet_types::Resources::from_amounts(size)));
             assert_eq!(terrain.views.len(), kept);
         }
     }

@@ -2,8 +2,8 @@
 
 use crate::demand::Row;
 use crate::lanes::{Lanes, Sum};
-use crate::members::Slot;
 use crate::pass::Pass;
+use crate::pools::Slot;
 
 /// Removes from `taken` each machine, last taken first, without which the rest still covers what was missing. Gives
 /// the removed ones.

@@ -3,11 +3,11 @@
 use super::{Taken, Victims, drains, score};
 use crate::demand::Row;
 use crate::lanes::Lanes;
-use crate::members::Slot;
 use crate::pass::{Domain, Pass};
 use crate::phase1::Outcome;
 use crate::place::Place;
 use crate::policy::Policy;
+use crate::pools::Slot;
 
 /// The victims that one row had to pick from.
 pub(crate) struct Again {
@@ -38,7 +38,7 @@ impl Again {
         let mut deficit = if moves { row.aggregate.clone() } else { outcome.residual.clone() };
         let have = if moves { outcome.reserved() } else { outcome.drains() };
         have.iter().for_each(|slot| deficit.subtract(&row.worth(pass.fleet.capacity(*slot))));
-        Self { victims: Victims::below(pass, row.need.profile.priority(), heard), taken, domain, deficit }
+        Self { victims: Victims::of(pass, [row].into_iter(), heard), taken, domain, deficit }
     }
 
     /// Whom the row would preempt without these machines.
@@ -75,14 +75,14 @@ pub(crate) fn may_count_on(row: &Row, is_gang: bool, place: Place) -> bool {
 
 /// How good a victim a machine of this effective priority is.
 pub(crate) fn score_of(pass: &Pass<'_>, slot: Slot, row: &Row, priority: i32, policy: &Policy) -> i128 {
-    match pass.fleet.place(pass.fleet.pool(slot)) {
-        Place::Bound(binding) => score::score(
+    match pass.fleet.binding(slot) {
+        Some(binding) => score::score(
             &policy.victims,
             row.need.profile.priority(),
             priority,
             binding.interruption,
             binding.reclamation,
         ),
-        _ => 0,
+        None => 0,
     }
 }

@@ -2,10 +2,10 @@
 
 use crate::demand::Row;
 use crate::lanes::Lanes;
-use crate::members::{PoolIx, Slot};
 use crate::pass::{Pass, Step};
 use crate::phase1::Outcome;
 use crate::place::{Drain, Place};
+use crate::pools::{PoolIx, Slot};
 
 /// Whose drains come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +41,7 @@ pub(super) fn count_on(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome, defici
         let pool = pass.fleet.pools.get(*ix);
         let inside = domain.is_none_or(|domain| domain.has(&pass.fleet.classes, pool.class));
         if let (Some(part), true) =
-            (part(row, is_gang, pass.fleet.place(*ix)), inside && super::suits(pass, row, pool.class))
+            (part(row, is_gang, pass.fleet.place_of(*ix)), inside && super::suits(pass, row, pool.class))
         {
             pools.push((part, *ix));
         }

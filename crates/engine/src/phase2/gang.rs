@@ -8,11 +8,11 @@ use crate::demand::Row;
 use crate::intern::{ClusterIx, KeyIx, Map, ValueIx};
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;
-use crate::members::{PoolIx, Slot};
 use crate::pass::{Domain, Pass};
 use crate::phase1::Outcome;
 use crate::place::{Place, PlaceIx};
 use crate::policy::Policy;
+use crate::pools::{PoolIx, Slot};
 
 /// A domain that preemption would complete.
 struct Move {
@@ -89,8 +89,8 @@ impl Hopeless {
 /// Whether no machine is bound, being created or draining for the gang.
 fn has_nothing(pass: &Pass<'_>, row: &Row) -> bool {
     let pools = &pass.fleet.pools;
-    let drains = |ix: &PoolIx| drains::part(row, true, pass.fleet.place(*ix)) == Some(drains::Part::Own);
-    !pools.is_stamped(row.stamp) && !pools.draining().iter().any(drains)
+    let drains = |ix: &PoolIx| drains::part(row, true, pass.fleet.place_of(*ix)) == Some(drains::Part::Own);
+    !pass.fleet.rosters.is_stamped(row.stamp) && !pools.draining().any(drains)
 }
 
 fn best_move(
@@ -126,10 +126,9 @@ fn best_move(
 fn had(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &Taken) -> Map<ValueIx, Vec<Slot>> {
     let fleet = pass.fleet;
     let mut had: Map<ValueIx, Vec<Slot>> = Map::default();
-    let mut look = |ix: PoolIx, is_free: &dyn Fn(Slot) -> bool| {
-        let pool = fleet.pools.get(ix);
-        if let Some(value) = fleet.classes.domain(pool.class, key) {
-            let free = pool.members().iter().copied().filter(|slot| is_free(*slot) && !taken.has(*slot));
+    let mut look = |class: ClassIx, slots: &[Slot], is_free: &dyn Fn(Slot) -> bool| {
+        if let Some(value) = fleet.classes.domain(class, key) {
+            let free = slots.iter().copied().filter(|slot| is_free(*slot) && !taken.has(*slot));
             had.entry(value).or_default().extend(free);
         }
     };
@@ -139,32 +138,24 @@ fn had(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &Taken) -> Map<ValueIx, Ve
         let by = pass.claimant(slot).map(|by| by.precedence);
         by.is_none_or(|by| by > row.precedence)
     };
-    let matches = |class: ClassIx| pass.matching.matches(row.profile, class);
-    for ix in fleet.pools.bound(row.cluster) {
-        let pool = fleet.pools.get(*ix);
-        let Place::Bound(binding) = fleet.place(*ix) else { continue };
-        let usable = binding.stamp == row.stamp || suits(pass, row, pool.class);
-        if binding.creditable && usable && matches(pool.class) {
-            look(*ix, &outranked);
-        }
-    }
-    for ix in fleet.pools.own_creating(row.cluster, row.stamp) {
-        let pool = fleet.pools.get(*ix);
-        if fleet.place(*ix).is_creditable() && matches(pool.class) {
-            look(*ix, &outranked);
+    for member in fleet.rosters.of(row.cluster) {
+        let terms = fleet.rosters.terms(member);
+        let usable = member.stamp == row.stamp || !terms.creating && suits(pass, row, member.class);
+        if terms.creditable && usable && pass.matching.matches(row.profile, member.class) {
+            look(member.class, &[member.slot], &outranked);
         }
     }
     for class in pass.matching.classes(row.profile).iter().filter(|class| suits(pass, row, **class)) {
         for place in [PlaceIx::IDLE, PlaceIx::SPECULATIVE] {
             if let Some(ix) = fleet.pools.find(*class, place) {
-                look(ix, &unclaimed);
+                look(*class, fleet.pools.get(ix).members(), &unclaimed);
             }
         }
     }
     for ix in fleet.pools.draining() {
         let pool = fleet.pools.get(*ix);
-        if suits(pass, row, pool.class) && drains::part(row, true, fleet.place(*ix)).is_some() {
-            look(*ix, &unclaimed);
+        if suits(pass, row, pool.class) && drains::part(row, true, fleet.place_of(*ix)).is_some() {
+            look(pool.class, pool.members(), &unclaimed);
         }
     }
     had
@@ -180,16 +171,14 @@ fn carry_out(
     taken: &mut Taken,
 ) {
     for slot in &to.have {
-        if matches!(pass.fleet.place(pass.fleet.pool(*slot)), Place::Draining(_)) {
+        if matches!(pass.fleet.place(*slot), Some(Place::Draining(_))) {
             pass.claim(*slot);
         }
     }
     taken.reserved.extend(&to.have);
     outcome.relief_mut().reserved = to.have;
     victims.take(pass, &to.victims, taken);
-    let given_up = std::mem::take(&mut outcome.acquired);
-    given_up.iter().for_each(|slot| pass.unclaim(*slot));
-    outcome.relief_mut().given_up = given_up;
+    outcome.acquired.drain(..).for_each(|slot| pass.unclaim(slot));
     outcome.residual = row.aggregate.clone();
     outcome
         .credited

@@ -13,9 +13,9 @@ use crate::class::ClassIx;
 use crate::demand::Row;
 use crate::intern::{ClusterIx, Map, ValueIx};
 use crate::lanes::Lanes;
-use crate::members::Slot;
 use crate::pass::Pass;
 use crate::phase1::Spread;
+use crate::pools::Slot;
 
 /// Where a class lies, by rule of the spread.
 pub(super) type Domains = SmallVec<[Option<ValueIx>; 1]>;

@@ -1,6 +1,7 @@
 //! Who may be preempted: machines of other clusters that matter less, in heaps of equals.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use bigfleet_types::StampedPenalty;
 
@@ -12,11 +13,12 @@ use crate::demand::Row;
 use crate::intern::{ClusterIx, Map, ValueIx};
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::ProfileIx;
-use crate::members::Slot;
 use crate::pass::{Domain, Pass};
 use crate::phase1::{Outcome, Spread, trim};
-use crate::place::Place;
+use crate::place::Binding;
 use crate::policy::Policy;
+use crate::pools::Slot;
+use crate::roster::Member;
 
 /// What makes victims equal, but for the id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -61,21 +63,33 @@ pub(super) struct Victims {
 }
 
 impl Victims {
-    /// Finds every machine that a Need of priority `highest` might preempt.
-    pub(super) fn below(pass: &Pass<'_>, highest: i32, heard: &[bool]) -> Self {
-        let mut by_kind: Map<Kind, Vec<Slot>> = Map::default();
-        for (ix, pool) in pass.fleet.pools.all() {
-            let Place::Bound(binding) = pass.fleet.place(ix) else { continue };
-            let spoken = heard[binding.cluster.at()];
-            // A machine that lost its stamps is nobody's prey before its cluster has spoken.
-            if !binding.preemptible || binding.priority >= highest || !(binding.attributed || spoken) {
-                continue;
+    /// Finds every machine that one of these rows might preempt. Looks only at clusters that have one of a class that matches,
+    /// stamped with a lower priority.
+    pub(super) fn of<'r>(pass: &Pass<'_>, rows: impl Iterator<Item = &'r Row>, heard: &[bool]) -> Self {
+        let fleet = pass.fleet;
+        let priorities: Map<ProfileIx, i32> =
+            rows.map(|row| (row.profile, row.need.profile.priority())).collect();
+        let mut highest: Map<ClassIx, i32> = Map::default();
+        for (profile, priority) in priorities {
+            let has_prey = |class: &&ClassIx| fleet.rosters.tenants.below(**class, priority).next().is_some();
+            for class in pass.matching.classes(profile).iter().filter(has_prey) {
+                highest.entry(*class).and_modify(|other| *other = priority.max(*other)).or_insert(priority);
             }
-            for slot in pool.members() {
-                let claiming = pass.claimant(*slot).map(|row| row.need.profile.priority());
+        }
+        let tenants =
+            highest.iter().flat_map(|(class, priority)| fleet.rosters.tenants.below(*class, *priority));
+        let mut by_kind: Map<Kind, Vec<Slot>> = Map::default();
+        for cluster in tenants.collect::<BTreeSet<_>>() {
+            let spoken = heard[cluster.at()];
+            for Member { slot, class, .. } in fleet.rosters.of(cluster) {
+                let Some(highest) = highest.get(class).copied() else { continue };
+                // A machine that lost its stamps is nobody's prey before its cluster has spoken.
+                let is_prey = |binding: &Binding| binding.preemptible && (binding.attributed || spoken);
+                let Some(binding) = fleet.binding(*slot).filter(is_prey) else { continue };
+                let claiming = pass.claimant(*slot).map(|row| row.precedence.0.0);
                 let kind = Kind {
-                    class: pool.class,
-                    cluster: binding.cluster,
+                    class: *class,
+                    cluster,
                     priority: claiming.map_or(binding.priority, |claiming| claiming.max(binding.priority)),
                     interruption: binding.interruption,
                     reclamation: binding.reclamation,
@@ -87,7 +101,7 @@ impl Victims {
             }
         }
         let heaps = by_kind.into_iter().map(|(kind, mut slots)| {
-            // Pools that differ only in stamps that do not matter here come together.
+            // Lines that differ only in stamps that do not matter here come together.
             slots.sort_by_key(|slot| pass.fleet.rank(*slot));
             Heap { kind, slots, next: 0 }
         });
@@ -219,10 +233,7 @@ impl Victims {
 
 /// The stamped priority or, if higher, that of the row that claims the machine.
 pub(crate) fn effective_priority(pass: &Pass<'_>, slot: Slot, claiming: Option<&Row>) -> i32 {
-    let stamped = match pass.fleet.place(pass.fleet.pool(slot)) {
-        Place::Bound(binding) => binding.priority,
-        _ => 0,
-    };
+    let stamped = pass.fleet.binding(slot).map_or(0, |binding| binding.priority);
     let claiming = claiming.map(|row| row.need.profile.priority());
     claiming.map_or(stamped, |claiming| claiming.max(stamped))
 }

@@ -7,9 +7,9 @@ use bigfleet_types::UnixNanos;
 
 use crate::fleet::Fleet;
 use crate::intern::Map;
-use crate::members::Slot;
-use crate::place::Place;
+use crate::place::{Place, PlaceIx};
 use crate::policy::Policy;
+use crate::pools::Slot;
 
 /// The ends of all holds.
 #[derive(Debug, Default)]
@@ -20,19 +20,19 @@ pub(crate) struct Holds {
 
 /// Since when a machine is Idle and how long it is held; `None`: it is no Idle machine that may go, or is held for ever.
 pub(super) fn hold(fleet: &Fleet, slot: Slot, policy: &Policy) -> Option<(UnixNanos, Duration)> {
-    let pool = fleet.known_pool(slot)?;
-    if !fleet.releasable(slot) || !matches!(fleet.place(pool), Place::Idle | Place::Held) {
+    if !fleet.releasable(slot) || !matches!(fleet.place(slot)?, Place::Idle | Place::Held) {
         return None;
     }
-    Some((fleet.idle_since(slot)?, policy.idle_hold(fleet.capacity_type(pool))?))
+    Some((fleet.idle_since(slot)?, policy.idle_hold(fleet.capacity_type(slot))?))
 }
 
 impl Holds {
     /// Looks at all machines.
     pub(crate) fn start_over(&mut self, fleet: &Fleet, policy: &Policy) {
-        let idle = fleet.pools.all().filter(|(ix, _)| matches!(fleet.place(*ix), Place::Idle | Place::Held));
-        let held = idle.filter(|(ix, _)| policy.idle_hold(fleet.capacity_type(*ix)).is_some());
-        let slots = held.flat_map(|(_, pool)| pool.members().iter().copied());
+        let idle = fleet.pools.all().filter(|pool| matches!(pool.place, PlaceIx::IDLE | PlaceIx::HELD));
+        let held = idle
+            .filter(|pool| policy.idle_hold(fleet.classes.get(pool.class).traits.capacity_type).is_some());
+        let slots = held.flat_map(|pool| pool.members().iter().copied());
         let end = |slot| hold(fleet, slot, policy).map(|(since, hold)| (since.after(hold), slot));
         let ends: Vec<(UnixNanos, Slot)> = slots.filter_map(end).collect();
         self.of = ends.iter().map(|(end, slot)| (*slot, *end)).collect();

@@ -20,10 +20,11 @@ fn a_served_need_has_no_turn_when_a_neighbour_comes() {
     assert_eq!(effort(&mut engine, 0), (2, 3));
     assert_eq!(effort(&mut engine, 1), (0, 0), "nothing happened");
     engine.apply(demand("a", &[rests, nothing, gpu_need(5, 1).group("new")]));
-    assert_eq!(effort(&mut engine, 2), (1, 0));
+    // The new one looks once at each machine of its cluster.
+    assert_eq!(effort(&mut engine, 2), (1, 3));
     engine.apply(gpu("far").configured("b").event());
     // The new one is short of a machine, and so looks again every time.
-    assert_eq!(effort(&mut engine, 3), (1, 0));
+    assert_eq!(effort(&mut engine, 3), (1, 3));
 }
 
 /// A row that wants something else, and keeps what it has, has no turn, nor has a neighbour that leans on its machines;

@@ -1,0 +1,101 @@
+//! The machines that rows of a profile may have besides their own, in keep order. They are listed when the first such row
+//! asks. What an earlier turn claims stays claimed, so the list serves all turns that follow.
+
+use std::ops::Range;
+
+use super::credit::{Part, View};
+use crate::bits::has;
+use crate::intern::Map;
+use crate::lanes::Lanes;
+use crate::matching::ProfileIx;
+use crate::roster::Member;
+
+/// Where the machines for one profile are listed.
+struct Shelf<'a> {
+    /// Only those as large as this are. Most profiles have one row in a cluster, and few machines of others suit it.
+    floor: Option<&'a Lanes>,
+    orphans: Range<usize>,
+    siblings: Range<usize>,
+}
+
+/// The lists of the cluster that is being walked, and those for all clusters.
+#[derive(Default)]
+pub(super) struct Stock<'a> {
+    shelves: Map<ProfileIx, Shelf<'a>>,
+    listed: Vec<&'a Member>,
+    /// Room for sorting: whether the stamp names a Need of today, and the rank.
+    keyed: Vec<(bool, u32, &'a Member)>,
+    /// Machines being created for nobody known, and which of them may be left.
+    unowned: Map<ProfileIx, (Vec<&'a Member>, Range<usize>)>,
+    /// How often a single machine was looked at.
+    pub(super) looked_at: usize,
+}
+
+impl<'a> Stock<'a> {
+    /// Forgets the lists of the cluster.
+    pub(super) fn clear(&mut self) {
+        self.shelves.clear();
+        self.listed.clear();
+    }
+
+    /// The machines of a part that is not the row's own, some of them perhaps claimed by now, and whether all of them are as
+    /// large as its largest pod.
+    pub(super) fn of(&mut self, view: &View<'a, '_>, part: Part) -> (&[&'a Member], bool) {
+        let (row, unowned) = (view.row, view.fleet.rosters.unowned());
+        let (listed, left, are_large) = if part == Part::CreatingForAnyone {
+            let (listed, left) = self.unowned.entry(row.profile).or_insert_with(|| {
+                let listed: Vec<_> =
+                    unowned.iter().filter(|member| has(view.matches, member.class)).collect();
+                let all = 0..listed.len();
+                (listed, all)
+            });
+            (&*listed, left, false)
+        } else {
+            let mut list = |floor| {
+                self.looked_at += view.fleet.rosters.of(row.cluster).len();
+                Shelf::list(view, floor, &mut self.keyed, &mut self.listed)
+            };
+            let shelf = self.shelves.entry(row.profile).or_insert_with(|| list(Some(&row.min_unit)));
+            if shelf.floor.is_some_and(|floor| !row.min_unit.covers(floor)) {
+                *shelf = list(None);
+            }
+            let are_large = shelf.floor.is_some_and(|floor| floor.covers(&row.min_unit));
+            (
+                &self.listed,
+                if part == Part::Orphans { &mut shelf.orphans } else { &mut shelf.siblings },
+                are_large,
+            )
+        };
+        let is_open = view.book.open_to(view.turn);
+        left.start += listed[left.clone()].iter().take_while(|member| !is_open(member)).count();
+        (&listed[left.clone()], are_large)
+    }
+}
+
+impl<'a> Shelf<'a> {
+    /// Appends the machines to `listed`.
+    fn list(
+        view: &View<'a, '_>,
+        floor: Option<&'a Lanes>,
+        keyed: &mut Vec<(bool, u32, &'a Member)>,
+        listed: &mut Vec<&'a Member>,
+    ) -> Self {
+        let (rosters, is_open) = (&view.fleet.rosters, view.book.open_to(view.turn));
+        for member in rosters.of(view.row.cluster) {
+            if has(view.matches, member.class) && is_open(member) {
+                let terms = rosters.terms(member);
+                if terms.creditable
+                    && !terms.creating
+                    && floor.is_none_or(|floor| view.capacity(member).covers(floor))
+                {
+                    keyed.push((view.book.names(member.stamp), view.fleet.rank(member.slot), member));
+                }
+            }
+        }
+        keyed
+            .sort_unstable_by_key(|(is_named, rank, member)| (*is_named, &rosters.terms(member).keep, *rank));
+        let orphans = listed.len()..listed.len() + keyed.partition_point(|(is_named, ..)| !is_named);
+        listed.extend(keyed.drain(..).map(|(.., member)| member));
+        Self { floor, siblings: orphans.end..listed.len(), orphans }
+    }
+}

@@ -1,0 +1,236 @@
+//! The walk through one cluster: its turns in order, of which those are taken that the news concern.
+//!
+//! Claims stay on the roster from one walk to the next. A turn sees a machine as unclaimed unless an earlier turn claims it; if it
+//! takes one from a later turn, that one is due.
+
+use super::agenda::{Agenda, Item, time};
+use super::credit::{Credit, Part, View};
+use super::gang::{self, Choice};
+use super::stock::Stock;
+use super::tell::Listeners;
+use super::{Found, Outcome, floor};
+use crate::claims::Claim;
+use crate::demand::Row;
+use crate::intern::{ClusterIx, KeyIx};
+use crate::ledger::{Book, Minds, News};
+use crate::pass::Pass;
+use crate::roster::Member;
+use crate::turn::{Round, Seat, Turn};
+
+/// What all walks of a pass share.
+pub(super) struct Walker<'a, 'p> {
+    pub(super) pass: &'p mut Pass<'a>,
+    pub(super) listeners: &'p mut Listeners,
+    /// Rows that credit covers bid, too, for nothing: an explanation wants the outcomes of all.
+    pub(super) all_bid: bool,
+    pub(super) agenda: Agenda<'a>,
+    pub(super) found: Found,
+    pub(super) stock: Stock<'a>,
+    pub(super) credit: Credit<'a>,
+}
+
+/// A turn that is being taken.
+#[derive(Clone, Copy)]
+struct Now<'a> {
+    seat: Seat,
+    turn: Turn,
+    row: &'a Row,
+    /// The machines with the row's stamp.
+    line: &'a [Member],
+    /// All earlier turns of all clusters were taken, and no later one has touched what they share.
+    is_in_order: bool,
+}
+
+/// The turn depends on machines that all clusters share, and has to wait for its time among all turns.
+struct Waits;
+
+impl<'a> Walker<'a, '_> {
+    /// Walks a cluster from its first turn, or from one that waited and whose time has come, to its end or to a turn that waits.
+    pub(super) fn walk(&mut self, cluster: ClusterIx, book: &mut Book, waited: Option<Turn>) {
+        let fleet = self.pass.fleet;
+        self.stock.clear();
+        for at in waited.map_or(0, |turn| book.tick(turn) as usize - 1)..book.turns.len() {
+            let turn = book.turns[at];
+            let Some(seat) = turn.seat().map(|at| Seat { cluster, at }) else { continue };
+            let brief = &book.briefs[seat.at as usize];
+            let minds = brief.minds[turn.round() as usize];
+            if !book
+                .news
+                .concern(minds, brief.stamp, || self.pass.matching.look(brief.profile, &fleet.classes))
+            {
+                continue;
+            }
+            let line = fleet.rosters.line(cluster, brief.stamp);
+            let Some(row) = self.pass.demand.row(brief.ix) else { continue };
+            let now = Now { seat, turn, row, line, is_in_order: waited == Some(turn) };
+            if let Err(Waits) = self.take(book, now) {
+                return self
+                    .agenda
+                    .push(time(self.pass.symbols, book, row, turn), Item::Resume(cluster, turn));
+            }
+        }
+        book.news = News::default();
+        let unclaimed = fleet.rosters.of(cluster).iter().filter(|member| member.claim.get() == Turn::NOBODY);
+        self.found.unclaimed.add(cluster, unclaimed.map(|member| member.slot));
+    }
+
+    fn take(&mut self, book: &mut Book, now: Now<'a>) -> Result<(), Waits> {
+        let Now { row, seat, .. } = now;
+        self.pass.matching.look(row.profile, &self.pass.fleet.classes);
+        let (same, round) = (self.pass.matching.same(row.profile), now.turn.round());
+        let looks_further = same.is_some() || round == Round::Second;
+        if looks_further && !now.is_in_order && !self.pass.fleet.rosters.unowned().is_empty() {
+            return Err(Waits);
+        }
+        self.credit.reset(row);
+        if std::mem::take(&mut book.briefs[seat.at as usize].lends) {
+            now.line.iter().for_each(|member| book.news.more(member.class, member.stamp));
+        }
+        match (same, round) {
+            (Some(_), _) if row.aggregate.is_zero() => {
+                self.listeners.remove(seat);
+                self.found.told.push((seat, Choice::nothing_wanted()));
+                self.settle(book, now, Minds::Nothing, Some(Choice::nothing_wanted()));
+            }
+            (Some(key), Round::First)
+                if !gang::own_suffice(&now.view(self.pass, book), &mut self.stock, key) =>
+            {
+                self.go_on(book, now);
+            }
+            (Some(key), _) => self.choose_domain(book, now, key)?,
+            (None, Round::First) => self.keep_own(book, now),
+            (None, Round::Second) => self.take_others(book, now),
+        }
+        Ok(())
+    }
+
+    /// The first round of a plain Need: it keeps its own bound machines until they cover it.
+    fn keep_own(&mut self, book: &mut Book, now: Now<'a>) {
+        self.credit.pick(&now.view(self.pass, book), &mut self.stock, &[Part::OwnBound], None);
+        if self.credit.gap.is_closed() && (self.credit.floor_met || now.row.aggregate.is_zero()) {
+            self.settle(book, now, Minds::Own, None);
+        } else {
+            self.go_on(book, now);
+        }
+    }
+
+    /// Its second round. Nothing more of the first part can help: what was missing then can only have shrunk.
+    fn take_others(&mut self, book: &mut Book, now: Now<'a>) {
+        let (view, first) = (now.view(self.pass, book), Turn::of(now.seat.at, Round::First));
+        let own = now.line.iter().filter(|member| member.claim.get() == first);
+        own.for_each(|member| self.credit.offer(&view, member));
+        self.credit.pick(&view, &mut self.stock, &Part::ALL[1..], None);
+        let mut minds = Minds::More;
+        if !self.credit.floor_met {
+            floor::guarantee(&view, &mut self.stock, &mut self.credit);
+            // What it picked and dropped again had a part in what it keeps.
+            minds = Minds::Any;
+        }
+        self.settle(book, now, minds, None);
+    }
+
+    /// A gang chooses its domain and is credited there. What is free has no part in that if credit covers it somewhere.
+    fn choose_domain(&mut self, book: &mut Book, now: Now<'a>, key: KeyIx) -> Result<(), Waits> {
+        let Now { row, seat, turn, .. } = now;
+        let offers = gang::claims_on(&now.view(self.pass, book), &mut self.stock, key);
+        let choice = if let Some(domain) = gang::served_in(self.pass.symbols, &offers, row, key) {
+            let ix = book.briefs[seat.at as usize].ix;
+            self.listeners.enter(seat, (ix, row), turn.round(), domain, &offers);
+            Choice { domain: Some(domain), ..Choice::nothing_wanted() }
+        } else if now.is_in_order {
+            self.listeners.remove(seat);
+            gang::choose(self.pass, offers, row, key)
+        } else {
+            return Err(Waits);
+        };
+        if choice.domain.is_some() {
+            self.credit.pick(&now.view(self.pass, book), &mut self.stock, &Part::ALL, choice.domain);
+        }
+        self.settle(book, now, Minds::Any, Some(choice));
+        Ok(())
+    }
+
+    /// Ends a first turn that does not settle its row.
+    fn go_on(&mut self, book: &mut Book, now: Now<'a>) {
+        claim(self.pass, book, now, Round::First, &self.credit.picks);
+        book.briefs[now.seat.at as usize].minds = [Minds::Own, Minds::Due];
+    }
+
+    /// Ends the last turn of a row: claims all that it picked, and bids for what it lacks.
+    fn settle(&mut self, book: &mut Book, now: Now<'a>, minds: Minds, choice: Option<Choice>) {
+        let (Now { row, seat, turn, .. }, Credit { gap, picks, floor_met, .. }) = (now, &self.credit);
+        let (at, first) = (seat.at as usize, Turn::of(seat.at, Round::First));
+        let own = picks.iter().take_while(|member| turn == first || member.claim.get() == first).count();
+        let lends = turn != first && own < book.briefs[at].held[0] as usize;
+        if turn == first || lends {
+            claim(self.pass, book, now, Round::First, &picks[..own]);
+        }
+        claim(self.pass, book, now, Round::Second, &picks[own..]);
+
+        let lacks_floor = !floor_met && turn != first && choice.is_none();
+        let is_open = lacks_floor || !gap.is_closed();
+        book.entries[at].leeway = matches!(minds, Minds::Own | Minds::More).then(|| gap.leeway()).flatten();
+        let brief = &mut book.briefs[at];
+        brief.minds[1] = Minds::Nothing;
+        brief.minds[turn.round() as usize] = if is_open { Minds::Due } else { minds };
+        if lends {
+            (brief.lends, brief.minds[0]) = (true, Minds::Due);
+            self.stock.clear();
+        }
+        let served_by = u32::try_from(picks.len()).ok().filter(|_| !is_open);
+        if std::mem::replace(&mut brief.served_by, served_by) != served_by {
+            self.found.served.extend(served_by.map(|machines| (seat, machines)));
+        }
+        self.found.rows += 1;
+
+        if is_open || self.all_bid {
+            let mut residual = gap.missing();
+            if lacks_floor {
+                residual.raise(&row.min_unit);
+            }
+            let credited = picks.iter().map(|member| member.slot).collect();
+            let (ix, choice) = (brief.ix, choice.map(Box::new));
+            let outcome =
+                Outcome { seat, ix, residual, credited, acquired: Vec::new(), choice, relief: None };
+            let time = time(self.pass.symbols, book, row, Turn::of(seat.at, Round::Second));
+            self.agenda.push(time, Item::Bid(row, outcome));
+        }
+    }
+}
+
+impl<'a> Now<'a> {
+    fn view<'t>(self, pass: &'t Pass<'a>, book: &'t Book) -> View<'a, 't> {
+        let Self { row, turn, line, .. } = self;
+        View { fleet: pass.fleet, book, row, turn, line, matches: pass.matching.bits(row.profile) }
+    }
+}
+
+/// From now on the row claims these machines in a round, and no others. What changes hands is news.
+fn claim(pass: &mut Pass<'_>, book: &mut Book, now: Now<'_>, round: Round, picks: &[&Member]) {
+    let (at, turn) = (now.seat.at as usize, Turn::of(now.seat.at, round));
+    let (rosters, by) = (&pass.fleet.rosters, Claim::of(book.briefs[at].ix));
+    let mut dropped = book.briefs[at].held[round as usize];
+    for member in picks {
+        match member.claim.replace(Turn::TAKEN) {
+            before if before == turn => dropped -= 1,
+            before => {
+                book.lose(before);
+                book.news.less(member.class);
+                pass.claims.set(member.slot, by);
+            }
+        }
+    }
+    let all = now.line.iter().chain(rosters.of(now.seat.cluster));
+    for member in all.filter(|member| member.claim.get() == turn).take(dropped as usize) {
+        member.claim.set(Turn::NOBODY);
+        book.news.more(member.class, member.stamp);
+        pass.claims.set(member.slot, Claim::NOBODY);
+    }
+    // A turn means nothing to the other clusters: what is created for nobody known stays taken.
+    let mut held = 0;
+    for member in picks.iter().filter(|member| !rosters.is_unowned(member)) {
+        member.claim.set(turn);
+        held += 1;
+    }
+    book.briefs[at].held[round as usize] = held;
+}

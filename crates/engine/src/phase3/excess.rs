@@ -1,0 +1,85 @@
+//! Configured machines that nobody claims: their clocks, and the clusters by the first of these.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use bigfleet_types::{MachineState, UnixNanos};
+
+use crate::ahead;
+use crate::claims::Claims;
+use crate::fleet::Fleet;
+use crate::intern::ClusterIx;
+use crate::pools::Slot;
+
+/// What Phase 1 left unclaimed on the rosters that it walked.
+#[derive(Debug, Default)]
+pub(crate) struct Unclaimed {
+    clusters: Vec<(ClusterIx, Range<usize>)>,
+    slots: Vec<Slot>,
+}
+
+impl Unclaimed {
+    /// All of one cluster, if any.
+    pub(crate) fn add(&mut self, cluster: ClusterIx, slots: impl Iterator<Item = Slot>) {
+        let start = self.slots.len();
+        self.slots.extend(slots);
+        self.clusters.push((cluster, start..self.slots.len()));
+    }
+}
+
+/// Since when the first machine of each cluster waits that may go.
+#[derive(Debug, Default)]
+pub(crate) struct Excess {
+    by_cluster: Vec<Option<UnixNanos>>,
+    in_order: BTreeSet<(UnixNanos, ClusterIx)>,
+}
+
+impl Excess {
+    /// Starts the clocks of what is unclaimed and stops those of all others in the same clusters. `heard` is by cluster: demand
+    /// that is not known makes no machine excess. Says at how many machines it looked.
+    pub(crate) fn update(
+        &mut self,
+        fleet: &mut Fleet,
+        claims: &Claims,
+        Unclaimed { clusters, slots }: &Unclaimed,
+        heard: &[bool],
+        now: UnixNanos,
+    ) -> u64 {
+        self.by_cluster.resize(heard.len(), None);
+        let (mut looked_at, mut excess) = (0, Vec::new());
+        for some in clusters.chunks(ahead::MANY) {
+            for (cluster, range) in some {
+                ahead::fetch_all(fleet.rosters.excess(*cluster));
+                slots[range.clone()].iter().take(ahead::MANY).for_each(|slot| fleet.fetch(*slot));
+            }
+            for (cluster, range) in some {
+                let spoken = heard[cluster.at()];
+                let unclaimed = if spoken { &slots[range.clone()] } else { &[] };
+                looked_at += unclaimed.len() as u64;
+                excess.clear();
+                excess
+                    .extend(unclaimed.iter().filter(|slot| fleet.state(**slot) == MachineState::Configured));
+                fleet.set_excess(*cluster, &excess, |slot| !spoken || claims.has(slot));
+                let waits =
+                    |slot: &Slot| Some(fleet.start_excess(*slot, now)).filter(|_| fleet.releasable(*slot));
+                self.set(*cluster, excess.iter().filter_map(waits).min());
+            }
+        }
+        looked_at
+    }
+
+    fn set(&mut self, cluster: ClusterIx, earliest: Option<UnixNanos>) {
+        let before = std::mem::replace(&mut self.by_cluster[cluster.at()], earliest);
+        if before != earliest {
+            if let Some(before) = before {
+                self.in_order.remove(&(before, cluster));
+            }
+            self.in_order.extend(earliest.map(|earliest| (earliest, cluster)));
+        }
+    }
+
+    /// The clusters with a machine that may go, those in front where one waits longest.
+    pub(super) fn in_order(&self) -> impl Iterator<Item = (UnixNanos, ClusterIx)> {
+        self.in_order.iter().copied()
+    }
+}

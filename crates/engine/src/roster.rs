@@ -1,0 +1,243 @@
+//! Rosters: the machines that each cluster has or gets, in one list that tells all that credit asks about them.
+//!
+//! A roster is sorted by stamp. The machines of one stamp are its *line*: bound ones in keep order, then those being created.
+
+mod tenants;
+mod terms;
+
+use std::cell::Cell;
+use std::ops::Range;
+
+use smallvec::SmallVec;
+
+use self::tenants::Tenants;
+pub(crate) use self::terms::Terms;
+use self::terms::{AllTerms, TermsIx};
+use crate::ahead;
+use crate::class::{ClassIx, Classes};
+use crate::fleet::Record;
+use crate::intern::{ClusterIx, StampIx};
+use crate::place::{Owner, Places};
+use crate::pools::Slot;
+use crate::sorted::merge_tail;
+use crate::turn::Turn;
+
+/// A machine on a roster.
+#[derive(Debug, Clone)]
+pub(crate) struct Member {
+    pub(crate) slot: Slot,
+    pub(crate) class: ClassIx,
+    pub(crate) stamp: StampIx,
+    terms: TermsIx,
+    /// In which turn it is claimed. The one thing of the fleet that Phase 1 writes: it has to move with the member.
+    pub(crate) claim: Cell<Turn>,
+}
+
+/// A machine came to the roster of a cluster or left it. One that changed does both.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Shift {
+    pub(crate) cluster: ClusterIx,
+    pub(crate) slot: Slot,
+    pub(crate) class: ClassIx,
+    pub(crate) stamp: StampIx,
+    /// The claim on one that left; `None`: it came.
+    pub(crate) left: Option<Turn>,
+}
+
+/// The machines of one cluster, as of the last settling.
+#[derive(Debug, Default)]
+struct Roster {
+    members: Vec<Member>,
+    /// Those whose clock of excess runs.
+    excess: Vec<Slot>,
+}
+
+/// All rosters.
+#[derive(Debug, Default)]
+pub(crate) struct Rosters {
+    by_cluster: Vec<Roster>,
+    /// Machines being created for nobody known.
+    unowned: Roster,
+    terms: AllTerms,
+    pub(crate) tenants: Tenants,
+    /// By stamp: how many machines of any cluster bear it. Most gangs have none.
+    stamped: Vec<u32>,
+    /// Who came or went since the last settling. Perhaps repeatedly.
+    moved: Vec<(Owner, Slot)>,
+}
+
+/// What rosters are made from. Records and ranks are by [`Slot`].
+pub(crate) struct Sources<'s> {
+    pub(crate) records: &'s [Record],
+    pub(crate) ranks: &'s [u32],
+    pub(crate) places: &'s Places,
+    pub(crate) classes: &'s Classes,
+}
+
+impl Rosters {
+    /// The machines that are bound to a cluster or being created for it.
+    pub(crate) fn of(&self, cluster: ClusterIx) -> &[Member] {
+        self.by_cluster.get(cluster.at()).map_or(&[], |roster| &roster.members)
+    }
+
+    /// Those of them with a stamp.
+    pub(crate) fn line(&self, cluster: ClusterIx, stamp: StampIx) -> &[Member] {
+        let members = self.of(cluster);
+        &members[line(members, stamp)]
+    }
+
+    /// The machines being created for nobody known, in keep order.
+    pub(crate) fn unowned(&self) -> &[Member] {
+        &self.unowned.members
+    }
+
+    /// Whether a member is one of those.
+    pub(crate) fn is_unowned(&self, member: &Member) -> bool {
+        member.stamp == StampIx::NONE && self.terms(member).creating
+    }
+
+    pub(crate) fn terms(&self, member: &Member) -> &Terms {
+        self.terms.get(member.terms)
+    }
+
+    /// Whether some machine is stamped, or created, for a Need of this fingerprint and group, whatever its cluster.
+    pub(crate) fn is_stamped(&self, stamp: StampIx) -> bool {
+        self.stamped.get(stamp.at()).is_some_and(|machines| *machines > 0)
+    }
+
+    /// The machines of a cluster whose clock of excess runs.
+    pub(crate) fn excess(&self, cluster: ClusterIx) -> &[Slot] {
+        self.by_cluster.get(cluster.at()).map_or(&[], |roster| &roster.excess)
+    }
+
+    /// The same, for who starts and stops the clocks. `None`: the cluster never had a machine.
+    pub(crate) fn excess_mut(&mut self, cluster: ClusterIx) -> Option<&mut Vec<Slot>> {
+        self.by_cluster.get_mut(cluster.at()).map(|roster| &mut roster.excess)
+    }
+
+    /// Prefetches where the roster of a cluster is.
+    pub(crate) fn fetch(&self, cluster: ClusterIx) {
+        self.by_cluster.get(cluster.at()).into_iter().for_each(ahead::fetch);
+    }
+
+    /// Takes every claim off.
+    pub(crate) fn unclaim_all(&self) {
+        let members = self.by_cluster.iter().chain([&self.unowned]).flat_map(|roster| &roster.members);
+        members.for_each(|member| member.claim.set(Turn::NOBODY));
+    }
+
+    /// Notes that a machine came to an owner or left it. Its record says which.
+    pub(crate) fn touch(&mut self, owner: Owner, slot: Slot) {
+        self.moved.push((owner, slot));
+    }
+
+    /// Brings the lines that were touched up to date, and tells what shifted, in ascending order of clusters.
+    pub(crate) fn settle(&mut self, from: &Sources<'_>, mut shifted: impl FnMut(Shift)) {
+        let mut moved = std::mem::take(&mut self.moved);
+        moved.sort_unstable();
+        moved.dedup();
+        let by_cluster: Vec<_> = moved.chunk_by(|(a, _), (b, _)| a.cluster == b.cluster).collect();
+        for (at, moved) in by_cluster.iter().enumerate() {
+            self.fetch_for(&by_cluster[at..], from);
+            let cluster = moved[0].0.cluster;
+            let mut roster = std::mem::take(self.roster_mut(cluster));
+            // Those that stay with a running clock are listed again below.
+            if !roster.excess.is_empty() {
+                let mut slots: SmallVec<[Slot; 16]> = moved.iter().map(|(_, slot)| *slot).collect();
+                slots.sort_unstable();
+                roster.excess.retain(|slot| slots.binary_search(slot).is_err());
+            }
+            for moved in moved.chunk_by(|(a, _), (b, _)| a == b) {
+                self.settle_line(&mut roster, moved, from, &mut shifted);
+            }
+            *self.roster_mut(cluster) = roster;
+        }
+    }
+
+    /// Prefetches for the clusters that follow the first: the nearer, the deeper.
+    fn fetch_for(&self, by_cluster: &[&[(Owner, Slot)]], from: &Sources<'_>) {
+        let moved = |ahead: usize| by_cluster.get(ahead).into_iter().copied().flatten().take(ahead::MANY);
+        for (owner, slot) in moved(2) {
+            ahead::fetch(&from.records[slot.at()]);
+            ahead::fetch(&from.ranks[slot.at()]);
+            owner.cluster.into_iter().for_each(|cluster| self.fetch(cluster));
+        }
+        for record in moved(1).map(|(_, slot)| &from.records[slot.at()]) {
+            from.places.fetch(record.place);
+            ahead::fetch(from.classes.get(record.class));
+            self.tenants.fetch(record.class);
+        }
+        if let Some(cluster) = moved(1).find_map(|(owner, _)| owner.cluster) {
+            ahead::fetch_all(self.excess(cluster));
+            ahead::fetch_all(self.of(cluster));
+        }
+    }
+
+    fn roster_mut(&mut self, cluster: Option<ClusterIx>) -> &mut Roster {
+        let Some(cluster) = cluster else { return &mut self.unowned };
+        if cluster.at() >= self.by_cluster.len() {
+            self.by_cluster.resize_with(cluster.at() + 1, Roster::default);
+        }
+        &mut self.by_cluster[cluster.at()]
+    }
+
+    /// `moved`: of one owner, by slot.
+    fn settle_line(
+        &mut self,
+        roster: &mut Roster,
+        moved: &[(Owner, Slot)],
+        from: &Sources<'_>,
+        shifted: &mut impl FnMut(Shift),
+    ) {
+        let (owner, members) = (moved[0].0, &mut roster.members);
+        let mut line = line(members, owner.stamp);
+        let has_moved =
+            |member: &mut Member| moved.binary_search_by_key(&member.slot, |(_, slot)| *slot).is_ok();
+        for member in members.extract_if(line.clone(), has_moved) {
+            line.end -= 1;
+            self.count(owner, &member, Some(member.claim.get()), shifted);
+        }
+        let before = members.len();
+        for (_, slot) in moved {
+            let record = &from.records[slot.at()];
+            let Some(place) = from.places.get(record.place).filter(|place| place.owner() == Some(owner))
+            else {
+                continue;
+            };
+            let terms = self.terms.number(place, record.class, from.classes);
+            let claim = Cell::new(Turn::NOBODY);
+            let member = Member { slot: *slot, class: record.class, stamp: owner.stamp, terms, claim };
+            self.count(owner, &member, None, shifted);
+            members.push(member);
+            roster.excess.extend(record.since().map(|_| *slot));
+        }
+        let came = members.len() - before;
+        members[line.end..].rotate_right(came);
+        merge_tail(&mut members[line.start..line.end + came], line.len(), |member| {
+            let terms = self.terms(member);
+            (terms.creating, terms.keep, from.ranks[member.slot.at()])
+        });
+    }
+
+    /// Counts a machine that came or, with this claim on it, left.
+    fn count(&mut self, owner: Owner, member: &Member, left: Option<Turn>, shifted: &mut impl FnMut(Shift)) {
+        let (Some(cluster), Member { slot, class, stamp, .. }) = (owner.cluster, member.clone()) else {
+            return;
+        };
+        let change = if left.is_some() { -1 } else { 1 };
+        if stamp.at() >= self.stamped.len() {
+            self.stamped.resize(stamp.at() + 1, 0);
+        }
+        self.stamped[stamp.at()] = self.stamped[stamp.at()].saturating_add_signed(change);
+        if let Some(priority) = self.terms(member).preemptible {
+            self.tenants.count(class, priority, cluster, change);
+        }
+        shifted(Shift { cluster, slot, class, stamp, left });
+    }
+}
+
+/// Where the machines with a stamp are, or would be.
+fn line(members: &[Member], stamp: StampIx) -> Range<usize> {
+    members.partition_point(|member| member.stamp < stamp)
+        ..members.partition_point(|member| member.stamp <= stamp)
+}
