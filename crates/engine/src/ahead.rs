@@ -6,6 +6,9 @@ use branches::prefetch_read_data;
 /// For how many items of a batch to ask at once: the waits overlap as far as processors can.
 pub(crate) const MANY: usize = 16;
 
+/// So many items at most.
+pub(crate) type Batch<T> = smallvec::SmallVec<[T; MANY]>;
+
 /// Bytes of a cache line.
 const LINE: usize = 64;
 
@@ -14,13 +17,17 @@ const MOST: usize = 8192;
 
 /// Asks for a value.
 pub(crate) fn fetch<T>(value: &T) {
-    fetch_all(std::slice::from_ref(value));
+    let start = std::ptr::from_ref(value).cast::<u8>();
+    (0..size_of::<T>()).step_by(LINE).for_each(|at| prefetch_read_data::<_, 0>(start.wrapping_add(at)));
+    if size_of::<T>() > align_of::<T>() {
+        prefetch_read_data::<_, 0>(start.wrapping_add(size_of::<T>() - 1));
+    }
 }
 
 /// Asks for a value that lies in an `Arc`, and for the counts in front of it.
 pub(crate) fn fetch_shared<T>(value: &T) {
-    prefetch_read_data::<_, 0>(std::ptr::from_ref(value).cast::<usize>().wrapping_sub(2));
     fetch(value);
+    prefetch_read_data::<_, 0>(std::ptr::from_ref(value).cast::<usize>().wrapping_sub(2));
 }
 
 /// Asks for a list.
@@ -29,4 +36,11 @@ pub(crate) fn fetch_all<T>(list: &[T]) {
     let skew = start.addr() % LINE;
     let lines = if list.is_empty() { 0 } else { (skew + size_of_val(list).min(MOST)).div_ceil(LINE) };
     (0..lines).for_each(|line| prefetch_read_data::<_, 0>(start.wrapping_add(line * LINE)));
+}
+
+/// Reads a field in every line of a list, in which a binary search would wait for one line after the other. Processors drop most of
+/// so long a run of prefetches.
+pub(crate) fn read_all<T>(list: &[T], field: impl Fn(&T) -> usize) {
+    let list = &list[..list.len().min(MOST / size_of::<T>())];
+    std::hint::black_box(list.iter().step_by(LINE / size_of::<T>()).fold(0, |all, item| all ^ field(item)));
 }

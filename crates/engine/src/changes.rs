@@ -47,10 +47,10 @@ impl Changes {
     }
 
     /// A machine is, or was, in a place.
-    pub(crate) fn machine(&mut self, slot: Slot, place: Option<Place>) {
+    pub(crate) fn machine(&mut self, slot: Slot, place: Option<&Place>) {
         self.none = false;
         match place.filter(|_| self.listed) {
-            Some(Place::Draining(Drain::For { cluster, stamp, .. })) => self.drains.push((cluster, stamp)),
+            Some(Place::Draining(Drain::For { cluster, stamp, .. })) => self.drains.push((*cluster, *stamp)),
             Some(Place::Idle | Place::Held) => self.idle.push(slot),
             // Any Need of any cluster may count on it.
             Some(Place::CreatingForAnyone) => self.all(),

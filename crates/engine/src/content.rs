@@ -1,6 +1,6 @@
 //! A copy of all that an engine was told, and the means to check its answers against another engine made of it.
 //!
-//! The copy has none of what the engine worked out: no pools, no classes, no ledger. It is columns and shared rows, so
+//! The copy has none of what the engine worked out: no pools, no classes, no ledger. It is records and shared rows, so
 //! that making one costs little more than reading them; what takes longer is done by whoever has the time.
 
 use std::sync::Arc;

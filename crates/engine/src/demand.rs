@@ -374,7 +374,8 @@ impl Demand {
             if let (Some(first), Some(fold)) = (members.first(), forms.fold(&members, symbols, matching)) {
                 let (profile, size) = (first.profile, first.aggregate.clone());
                 let fingerprint = first.need.profile.fingerprint();
-                let stamps = members.iter().map(|row| row.stamp).collect();
+                let mut stamps: Box<[_]> = members.iter().map(|row| row.stamp).collect();
+                stamps.sort_unstable();
                 let fold = self.put(fold, old, matching);
                 sets.push(GangSet {
                     profile,

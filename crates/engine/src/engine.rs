@@ -1,27 +1,26 @@
 //! The engine itself: events in, decisions out.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use bigfleet_types::{ClusterId, MachineId, MachineState, UnixNanos};
+use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
-use crate::decision::{Action, ActionKind, Decisions, Shared, Shortfall};
-use crate::demand::{Demand, Row};
+use crate::actions;
+use crate::decision::{Action, Decisions, Shared, Shortfall};
+use crate::demand::Demand;
 use crate::event::Event;
 use crate::explain::{Explainer, Explanation, Question};
-use crate::fleet::Fleet;
+use crate::fleet::{Fleet, Handle, Transition};
 use crate::fold::Forms;
 use crate::intern::{ClusterIx, Set, Symbols};
 use crate::ledger::Ledger;
 use crate::matching::Matching;
 use crate::observe::{Effort, Phase};
 use crate::pass::Pass;
-use crate::phase1::{self, Outcome};
-use crate::phase2::{self, Taken};
+use crate::phase1;
+use crate::phase2;
 use crate::phase3;
 use crate::policy::Policy;
-use crate::pools::Slot;
-use crate::verdict::{self};
+use crate::verdict;
 
 /// Owns the fleet and the demand of a shard.
 #[derive(Debug)]
@@ -104,6 +103,18 @@ impl Engine {
         }
     }
 
+    /// What stands for a machine in a [`Transition`], until it is removed. `None`: there is no such machine.
+    #[must_use]
+    pub fn handle(&self, machine: &MachineId) -> Option<Handle> {
+        self.fleet.handle(machine)
+    }
+
+    /// Takes transitions, one after the other. Many at once take less time each, for their waits for memory overlap. That of a
+    /// machine which was removed since changes nothing.
+    pub fn apply_transitions(&mut self, transitions: &[Transition]) {
+        self.fleet.take(transitions, &mut self.symbols);
+    }
+
     fn demand_applied(&mut self, cluster: &ClusterId, changed: bool) {
         // Classing half a million machines anew is better done before somebody waits for a decision, but not once for
         // every cluster that mentions a key of its own.
@@ -178,8 +189,7 @@ impl Engine {
         let Self { fleet, demand, symbols, matching, ledger, policy, heard_by, .. } = self;
         let (claims, lookout) = (std::mem::take(&mut ledger.claims), std::mem::take(&mut ledger.lookout));
         let mut pass = Pass::new(fleet, demand, symbols, matching, claims, lookout);
-        let mut found =
-            phase1::run(&mut pass, &mut ledger.books, &mut ledger.listeners, &stirred, explainer.is_some());
+        let mut found = phase1::run(&mut pass, ledger, &stirred, explainer.is_some());
         ended(Phase::Phase1);
         if let Some(explainer) = &mut explainer {
             explainer.after_phase1(&pass, &found.outcomes);
@@ -187,23 +197,19 @@ impl Engine {
         ledger.taken = phase2::run(&mut pass, &mut found.outcomes, heard_by, policy);
         ended(Phase::Phase2);
 
-        let bids = || pass.rows.iter().copied().zip(&found.outcomes);
-        let mut actions = Vec::with_capacity(bids().map(|(_, outcome)| outcome.acquired.len()).sum());
-        bids().for_each(|(row, outcome)| acquisitions(&pass, row, outcome, &mut actions));
-        bids().for_each(|(row, outcome)| preemptions(&pass, row, outcome, &ledger.taken, &mut actions));
-        let shortfalls = verdict::shortfalls(symbols, bids());
+        let actions = actions::of(&pass, &found.outcomes, &ledger.taken);
+        let shortfalls = verdict::shortfalls(symbols, pass.rows.iter().copied().zip(&found.outcomes));
         verdict::write(&mut ledger.verdicts, &pass, &found);
-        ledger.stirred.extend(bids().filter(|(_, outcome)| outcome.is_open()).map(|(row, _)| row.cluster));
         if let Some(explainer) = &mut explainer {
             explainer.after_phase2(&mut pass, &found.outcomes, &actions, heard_by, policy);
         }
         self.effort = Effort { needs: found.rows, machines: pass.looked_at() };
         (ledger.claims, ledger.lookout) = pass.into_parts();
         ledger.lookout.tidy();
+        phase1::keep_open(ledger, found.outcomes);
         ended(Phase::Verdicts);
 
         self.effort.machines += ledger.excess.update(fleet, &ledger.claims, &found.unclaimed, heard_by, now);
-        drop(found);
         fleet.changes.clear();
         let served = actions.len();
         let (actions, shortfalls) = (actions.into(), shortfalls.into());
@@ -241,7 +247,7 @@ impl Engine {
     /// The machines that some Need claimed in the last decision, sorted by id. To be asked for before anything else
     /// is applied.
     pub fn claimed(&self) -> impl Iterator<Item = MachineId> {
-        let slots = self.fleet.ids.in_order().iter().filter(|slot| self.ledger.claims.has(**slot));
+        let slots = self.fleet.ids.in_order().filter(|slot| self.ledger.claims.has(**slot));
         slots.map(|slot| self.fleet.ids.id(*slot))
     }
 
@@ -320,41 +326,4 @@ impl Engine {
             }
         }
     }
-}
-
-/// The actions that carry out what a row acquired.
-fn acquisitions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, actions: &mut Vec<Action>) {
-    let action = |slot: &Slot| {
-        let kind = match pass.fleet.state(*slot) {
-            MachineState::Idle => ActionKind::Bootstrap,
-            _ => ActionKind::Provision,
-        };
-        Action {
-            kind,
-            machine: pass.fleet.ids.id(*slot),
-            cluster: Some(pass.symbols.name(row.cluster).clone()),
-            need: Some(row.need.clone()),
-            need_key: Some(row.key(pass.symbols)),
-            grace: Duration::ZERO,
-            preemptor_priority: 0,
-        }
-    };
-    actions.extend(outcome.acquired.iter().map(action));
-}
-
-/// The preemptions that a row ordered.
-fn preemptions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, taken: &Taken, actions: &mut Vec<Action>) {
-    let preemptor = row.need.profile.priority();
-    let action = |slot: &Slot| {
-        Some(Action {
-            kind: ActionKind::Preempt,
-            machine: pass.fleet.ids.id(*slot),
-            cluster: pass.fleet.cluster(*slot).map(|cluster| pass.symbols.name(cluster).clone()),
-            need: Some(row.need.clone()),
-            need_key: Some(row.key(pass.symbols)),
-            grace: phase2::grace(preemptor, *taken.victims.get(slot)?),
-            preemptor_priority: preemptor,
-        })
-    };
-    actions.extend(outcome.victims().iter().filter_map(action));
 }

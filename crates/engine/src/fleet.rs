@@ -2,8 +2,6 @@
 //!
 //! Nothing of what a caller hands in is kept: a machine costs its record and its name, and shares the rest.
 
-use std::sync::Arc;
-
 use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars, UnixNanos};
 
 use crate::ahead;
@@ -13,14 +11,16 @@ use crate::event::{Eligibility, Facts};
 use crate::ids::Ids;
 use crate::intern::{ClusterIx, Map, Symbols};
 use crate::lanes::Lanes;
-use crate::place::{Binding, Place, PlaceIx, Places, place};
+use crate::place::{Binding, Place, PlaceIx, Places};
 use crate::pools::{PoolIx, Pools, Slot};
 use crate::roster::{Rosters, Sources};
 use crate::shape::{ShapeIx, Shapes, hostname};
 
 mod columns;
+mod transition;
 
 pub(crate) use columns::Columns;
+pub use transition::{Handle, Transition};
 
 /// No point in time: not Idle, not excess.
 const NEVER: i64 = i64::MIN;
@@ -30,6 +30,8 @@ const NEVER: i64 = i64::MIN;
 pub(crate) struct Record {
     state: MachineState,
     eligibility: Eligibility,
+    /// How many machines had the slot before, modulo 2^16.
+    generation: u16,
     shape: ShapeIx,
     pub(crate) class: ClassIx,
     pub(crate) place: PlaceIx,
@@ -43,6 +45,7 @@ impl Record {
         Self {
             state: MachineState::Failed,
             eligibility: Eligibility::WITHHELD,
+            generation: 0,
             shape: ShapeIx::new(0),
             class: ClassIx::new(0),
             place: PlaceIx::NONE,
@@ -83,71 +86,60 @@ impl Fleet {
     /// Adds a machine or replaces all that was known of it.
     pub(crate) fn upsert(&mut self, machine: &Machine, facts: &Facts, symbols: &mut Symbols) {
         let known = self.ids.find(machine.id.as_str());
+        let shape = self.shapes.of(machine, known.map(|slot| self.records[slot.at()].shape));
+        let host = hostname(machine).map(|host| &**host).filter(|host| *host != machine.id.as_str());
+        // What changes most often is where a machine is, and not what it is.
+        let is_same_kind = |slot: &Slot| {
+            self.records[slot.at()].shape == shape && self.hosts.get(slot).map(|known| &**known) == host
+        };
+        if let Some(slot) = known.filter(is_same_kind) {
+            let record = self.moved(slot, machine, facts, symbols);
+            return self.relocate(slot, record);
+        }
+        let slot = known.unwrap_or_else(|| self.take_slot(&machine.id));
+        let record = Record { shape, ..self.moved(slot, machine, facts, symbols) };
+        self.shapes.join(shape);
+        if known.is_some() {
+            self.leave_place(slot);
+            self.leave_class(slot);
+        }
+        match host {
+            Some(host) => drop(self.hosts.insert(slot, host.into())),
+            None => drop(self.hosts.remove(&slot)),
+        }
+        self.records[slot.at()] = record;
+        self.join_class(slot, symbols);
+        self.join_place(slot, record.place);
+    }
+
+    /// Replaces the record of a machine that stays in its class.
+    fn relocate(&mut self, slot: Slot, record: Record) {
+        if record != self.records[slot.at()] {
+            self.leave_place(slot);
+            self.records[slot.at()] = record;
+            self.join_place(slot, record.place);
+        }
+    }
+
+    /// The record of a slot with what is told of where its machine is.
+    #[inline]
+    fn moved(&mut self, slot: Slot, machine: &Machine, facts: &Facts, symbols: &mut Symbols) -> Record {
         // No other state has a place in a cluster.
         let bound = matches!(machine.state, MachineState::Configured | MachineState::Configuring);
-        let cluster = machine.cluster.as_ref().filter(|_| bound).map(|id| symbols.cluster(id));
-        let shape = self.shapes.of(machine, known.map(|slot| self.records[slot.at()].shape));
+        let cluster = if bound { machine.cluster.as_ref().map(|id| symbols.cluster(id)) } else { None };
         let since = match (machine.state, facts.excess_since, facts.idle_since) {
             (MachineState::Configured, Some(since), _) | (MachineState::Idle, _, Some(since)) => since.0,
-            (MachineState::Configured, None, _) => known.map_or(NEVER, |slot| self.excess_of(slot, cluster)),
+            (MachineState::Configured, None, _) => self.excess_of(slot, cluster),
             _ => NEVER,
         };
-        let place = place(machine, facts, cluster, symbols);
-        let place = place.map_or(PlaceIx::NONE, |place| self.places.number(place));
-        let host = hostname(machine).filter(|host| ***host != *machine.id.as_str());
-        // What changes most often is where a machine is, and not what it is.
-        let is_same_kind =
-            known.is_some_and(|slot| self.records[slot.at()].shape == shape && self.has_host(slot, host));
-        if !is_same_kind {
-            self.shapes.join(shape);
+        let place = self.places.of(machine, facts, cluster, symbols);
+        Record {
+            state: machine.state,
+            eligibility: facts.eligibility,
+            place,
+            since,
+            ..self.records[slot.at()]
         }
-        let slot = match known {
-            Some(slot) if is_same_kind && self.is_unchanged(slot, machine.state, facts, place, since) => {
-                return;
-            }
-            Some(slot) => {
-                self.leave_place(slot);
-                if !is_same_kind {
-                    self.leave_class(slot);
-                }
-                slot
-            }
-            None => self.take_slot(&machine.id),
-        };
-        let at = slot.at();
-        self.records[at].state = machine.state;
-        self.records[at].eligibility = facts.eligibility;
-        self.records[at].since = since;
-        if !is_same_kind {
-            match host {
-                Some(host) => drop(self.hosts.insert(slot, (**host).into())),
-                None => drop(self.hosts.remove(&slot)),
-            }
-            self.records[at].shape = shape;
-            self.join_class(slot, symbols);
-        }
-        self.join_place(slot, place);
-    }
-
-    /// Whether a machine goes by this hostname; `None`: by its id.
-    fn has_host(&self, slot: Slot, host: Option<&Arc<str>>) -> bool {
-        self.hosts.get(&slot).map(|known| &**known) == host.map(|host| &**host)
-    }
-
-    /// Whether all that is told of a machine, but for its shape and host, is known already.
-    fn is_unchanged(
-        &self,
-        slot: Slot,
-        state: MachineState,
-        facts: &Facts,
-        place: PlaceIx,
-        since: i64,
-    ) -> bool {
-        let at = slot.at();
-        self.records[at].state == state
-            && self.records[at].eligibility == facts.eligibility
-            && self.records[at].since == since
-            && self.records[at].place == place
     }
 
     /// Since when a machine is excess, if it stays in this cluster.
@@ -163,7 +155,8 @@ impl Fleet {
             self.leave_class(slot);
             self.ids.vacate(slot);
             self.hosts.remove(&slot);
-            self.records[slot.at()].state = MachineState::Failed;
+            let record = &mut self.records[slot.at()];
+            *record = Record { generation: record.generation.wrapping_add(1), ..Record::vacant() };
             self.retired.push(slot);
         }
     }
@@ -228,6 +221,7 @@ impl Fleet {
     }
 
     /// Enters the machine of a slot, whose class and state are known, into a place.
+    #[inline]
     fn join_place(&mut self, slot: Slot, ix: PlaceIx) {
         let record = &mut self.records[slot.at()];
         let is_pooled = self.places.get(ix).is_some_and(|place| place.owner().is_none());
@@ -238,6 +232,7 @@ impl Fleet {
     }
 
     /// Takes the machine of a slot out of its place.
+    #[inline]
     fn leave_place(&mut self, slot: Slot) {
         self.touch(slot);
         self.count(slot.at(), -1);
@@ -247,8 +242,9 @@ impl Fleet {
     }
 
     /// Notes that a machine came to where its record says, or is about to leave.
+    #[inline]
     fn touch(&mut self, slot: Slot) {
-        let place = self.place(slot);
+        let place = self.places.get(self.records[slot.at()].place);
         self.changes.machine(slot, place);
         match place.map(Place::owner) {
             Some(Some(owner)) => self.rosters.touch(owner, slot),
@@ -258,6 +254,7 @@ impl Fleet {
     }
 
     /// Keeps the class's supply numbers. A withheld machine is invisible; a Configured one is never withheld.
+    #[inline]
     fn count(&mut self, at: usize, change: i32) {
         let withheld = self.records[at].eligibility == Eligibility::WITHHELD;
         let class = self.records[at].class;
@@ -322,7 +319,7 @@ impl Fleet {
 
     /// Where a machine is; `None`: no phase has a use for it.
     pub(crate) fn place(&self, slot: Slot) -> Option<Place> {
-        self.places.get(self.records[slot.at()].place)
+        self.places.get(self.records[slot.at()].place).copied()
     }
 
     /// Where the machines of a pool are.

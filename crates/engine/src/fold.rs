@@ -28,7 +28,7 @@ pub(crate) struct GangSet {
     pub(crate) size: Lanes,
     /// By arrival and group.
     pub(crate) gangs: Box<[RowIx]>,
-    /// What machines bound for each of them are stamped with.
+    /// What machines bound for each of them are stamped with, in ascending order.
     pub(crate) stamps: Box<[StampIx]>,
     /// What they become if all of them fold.
     pub(crate) fold: RowIx,
@@ -138,7 +138,7 @@ impl GangSet {
                 && fleet.classes.capacity(class).covers(&self.size)
         };
         let has_a_say = |shift: &Shift| {
-            folding.room != Room::Nowhere && self.stamps.contains(&shift.stamp)
+            folding.room != Room::Nowhere && self.stamps.binary_search(&shift.stamp).is_ok()
                 || folding.room != Room::Free && is_large(shift.class)
         };
         (!shifts.iter().any(has_a_say)).then_some(folding)
@@ -219,7 +219,7 @@ impl Plan {
             return Folding { way: Way::Mixed, room: Room::Nowhere };
         };
         matching.look(set.profile, &fleet.classes);
-        let room = reach.room(fleet, matching, set, fold.cluster);
+        let room = reach.room(fleet, matching, set, fold);
         let folds =
             |stamp: StampIx| room != Room::Nowhere && keeps_whole(fleet, fold.cluster, stamp, &set.size);
         // Nearly always, and found without a look at the gangs.
@@ -253,22 +253,25 @@ fn holds(fleet: &Fleet, member: &Member, size: &Lanes) -> bool {
 }
 
 impl Reach {
-    /// Where some machine within reach of a cluster holds a whole gang of a set.
-    fn room(&mut self, fleet: &Fleet, matching: &Matching, set: &GangSet, cluster: ClusterIx) -> Room {
+    /// Where some machine within reach of its cluster holds a whole gang of a set with this fold.
+    fn room(&mut self, fleet: &Fleet, matching: &Matching, set: &GangSet, fold: &Row) -> Room {
         let matches = matching.bits(set.profile);
+        // Where such gangs are folded already, there is one.
+        let home =
+            || fleet.rosters.line(fold.cluster, fold.stamp).iter().chain(fleet.rosters.of(fold.cluster));
         let free = self.free.entry((set.fingerprint, set.size.clone()));
         if *free.or_insert_with(|| is_free(fleet, matching, set.profile, &set.size)) {
             Room::Free
-        } else if fleet
-            .rosters
-            .of(cluster)
-            .iter()
-            .any(|member| has(matches, member.class) && holds(fleet, member, &set.size))
-        {
+        } else if home().any(|member| has(matches, member.class) && holds(fleet, member, &set.size)) {
             Room::Home
         } else {
             Room::Nowhere
         }
+    }
+
+    /// Whether it knows of far more sizes than a demand of so many rows can have.
+    pub(crate) fn is_littered(&self, rows: usize) -> bool {
+        self.free.len() > 2 * rows + 1024
     }
 
     /// Looks again after some classes got their first free machine or lost the last one. Gives the profiles and sizes
@@ -280,6 +283,9 @@ impl Reach {
         matching: &mut Matching,
     ) -> Set<(Fingerprint, Lanes)> {
         let mut changed = Set::default();
+        if flipped.is_empty() {
+            return changed;
+        }
         self.free.retain(|(fingerprint, aggregate), free| {
             let Some(profile) = matching.find(*fingerprint) else { return false };
             matching.look(profile, &fleet.classes);

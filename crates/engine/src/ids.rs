@@ -5,11 +5,14 @@ use std::hash::BuildHasher;
 use bigfleet_types::MachineId;
 use rustc_hash::FxBuildHasher;
 
+use crate::ahead;
 use crate::pools::Slot;
 
 mod index;
+mod order;
 
 use index::Index;
+use order::Order;
 
 /// Where a text lies in the buffer: its start and, in the low bits, its length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,16 +60,9 @@ pub(crate) struct Ids {
     index: Index,
     /// Bytes of the texts that no slot names any more.
     garbage: usize,
-    /// Live slots in the byte order of their names, once settled.
-    order: Vec<Slot>,
-    /// By slot: ascending in `order`.
-    rank: Vec<u32>,
+    order: Order,
     /// Slots named since the last settling.
     fresh: Vec<Slot>,
-    /// `fresh` came in ascending order and follows all of `order`.
-    ascending: bool,
-    /// Some name went since the last settling.
-    shrunk: bool,
 }
 
 impl Ids {
@@ -80,15 +76,18 @@ impl Ids {
         self.index.find(hash(id), |slot| self.text(slot) == id)
     }
 
+    /// Prefetches the names of some slots that have one.
+    pub(crate) fn fetch(&self, slots: impl Iterator<Item = Slot> + Clone) {
+        let Names { texts, spans } = &self.names;
+        slots.clone().for_each(|slot| ahead::fetch(&spans[slot.at()]));
+        slots.for_each(|slot| ahead::fetch_all(&texts.as_bytes()[spans[slot.at()].range()]));
+    }
+
     /// Names a slot, the next one or one that was vacated before the last settling.
     pub(crate) fn name(&mut self, slot: Slot, id: &str) {
         if slot.at() == self.names.spans.len() {
             self.names.spans.push(Span::VACANT);
-            self.rank.push(0);
         }
-        let last = self.fresh.last().or(self.order.last()).copied();
-        let follows = last.is_none_or(|last| self.is_named(last) && self.text(last) < id);
-        self.ascending = follows && (self.ascending || self.fresh.is_empty());
         self.names.spans[slot.at()] = Span::new(self.names.texts.len(), id.len());
         self.names.texts.push_str(id);
         self.fresh.push(slot);
@@ -100,7 +99,7 @@ impl Ids {
         self.index.remove(hash(self.text(slot)), slot);
         self.garbage += self.text(slot).len();
         self.names.spans[slot.at()] = Span::VACANT;
-        self.shrunk = true;
+        self.order.remove(slot);
     }
 
     pub(crate) fn is_named(&self, slot: Slot) -> bool {
@@ -127,58 +126,21 @@ impl Ids {
     }
 
     /// The named slots in the byte order of their names, once settled.
-    pub(crate) fn in_order(&self) -> &[Slot] {
-        &self.order
+    pub(crate) fn in_order(&self) -> impl Iterator<Item = &Slot> {
+        self.order.iter()
     }
 
     /// By slot: numbers that ascend in the order of names, once settled.
     pub(crate) fn ranks(&self) -> &[u32] {
-        &self.rank
+        self.order.ranks()
     }
 
-    /// Brings the order up to date. Names that come in order, as most providers list them, cost no comparison.
+    /// Brings the order up to date.
     pub(crate) fn settle(&mut self) {
-        if std::mem::take(&mut self.shrunk) {
-            let spans = &self.names.spans;
-            let named = |slot: &Slot| spans[slot.at()] != Span::VACANT;
-            self.order.retain(named);
-            self.fresh.retain(named);
-            self.ascending = false;
-            self.compact();
-        }
-        let known = self.order.len();
-        if self.fresh.is_empty() {
-            self.ascending = true;
-            return;
-        }
+        self.compact();
         let mut fresh = std::mem::take(&mut self.fresh);
-        let changed = if std::mem::replace(&mut self.ascending, true) {
-            self.order.append(&mut fresh);
-            known
-        } else {
-            let by_text = |a: &Slot, b: &Slot| self.text(*a).cmp(self.text(*b));
-            fresh.sort_unstable_by(by_text);
-            // A slot may have been vacated and named again in the meantime.
-            fresh.dedup();
-            let (first, merged) = merge(&self.order, &fresh, by_text);
-            self.order.truncate(first);
-            self.order.extend(merged);
-            first
-        };
-        self.number(changed);
-    }
-
-    /// Ranks all slots from a place in the order on. What goes leaves a gap, so that nothing else has to be ranked anew.
-    fn number(&mut self, from: usize) {
-        let before = from.checked_sub(1).map(|before| self.rank[self.order[before].at()]);
-        let first = before.map_or(0, |rank| rank.saturating_add(1));
-        let most = self.order.len() - from;
-        if u32::try_from(most).ok().and_then(|most| first.checked_add(most)).is_none() && from > 0 {
-            return self.number(0);
-        }
-        for (rank, slot) in (first..).zip(&self.order[from..]) {
-            self.rank[slot.at()] = rank;
-        }
+        fresh.retain(|slot| self.is_named(*slot));
+        self.order.extend(&fresh, self.slots(), |slot| self.names.text(*slot).unwrap_or_default());
     }
 
     /// Moves the texts together when most of the buffer is dead.
@@ -198,24 +160,6 @@ impl Ids {
     }
 }
 
-/// Two sorted lists as one: the part of `known` that stays in place, and all that comes after it.
-fn merge(
-    known: &[Slot],
-    fresh: &[Slot],
-    compare: impl Fn(&Slot, &Slot) -> std::cmp::Ordering,
-) -> (usize, Vec<Slot>) {
-    let Some(least) = fresh.first() else { return (known.len(), Vec::new()) };
-    let first = known.partition_point(|slot| compare(slot, least).is_lt());
-    let (mut left, mut right) = (known[first..].iter().peekable(), fresh.iter().peekable());
-    let mut merged = Vec::with_capacity(known.len() - first + fresh.len());
-    while let (Some(a), Some(b)) = (left.peek(), right.peek()) {
-        let next = if compare(a, b).is_lt() { left.next() } else { right.next() };
-        merged.extend(next.copied());
-    }
-    merged.extend(left.chain(right).copied());
-    (first, merged)
-}
-
 fn hash(id: &str) -> u64 {
     FxBuildHasher.hash_one(id)
 }
@@ -225,7 +169,7 @@ mod tests {
     use super::*;
 
     fn order(ids: &Ids) -> Vec<&str> {
-        ids.in_order().iter().map(|slot| ids.text(*slot)).collect()
+        ids.in_order().map(|slot| ids.text(*slot)).collect()
     }
 
     #[test]
@@ -264,7 +208,7 @@ mod tests {
         ids.name(Slot::new(4), "m-35");
         ids.settle();
         assert_eq!(order(&ids), ["m-3", "m-35", "m-4"]);
-        let ranks: Vec<u32> = ids.in_order().iter().map(|slot| ids.ranks()[slot.at()]).collect();
+        let ranks: Vec<u32> = ids.in_order().map(|slot| ids.ranks()[slot.at()]).collect();
         assert!(ranks.is_sorted_by(|a, b| a < b), "{ranks:?}");
     }
 

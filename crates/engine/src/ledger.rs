@@ -2,7 +2,7 @@
 //!
 //! What a cluster is credited with depends on that cluster alone, and its claims stay on its roster. A decision walks the
 //! clusters that are *stirred*: their machines changed, or some row wants something else and does not *stand* (keep the machines
-//! that it has), or some row is *open* (credit does not cover it, so it competes for what is free). Even there only those turns
+//! that it has), or some gang is *open* (credit does not cover it, so it competes for what is free). Even there only those turns
 //! are taken that the news concern (`news.rs`).
 
 mod book;
@@ -21,7 +21,7 @@ use crate::fleet::Fleet;
 use crate::fold::{Plan, Reach};
 use crate::intern::{ClusterIx, Symbols};
 use crate::matching::Matching;
-use crate::phase1::{Listeners, Lookout};
+use crate::phase1::{Bid, Listeners, Lookout};
 use crate::phase2::Taken;
 use crate::phase3::{Excess, Holds};
 use crate::policy::Policy;
@@ -34,6 +34,8 @@ pub(crate) struct Ledger {
     pub(crate) books: Vec<Book>,
     /// The clusters that the next decision walks. Perhaps repeatedly.
     pub(crate) stirred: Vec<ClusterIx>,
+    /// Those of the plain rows that credit did not cover.
+    pub(crate) bids: Vec<Bid>,
     pub(crate) claims: Claims,
     pub(crate) lookout: Lookout,
     pub(crate) listeners: Listeners,
@@ -54,7 +56,8 @@ impl Ledger {
         policy: &Policy,
     ) -> Result<Vec<ClusterIx>, NeedsHosts> {
         // Any Need of any cluster may count on a machine that is created for nobody known.
-        let refolds = if fleet.changes.is_everything() || !fleet.rosters.unowned().is_empty() {
+        let is_unbounded = fleet.changes.is_everything() || !fleet.rosters.unowned().is_empty();
+        let refolds = if is_unbounded || self.reach.is_littered(demand.len()) {
             self.start_over(fleet, symbols, policy);
             self.stirred.iter().map(|cluster| (*cluster, None)).collect()
         } else {
@@ -69,8 +72,10 @@ impl Ledger {
     }
 
     fn start_over(&mut self, fleet: &Fleet, symbols: &Symbols, policy: &Policy) {
-        *self = Self::default();
-        fleet.rosters.unclaim_all();
+        // Without a book there is no claim.
+        if !std::mem::take(self).books.is_empty() {
+            fleet.rosters.unclaim_all();
+        }
         self.claims = Claims::none(fleet);
         self.holds.start_over(fleet, policy);
         self.stirred.extend((0..symbols.cluster_count()).map(ClusterIx::new));

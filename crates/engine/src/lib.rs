@@ -5,6 +5,7 @@
 //! no randomness; what a caller applies and the time it hands in are all that a decision depends on, and neither the
 //! order of arrival nor the number of restarts changes it.
 
+mod actions;
 mod ahead;
 mod bits;
 mod changes;
@@ -49,6 +50,7 @@ pub use explain::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,
     Rule, Shape, Victim, Why,
 };
+pub use fleet::{Handle, Transition};
 pub use fold::fold_key;
 pub use matching::matches;
 pub use observe::{Effort, Phase};

@@ -1,6 +1,6 @@
 //! One pass of decisions: who has claimed what so far, and how pools are walked.
 //!
-//! Claims only grow, but for the few that a Need gives back before the next one looks. So each pool has one cursor
+//! Claims on pools only grow, but for the few that a Need gives back before the next one looks. So each pool has one cursor
 //! that all Needs share, and a walk costs what it takes, not what others took before.
 
 use std::cell::RefCell;
@@ -174,6 +174,7 @@ impl<'a> Pass<'a> {
 
     /// Claims a machine whose pool is at hand.
     pub(crate) fn claim_in(&mut self, slot: Slot, ix: PoolIx) {
+        self.fleet.fetch(slot);
         self.claims.take(slot, ix, self.claimer);
         self.lookout.note(&self.fleet.pools, ix);
     }

@@ -23,6 +23,7 @@ mod walk;
 use bigfleet_types::MachineState;
 
 use self::acquire::Within;
+pub(crate) use self::agenda::Bid;
 use self::agenda::Item;
 pub(crate) use self::gang::Choice;
 pub(crate) use self::leeway::Leeway;
@@ -35,11 +36,11 @@ use crate::ahead;
 use crate::demand::{Row, RowIx};
 use crate::intern::ClusterIx;
 use crate::lanes::Lanes;
-use crate::ledger::Book;
+use crate::ledger::{Book, Ledger};
 use crate::pass::Pass;
 use crate::phase3::Unclaimed;
 use crate::pools::Slot;
-use crate::turn::Seat;
+use crate::turn::{Round, Seat, Turn};
 
 /// What Phase 2 found for a row that Phase 1 could not satisfy.
 #[derive(Debug, Default, Clone)]
@@ -59,7 +60,9 @@ pub(crate) struct Relief {
 pub(crate) struct Outcome {
     pub(crate) seat: Seat,
     pub(crate) ix: RowIx,
-    /// What is missing; no positive lane when satisfied.
+    /// What credit left missing, raised to the floor where no credited machine is as large.
+    pub(crate) missing: Lanes,
+    /// What is missing in the end; no positive lane when satisfied.
     pub(crate) residual: Lanes,
     /// Bound and in-flight machines claimed, in the order of the walk.
     pub(crate) credited: Vec<Slot>,
@@ -81,43 +84,73 @@ pub(crate) struct Found {
     /// Gangs that credit covers and that may hear something else of domains than before.
     pub(crate) told: Vec<(Seat, Choice)>,
     pub(crate) unclaimed: Unclaimed,
-    /// How many rows took a turn.
+    /// How many rows took a turn or bid.
     pub(crate) rows: u64,
 }
 
-/// Runs the phase for some clusters, among them all with rows that credit does not cover. `books` are by cluster. `all_bid`: the
-/// outcomes of covered rows are wanted, too.
-pub(crate) fn run(
-    pass: &mut Pass<'_>,
-    books: &mut [Book],
-    listeners: &mut Listeners,
-    clusters: &[ClusterIx],
-    all_bid: bool,
-) -> Found {
+/// Runs the phase: walks some clusters, and serves their bids and those that the ledger kept. `all_bid`: the outcomes of rows that
+/// credit covers are wanted, too.
+pub(crate) fn run(pass: &mut Pass<'_>, ledger: &mut Ledger, clusters: &[ClusterIx], all_bid: bool) -> Found {
+    let Ledger { books, listeners, bids, .. } = ledger;
     let (agenda, found, stock, credit) = Default::default();
     let mut walker = Walker { pass, listeners, all_bid, agenda, found, stock, credit };
     for (at, cluster) in clusters.iter().enumerate() {
         fetch_for(walker.pass, books, &clusters[at..]);
+        ahead::read_all(walker.pass.fleet.rosters.of(*cluster), |member| member.slot.at());
         walker.walk(*cluster, &mut books[cluster.at()], None);
+    }
+    for bid in bids.drain(..) {
+        let book = &books[bid.seat.cluster.at()];
+        if book.bids_again(bid.seat.at)
+            && let Some(row) = walker.pass.demand.row(bid.ix)
+        {
+            let time = agenda::time(walker.pass.symbols, book, row, Turn::of(bid.seat.at, Round::Second));
+            walker.agenda.push(time, Item::BidAgain(bid));
+        }
     }
     walker.found.outcomes.reserve(walker.agenda.len());
     while let Some(item) = walker.agenda.pop() {
         match item {
             Item::Resume(cluster, turn) => walker.walk(cluster, &mut books[cluster.at()], Some(turn)),
-            Item::Bid(row, mut outcome) => {
-                walker.pass.serve(outcome.ix);
-                let mut missing = std::mem::take(&mut outcome.residual);
-                outcome.acquired = acquire(walker.pass, row, &outcome, &mut missing);
-                outcome.residual = missing;
-                walker.pass.rows.push(row);
-                walker.found.outcomes.push(outcome);
+            Item::Bid(bid, choice) => walker.found.outcomes.extend(serve(walker.pass, bid, choice)),
+            Item::BidAgain(bid) if books[bid.seat.cluster.at()].bids_again(bid.seat.at) => {
+                walker.found.rows += 1;
+                walker.found.outcomes.extend(serve(walker.pass, bid, None));
             }
+            Item::BidAgain(_) => {}
         }
     }
     let Walker { mut found, stock, .. } = walker;
     pass.looked(stock.looked_at);
     listeners.tell(pass, &found.outcomes, &mut found.told);
     found
+}
+
+/// Keeps for the next pass the rows that credit does not cover. A plain one bids for the same again; a gang chooses anew by what
+/// is free, and with its domain what its neighbours find.
+pub(crate) fn keep_open(ledger: &mut Ledger, outcomes: Vec<Outcome>) {
+    for Outcome { seat, ix, credited, missing, choice, .. } in outcomes.into_iter().filter(Outcome::is_open) {
+        if choice.is_some() {
+            ledger.stirred.push(seat.cluster);
+        } else {
+            ledger.books[seat.cluster.at()].briefs[seat.at as usize].bids_again = true;
+            ledger.bids.push(Bid { seat, ix, credited, missing });
+        }
+    }
+}
+
+/// Acquires for a bid, and adds its row to those of the pass.
+fn serve(
+    pass: &mut Pass<'_>,
+    Bid { seat, ix, credited, missing }: Bid,
+    choice: Option<Box<Choice>>,
+) -> Option<Outcome> {
+    let (row, mut residual) = (pass.demand.row(ix)?, missing.clone());
+    pass.rows.push(row);
+    pass.serve(ix);
+    pass.matching.look(row.profile, &pass.fleet.classes);
+    let acquired = acquire(pass, row, &credited, choice.as_deref(), &mut residual);
+    Some(Outcome { seat, ix, missing, residual, credited, acquired, choice, relief: None })
 }
 
 /// Prefetches for the clusters that follow the first: the nearer, the deeper.
@@ -138,13 +171,18 @@ fn fetch_for(pass: &Pass<'_>, books: &[Book], clusters: &[ClusterIx]) {
                 ahead::fetch(&entry.leeway);
             }
         }
-        ahead::fetch_all(pass.fleet.rosters.of(*cluster));
     }
 }
 
 /// Claims free machines for what a row lacks, and takes them off that.
-fn acquire(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome, missing: &mut Lanes) -> Vec<Slot> {
-    match outcome.choice.as_deref() {
+fn acquire(
+    pass: &mut Pass<'_>,
+    row: &Row,
+    credited: &[Slot],
+    choice: Option<&Choice>,
+    missing: &mut Lanes,
+) -> Vec<Slot> {
+    match choice {
         _ if missing.is_zero() => Vec::new(),
         Some(Choice { domain: None, .. }) => Vec::new(),
         // No money for a gang that cannot start.
@@ -154,18 +192,14 @@ fn acquire(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome, missing: &mut Lane
         None if pass.matching.spread(row.profile).is_empty() => {
             acquire::acquire(pass, row, missing, Within::ANYWHERE)
         }
-        None => spread::acquire(pass, row, &outcome.credited, missing),
+        None => spread::acquire(pass, row, credited, missing),
     }
 }
 
-/// What a row would acquire now with this missing. Claims nothing for good.
-pub(crate) fn acquire_instead(
-    pass: &mut Pass<'_>,
-    row: &Row,
-    outcome: &Outcome,
-    missing: &Lanes,
-) -> Vec<Slot> {
-    let taken = acquire(pass, row, outcome, &mut missing.clone());
+/// What a row would acquire now. Claims nothing for good.
+pub(crate) fn acquire_instead(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome) -> Vec<Slot> {
+    let taken =
+        acquire(pass, row, &outcome.credited, outcome.choice.as_deref(), &mut outcome.missing.clone());
     taken.iter().for_each(|slot| pass.unclaim(*slot));
     // Lists forget what is used up, and here nothing was.
     pass.candidates.clear();
@@ -201,7 +235,7 @@ impl Outcome {
 
     /// Whether what is free for all, or what others acquire, may change the outcome.
     pub(crate) fn is_open(&self) -> bool {
-        !self.residual.is_zero() || !self.acquired.is_empty()
+        !self.missing.is_zero()
     }
 
     /// How many of the acquired machines were in this state.

@@ -40,6 +40,18 @@ impl Default for Places {
 }
 
 impl Places {
+    /// Where the phases find a machine. `cluster`: where it is bound.
+    pub(crate) fn of(
+        &mut self,
+        machine: &Machine,
+        facts: &Facts,
+        cluster: Option<ClusterIx>,
+        symbols: &mut Symbols,
+    ) -> PlaceIx {
+        let other = || place(machine, facts, cluster, symbols).map(|place| self.number(place));
+        fixed_place(machine.state, facts).or_else(other).unwrap_or(PlaceIx::NONE)
+    }
+
     pub(crate) fn number(&mut self, place: Place) -> PlaceIx {
         let next = PlaceIx::new(self.all.len());
         *self.numbers.entry(place).or_insert_with(|| {
@@ -48,8 +60,8 @@ impl Places {
         })
     }
 
-    pub(crate) fn get(&self, ix: PlaceIx) -> Option<Place> {
-        self.all.get(ix.at()).copied()
+    pub(crate) fn get(&self, ix: PlaceIx) -> Option<&Place> {
+        self.all.get(ix.at())
     }
 
     pub(crate) fn fetch(&self, ix: PlaceIx) {
@@ -121,8 +133,8 @@ pub(crate) struct Owner {
 
 impl Place {
     /// `None`: machines here are in pools.
-    pub(crate) fn owner(self) -> Option<Owner> {
-        match self {
+    pub(crate) fn owner(&self) -> Option<Owner> {
+        match *self {
             Self::Bound(Binding { cluster, stamp, .. }) | Self::CreatingFor { cluster, stamp, .. } => {
                 Some(Owner { cluster: Some(cluster), stamp })
             }
@@ -174,20 +186,29 @@ fn penalty(stamped: Option<StampedPenalty>) -> StampedPenalty {
     stamped.unwrap_or(StampedPenalty::Finite(NanoDollars::ZERO))
 }
 
-/// Where the phases find a machine; `None` when none of them has a use for it.
-pub(crate) fn place(
+/// Where a machine is, if that has the same number in every engine: no cluster or Need has a part in it.
+pub(crate) fn fixed_place(state: MachineState, facts: &Facts) -> Option<PlaceIx> {
+    let acquirable = facts.eligibility.acquirable;
+    match state {
+        MachineState::Configured => None,
+        _ if facts.eligibility == Eligibility::WITHHELD => Some(PlaceIx::NONE),
+        MachineState::Idle => Some(if acquirable { PlaceIx::IDLE } else { PlaceIx::HELD }),
+        MachineState::Speculative => Some(if acquirable { PlaceIx::SPECULATIVE } else { PlaceIx::NONE }),
+        MachineState::Deleting | MachineState::Failed => Some(PlaceIx::NONE),
+        MachineState::Draining => (facts.preempted_for == Purpose::None).then_some(PlaceIx::NONE),
+        MachineState::Creating | MachineState::Configuring => None,
+    }
+}
+
+/// Where any other machine is; `None` when no phase has a use for it.
+fn place(
     machine: &Machine,
     facts: &Facts,
     cluster: Option<ClusterIx>,
     symbols: &mut Symbols,
 ) -> Option<Place> {
-    let Eligibility { acquirable, creditable, preemptible, .. } = facts.eligibility;
-    if facts.eligibility == Eligibility::WITHHELD && machine.state != MachineState::Configured {
-        return None;
-    }
+    let Eligibility { creditable, preemptible, .. } = facts.eligibility;
     match machine.state {
-        MachineState::Idle => Some(if acquirable { Place::Idle } else { Place::Held }),
-        MachineState::Speculative => acquirable.then_some(Place::Speculative),
         MachineState::Configured | MachineState::Configuring => Some(Place::Bound(Binding {
             cluster: cluster?,
             configuring: machine.state == MachineState::Configuring,
@@ -214,7 +235,9 @@ pub(crate) fn place(
                 Some(Place::Draining(Drain::For { cluster, stamp, priority: by.priority }))
             }
         },
-        MachineState::Deleting | MachineState::Failed => None,
+        MachineState::Idle | MachineState::Speculative | MachineState::Deleting | MachineState::Failed => {
+            None
+        }
     }
 }
 

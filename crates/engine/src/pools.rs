@@ -52,8 +52,8 @@ impl Pool {
 pub(crate) struct Pools {
     all: Vec<Pool>,
     vacant: Vec<PoolIx>,
-    /// By class: its pool of Idle and its pool of Speculative machines, or [`PoolIx::NONE`].
-    free: Vec<[PoolIx; 2]>,
+    /// By class: its pool of Idle and its pool of Speculative machines, or [`PoolIx::NONE`], each with its first member.
+    free: Vec<[(PoolIx, Slot); 2]>,
     held: Map<(ClassIx, PlaceIx), PoolIx>,
     draining: Map<(ClassIx, PlaceIx), PoolIx>,
     /// Who came or went since the last settling. Perhaps repeatedly.
@@ -77,7 +77,12 @@ impl Pools {
 
     /// The pool of a class's Idle or Speculative machines.
     pub(crate) fn find(&self, class: ClassIx, place: PlaceIx) -> Option<PoolIx> {
-        Some(self.free.get(class.at())?[tier(place)?]).filter(|ix| *ix != PoolIx::NONE)
+        self.first(class, place).map(|(ix, _)| ix)
+    }
+
+    /// The same with its first member, once settled.
+    pub(crate) fn first(&self, class: ClassIx, place: PlaceIx) -> Option<(PoolIx, Slot)> {
+        Some(self.free.get(class.at())?[tier(place)?]).filter(|(ix, _)| *ix != PoolIx::NONE)
     }
 
     /// The pools that drain for a preemption, or for a reason that nobody knows, in no particular order.
@@ -93,11 +98,11 @@ impl Pools {
     /// The pool for machines of a class and place, which may be a new one.
     pub(crate) fn open(&mut self, class: ClassIx, place: PlaceIx) -> PoolIx {
         if class.at() >= self.free.len() {
-            self.free.resize(class.at() + 1, [PoolIx::NONE; 2]);
+            self.free.resize(class.at() + 1, [(PoolIx::NONE, Slot::NONE); 2]);
         }
         let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
         let ix = match tier(place) {
-            Some(tier) => &mut self.free[class.at()][tier],
+            Some(tier) => &mut self.free[class.at()][tier].0,
             None => others.entry((class, place)).or_insert(PoolIx::NONE),
         };
         if *ix == PoolIx::NONE {
@@ -115,7 +120,7 @@ impl Pools {
         let Pool { class, place, .. } = self.all[ix.at()];
         let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
         match tier(place) {
-            Some(tier) => self.free[class.at()][tier] = PoolIx::NONE,
+            Some(tier) => self.free[class.at()][tier].0 = PoolIx::NONE,
             None => drop(others.remove(&(class, place))),
         }
         self.vacant.push(ix);
@@ -140,14 +145,16 @@ impl Pools {
             }
             for moved in some {
                 let ix = moved[0].0;
-                let members = &mut self.all[ix.at()].members;
+                let Pool { class, place, members } = &mut self.all[ix.at()];
                 members.retain(|slot| moved.binary_search_by_key(slot, |(_, slot)| *slot).is_err());
                 let stayed = members.len();
                 members
                     .extend(moved.iter().map(|(_, slot)| *slot).filter(|slot| records[slot.at()].pool == ix));
-                merge_tail(members, stayed, |slot| ranks[slot.at()]);
-                if members.is_empty() {
-                    self.close(ix);
+                merge_tail(members, stayed, |a, b| ranks[a.at()].cmp(&ranks[b.at()]));
+                match (members.first(), tier(*place)) {
+                    (None, _) => self.close(ix),
+                    (Some(first), Some(tier)) => self.free[class.at()][tier].1 = *first,
+                    (Some(_), None) => {}
                 }
                 settled(ix);
             }

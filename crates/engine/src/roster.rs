@@ -28,7 +28,7 @@ pub(crate) struct Member {
     pub(crate) slot: Slot,
     pub(crate) class: ClassIx,
     pub(crate) stamp: StampIx,
-    terms: TermsIx,
+    pub(crate) terms: TermsIx,
     /// In which turn it is claimed. The one thing of the fleet that Phase 1 writes: it has to move with the member.
     pub(crate) claim: Cell<Turn>,
 }
@@ -131,7 +131,7 @@ impl Rosters {
         self.moved.push((owner, slot));
     }
 
-    /// Brings the lines that were touched up to date, and tells what shifted, in ascending order of clusters.
+    /// Brings the rosters that were touched up to date, and tells what shifted, in ascending order of clusters.
     pub(crate) fn settle(&mut self, from: &Sources<'_>, mut shifted: impl FnMut(Shift)) {
         let mut moved = std::mem::take(&mut self.moved);
         moved.sort_unstable();
@@ -139,18 +139,9 @@ impl Rosters {
         let by_cluster: Vec<_> = moved.chunk_by(|(a, _), (b, _)| a.cluster == b.cluster).collect();
         for (at, moved) in by_cluster.iter().enumerate() {
             self.fetch_for(&by_cluster[at..], from);
-            let cluster = moved[0].0.cluster;
-            let mut roster = std::mem::take(self.roster_mut(cluster));
-            // Those that stay with a running clock are listed again below.
-            if !roster.excess.is_empty() {
-                let mut slots: SmallVec<[Slot; 16]> = moved.iter().map(|(_, slot)| *slot).collect();
-                slots.sort_unstable();
-                roster.excess.retain(|slot| slots.binary_search(slot).is_err());
-            }
-            for moved in moved.chunk_by(|(a, _), (b, _)| a == b) {
-                self.settle_line(&mut roster, moved, from, &mut shifted);
-            }
-            *self.roster_mut(cluster) = roster;
+            let mut roster = std::mem::take(self.roster_mut(moved[0].0.cluster));
+            self.settle_one(&mut roster, moved, from, &mut shifted);
+            *self.roster_mut(moved[0].0.cluster) = roster;
         }
     }
 
@@ -169,7 +160,6 @@ impl Rosters {
         }
         if let Some(cluster) = moved(1).find_map(|(owner, _)| owner.cluster) {
             ahead::fetch_all(self.excess(cluster));
-            ahead::fetch_all(self.of(cluster));
         }
     }
 
@@ -181,47 +171,63 @@ impl Rosters {
         &mut self.by_cluster[cluster.at()]
     }
 
-    /// `moved`: of one owner, by slot.
-    fn settle_line(
+    /// `moved`: of one cluster, in ascending order.
+    fn settle_one(
         &mut self,
         roster: &mut Roster,
         moved: &[(Owner, Slot)],
         from: &Sources<'_>,
         shifted: &mut impl FnMut(Shift),
     ) {
-        let (owner, members) = (moved[0].0, &mut roster.members);
-        let mut line = line(members, owner.stamp);
-        let has_moved =
-            |member: &mut Member| moved.binary_search_by_key(&member.slot, |(_, slot)| *slot).is_ok();
-        for member in members.extract_if(line.clone(), has_moved) {
-            line.end -= 1;
-            self.count(owner, &member, Some(member.claim.get()), shifted);
+        let (Roster { members, excess }, cluster) = (roster, moved[0].0.cluster);
+        let mut slots: SmallVec<[Slot; 16]> = moved.iter().map(|(_, slot)| *slot).collect();
+        slots.sort_unstable();
+        slots
+            .iter()
+            .take(ahead::MANY)
+            .for_each(|slot| self.tenants.fetch_list(from.records[slot.at()].class));
+        ahead::read_all(members, |member| member.slot.at());
+
+        // All leave, and those that are still there come again.
+        excess.retain(|slot| slots.binary_search(slot).is_err());
+        let lines = line(members, moved[0].0.stamp).start..line(members, moved[moved.len() - 1].0.stamp).end;
+        for member in members.extract_if(lines, |member| slots.binary_search(&member.slot).is_ok()) {
+            self.count(cluster, &member, Some(member.claim.get()), shifted);
         }
-        let before = members.len();
-        for (_, slot) in moved {
+        let stayed = members.len();
+        if stayed == 0 {
+            // With room for the first purchases.
+            members.reserve_exact(moved.len() + moved.len() / 2);
+        }
+        for (owner, slot) in moved {
             let record = &from.records[slot.at()];
-            let Some(place) = from.places.get(record.place).filter(|place| place.owner() == Some(owner))
+            let Some(place) = from.places.get(record.place).filter(|place| place.owner() == Some(*owner))
             else {
                 continue;
             };
-            let terms = self.terms.number(place, record.class, from.classes);
+            let terms = self.terms.number(*place, record.class, from.classes);
             let claim = Cell::new(Turn::NOBODY);
             let member = Member { slot: *slot, class: record.class, stamp: owner.stamp, terms, claim };
-            self.count(owner, &member, None, shifted);
+            self.count(cluster, &member, None, shifted);
             members.push(member);
-            roster.excess.extend(record.since().map(|_| *slot));
+            excess.extend(record.since().map(|_| *slot));
         }
-        let came = members.len() - before;
-        members[line.end..].rotate_right(came);
-        merge_tail(&mut members[line.start..line.end + came], line.len(), |member| {
-            let terms = self.terms(member);
-            (terms.creating, terms.keep, from.ranks[member.slot.at()])
+        let keep = |member: &Member| (self.terms(member).creating, &self.terms(member).keep);
+        merge_tail(members, stayed, |a, b| {
+            let by_id = || from.ranks[a.slot.at()].cmp(&from.ranks[b.slot.at()]);
+            a.stamp.cmp(&b.stamp).then_with(|| keep(a).cmp(&keep(b))).then_with(by_id)
         });
     }
 
     /// Counts a machine that came or, with this claim on it, left.
-    fn count(&mut self, owner: Owner, member: &Member, left: Option<Turn>, shifted: &mut impl FnMut(Shift)) {
-        let (Some(cluster), Member { slot, class, stamp, .. }) = (owner.cluster, member.clone()) else {
+    fn count(
+        &mut self,
+        cluster: Option<ClusterIx>,
+        member: &Member,
+        left: Option<Turn>,
+        shifted: &mut impl FnMut(Shift),
+    ) {
+        let (Some(cluster), Member { slot, class, stamp, .. }) = (cluster, member.clone()) else {
             return;
         };
         let change = if left.is_some() { -1 } else { 1 };
@@ -229,8 +235,8 @@ impl Rosters {
             self.stamped.resize(stamp.at() + 1, 0);
         }
         self.stamped[stamp.at()] = self.stamped[stamp.at()].saturating_add_signed(change);
-        if let Some(priority) = self.terms(member).preemptible {
-            self.tenants.count(class, priority, cluster, change);
+        if let Some(stake) = self.terms(member).preemptible {
+            self.tenants.count(class, stake.priority, cluster, change);
         }
         shifted(Shift { cluster, slot, class, stamp, left });
     }

@@ -1,16 +1,17 @@
 //! Lists that stay in order.
 
-/// Brings a list in order of which the first `sorted` are in order already. Asks for the keys of few of those.
-pub(crate) fn merge_tail<T: Clone, K: Ord>(list: &mut [T], sorted: usize, key: impl Fn(&T) -> K) {
-    list[sorted..].sort_by_cached_key(&key);
+use std::cmp::Ordering;
+
+/// Brings a list in order of which the first `sorted` are in order already. Compares few of those.
+pub(crate) fn merge_tail<T: Clone>(list: &mut [T], sorted: usize, compare: impl Fn(&T, &T) -> Ordering) {
+    list[sorted..].sort_unstable_by(&compare);
     if sorted == 0 {
         return;
     }
     let mut tail: smallvec::SmallVec<[T; 8]> = list[sorted..].into();
     let mut end = sorted;
     while let Some(last) = tail.pop() {
-        let own = key(&last);
-        let at = list[..end].partition_point(|other| key(other) < own);
+        let at = list[..end].partition_point(|other| compare(other, &last).is_lt());
         for from in (at..end).rev() {
             list[from + tail.len() + 1] = list[from].clone();
         }
@@ -31,7 +32,7 @@ mod tests {
             list.extend(tail);
             let mut expected = list.clone();
             expected.sort_unstable();
-            super::merge_tail(&mut list, sorted, |number| *number);
+            super::merge_tail(&mut list, sorted, u8::cmp);
             prop_assert_eq!(list, expected);
         }
     }

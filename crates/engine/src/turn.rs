@@ -3,7 +3,7 @@
 use crate::intern::ClusterIx;
 
 /// Where a row is in the ledger.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Seat {
     pub(crate) cluster: ClusterIx,
     /// Its number there, which it keeps as long as it is wanted.
@@ -11,7 +11,7 @@ pub(crate) struct Seat {
 }
 
 /// The rounds of a precedence.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Round {
     /// All keep their own.
     First,
@@ -20,7 +20,7 @@ pub(crate) enum Round {
 }
 
 /// One round of one row of a cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Turn(u32);
 
 impl Turn {

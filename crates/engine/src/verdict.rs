@@ -49,10 +49,16 @@ pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, found: &Found) {
     }
     for told in found.told.chunks(ahead::MANY) {
         verdicts.fetch_all(told.iter().map(|(seat, _)| *seat));
+        let known = told.iter().filter_map(|(seat, _)| verdicts.get(*seat)?.same.as_ref());
+        known.for_each(|same| ahead::fetch_all(&same.candidates));
         told.iter().for_each(|(seat, choice)| tell(verdicts, *seat, choice, pass.symbols));
     }
     let mut judge = Judge::default();
     for (rows, outcomes) in pass.rows.chunks(ahead::MANY).zip(found.outcomes.chunks(ahead::MANY)) {
+        outcomes
+            .iter()
+            .filter_map(|outcome| outcome.acquired.first())
+            .for_each(|slot| pass.fleet.fetch(*slot));
         verdicts.fetch_all(outcomes.iter().map(|outcome| outcome.seat));
         for (row, outcome) in rows.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_open()) {
             judge.of(pass, row, outcome).write(verdicts, outcome.seat);
@@ -191,25 +197,38 @@ fn tell(verdicts: &mut Verdicts, seat: Seat, choice: &Choice, symbols: &Symbols)
         choice.candidates.iter().filter_map(|told| Some((symbols.value_text(told.value)?, told.per_mille)))
     };
     // Each text is kept once.
+    let is_there = |known: &SameVerdict| {
+        known.domain.as_ref().map(Arc::as_ptr) == domain.map(Arc::as_ptr)
+            && known.satisfiable == choice.satisfiable
+    };
     let stays = |known: &SameVerdict| {
-        let candidates = known.candidates.iter().map(|known| (known.domain.as_ptr(), known.per_mille));
-        (known.domain.as_deref().map(str::as_ptr), known.satisfiable)
-            == (domain.map(|text| text.as_ptr()), choice.satisfiable)
-            && candidates.eq(told().map(|(text, per_mille)| (text.as_ptr(), per_mille)))
+        let candidates = known.candidates.iter().map(|known| (Arc::as_ptr(&known.domain), known.per_mille));
+        is_there(known) && candidates.eq(told().map(|(text, per_mille)| (Arc::as_ptr(text), per_mille)))
     };
     if !verdicts.get(seat).and_then(|verdict| verdict.same.as_ref()).is_some_and(stays)
         && let Some(verdict) = verdicts.edit(seat)
     {
-        let mut candidates = verdict.same.take().map(|same| same.candidates).unwrap_or_default();
-        candidates.clear();
-        candidates.reserve_exact(choice.candidates.len());
-        candidates.extend(told().map(|(text, per_mille)| Candidate {
-            domain: text.clone(),
-            per_mille,
-            satisfiable: per_mille == 1000,
-        }));
-        verdict.same =
-            Some(SameVerdict { domain: domain.cloned(), satisfiable: choice.satisfiable, candidates });
+        let same = verdict.same.get_or_insert_with(|| SameVerdict {
+            domain: None,
+            satisfiable: true,
+            candidates: Vec::with_capacity(choice.candidates.len()),
+        });
+        if !is_there(same) {
+            (same.domain, same.satisfiable) = (domain.cloned(), choice.satisfiable);
+        }
+        // Most candidates stay, and their texts are not counted down and up again.
+        let candidates = &mut same.candidates;
+        for (at, (text, per_mille)) in told().enumerate() {
+            let known = (at..candidates.len()).find(|other| Arc::ptr_eq(&candidates[*other].domain, text));
+            let from = known.unwrap_or_else(|| {
+                candidates.truncate(choice.candidates.len() - 1);
+                candidates.push(Candidate { domain: text.clone(), per_mille, satisfiable: false });
+                candidates.len() - 1
+            });
+            candidates.swap(at, from);
+            (candidates[at].per_mille, candidates[at].satisfiable) = (per_mille, per_mille == 1000);
+        }
+        candidates.truncate(choice.candidates.len());
     }
 }
 

@@ -16,6 +16,7 @@ mod cycle;
 mod demand;
 mod endings;
 mod execute;
+mod feed;
 mod flight;
 mod guard;
 mod hints;
@@ -41,7 +42,6 @@ mod watchdog;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use bigfleet_engine::Engine;
 use bigfleet_types::chance::Chance;
 use bigfleet_types::{Machine, MachineId, MachineState, NeedKey, UnixNanos};
 
@@ -62,7 +62,7 @@ pub struct Control {
     metrics: Metrics,
     chance: Box<dyn Chance>,
     stopwatch: Option<Stopwatch>,
-    engine: Engine,
+    feed: feed::Feed,
     fleet: inventory::Inventory,
     shapes: shapes::Shapes,
     cool: cooldown::CoolDowns,
@@ -104,7 +104,7 @@ impl Control {
         metrics.epoch.set(config.epoch);
         metrics.begin_at_zero();
         Self {
-            engine: Engine::new(config.policy.clone()),
+            feed: feed::Feed::new(config.policy.clone()),
             config,
             metrics,
             chance,

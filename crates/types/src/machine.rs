@@ -221,6 +221,32 @@ pub struct Machine {
 }
 
 impl Machine {
+    /// Whether two records say the same of what a machine is: type, zone, payment, price, probability, resources and labels.
+    /// Name, state, host, cluster, stamps and last error may differ.
+    #[must_use]
+    pub fn is_same_kind(&self, other: &Self) -> bool {
+        let Self {
+            instance_type,
+            zone,
+            capacity_type,
+            price,
+            interruption_probability,
+            resources,
+            allocatable,
+            labels,
+            id: _,
+            state: _,
+            host: _,
+            cluster: _,
+            last_error: _,
+            attribution: _,
+        } = self;
+        (instance_type, zone, labels) == (&other.instance_type, &other.zone, &other.labels)
+            && (*capacity_type, *price) == (other.capacity_type, other.price)
+            && *interruption_probability == other.interruption_probability
+            && (resources, allocatable) == (&other.resources, &other.allocatable)
+    }
+
     /// A machine with nothing but a name and a state; tests and seeds fill in the rest.
     #[must_use]
     pub fn new(id: MachineId, state: MachineState) -> Self {

@@ -29,7 +29,7 @@ const FILES: [&str; 7] = [
     "crates/engine/src/phase1/*.rs",
     "crates/engine/src/phase2/*.rs",
     "crates/engine/src/phase3/*.rs",
-    "crates/engine/src/ledger/rest.rs",
+    "crates/engine/src/ledger/news.rs",
     "crates/engine/src/fold.rs",
     "crates/engine/src/cost.rs",
 ];

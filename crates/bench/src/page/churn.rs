@@ -29,6 +29,7 @@ struct Row {
     nothing_changed_us: f64,
     unchanged_need_ns: f64,
     apply_10k_ms: f64,
+    apply_10k_joins_ms: f64,
     worst_ms: BTreeMap<String, Worst>,
     commit: String,
     load: Option<f64>,
@@ -71,7 +72,7 @@ fn against(target: Option<f64>, ours: f64) -> String {
 fn seconds(rows: &[Row]) -> String {
     let mut text = "| Fleet | Records | Sent in a second: rows, machines | Taking them | Decision: p50 of all seconds | p99 (target), ms \
         | Rows with a turn, machines looked at | Phases, mean ms | Nothing changed (10 us) | An unchanged row (50 ns) \
-        | Taking 10,000 machines, ms (target) |\n|---|---|---|---|---|---|---|---|---|---|---|\n"
+        | 10,000 transitions out of clusters, ms (target) | The same into clusters |\n|---|---|---|---|---|---|---|---|---|---|---|---|\n"
         .to_owned();
     for row in rows {
         let profile = row.workload.trim_start_matches(CHURN);
@@ -81,7 +82,7 @@ fn seconds(rows: &[Row]) -> String {
             phases.iter().map(|(name, ms)| format!("{name} {}", digits(**ms))).collect();
         let _ = writeln!(
             text,
-            "| {profile} | {} | {:.0}, {:.0} | {} | {} of {} | {}{} | {}, {} | {} | {} us | {} ns | {}{} |",
+            "| {profile} | {} | {:.0}, {:.0} | {} | {} of {} | {}{} | {}, {} | {} | {} us | {} ns | {}{} | {}{} |",
             grouped(row.records),
             row.rows_a_second,
             row.machines_a_second,
@@ -97,6 +98,8 @@ fn seconds(rows: &[Row]) -> String {
             digits(row.unchanged_need_ns),
             digits(row.apply_10k_ms),
             against(Some(1.0), row.apply_10k_ms),
+            digits(row.apply_10k_joins_ms),
+            against(Some(1.0), row.apply_10k_joins_ms),
         );
     }
     let load = |row: &Row| row.load.map_or_else(String::new, |load| format!(" at load {}", digits(load)));

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bigfleet_engine::{Action, ActionKind, Decisions, Effort, Engine, Event, Facts};
+use bigfleet_engine::{Action, ActionKind, Decisions, Effort, Engine, Event, Facts, Transition};
 use bigfleet_types::{Attribution, Machine, MachineId, MachineState, UnixNanos};
 use serde::Serialize;
 
@@ -26,6 +26,8 @@ pub use worst::Worst;
 const ROLLUP_SECONDS: u64 = 10;
 /// Of so many machines one fails in each second.
 const FAILING: u64 = 25_000;
+/// How many transitions are taken at once.
+const TRANSITIONS: usize = 10_000;
 /// How often what was decided is carried out before the fleet has to be at rest.
 const SETTLING: i64 = 8;
 
@@ -66,8 +68,10 @@ pub struct Incremental {
     pub nothing_changed_us: f64,
     /// Deciding when one row of one cluster changed, by the Needs that did not, in nanoseconds.
     pub unchanged_need_ns: f64,
-    /// What was decided with 10,000 machines changed took to take.
+    /// Taking 10,000 transitions from Configured to Draining: the median.
     pub apply_10k_ms: f64,
+    /// The same back into their clusters, which reads their stamps, too.
+    pub apply_10k_joins_ms: f64,
     /// The worst that may happen: taking it, and the decision after it.
     pub worst_ms: BTreeMap<&'static str, Worst>,
     /// Where.
@@ -159,6 +163,7 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
     let one = world.median(5, |engine| {
         row.iter().for_each(|event| engine.apply(event.clone()));
     });
+    let [apply_10k_ms, apply_10k_joins_ms] = world.ten_thousand();
     Ok(Incremental {
         workload: profile.to_owned(),
         records: made.records(),
@@ -177,7 +182,9 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
         actions: mean(sum.actions),
         nothing_changed_us: millis(idle) * 1e3,
         unchanged_need_ns: millis(one) * 1e6 / to_f64(made.needs.max(1)),
-        apply_10k_ms: world.ten_thousand(),
+        apply_10k_ms,
+        apply_10k_joins_ms,
+
         worst_ms: worst::all(&mut world)?,
         place: Place::here(),
     })
@@ -330,20 +337,43 @@ impl World {
         vec![Event::Demand { cluster: cluster.clone(), rows: other, at }, Event::Demand { cluster, rows, at }]
     }
 
-    /// How long it takes to take 10,000 transitions.
-    fn ten_thousand(&mut self) -> f64 {
-        let configured = self.machines.iter().filter(|machine| machine.state == MachineState::Configured);
-        let changes = configured.take(10_000).map(|machine| {
-            let mut draining = Machine::clone(machine);
-            draining.state = MachineState::Draining;
-            (event(&Arc::new(draining), self.now), event(machine, self.now))
-        });
-        let (there, back): (Vec<_>, Vec<_>) = changes.unzip();
-        let at = Instant::now();
-        there.into_iter().for_each(|event| self.engine.apply(event));
-        let took = at.elapsed();
-        back.into_iter().for_each(|event| self.engine.apply(event));
-        millis(took)
+    /// How long it takes to take 10,000 transitions of bound machines all over the fleet, out of their clusters and back in: the
+    /// medians, in milliseconds.
+    fn ten_thousand(&mut self) -> [f64; 2] {
+        let bound = self.machines.iter().filter(|machine| machine.state == MachineState::Configured);
+        // All handles beforehand and other machines in each run, so that a large fleet has none of them in a cache.
+        let bound: Vec<_> =
+            bound.filter_map(|machine| Some((self.engine.handle(&machine.id)?, machine))).collect();
+        let mut took = [Vec::new(), Vec::new()];
+        for run in 0..11 {
+            for (state, took) in [MachineState::Draining, MachineState::Configured].into_iter().zip(&mut took)
+            {
+                // A prime stride: no machine twice, and no order that a processor could guess.
+                let chosen = (run * TRANSITIONS..)
+                    .take(TRANSITIONS.min(bound.len()))
+                    .map(|at| bound[at * 2_654_435_761 % bound.len()]);
+                let transition = |(handle, machine): (_, &Arc<Machine>)| {
+                    Transition::new(
+                        handle,
+                        &Arc::new(Machine { state, ..Machine::clone(machine) }),
+                        Facts::default(),
+                    )
+                };
+                let transitions: Vec<_> = chosen.map(transition).collect();
+                let at = Instant::now();
+                self.engine.apply_transitions(&transitions);
+                // A small fleet has fewer.
+                took.push(
+                    at.elapsed()
+                        .mul_f64(to_f64(TRANSITIONS as u64) / to_f64(transitions.len().max(1) as u64)),
+                );
+            }
+            self.engine.decide(self.now);
+        }
+        took.map(|mut took| {
+            took.sort_unstable();
+            millis(quantile(&took, 50))
+        })
     }
 }
 

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::{
-    Action, ActionKind, Eligibility, Engine, Event, Facts, Policy, PreemptedFor, Purpose, fold_key,
+    Action, ActionKind, Eligibility, Engine, Event, Facts, Policy, PreemptedFor, Purpose, Transition,
+    fold_key,
 };
 use bigfleet_types::{
     Attribution, ClusterId, Fingerprint, Group, Machine, MachineId, MachineState, Need, Operator,
@@ -247,8 +248,16 @@ impl Pair {
     }
 
     fn set(&mut self, machine: Machine, facts: Facts) {
-        self.fleet.insert(machine.id.clone(), (machine.clone(), facts.clone()));
-        self.apply(Event::Machine { machine: Arc::new(machine), facts });
+        let before = self.fleet.insert(machine.id.clone(), (machine.clone(), facts.clone()));
+        let is_same_kind = before.is_some_and(|(before, _)| before.is_same_kind(&machine));
+        let machine = Arc::new(machine);
+        // The one that remembers hears of transitions, as that of a shard does.
+        if let Some(handle) = self.remembers.handle(&machine.id).filter(|_| is_same_kind) {
+            self.remembers.apply_transitions(&[Transition::new(handle, &machine, facts.clone())]);
+            self.afresh.apply(Event::Machine { machine, facts });
+        } else {
+            self.apply(Event::Machine { machine, facts });
+        }
     }
 
     /// Others judge a machine anew.

@@ -78,11 +78,11 @@ impl<'p, 'a> Fates<'p, 'a> {
             let idle = pass.fleet.state(*slot) == MachineState::Idle;
             note(&[*slot], if idle { &Rule::Bootstrapped } else { &Rule::Provisioned });
         }
-        let missing = super::orders::missing(pass, row, outcome);
+        let missing = outcome.missing.clone();
         let mut wanted = row.aggregate.clone();
         wanted.raise(&missing);
         let mut left = missing;
-        let acquired = pass.fleet.ids.in_order().iter().filter(|slot| {
+        let acquired = pass.fleet.ids.in_order().filter(|slot| {
             claims[slot.at()] == Some(position)
                 && matches!(pass.fleet.state(**slot), MachineState::Idle | MachineState::Speculative)
         });

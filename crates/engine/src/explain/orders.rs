@@ -6,30 +6,13 @@ use super::fates::cost;
 use super::{ActionExplanation, Alternative, RUNNERS_UP, Victim, Why};
 use crate::class::ClassIx;
 use crate::decision::{Action, ActionKind};
-use crate::demand::Row;
 use crate::fleet::Fleet;
 use crate::intern::Map;
-use crate::lanes::Lanes;
 use crate::pass::Pass;
 use crate::phase1::{self, Outcome};
 use crate::phase2::{self, Again};
 use crate::policy::Policy;
 use crate::pools::Slot;
-
-/// What credit left missing, raised to the floor where no credited machine is as large as the largest pod.
-pub(super) fn missing(pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> Lanes {
-    let mut missing = row.aggregate.clone();
-    let mut floor_met = outcome.choice.is_some() || row.aggregate.is_zero();
-    for slot in &outcome.credited {
-        let capacity = pass.fleet.capacity(*slot);
-        missing.subtract(&row.worth(capacity));
-        floor_met = floor_met || capacity.covers(&row.min_unit);
-    }
-    if !floor_met {
-        missing.raise(&row.min_unit);
-    }
-    missing
-}
 
 /// Explains the actions that serve a Need and are asked about, by the position of the row and the action.
 pub(super) fn explain(
@@ -109,13 +92,12 @@ impl<T: Clone> Instead<T> {
 /// What a row would acquire, machine by machine, if the first and those found so far were not there.
 fn alternatives(pass: &mut Pass<'_>, position: usize, outcome: &Outcome, without: Slot) -> Vec<Alternative> {
     let row = pass.rows[position];
-    let missing = missing(pass, row, outcome);
     pass.serve_nobody();
     let mut barred = vec![without];
     pass.claim(without);
     let mut found: Vec<Slot> = Vec::new();
     while found.len() < RUNNERS_UP {
-        let taken = phase1::acquire_instead(pass, row, outcome, &missing);
+        let taken = phase1::acquire_instead(pass, row, outcome);
         let new: Vec<Slot> = taken.into_iter().filter(|slot| !outcome.acquired.contains(slot)).collect();
         if new.is_empty() {
             break;

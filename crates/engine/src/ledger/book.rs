@@ -62,6 +62,8 @@ pub(crate) struct Brief {
     pub(crate) minds: [Minds; 2],
     /// It claims machines in the first round that it gives back in the second, and the roster does not show these.
     pub(crate) lends: bool,
+    /// It lacks what it lacked in the pass before, and bids for that without taking a turn.
+    pub(crate) bids_again: bool,
     /// By how many machines its verdict says that credit covers it; `None`: the verdict says something else.
     pub(crate) served_by: Option<u32>,
 }
@@ -77,6 +79,7 @@ impl Brief {
             held: [0; 2],
             minds,
             lends: false,
+            bids_again: false,
             served_by: None,
         }
     }
@@ -125,6 +128,15 @@ impl Book {
         self.ticks[turn.at()]
     }
 
+    pub(crate) fn bids_again(&self, seat: u32) -> bool {
+        self.briefs[seat as usize].bids_again
+    }
+
+    /// How many machines of the roster are claimed.
+    pub(crate) fn claimed(&self) -> usize {
+        self.briefs.iter().flat_map(|brief| brief.held).sum::<u32>() as usize
+    }
+
     /// Whether a stamp names a Need of today.
     pub(crate) fn names(&self, stamp: StampIx) -> bool {
         self.stamps.binary_search(&stamp).is_ok()
@@ -167,6 +179,10 @@ impl Book {
     /// Takes seats, which are in ascending order, and their turns. [`Self::line_up`] has to follow.
     pub(super) fn vacate(&mut self, seats: &[u32]) {
         self.turns.retain(|turn| turn.seat().is_some_and(|at| seats.binary_search(&at).is_err()));
+        for at in seats {
+            let brief = &mut self.briefs[*at as usize];
+            (brief.held, brief.bids_again) = ([0; 2], false);
+        }
         self.vacant.extend(seats);
     }
 

@@ -57,7 +57,7 @@ pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, remaining: &mut Lanes, wit
         // For the next Need that sees the same order.
         pass.candidates.insert(key, candidates);
     }
-    if remaining.is_zero() {
+    if remaining.is_zero() && taken.len() > 1 {
         for slot in trim::surplus(pass, row, &missing, &mut taken) {
             pass.unclaim(slot);
         }

@@ -5,11 +5,13 @@ use std::collections::BinaryHeap;
 
 use bigfleet_types::{Precedence, UnixNanos};
 
-use super::Outcome;
-use crate::demand::Row;
+use super::Choice;
+use crate::demand::{Row, RowIx};
 use crate::intern::{ClusterIx, Symbols};
+use crate::lanes::Lanes;
 use crate::ledger::Book;
-use crate::turn::{Round, Turn};
+use crate::pools::Slot;
+use crate::turn::{Round, Seat, Turn};
 
 /// When a turn is among all: precedence, round, the arrival of its row, the rank of its cluster, its place there.
 type Time = (Precedence, Round, UnixNanos, u32, u32);
@@ -19,25 +21,38 @@ pub(super) fn time(symbols: &Symbols, book: &Book, row: &Row, turn: Turn) -> Tim
     (row.precedence, turn.round(), row.arrival, symbols.rank(row.cluster), book.tick(turn))
 }
 
+/// What a row asks of the free machines.
+#[derive(Debug)]
+pub(crate) struct Bid {
+    pub(super) seat: Seat,
+    pub(super) ix: RowIx,
+    /// What it has already.
+    pub(super) credited: Vec<Slot>,
+    /// What that leaves, raised to the floor where none of it is as large.
+    pub(super) missing: Lanes,
+}
+
 /// One thing to do.
-pub(super) enum Item<'a> {
-    /// A row acquires what credit left missing.
-    Bid(&'a Row, Outcome),
+pub(super) enum Item {
+    /// A row acquires what credit left missing; a gang where it chose to go.
+    Bid(Bid, Option<Box<Choice>>),
+    /// The same as in the pass before, unless the row has taken a turn by then.
+    BidAgain(Bid),
     /// The walk of a cluster goes on with a turn that waited.
     Resume(ClusterIx, Turn),
 }
 
 /// All of it, the earliest first.
 #[derive(Default)]
-pub(super) struct Agenda<'a> {
+pub(super) struct Agenda {
     /// With the places of the items, which are too large to be moved about.
     times: BinaryHeap<Reverse<(Time, usize)>>,
-    items: Vec<Option<Item<'a>>>,
+    items: Vec<Option<Item>>,
     vacant: Vec<usize>,
 }
 
-impl<'a> Agenda<'a> {
-    pub(super) fn push(&mut self, time: Time, item: Item<'a>) {
+impl Agenda {
+    pub(super) fn push(&mut self, time: Time, item: Item) {
         let at = self.vacant.pop().unwrap_or_else(|| {
             self.items.push(None);
             self.items.len() - 1
@@ -46,7 +61,7 @@ impl<'a> Agenda<'a> {
         self.times.push(Reverse((time, at)));
     }
 
-    pub(super) fn pop(&mut self) -> Option<Item<'a>> {
+    pub(super) fn pop(&mut self) -> Option<Item> {
         let Reverse((_, at)) = self.times.pop()?;
         self.vacant.push(at);
         self.items[at].take()

@@ -1,7 +1,5 @@
 //! What a row is credited with in one turn: machines that its cluster has or gets anyway, in five parts, each in keep order.
 
-use smallvec::SmallVec;
-
 use super::leeway::Gap;
 use super::stock::Stock;
 use crate::bits::has;
@@ -91,6 +89,28 @@ impl<'a> View<'a, '_> {
     }
 }
 
+/// From so many machines on equal terms on, dividing takes less time than subtracting.
+const LONG_RUN: usize = 6;
+
+/// What machines of the last few capacities are worth to a row, and whether they are as large as its largest pod.
+#[derive(Default)]
+struct Worths(Vec<(CapacityIx, Lanes, bool)>);
+
+impl Worths {
+    const KEPT: usize = 4;
+
+    #[inline]
+    fn of(&mut self, view: &View<'_, '_>, member: &Member) -> (&[i64], bool) {
+        let ix = view.fleet.rosters.terms(member).capacity;
+        let at = self.0.iter().position(|(known, ..)| *known == ix).unwrap_or_else(|| {
+            self.0.truncate(Self::KEPT - 1);
+            self.0.push((ix, view.row.worth(view.capacity(member)).into_owned(), view.is_large(member)));
+            self.0.len() - 1
+        });
+        (self.0[at].1.amounts(), self.0[at].2)
+    }
+}
+
 /// What a row has picked so far. Nothing of it is claimed yet.
 #[derive(Default)]
 pub(super) struct Credit<'a> {
@@ -99,8 +119,7 @@ pub(super) struct Credit<'a> {
     pub(super) picks: Vec<&'a Member>,
     /// One of these is as large as the largest pod, or any is.
     pub(super) floor_met: bool,
-    /// What machines of the last few capacities are worth to the row, and whether they are large.
-    worths: SmallVec<[(CapacityIx, Lanes, bool); 4]>,
+    worths: Worths,
 }
 
 impl<'a> Credit<'a> {
@@ -108,43 +127,49 @@ impl<'a> Credit<'a> {
     pub(super) fn reset(&mut self, row: &Row) {
         self.gap.reset(&row.aggregate);
         self.picks.clear();
-        self.worths.clear();
+        self.worths.0.clear();
         self.floor_met = row.min_unit.is_zero();
     }
 
     /// Picks a machine if it lessens what is missing.
-    #[inline]
-    pub(super) fn offer(&mut self, view: &View<'a, '_>, member: &'a Member) {
-        let capacity = view.fleet.rosters.terms(member).capacity;
-        let known = self.worths.iter().position(|(known, ..)| *known == capacity);
-        let at = known.unwrap_or_else(|| self.appraise(view, capacity));
-        let (_, worth, is_large) = &self.worths[at];
-        if self.gap.take(worth.amounts()) {
+    fn offer(&mut self, view: &View<'a, '_>, member: &'a Member) {
+        let (worth, is_large) = self.worths.of(view, member);
+        if self.gap.take(worth) {
             self.floor_met |= is_large;
             self.picks.push(member);
         }
     }
 
-    fn appraise(&mut self, view: &View<'a, '_>, ix: CapacityIx) -> usize {
-        let capacity = view.fleet.classes.amounts(ix);
-        self.worths.truncate(self.worths.inline_size() - 1);
-        self.worths.push((ix, view.row.worth(capacity).into_owned(), capacity.covers(&view.row.min_unit)));
-        self.worths.len() - 1
+    /// Picks those of the row's own bound machines that are `wanted`, until it is covered. Says at how many it looked.
+    pub(super) fn pick_own(&mut self, view: &View<'a, '_>, wanted: impl Fn(&Member) -> bool) -> usize {
+        let mut left = view.line;
+        while let [first, ..] = left
+            && !self.gap.is_closed()
+        {
+            let terms = view.fleet.rosters.terms(first);
+            let (worth, is_large) = self.worths.of(view, first);
+            let (counts, before) = (terms.creditable && !terms.creating, self.picks.len());
+            let run;
+            (run, left) = left.split_at(left.iter().take_while(|member| member.terms == first.terms).count());
+            let run_of_wanted = run.iter().filter(|member| counts && wanted(member));
+            if run.len() < LONG_RUN {
+                self.picks.extend(run_of_wanted.take_while(|_| self.gap.take(worth)));
+            } else {
+                self.picks.extend(run_of_wanted.take(self.gap.room_for(worth)));
+                self.gap.take_many(worth, self.picks.len() - before);
+            }
+            self.floor_met |= is_large && self.picks.len() > before;
+        }
+        view.line.len() - left.len()
     }
 
-    /// Picks from parts, for a gang inside its domain, until the row is covered.
-    pub(super) fn pick(
-        &mut self,
-        view: &View<'a, '_>,
-        stock: &mut Stock<'a>,
-        parts: &[Part],
-        domain: Option<Domain>,
-    ) {
-        for part in parts {
+    /// Picks from all parts, for a gang inside its domain, until the row is covered.
+    pub(super) fn pick(&mut self, view: &View<'a, '_>, stock: &mut Stock<'a>, domain: Option<Domain>) {
+        for part in Part::ALL {
             if self.gap.is_closed() {
                 return;
             }
-            view.each(*part, stock, |member| {
+            view.each(part, stock, |member| {
                 if domain.is_none_or(|domain| domain.has(&view.fleet.classes, member.class)) {
                     self.offer(view, member);
                 }

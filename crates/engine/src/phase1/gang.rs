@@ -246,8 +246,8 @@ pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: Ke
 /// The best covered values, from the best by what is `free` and those where the gang has a claim on something. A claim only adds
 /// to what is free, so no other value can be among them.
 pub(super) fn tell(symbols: &Symbols, free: &[Told], ours: &[Told]) -> Best {
-    let mut best: Best =
-        free.iter().filter(|free| ours.iter().all(|own| own.value != free.value)).copied().collect();
+    let mut best = Best::from_slice(free);
+    best.retain(|free| ours.iter().all(|own| own.value != free.value));
     for own in ours {
         let text = |told: &Told| symbols.value_text(told.value);
         let is_in_front = |other: &Told| {

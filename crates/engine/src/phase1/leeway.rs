@@ -5,13 +5,19 @@ use smallvec::SmallVec;
 use crate::lanes::Lanes;
 
 /// One resource of a row on its way.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq)]
 struct Lane {
     wanted: i64,
     /// What the machines so far offer, up to the one that covers the lane.
     taken: i64,
     /// The same without the last of them.
     before: i64,
+}
+
+impl Lane {
+    fn room_for(&self, amount: i64) -> i64 {
+        if self.taken < self.wanted && amount > 0 { (self.wanted - self.taken - 1) / amount + 1 } else { 0 }
+    }
 }
 
 /// What a row lacks.
@@ -49,6 +55,23 @@ impl Gap {
             }
         }
         helps
+    }
+
+    /// How many machines of this worth would each lessen what is missing.
+    pub(super) fn room_for(&self, worth: &[i64]) -> usize {
+        let numbers = self.lanes.iter().zip(worth).map(|(lane, amount)| lane.room_for(*amount));
+        usize::try_from(numbers.max().unwrap_or(0)).unwrap_or(usize::MAX)
+    }
+
+    /// [`Self::take`], so many times.
+    pub(super) fn take_many(&mut self, worth: &[i64], number: usize) {
+        let Some(but_one) = number.checked_sub(1).and_then(|number| i64::try_from(number).ok()) else {
+            return;
+        };
+        for (lane, amount) in self.lanes.iter_mut().zip(worth) {
+            lane.taken += amount * (lane.room_for(*amount) - 1).clamp(0, but_one);
+        }
+        self.take(worth);
     }
 
     pub(super) fn missing(&self) -> Lanes {
@@ -109,6 +132,22 @@ mod tests {
             (&[16, 32, 0], true),
         ] {
             assert_eq!(leeway.allows(&lanes(wanted)), allowed, "{wanted:?}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn machines_of_one_worth_count_as_if_each_came_alone(wanted: [u8; 3], runs: [([u8; 3], u8); 3]) {
+            let (mut alone, mut together) = (Gap::default(), Gap::default());
+            alone.reset(&lanes(&wanted.map(i64::from)));
+            together.reset(&lanes(&wanted.map(i64::from)));
+            for (worth, number) in runs {
+                let (worth, number) = (worth.map(|amount| i64::from(amount % 12)), usize::from(number % 40));
+                let taken = (0..number).filter(|_| alone.take(&worth)).count();
+                assert_eq!(together.room_for(&worth).min(number), taken);
+                together.take_many(&worth, taken);
+                assert_eq!((&alone.lanes, alone.open), (&together.lanes, together.open));
+            }
         }
     }
 

@@ -6,11 +6,12 @@
 //! the next walk.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::BinaryHeap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use crate::class::ClassIx;
+use crate::fleet::Fleet;
 use crate::intern::Map;
 use crate::pass::{Pass, Step, Tier};
 use crate::pools::{PoolIx, Slot};
@@ -55,43 +56,43 @@ pub(crate) struct Queue<K> {
     read: usize,
 }
 
-/// Pools that do not help a Need which asks for one machine after the other, with the places of their groups.
-#[derive(Debug, Default)]
-pub(super) struct Aside(Vec<(usize, (u32, PoolIx))>);
+/// A pool, behind a rank that is no later than that of its first unclaimed machine.
+type Bound = Reverse<(u32, PoolIx)>;
 
-/// Pools of one key by the rank of their first unclaimed machine, when they were last looked at.
+/// What does not help a Need which asks for one machine after the other.
 #[derive(Debug, Default)]
-struct Line {
-    /// Those that have something left.
-    order: BTreeSet<(u32, PoolIx)>,
-    ranks: Map<PoolIx, u32>,
+pub(super) struct Aside {
+    /// With the places of their groups.
+    pools: Vec<(usize, Bound)>,
+    /// So many of the first groups have nothing else left.
+    spent: usize,
 }
+
+/// The pools of one key that may have something left. Perhaps repeatedly.
+#[derive(Debug)]
+struct Line(BinaryHeap<Bound>);
 
 impl Line {
     /// The pools of a tier of some classes.
-    fn of(pass: &mut Pass<'_>, classes: &[ClassIx], tier: Tier) -> Self {
-        let mut order = Vec::with_capacity(classes.len());
-        for class in classes {
-            if let Some(pool) =
-                pass.fleet.pools.find(*class, tier.place()).filter(|pool| pass.free(*pool) > 0)
-                && let Some(slot) = pass.head(pool)
-            {
-                order.push((pass.fleet.rank(slot), pool));
-            }
-        }
-        let ranks = order.iter().map(|(rank, pool)| (*pool, *rank)).collect();
-        Self { order: order.into_iter().collect(), ranks }
+    fn of(fleet: &Fleet, classes: &[ClassIx], tier: Tier) -> Self {
+        let firsts: Vec<_> =
+            classes.iter().filter_map(|class| fleet.pools.first(*class, tier.place())).collect();
+        Self(firsts.into_iter().map(|(pool, slot)| Reverse((fleet.rank(slot), pool))).collect())
     }
 
-    /// Gives a pool its place, if it has something left.
-    fn enter(&mut self, pass: &mut Pass<'_>, pool: PoolIx) {
-        if let Some(rank) = self.ranks.remove(&pool) {
-            self.order.remove(&(rank, pool));
-        }
-        if let Some(slot) = pass.head(pool) {
-            let rank = pass.fleet.rank(slot);
-            self.ranks.insert(pool, rank);
-            self.order.insert((rank, pool));
+    /// The unclaimed machine with the smallest id. Its pool is the first of the line then.
+    fn first(&mut self, pass: &mut Pass<'_>) -> Option<(Slot, PoolIx)> {
+        loop {
+            let top @ Reverse((bound, pool)) = *self.0.peek()?;
+            let head = pass.head(pool);
+            let rank = head.map(|slot| pass.fleet.rank(slot));
+            if rank.is_some_and(|rank| rank == bound || self.0.len() == 1) {
+                return head.map(|slot| (slot, pool));
+            }
+            while self.0.peek() == Some(&top) {
+                self.0.pop();
+            }
+            self.0.extend(rank.map(|rank| Reverse((rank, pool))));
         }
     }
 }
@@ -114,16 +115,9 @@ impl<K: Ord> Queue<K> {
                 && let Ok(at) = self.order.groups.binary_search_by(|(other, _)| other.cmp(&key))
                 && let Some(line) = self.lines.get_mut(&at)
             {
-                line.enter(pass, pool);
+                line.0.extend(pass.head(pool).map(|slot| Reverse((pass.fleet.rank(slot), pool))));
             }
         }
-    }
-
-    fn line(&mut self, pass: &mut Pass<'_>, position: usize) -> Line {
-        self.lines.remove(&position).unwrap_or_else(|| {
-            let ((tier, _), range) = &self.order.groups[position];
-            Line::of(pass, &self.order.classes[range.clone()], *tier)
-        })
     }
 
     /// Shows the unclaimed machines to a visitor, as [`Pass::walk`] does.
@@ -132,33 +126,18 @@ impl<K: Ord> Queue<K> {
         pass: &mut Pass<'a>,
         mut visit: impl FnMut(&mut Pass<'a>, Slot, PoolIx) -> Step,
     ) {
-        let mut opened: Vec<PoolIx> = Vec::new();
-        for position in 0..self.order.groups.len() {
-            let mut line = self.line(pass, position);
-            let mut heads: BinaryHeap<Reverse<(u32, Slot, PoolIx)>> = BinaryHeap::new();
-            let stopped = loop {
-                while let Some((bound, pool)) = line.order.first().copied()
-                    && heads.peek().is_none_or(|Reverse((rank, ..))| bound <= *rank)
-                {
-                    line.order.pop_first();
-                    opened.push(pool);
-                    heads.extend(pass.head(pool).map(|slot| Reverse((pass.fleet.rank(slot), slot, pool))));
-                }
-                let Some(Reverse((_, slot, pool))) = heads.pop() else { break false };
+        let mut skipped = Vec::new();
+        for (position, ((tier, _), range)) in self.order.groups.iter().enumerate() {
+            let classes = &self.order.classes[range.clone()];
+            let line = self.lines.entry(position).or_insert_with(|| Line::of(pass.fleet, classes, *tier));
+            while let Some((slot, pool)) = line.first(pass) {
                 match visit(pass, slot, pool) {
-                    Step::Claimed => {
-                        let head = pass.head(pool);
-                        heads.extend(head.map(|slot| Reverse((pass.fleet.rank(slot), slot, pool))));
-                    }
-                    Step::SkipPool => {}
-                    Step::Stop => break true,
+                    Step::Claimed => {}
+                    Step::SkipPool => skipped.extend(line.0.pop()),
+                    Step::Stop => return line.0.extend(skipped),
                 }
-            };
-            opened.drain(..).for_each(|pool| line.enter(pass, pool));
-            self.lines.insert(position, line);
-            if stopped {
-                return;
             }
+            line.0.extend(skipped.drain(..));
         }
     }
 
@@ -170,33 +149,18 @@ impl<K: Ord> Queue<K> {
         allows: impl Fn(&Pass<'_>, ClassIx) -> bool,
         helps: impl Fn(&Pass<'_>, ClassIx) -> bool,
         aside: &mut Aside,
-    ) -> Option<Slot> {
-        let mut opened: Vec<PoolIx> = Vec::new();
-        for position in 0..self.order.groups.len() {
-            let any = self.order.classes[self.order.groups[position].1.start];
-            if !allows(pass, any) {
-                continue;
-            }
-            let mut line = self.line(pass, position);
-            let mut best: Option<(u32, Slot)> = None;
-            while let Some((bound, pool)) = line.order.first().copied()
-                && best.is_none_or(|(rank, _)| bound <= rank)
-            {
-                line.order.pop_first();
-                if !helps(pass, pass.fleet.class_of(pool)) {
-                    aside.0.push((position, (bound, pool)));
-                    continue;
+    ) -> Option<(Slot, PoolIx)> {
+        for (position, ((tier, _), range)) in self.order.groups.iter().enumerate().skip(aside.spent) {
+            let classes = &self.order.classes[range.clone()];
+            if allows(pass, classes[0]) {
+                let line = self.lines.entry(position).or_insert_with(|| Line::of(pass.fleet, classes, *tier));
+                while let Some((slot, pool)) = line.first(pass) {
+                    if helps(pass, pass.fleet.class_of(pool)) {
+                        return Some((slot, pool));
+                    }
+                    aside.pools.extend(line.0.pop().map(|bound| (position, bound)));
                 }
-                opened.push(pool);
-                if let Some(slot) = pass.head(pool) {
-                    let ranked = (pass.fleet.rank(slot), slot);
-                    best = Some(best.map_or(ranked, |other| other.min(ranked)));
-                }
-            }
-            opened.drain(..).for_each(|pool| line.enter(pass, pool));
-            self.lines.insert(position, line);
-            if let Some((_, slot)) = best {
-                return Some(slot);
+                aside.spent += usize::from(aside.spent == position);
             }
         }
         None
@@ -204,9 +168,9 @@ impl<K: Ord> Queue<K> {
 
     /// Takes back what did not help a Need, when that asks for no more.
     pub(super) fn take_back(&mut self, aside: Aside) {
-        for (position, pool) in aside.0 {
+        for (position, pool) in aside.pools {
             if let Some(line) = self.lines.get_mut(&position) {
-                line.order.insert(pool);
+                line.0.push(pool);
             }
         }
     }

@@ -156,10 +156,11 @@ pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, credited: &[Slot], remaini
             let capacity = pass.fleet.classes.capacity(class);
             capacity.covers(&row.min_unit) && row.worth(capacity).reduces(remaining)
         };
-        let Some(slot) = candidates.first(pass, allows, helps, &mut aside) else { break };
-        pass.claim(slot);
-        spread.add(pass, pass.fleet.class(slot), false);
-        remaining.subtract(&row.worth(pass.fleet.capacity(slot)));
+        let Some((slot, pool)) = candidates.first(pass, allows, helps, &mut aside) else { break };
+        let class = pass.fleet.class_of(pool);
+        pass.claim_in(slot, pool);
+        spread.add(pass, class, false);
+        remaining.subtract(&row.worth(pass.fleet.classes.capacity(class)));
         taken.push(slot);
     }
     candidates.take_back(aside);

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::credit::{Part, View};
 use crate::bits::has;
-use crate::intern::Map;
+use crate::intern::{ClusterIx, Map};
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;
 use crate::roster::Member;
@@ -21,6 +21,7 @@ struct Shelf<'a> {
 /// The lists of the cluster that is being walked, and those for all clusters.
 #[derive(Default)]
 pub(super) struct Stock<'a> {
+    cluster: Option<ClusterIx>,
     shelves: Map<ProfileIx, Shelf<'a>>,
     listed: Vec<&'a Member>,
     /// Room for sorting: whether the stamp names a Need of today, and the rank.
@@ -32,6 +33,13 @@ pub(super) struct Stock<'a> {
 }
 
 impl<'a> Stock<'a> {
+    /// From now on this cluster is walked.
+    pub(super) fn turn_to(&mut self, cluster: ClusterIx) {
+        if self.cluster.replace(cluster) != Some(cluster) {
+            self.clear();
+        }
+    }
+
     /// Forgets the lists of the cluster.
     pub(super) fn clear(&mut self) {
         self.shelves.clear();
@@ -82,18 +90,20 @@ impl<'a> Shelf<'a> {
     ) -> Self {
         let (rosters, is_open) = (&view.fleet.rosters, view.book.open_to(view.turn));
         for member in rosters.of(view.row.cluster) {
-            if has(view.matches, member.class) && is_open(member) {
+            if is_open(member) && has(view.matches, member.class) {
                 let terms = rosters.terms(member);
                 if terms.creditable
                     && !terms.creating
                     && floor.is_none_or(|floor| view.capacity(member).covers(floor))
                 {
-                    keyed.push((view.book.names(member.stamp), view.fleet.rank(member.slot), member));
+                    let same = keyed.last().filter(|(.., last)| last.stamp == member.stamp);
+                    let is_named =
+                        same.map_or_else(|| view.book.names(member.stamp), |(is_named, ..)| *is_named);
+                    keyed.push((is_named, view.fleet.rank(member.slot), member));
                 }
             }
         }
-        keyed
-            .sort_unstable_by_key(|(is_named, rank, member)| (*is_named, &rosters.terms(member).keep, *rank));
+        keyed.sort_by_key(|(is_named, rank, member)| (*is_named, &rosters.terms(member).keep, *rank));
         let orphans = listed.len()..listed.len() + keyed.partition_point(|(is_named, ..)| !is_named);
         listed.extend(keyed.drain(..).map(|(.., member)| member));
         Self { floor, siblings: orphans.end..listed.len(), orphans }

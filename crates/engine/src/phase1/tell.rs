@@ -6,15 +6,17 @@
 use std::sync::Arc;
 
 use bigfleet_types::{Precedence, UnixNanos};
+use hashbrown::hash_map::Entry;
 use smallvec::SmallVec;
 
 use super::Outcome;
 use super::gang::{self, Best, Choice, Offers, Told};
 use super::terrain::{self, Terrain, Wish};
+use crate::ahead::{self, Batch};
 use crate::bits::has;
 use crate::class::ClassIx;
 use crate::demand::{Row, RowIx, compare_neighbours};
-use crate::intern::{ClusterIx, KeyIx, Map, Set, StampIx, ValueIx};
+use crate::intern::{ClusterIx, KeyIx, Map, Set, StampIx, Symbols, ValueIx};
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;
 use crate::pass::{Domain, Pass};
@@ -26,25 +28,47 @@ use crate::turn::{Round, Seat};
 struct Want {
     profile: ProfileIx,
     precedence: Precedence,
+    /// In which they were settled.
+    round: Round,
     key: KeyIx,
     min_unit: Lanes,
     aggregate: Lanes,
 }
 
+impl Want {
+    fn when(&self) -> (Precedence, Round) {
+        (self.precedence, self.round)
+    }
+}
+
+/// What may be new to a served gang.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum News {
+    /// What there is in its own domains, and all else.
+    Own,
+    /// Only which domains are the best by what is free.
+    Best,
+}
+
+/// The served gangs of one want.
+#[derive(Debug, Default)]
+struct Audience {
+    seats: Set<Seat>,
+    /// The best domains by what is free, if these were the same in the turns of all.
+    heard: Option<Best>,
+}
+
 /// A served gang.
 #[derive(Debug)]
 struct Listener {
+    want: Arc<Want>,
     ix: RowIx,
     arrival: UnixNanos,
-    /// In which it was settled.
-    round: Round,
     domain: ValueIx,
     /// The domains where it had a claim on something, as they were covered with what is free there.
     own: SmallVec<[Told; 6]>,
     /// What it had a claim on in each.
     had: Box<[Lanes]>,
-    /// The best domains by what is free, as it heard of them last; `None`: it was told nothing yet.
-    heard: Option<Best>,
 }
 
 /// A free machine, and all that tells when a row acquired it.
@@ -53,10 +77,12 @@ type Acquired = (Slot, ClusterIx, StampIx, UnixNanos, bool);
 /// All served gangs.
 #[derive(Debug, Default)]
 pub(crate) struct Listeners {
-    audiences: Map<Arc<Want>, Map<Seat, Listener>>,
-    wants: Map<Seat, Arc<Want>>,
-    /// Those of this pass that are not as they were. They are in no audience yet.
-    fresh: Vec<(Arc<Want>, Seat, Listener)>,
+    by_seat: Map<Seat, Box<Listener>>,
+    audiences: Map<Arc<Want>, Audience>,
+    /// Who has a claim on something in a domain that does not cover it: what is free there adds to that.
+    by_domain: Map<(ProfileIx, ValueIx), Set<Seat>>,
+    /// Those of this pass that are not as they were.
+    fresh: Vec<Seat>,
     /// What was acquired in the pass before, of what some listener could use.
     acquired: Set<Acquired>,
 }
@@ -72,97 +98,149 @@ impl Listeners {
         offers: &Offers,
     ) {
         let (min_unit, aggregate) = (row.min_unit.clone(), row.aggregate.clone());
-        let want =
-            Want { profile: row.profile, precedence: row.precedence, key: domain.key, min_unit, aggregate };
-        let want = match self.audiences.get_key_value(&want) {
-            Some((_, audience))
-                if audience.get(&seat).is_some_and(|known| known.is(round, domain, offers)) =>
-            {
-                return;
-            }
-            Some((known, _)) => known.clone(),
-            None => self.audiences.entry(Arc::new(want)).insert(Map::default()).key().clone(),
+        let want = Want {
+            profile: row.profile,
+            precedence: row.precedence,
+            round,
+            key: domain.key,
+            min_unit,
+            aggregate,
         };
+        let had = offers.iter().map(|(_, offer)| &offer.total);
+        let covers = |had: &Lanes| had.covers(&row.aggregate);
+        if let Some(known) = self.by_seat.get_mut(&seat)
+            && *known.want == want
+            && known.own.iter().map(|told| &told.value).eq(offers.iter().map(|(value, _)| value))
+            && known.had.iter().map(covers).eq(had.clone().map(covers))
+        {
+            if known.domain != domain.value || !known.had.iter().eq(had.clone()) {
+                known.domain = domain.value;
+                known.had.iter_mut().zip(had).for_each(|(known, had)| known.clone_from(had));
+                self.fresh.push(seat);
+            }
+            return;
+        }
         self.remove(seat);
+        let want =
+            self.audiences.get_key_value(&want).map_or_else(|| Arc::new(want), |(known, _)| known.clone());
+        self.audiences.entry(want.clone()).or_default().seats.insert(seat);
+        for (value, _) in offers.iter().filter(|(_, offer)| !covers(&offer.total)) {
+            self.by_domain.entry((row.profile, *value)).or_default().insert(seat);
+        }
         let own = offers.iter().map(|(value, _)| Told { value: *value, per_mille: 0 }).collect();
-        let had = offers.iter().map(|(_, offer)| offer.total.clone()).collect();
-        let listener =
-            Listener { ix, arrival: row.arrival, round, domain: domain.value, own, had, heard: None };
-        self.fresh.push((want, seat, listener));
+        let listener = Listener {
+            want,
+            ix,
+            arrival: row.arrival,
+            domain: domain.value,
+            own,
+            had: had.cloned().collect(),
+        };
+        self.by_seat.insert(seat, Box::new(listener));
+        self.fresh.push(seat);
     }
 
     /// The row of a seat is no served gang, if it ever was.
     pub(crate) fn remove(&mut self, seat: Seat) {
-        if let Some(want) = self.wants.remove(&seat)
-            && let Some(audience) = self.audiences.get_mut(&want)
-        {
-            audience.remove(&seat);
-            if audience.is_empty() {
-                self.audiences.remove(&want);
+        let Some(listener) = self.by_seat.remove(&seat) else { return };
+        for told in &listener.own {
+            if let Entry::Occupied(mut seats) = self.by_domain.entry((listener.want.profile, told.value))
+                && seats.get_mut().remove(&seat)
+                && seats.get().is_empty()
+            {
+                seats.remove();
+            }
+        }
+        if let Some(audience) = self.audiences.get_mut(&listener.want) {
+            audience.seats.remove(&seat);
+            if audience.seats.is_empty() {
+                self.audiences.remove(&listener.want);
             }
         }
     }
 
-    /// Adds to `told` the gangs that may hear something else than before, with what that is. Call it when all rows of the pass, whose
-    /// outcomes these are, have acquired what they acquire.
+    /// Adds to `told` the gangs that may hear something else than before, with what that is. Call it when all rows of the pass,
+    /// whose outcomes these are, have acquired what they acquire.
     pub(super) fn tell(&mut self, pass: &mut Pass<'_>, outcomes: &[Outcome], told: &mut Vec<(Seat, Choice)>) {
         let (acquirers, touched) = self.review(pass, outcomes);
-        let classes = &pass.fleet.classes;
-        let keys: Set<KeyIx> = self.audiences.keys().map(|want| want.key).collect();
-        let domains =
-            keys.iter().flat_map(|key| touched.iter().filter_map(|class| classes.domain(*class, *key)));
-        let domains: Set<ValueIx> = domains.collect();
+        let mut replay = Replay { pass, outcomes, done: acquirers.len(), acquirers };
+        let mut asked = self.concerned(&mut replay, &touched);
+        asked.sort_unstable();
+        asked.dedup_by_key(|(seat, _)| *seat);
+        told.reserve(asked.len());
 
-        self.fresh.sort_by_cached_key(|(want, ..)| (want.profile, want.aggregate.clone()));
-        let is_concerned =
-            |want: &Want| touched.iter().any(|class| pass.matching.matches(want.profile, *class));
-        let known = self.audiences.iter_mut().filter(|(want, _)| is_concerned(want));
-        let known = known.flat_map(|(want, all)| all.iter_mut().map(move |(seat, one)| (want, *seat, one)));
-        let fresh = self.fresh.iter_mut().map(|(want, seat, listener)| (&*want, *seat, listener));
-        // By how many of the acquirers come before them.
-        let mut behind: Vec<Vec<_>> = (0..=acquirers.len()).map(|_| Vec::new()).collect();
-        for (want, seat, listener) in known.chain(fresh) {
-            let before = acquirers.partition_point(|at| listener.follows(pass.rows[*at], want, seat, pass));
-            behind[before].push((want, seat, listener));
-        }
-
-        // The acquisitions happen once more, from the first that somebody comes before.
-        let first = behind.iter().position(|some| !some.is_empty()).unwrap_or(acquirers.len());
-        acquirers[first..].iter().flat_map(|at| &outcomes[*at].acquired).for_each(|slot| pass.unclaim(*slot));
-        for (before, listeners) in behind.iter_mut().enumerate().skip(first) {
-            for equals in listeners.chunk_by_mut(|a, b| a.0 == b.0) {
-                let want = equals[0].0;
-                let wish =
-                    Wish { profile: want.profile, min_unit: &want.min_unit, aggregate: &want.aggregate };
-                let (sight, mut terrain) = terrain::borrow(pass, wish, want.key);
-                let best = terrain.best_covered(&want.aggregate);
-                for (_, seat, listener) in equals {
-                    if listener.hears_news(&best, &domains, &terrain, &want.aggregate) {
-                        let domain = Some(Domain { key: want.key, value: listener.domain });
-                        let candidates = gang::tell(pass.symbols, &best, &listener.own);
-                        told.push((*seat, Choice { domain, satisfiable: true, candidates }));
+        let mut later = Vec::new();
+        for some in asked.chunks(ahead::MANY) {
+            let listeners: Batch<&Listener> = some.iter().map(|(seat, _)| &*self.by_seat[seat]).collect();
+            fetch(&listeners, replay.pass.symbols);
+            for ((seat, news), listener) in some.iter().zip(listeners) {
+                match (news, &self.audiences[&listener.want].heard) {
+                    (News::Best, Some(best)) => told.push((*seat, listener.choice(replay.pass, best))),
+                    _ => {
+                        let before = replay.count(|row| listener.follows(row, *seat, replay.pass));
+                        later.push(((before, listener.want.clone()), *seat));
                     }
                 }
-                terrain::give_back(pass, sight, terrain);
-            }
-            if let Some(outcome) = acquirers.get(before).map(|at| &outcomes[*at]) {
-                pass.serve(outcome.ix);
-                outcome.acquired.iter().for_each(|slot| pass.claim(*slot));
             }
         }
-        for (want, seat, listener) in std::mem::take(&mut self.fresh) {
-            self.wants.insert(seat, want.clone());
-            self.audiences.entry(want).or_default().insert(seat, listener);
+        // Equal wants are one value in memory. Which of them comes first makes no difference.
+        later.sort_unstable_by_key(|((before, want), _)| (*before, Arc::as_ptr(want)));
+        for equals in later.chunk_by(|a, b| a.0 == b.0) {
+            let (before, want) = &equals[0].0;
+            replay.look(*before, want, |pass, terrain| {
+                let best = terrain.best_covered(&want.aggregate);
+                for (_, seat) in equals {
+                    let Some(listener) = self.by_seat.get_mut(seat) else { continue };
+                    listener.look_at_own(terrain);
+                    told.push((*seat, listener.choice(pass, &best)));
+                }
+            });
         }
+        replay.go_to(replay.acquirers.len());
+    }
+
+    /// Those for whom there may be news, perhaps repeatedly. `touched`: the classes of which something else is free at some time.
+    fn concerned(&mut self, replay: &mut Replay<'_, '_>, touched: &Set<ClassIx>) -> Vec<(Seat, News)> {
+        let Pass { fleet, matching, .. } = &*replay.pass;
+        let mut domains = Set::default();
+        for (profile, key) in self.audiences.keys().map(|want| (want.profile, want.key)).collect::<Set<_>>() {
+            let classes = touched.iter().filter(|class| matching.matches(profile, **class));
+            domains.extend(classes.filter_map(|class| Some((profile, fleet.classes.domain(*class, key)?))));
+        }
+        let there = domains.iter().filter_map(|value| self.by_domain.get(value)).flatten().copied();
+        let mut concerned: Vec<_> = self.fresh.drain(..).chain(there).map(|seat| (seat, News::Own)).collect();
+
+        // What is free only shrinks in a pass: best domains that are the same before and after a round were so all along.
+        let is_touched =
+            |want: &Want| touched.iter().any(|class| replay.pass.matching.matches(want.profile, *class));
+        let mut audiences: Vec<_> = self.audiences.iter_mut().filter(|(want, _)| is_touched(want)).collect();
+        audiences.sort_unstable_by_key(|(want, _)| want.when());
+        for equals in audiences.chunk_by_mut(|a, b| a.0.when() == b.0.when()) {
+            let when = equals[0].0.when();
+            let start = replay.count(|row| (row.precedence, Round::Second) < when);
+            let end = replay.count(|row| (row.precedence, Round::Second) <= when);
+            let mut best = |before, want: &Want| {
+                replay.look(before, want, |_, terrain| terrain.best_covered(&want.aggregate))
+            };
+            let at_start: Vec<Best> = equals.iter().map(|(want, _)| best(start, want)).collect();
+            for ((want, audience), at_start) in equals.iter_mut().zip(at_start) {
+                let heard = Some(best(end, want)).filter(|at_end| *at_end == at_start);
+                if heard.is_none() || heard != audience.heard {
+                    concerned.extend(audience.seats.iter().map(|seat| (*seat, News::Best)));
+                }
+                audience.heard = heard;
+            }
+        }
+        concerned
     }
 
     /// Of what some listener could use: the positions of the rows that acquired any, and the classes of which something free came,
     /// went or is in other hands than in the pass before.
     fn review(&mut self, pass: &mut Pass<'_>, outcomes: &[Outcome]) -> (Vec<usize>, Set<ClassIx>) {
         let fleet = pass.fleet;
-        let wants = self.audiences.keys().chain(self.fresh.iter().map(|(want, ..)| want));
+
         let mut wanted = vec![0; fleet.classes.len().div_ceil(64)];
-        for profile in wants.map(|want| want.profile).collect::<Set<_>>() {
+        for profile in self.audiences.keys().map(|want| want.profile).collect::<Set<_>>() {
             wanted
                 .iter_mut()
                 .zip(pass.matching.look(profile, &fleet.classes))
@@ -185,44 +263,80 @@ impl Listeners {
 }
 
 impl Listener {
-    /// Whether it is what such a turn makes of its gang.
-    fn is(&self, round: Round, domain: Domain, offers: &Offers) -> bool {
-        let had = self.own.iter().map(|told| &told.value).zip(&self.had);
-        (self.round, self.domain) == (round, domain.value)
-            && had.eq(offers.iter().map(|(value, offer)| (value, &offer.total)))
-    }
-
     /// Whether its turn comes after a row acquired, which is always in the second round.
-    fn follows(&self, acquirer: &Row, want: &Want, seat: Seat, pass: &Pass<'_>) -> bool {
+    fn follows(&self, acquirer: &Row, seat: Seat, pass: &Pass<'_>) -> bool {
         let rank = |cluster| pass.symbols.rank(cluster);
-        let order = acquirer.precedence.cmp(&want.precedence).then_with(|| {
-            let times = (Round::Second, acquirer.arrival).cmp(&(self.round, self.arrival));
+        let order = acquirer.precedence.cmp(&self.want.precedence).then_with(|| {
+            let times = (Round::Second, acquirer.arrival).cmp(&(self.want.round, self.arrival));
             times.then_with(|| rank(acquirer.cluster).cmp(&rank(seat.cluster)))
         });
         let is_behind = |own| compare_neighbours(acquirer, own).is_lt();
         order.is_lt() || order.is_eq() && pass.demand.row(self.ix).is_some_and(is_behind)
     }
 
-    /// Takes in the best domains, and what is free in those of its own that were `touched`. Says whether any of it is new.
-    fn hears_news(
-        &mut self,
-        best: &Best,
-        touched: &Set<ValueIx>,
-        terrain: &Terrain,
-        aggregate: &Lanes,
-    ) -> bool {
-        let mut is_new = self.heard.as_ref() != Some(best);
+    /// Takes in what is free where it has a claim on something.
+    fn look_at_own(&mut self, terrain: &Terrain) {
         for (told, had) in self.own.iter_mut().zip(&self.had) {
-            if self.heard.is_none() || touched.contains(&told.value) {
-                let mut total = had.clone();
-                terrain.free(told.value).into_iter().for_each(|free| total.add(&free.total));
-                let per_mille = total.per_mille(aggregate);
-                is_new |= std::mem::replace(&mut told.per_mille, per_mille) != per_mille;
+            let mut total = had.clone();
+            if !had.covers(&self.want.aggregate)
+                && let Some(free) = terrain.free(told.value)
+            {
+                total.add(&free.total);
+            }
+            told.per_mille = total.per_mille(&self.want.aggregate);
+        }
+    }
+
+    /// What it is told when these are the best domains by what is free.
+    fn choice(&self, pass: &Pass<'_>, best: &Best) -> Choice {
+        let domain = Some(Domain { key: self.want.key, value: self.domain });
+        Choice { domain, satisfiable: true, candidates: gang::tell(pass.symbols, best, &self.own) }
+    }
+}
+
+/// Prefetches listeners, and the texts that break their ties with the best domains.
+fn fetch(listeners: &[&Listener], symbols: &Symbols) {
+    listeners.iter().for_each(|listener| ahead::fetch(*listener));
+    let tied = listeners.iter().flat_map(|listener| &listener.own).filter(|told| told.per_mille == 1000);
+    let texts: Batch<_> =
+        tied.filter_map(|told| symbols.value_text(told.value)).inspect(|text| ahead::fetch(*text)).collect();
+    texts.iter().for_each(|text| ahead::fetch_all(text.as_bytes()));
+}
+
+/// The acquisitions of a pass, to be undone and done again.
+struct Replay<'p, 'a> {
+    pass: &'p mut Pass<'a>,
+    outcomes: &'p [Outcome],
+    /// The positions of the rows whose acquisitions matter to some listener.
+    acquirers: Vec<usize>,
+    /// So many of them have what they acquired.
+    done: usize,
+}
+
+impl Replay<'_, '_> {
+    /// How many acquirers come before some time.
+    fn count(&self, is_before: impl Fn(&Row) -> bool) -> usize {
+        self.acquirers.partition_point(|at| is_before(self.pass.rows[*at]))
+    }
+
+    /// Goes to the time at which so many had acquired.
+    fn go_to(&mut self, done: usize) {
+        for at in &self.acquirers[done.min(self.done)..done.max(self.done)] {
+            self.pass.serve(self.outcomes[*at].ix);
+            for slot in &self.outcomes[*at].acquired {
+                if done < self.done { self.pass.unclaim(*slot) } else { self.pass.claim(*slot) }
             }
         }
-        if is_new {
-            self.heard = Some(best.clone());
-        }
-        is_new
+        self.done = done;
+    }
+
+    /// Shows what was free for a want at that time.
+    fn look<T>(&mut self, done: usize, want: &Want, see: impl FnOnce(&Pass<'_>, &mut Terrain) -> T) -> T {
+        self.go_to(done);
+        let wish = Wish { profile: want.profile, min_unit: &want.min_unit, aggregate: &want.aggregate };
+        let (sight, mut terrain) = terrain::borrow(self.pass, wish, want.key);
+        let seen = see(self.pass, &mut terrain);
+        terrain::give_back(self.pass, sight, terrain);
+        seen
     }
 }

@@ -3,12 +3,13 @@
 //! Claims stay on the roster from one walk to the next. A turn sees a machine as unclaimed unless an earlier turn claims it; if it
 //! takes one from a later turn, that one is due.
 
-use super::agenda::{Agenda, Item, time};
-use super::credit::{Credit, Part, View};
-use super::gang::{self, Choice};
+use super::agenda::{Agenda, Bid, Item, time};
+use super::credit::{Credit, View};
+use super::gang::{self, Best, Choice};
 use super::stock::Stock;
 use super::tell::Listeners;
-use super::{Found, Outcome, floor};
+use super::{Found, floor};
+use crate::bits::has;
 use crate::claims::Claim;
 use crate::demand::Row;
 use crate::intern::{ClusterIx, KeyIx};
@@ -23,7 +24,7 @@ pub(super) struct Walker<'a, 'p> {
     pub(super) listeners: &'p mut Listeners,
     /// Rows that credit covers bid, too, for nothing: an explanation wants the outcomes of all.
     pub(super) all_bid: bool,
-    pub(super) agenda: Agenda<'a>,
+    pub(super) agenda: Agenda,
     pub(super) found: Found,
     pub(super) stock: Stock<'a>,
     pub(super) credit: Credit<'a>,
@@ -48,7 +49,7 @@ impl<'a> Walker<'a, '_> {
     /// Walks a cluster from its first turn, or from one that waited and whose time has come, to its end or to a turn that waits.
     pub(super) fn walk(&mut self, cluster: ClusterIx, book: &mut Book, waited: Option<Turn>) {
         let fleet = self.pass.fleet;
-        self.stock.clear();
+        self.stock.turn_to(cluster);
         for at in waited.map_or(0, |turn| book.tick(turn) as usize - 1)..book.turns.len() {
             let turn = book.turns[at];
             let Some(seat) = turn.seat().map(|at| Seat { cluster, at }) else { continue };
@@ -70,8 +71,11 @@ impl<'a> Walker<'a, '_> {
             }
         }
         book.news = News::default();
-        let unclaimed = fleet.rosters.of(cluster).iter().filter(|member| member.claim.get() == Turn::NOBODY);
-        self.found.unclaimed.add(cluster, unclaimed.map(|member| member.slot));
+        let roster = fleet.rosters.of(cluster);
+        let unclaimed = roster.iter().filter(|member| member.claim.get() == Turn::NOBODY);
+        self.found
+            .unclaimed
+            .add(cluster, unclaimed.take(roster.len() - book.claimed()).map(|member| member.slot));
     }
 
     fn take(&mut self, book: &mut Book, now: Now<'a>) -> Result<(), Waits> {
@@ -106,7 +110,9 @@ impl<'a> Walker<'a, '_> {
 
     /// The first round of a plain Need: it keeps its own bound machines until they cover it.
     fn keep_own(&mut self, book: &mut Book, now: Now<'a>) {
-        self.credit.pick(&now.view(self.pass, book), &mut self.stock, &[Part::OwnBound], None);
+        let (view, is_open) = (now.view(self.pass, book), book.open_to(now.turn));
+        self.stock.looked_at +=
+            self.credit.pick_own(&view, |member| is_open(member) && has(view.matches, member.class));
         if self.credit.gap.is_closed() && (self.credit.floor_met || now.row.aggregate.is_zero()) {
             self.settle(book, now, Minds::Own, None);
         } else {
@@ -114,12 +120,11 @@ impl<'a> Walker<'a, '_> {
         }
     }
 
-    /// Its second round. Nothing more of the first part can help: what was missing then can only have shrunk.
+    /// Its second round. It begins with its own again: a row of the same stamp may have given some back.
     fn take_others(&mut self, book: &mut Book, now: Now<'a>) {
         let (view, first) = (now.view(self.pass, book), Turn::of(now.seat.at, Round::First));
-        let own = now.line.iter().filter(|member| member.claim.get() == first);
-        own.for_each(|member| self.credit.offer(&view, member));
-        self.credit.pick(&view, &mut self.stock, &Part::ALL[1..], None);
+        self.credit.pick_own(&view, |member| member.claim.get() == first);
+        self.credit.pick(&view, &mut self.stock, None);
         let mut minds = Minds::More;
         if !self.credit.floor_met {
             floor::guarantee(&view, &mut self.stock, &mut self.credit);
@@ -136,7 +141,8 @@ impl<'a> Walker<'a, '_> {
         let choice = if let Some(domain) = gang::served_in(self.pass.symbols, &offers, row, key) {
             let ix = book.briefs[seat.at as usize].ix;
             self.listeners.enter(seat, (ix, row), turn.round(), domain, &offers);
-            Choice { domain: Some(domain), ..Choice::nothing_wanted() }
+            // It is told of other domains when all have acquired.
+            Choice { domain: Some(domain), satisfiable: true, candidates: Best::new() }
         } else if now.is_in_order {
             self.listeners.remove(seat);
             gang::choose(self.pass, offers, row, key)
@@ -144,7 +150,7 @@ impl<'a> Walker<'a, '_> {
             return Err(Waits);
         };
         if choice.domain.is_some() {
-            self.credit.pick(&now.view(self.pass, book), &mut self.stock, &Part::ALL, choice.domain);
+            self.credit.pick(&now.view(self.pass, book), &mut self.stock, choice.domain);
         }
         self.settle(book, now, Minds::Any, Some(choice));
         Ok(())
@@ -172,7 +178,8 @@ impl<'a> Walker<'a, '_> {
         book.entries[at].leeway = matches!(minds, Minds::Own | Minds::More).then(|| gap.leeway()).flatten();
         let brief = &mut book.briefs[at];
         brief.minds[1] = Minds::Nothing;
-        brief.minds[turn.round() as usize] = if is_open { Minds::Due } else { minds };
+        brief.minds[turn.round() as usize] = if is_open && choice.is_some() { Minds::Due } else { minds };
+        brief.bids_again = false;
         if lends {
             (brief.lends, brief.minds[0]) = (true, Minds::Due);
             self.stock.clear();
@@ -184,16 +191,14 @@ impl<'a> Walker<'a, '_> {
         self.found.rows += 1;
 
         if is_open || self.all_bid {
-            let mut residual = gap.missing();
+            let mut missing = gap.missing();
             if lacks_floor {
-                residual.raise(&row.min_unit);
+                missing.raise(&row.min_unit);
             }
             let credited = picks.iter().map(|member| member.slot).collect();
-            let (ix, choice) = (brief.ix, choice.map(Box::new));
-            let outcome =
-                Outcome { seat, ix, residual, credited, acquired: Vec::new(), choice, relief: None };
+            let bid = Bid { seat, ix: brief.ix, credited, missing };
             let time = time(self.pass.symbols, book, row, Turn::of(seat.at, Round::Second));
-            self.agenda.push(time, Item::Bid(row, outcome));
+            self.agenda.push(time, Item::Bid(bid, choice.map(Box::new)));
         }
     }
 }
@@ -209,28 +214,34 @@ impl<'a> Now<'a> {
 fn claim(pass: &mut Pass<'_>, book: &mut Book, now: Now<'_>, round: Round, picks: &[&Member]) {
     let (at, turn) = (now.seat.at as usize, Turn::of(now.seat.at, round));
     let (rosters, by) = (&pass.fleet.rosters, Claim::of(book.briefs[at].ix));
-    let mut dropped = book.briefs[at].held[round as usize];
-    for member in picks {
-        match member.claim.replace(Turn::TAKEN) {
-            before if before == turn => dropped -= 1,
-            before => {
-                book.lose(before);
-                book.news.less(member.class);
-                pass.claims.set(member.slot, by);
-            }
+    let kept = || picks.iter().filter(|member| member.claim.get() == turn);
+    let held = book.briefs[at].held[round as usize] as usize;
+    let dropped = held - kept().take(held).count();
+    if dropped > 0 {
+        // What is left of the turn's claims when those that it keeps are marked.
+        kept().for_each(|member| member.claim.set(Turn::TAKEN));
+        let all = now.line.iter().chain(rosters.of(now.seat.cluster));
+        for member in all.filter(|member| member.claim.get() == turn).take(dropped) {
+            member.claim.set(Turn::NOBODY);
+            book.news.more(member.class, member.stamp);
+            pass.claims.set(member.slot, Claim::NOBODY);
         }
     }
-    let all = now.line.iter().chain(rosters.of(now.seat.cluster));
-    for member in all.filter(|member| member.claim.get() == turn).take(dropped as usize) {
-        member.claim.set(Turn::NOBODY);
-        book.news.more(member.class, member.stamp);
-        pass.claims.set(member.slot, Claim::NOBODY);
+    for member in picks {
+        let before = member.claim.replace(turn);
+        if before != turn && before != Turn::TAKEN {
+            book.lose(before);
+            book.news.less(member.class);
+            pass.claims.set(member.slot, by);
+        }
     }
-    // A turn means nothing to the other clusters: what is created for nobody known stays taken.
-    let mut held = 0;
-    for member in picks.iter().filter(|member| !rosters.is_unowned(member)) {
-        member.claim.set(turn);
-        held += 1;
+    let mut held = picks.len();
+    if !rosters.unowned().is_empty() {
+        // A turn means nothing to the other clusters.
+        for member in picks.iter().filter(|member| rosters.is_unowned(member)) {
+            member.claim.set(Turn::TAKEN);
+            held -= 1;
+        }
     }
-    book.briefs[at].held[round as usize] = held;
+    book.briefs[at].held[round as usize] = u32::try_from(held).unwrap_or(u32::MAX);
 }

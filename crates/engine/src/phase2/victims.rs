@@ -15,7 +15,6 @@ use crate::lanes::{LaneSet, Lanes};
 use crate::matching::ProfileIx;
 use crate::pass::{Domain, Pass};
 use crate::phase1::{Outcome, Spread, trim};
-use crate::place::Binding;
 use crate::policy::Policy;
 use crate::pools::Slot;
 use crate::roster::Member;
@@ -31,6 +30,23 @@ pub(super) struct Kind {
     reclamation: StampedPenalty,
     /// Nobody claims it, and its cluster has spoken.
     excess: bool,
+}
+
+impl Kind {
+    /// That of a machine, if it may be preempted. One that lost its stamps is nobody's prey before its cluster has `spoken`.
+    fn of(pass: &Pass<'_>, member: &Member, cluster: ClusterIx, spoken: bool) -> Option<Self> {
+        let stake =
+            pass.fleet.rosters.terms(member).preemptible.filter(|stake| stake.attributed || spoken)?;
+        let claiming = pass.claimant(member.slot).map(|row| row.need.profile.priority());
+        Some(Self {
+            class: member.class,
+            cluster,
+            priority: claiming.map_or(stake.priority, |claiming| claiming.max(stake.priority)),
+            interruption: stake.interruption,
+            reclamation: stake.reclamation,
+            excess: claiming.is_none() && spoken,
+        })
+    }
 }
 
 /// Victims of one kind, in the order of ids.
@@ -78,34 +94,26 @@ impl Victims {
         }
         let tenants =
             highest.iter().flat_map(|(class, priority)| fleet.rosters.tenants.below(*class, *priority));
-        let mut by_kind: Map<Kind, Vec<Slot>> = Map::default();
+        let mut heaps: Vec<Heap> = Vec::new();
         for cluster in tenants.collect::<BTreeSet<_>>() {
-            let spoken = heard[cluster.at()];
-            for Member { slot, class, .. } in fleet.rosters.of(cluster) {
-                let Some(highest) = highest.get(class).copied() else { continue };
-                // A machine that lost its stamps is nobody's prey before its cluster has spoken.
-                let is_prey = |binding: &Binding| binding.preemptible && (binding.attributed || spoken);
-                let Some(binding) = fleet.binding(*slot).filter(is_prey) else { continue };
-                let claiming = pass.claimant(*slot).map(|row| row.precedence.0.0);
-                let kind = Kind {
-                    class: *class,
-                    cluster,
-                    priority: claiming.map_or(binding.priority, |claiming| claiming.max(binding.priority)),
-                    interruption: binding.interruption,
-                    reclamation: binding.reclamation,
-                    excess: claiming.is_none() && spoken,
-                };
-                if kind.priority < highest {
-                    by_kind.entry(kind).or_default().push(*slot);
-                }
+            let (mut by_kind, mut by_looks) = (Map::default(), Map::default());
+            for member in fleet.rosters.of(cluster) {
+                // Few machines of a cluster differ in what makes their kind.
+                let heap =
+                    by_looks.entry((member.class, member.terms, member.claim.get())).or_insert_with(|| {
+                        let highest = *highest.get(&member.class)?;
+                        let kind = Kind::of(pass, member, cluster, heard[cluster.at()])
+                            .filter(|kind| kind.priority < highest)?;
+                        Some(*by_kind.entry(kind).or_insert_with(|| {
+                            heaps.push(Heap { kind, slots: Vec::new(), next: 0 });
+                            heaps.len() - 1
+                        }))
+                    });
+                heap.iter().for_each(|heap| heaps[*heap].slots.push(member.slot));
             }
         }
-        let heaps = by_kind.into_iter().map(|(kind, mut slots)| {
-            // Lines that differ only in stamps that do not matter here come together.
-            slots.sort_by_key(|slot| pass.fleet.rank(*slot));
-            Heap { kind, slots, next: 0 }
-        });
-        let mut heaps: Vec<Heap> = heaps.collect();
+        // Lines that differ only in stamps that do not matter here come together.
+        heaps.iter_mut().for_each(|heap| heap.slots.sort_by_key(|slot| fleet.rank(*slot)));
         heaps.sort_by_key(|heap| heap.kind.priority);
         let mut of_class: Map<ClassIx, Vec<usize>> = Map::default();
         for (at, heap) in heaps.iter().enumerate() {

@@ -18,8 +18,17 @@ impl Tenants {
         tenants.map_while(move |((stamped, cluster), _)| (*stamped < priority).then_some(*cluster))
     }
 
+    /// Prefetches where those of a class are.
     pub(super) fn fetch(&self, class: ClassIx) {
         self.0.get(class.at()).into_iter().for_each(ahead::fetch);
+    }
+
+    /// Prefetches those of a class.
+    pub(super) fn fetch_list(&self, class: ClassIx) {
+        self.0
+            .get(class.at())
+            .into_iter()
+            .for_each(|tenants| ahead::fetch_all(&tenants[..tenants.len().min(64)]));
     }
 
     /// Counts machines that came or went.

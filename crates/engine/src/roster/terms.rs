@@ -1,9 +1,11 @@
 //! The terms on which a cluster has a machine. Most machines share theirs with very many others, so they are always at hand.
 
+use bigfleet_types::StampedPenalty;
+
 use crate::class::{CapacityIx, ClassIx, Classes};
 use crate::cost::{KeepKey, keep_key};
 use crate::intern::{Map, index};
-use crate::place::Place;
+use crate::place::{Binding, Place};
 
 index! {
     /// Terms.
@@ -18,8 +20,23 @@ pub(crate) struct Terms {
     /// Not bound yet.
     pub(crate) creating: bool,
     pub(crate) creditable: bool,
-    /// The stamped priority, if the machine may be preempted.
-    pub(crate) preemptible: Option<i32>,
+    /// `None`: the machine may not be preempted.
+    pub(crate) preemptible: Option<Stake>,
+}
+
+/// What preemption asks of a machine's [`Binding`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Stake {
+    pub(crate) priority: i32,
+    pub(crate) interruption: StampedPenalty,
+    pub(crate) reclamation: StampedPenalty,
+    pub(crate) attributed: bool,
+}
+
+impl From<Binding> for Stake {
+    fn from(Binding { priority, interruption, reclamation, attributed, .. }: Binding) -> Self {
+        Self { priority, interruption, reclamation, attributed }
+    }
 }
 
 /// All terms. They are only ever added; a fresh start drops those that nobody has.
@@ -42,7 +59,7 @@ impl AllTerms {
             keep: keep_key(place, class.price),
             creating: binding.is_none(),
             creditable: place.is_creditable(),
-            preemptible: binding.filter(|binding| binding.preemptible).map(|binding| binding.priority),
+            preemptible: binding.filter(|binding| binding.preemptible).map(Stake::from),
         };
         *self.numbers.entry(terms).or_insert_with(|| {
             self.all.push(terms);

@@ -41,7 +41,7 @@ pub(crate) struct Answer {
     machines: Vec<usize>,
 }
 
-fn comparable(outcome: &Outcome) -> Answer {
+pub(crate) fn comparable(outcome: &Outcome) -> Answer {
     let machines = outcome.verdicts.iter().map(|verdict| verdict.machines.len()).collect();
     let mut outcome = outcome.clone();
     outcome.verdicts.iter_mut().for_each(|verdict| verdict.machines.clear());

@@ -24,7 +24,7 @@ fn a_served_need_has_no_turn_when_a_neighbour_comes() {
     assert_eq!(effort(&mut engine, 2), (1, 3));
     engine.apply(gpu("far").configured("b").event());
     // The new one is short of a machine, and so looks again every time.
-    assert_eq!(effort(&mut engine, 3), (1, 3));
+    assert_eq!(effort(&mut engine, 3), (1, 0));
 }
 
 /// A row that wants something else, and keeps what it has, has no turn, nor has a neighbour that leans on its machines;
@@ -74,7 +74,7 @@ fn victims_that_were_looked_at_count() {
     let phase2 = 8;
     assert_eq!(effort(&mut engine, 0), (2, 13 + phase2));
     engine.apply(gpu("other").state(MachineState::Idle).event());
-    assert_eq!(effort(&mut engine, 1), (1, 3 + phase2));
+    assert_eq!(effort(&mut engine, 1), (1, 1 + phase2));
 }
 
 /// Needs of one profile go on where the one before stopped, however many pools there are.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::{Engine, Event, Policy, Verdict, Verdicts, fold_key};
+use bigfleet_engine::{Engine, Event, Policy, Transition, Verdict, Verdicts, fold_key};
 use bigfleet_types::{Need, Operator, keys};
 use proptest::prelude::*;
 
@@ -10,6 +10,7 @@ use crate::dsl::{cluster, demand, engine, gpu, gpu_need, lines, machine, need, s
 
 #[path = "../../../decide/tests/fuzz/bytes.rs"]
 mod bytes;
+mod crowded;
 #[path = "../../../decide/tests/fuzz/sequence.rs"]
 mod sequence;
 
@@ -194,4 +195,37 @@ fn gangs_of_two_profiles_share_a_fold() {
             decides_as_afresh(&mut engine);
         }
     }
+}
+
+/// A row gives small machines back for one as large as its floor. The fold of the same key finds them as its own in the second
+/// round, and buys nothing.
+#[test]
+fn own_machines_that_a_row_of_the_same_key_gives_back_are_credited() {
+    let row = Need { min_unit: vector("cpu=16"), ..twin("cpu=4") };
+    let host = |id: &str, size: &str| machine(id).has(size).zone("z");
+    let small = |id: &str| host(id, "cpu=2").configured("a").of(&row);
+    let fleet = [small("s1"), small("s2"), host("large", "cpu=16").configured("a"), host("free", "cpu=2")];
+    let mut engine = engine(Policy::default(), &fleet, &[]);
+    want(&mut engine, "a", &[&row, &gang("g1"), &gang("g2")]);
+    let decisions = engine.decide(secs(1));
+    assert_eq!(lines(&decisions), [""; 0]);
+    assert!(decisions.verdicts.iter().all(|verdict| verdict.satisfied));
+}
+
+/// A handle outlives a new label key, for which all is numbered anew, and does not pass on to the machine that gets its slot.
+#[test]
+fn a_handle_stands_for_its_machine_and_for_no_later_one() {
+    let (stays, goes) = (gpu("stays"), gpu("goes"));
+    let mut engine = engine(Policy::default(), &[stays.clone(), goes.clone()], &[]);
+    let given_back = [stays, goes.clone()].map(|m| {
+        let handle = engine.handle(&m.machine.id).unwrap();
+        Transition::new(handle, &Arc::new(m.clone().speculative().machine), m.facts)
+    });
+    engine.apply(Event::Removed(goes.machine.id.clone()));
+    assert_eq!(engine.handle(&goes.machine.id), None);
+    engine.decide(secs(0));
+    engine.apply(gpu("later").event());
+    engine.apply(demand("a", &[gpu_need(0, 3).requires("new", Operator::DoesNotExist, &[])]));
+    engine.apply_transitions(&given_back);
+    assert_eq!(lines(&engine.decide(secs(1))), ["Bootstrap later a", "Provision stays a"]);
 }

@@ -52,7 +52,7 @@ impl Control {
     /// Copies what the engine knows, if the decision that it is about to take is to be audited.
     pub(super) fn copy_for_audit(&mut self, now: UnixNanos) -> Option<Copied> {
         let (interval, cycles) = (self.config.decision_audit_interval, self.config.decision_audit_cycles);
-        if !self.audits.begin(now, self.engine.is_changed(), interval, cycles) {
+        if !self.audits.begin(now, self.feed.engine().is_changed(), interval, cycles) {
             return None;
         }
         let moving = self.fleet.in_flight().filter_map(|(id, _)| self.fleet.get(id));
@@ -60,7 +60,7 @@ impl Control {
             let machine = &record.machine;
             Some((machine.id.clone(), machine.cluster.clone()?))
         });
-        Some(Copied { homes: homes.collect(), content: self.engine.content() })
+        Some(Copied { homes: homes.collect(), content: self.feed.engine().content() })
     }
 
     /// Has the decision audited that was taken on what was copied.
@@ -108,7 +108,7 @@ impl Control {
             }
             None => {}
         }
-        self.engine.forget();
+        self.feed.engine().forget();
         self.dirty = true;
         #[cfg(feature = "faults")]
         {
@@ -120,7 +120,7 @@ impl Control {
     #[cfg(feature = "faults")]
     pub(super) fn plant_fault(&mut self) {
         if self.config.overlook && self.audits.noticed == 0 && self.cycle > 1 {
-            self.engine.overlook();
+            self.feed.engine().overlook();
         }
     }
 }

@@ -54,9 +54,9 @@ impl Control {
         laps.end(Lap::Other, self.stopwatch.as_ref());
 
         let clock = self.stopwatch.as_ref();
-        let decisions = self.engine.decide_observed(now, &mut |phase| laps.end(phase.into(), clock));
-        self.deadline = self.engine.next_deadline(now).filter(|at| *at > now);
-        let copied = copied.map(|copied| (copied, self.engine.marks()));
+        let decisions = self.feed.engine().decide_observed(now, &mut |phase| laps.end(phase.into(), clock));
+        self.deadline = self.feed.engine().next_deadline(now).filter(|at| *at > now);
+        let copied = copied.map(|copied| (copied, self.feed.engine().marks()));
 
         self.open.take_in(&decisions.verdicts);
         self.fleet.sweep();
@@ -215,8 +215,8 @@ impl Control {
             let lasting = report.iter().filter(|entry| entry.is_escalated()).count();
             warn!(shortfalls, lasting, profiles = top.join(" "), "demand that nothing here can meet");
         }
-        if self.engine.demand_rows() > 1_000_000 && self.seldom.allows("rows", now, MINUTE) {
-            warn!(rows = self.engine.demand_rows(), "more than a million rows of demand in one shard");
+        if self.feed.engine().demand_rows() > 1_000_000 && self.seldom.allows("rows", now, MINUTE) {
+            warn!(rows = self.feed.engine().demand_rows(), "more than a million rows of demand in one shard");
         }
     }
 

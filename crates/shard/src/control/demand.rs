@@ -221,7 +221,7 @@ impl Control {
             }
         };
         if heard && !std::mem::replace(&mut demand.heard, true) {
-            self.engine.apply(Event::Heard(cluster.clone()));
+            self.feed.engine().apply(Event::Heard(cluster.clone()));
         }
         if accept {
             demand.accepted = Some(now);
@@ -231,7 +231,7 @@ impl Control {
             if !(changed.is_empty() && removed.is_empty()) {
                 self.bootstraps.demanded(cluster, &demand.profiles);
                 let cluster = cluster.clone();
-                self.engine.apply(Event::DemandChanged { cluster, changed, removed, at: now });
+                self.feed.engine().apply(Event::DemandChanged { cluster, changed, removed, at: now });
             }
             self.dirty = true;
         }

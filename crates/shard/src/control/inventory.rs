@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bigfleet_engine::Handle;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 use hashbrown::HashMap;
 
@@ -134,6 +135,13 @@ impl Inventory {
         record.changed = self.generation;
         self.indexes.count(id, record, 1);
         self.open.insert(id.clone());
+    }
+
+    /// Notes what the engine knows a machine by, which is no change of the machine.
+    pub(super) fn set_handle(&mut self, id: &MachineId, handle: Option<Handle>) {
+        if let Some(record) = self.records.get_mut(id) {
+            record.handle = handle;
+        }
     }
 
     /// Takes a machine out.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::{Eligibility, Event, Facts};
+use bigfleet_engine::{Eligibility, Event, Facts, Transition};
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage, shard_message::Payload};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos, keys};
 
@@ -37,7 +37,7 @@ impl Control {
     /// Drops a machine that is no more.
     pub(super) fn remove(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(record) = self.fleet.remove(id) else { return };
-        self.engine.apply(Event::Removed(id.clone()));
+        self.feed.engine().apply(Event::Removed(id.clone()));
         self.breaker.ends(id);
         if let Some(cluster) = record.audience() {
             self.end_binding(now, cluster, &record.machine, MachineState::Speculative);
@@ -46,7 +46,7 @@ impl Control {
     }
 
     fn changed(&mut self, now: UnixNanos, id: &MachineId, before: Option<Told>) {
-        self.tell_engine(now, id);
+        self.tell_engine(now, id, before.as_ref().map(|told| &*told.machine));
         let Some(record) = self.fleet.get(id) else { return };
         let (machine, state) = (record.machine.clone(), record.state());
         let audience = record.audience().cloned();
@@ -88,23 +88,36 @@ impl Control {
         }
     }
 
-    /// Hands the engine the present record.
-    pub(super) fn tell_engine(&mut self, now: UnixNanos, id: &MachineId) {
+    /// Hands the engine the present record. `before`: the one that it has.
+    fn tell_engine(&mut self, now: UnixNanos, id: &MachineId, before: Option<&Machine>) {
         let Some(record) = self.fleet.get(id) else { return };
+        let is_same_kind = |before: &Machine| {
+            before.is_same_kind(&record.machine)
+                && !self.shapes.doubts(before)
+                && !self.shapes.doubts(&record.machine)
+        };
+        if let Some(handle) = record.handle.filter(|_| before.is_some_and(is_same_kind)) {
+            return self.feed.push(Transition::new(handle, &record.machine, self.facts(now, record)));
+        }
         let event = self.as_event(now, record);
-        self.engine.apply(event);
+        let engine = self.feed.engine();
+        engine.apply(event);
+        self.fleet.set_handle(id, engine.handle(id));
     }
 
     /// A record as the engine hears of it.
     fn as_event(&self, now: UnixNanos, record: &Record) -> Event {
-        let facts = Facts {
+        Event::Machine { machine: self.shapes.believable(&record.machine), facts: self.facts(now, record) }
+    }
+
+    fn facts(&self, now: UnixNanos, record: &Record) -> Facts {
+        Facts {
             eligibility: self.eligibility(now, record),
             idle_since: record.idle_since,
             created_for: record.created_for.clone(),
             preempted_for: record.purpose.clone(),
             excess_since: None,
-        };
-        Event::Machine { machine: self.shapes.believable(&record.machine), facts }
+        }
     }
 
     /// All that the engine knows, as events for one that knows nothing; but for arrivals that it gave itself, and for
@@ -122,13 +135,13 @@ impl Control {
 
     /// Hands the engine every machine for which `concerned` holds, because a judgement about it changed.
     pub(super) fn rejudge(&mut self, now: UnixNanos, concerned: impl Fn(&Record) -> bool) {
-        let mut ids: Vec<MachineId> =
-            self.fleet.iter().filter(|(_, record)| concerned(record)).map(|(id, _)| id.clone()).collect();
-        ids.sort_unstable();
-        for id in &ids {
-            self.tell_engine(now, id);
+        let records = self.fleet.iter().map(|(_, record)| record).filter(|record| concerned(record));
+        let mut machines: Vec<_> = records.map(|record| record.machine.clone()).collect();
+        machines.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+        for machine in &machines {
+            self.tell_engine(now, &machine.id, Some(machine));
         }
-        self.dirty |= !ids.is_empty();
+        self.dirty |= !machines.is_empty();
     }
 
     /// What the engine may do with a machine.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::Purpose;
+use bigfleet_engine::{Handle, Purpose};
 use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Resources, UnixNanos};
 
 use super::flight::Flight;
@@ -11,6 +11,8 @@ use super::flight::Flight;
 #[derive(Debug, Clone)]
 pub(crate) struct Record {
     pub(crate) machine: Arc<Machine>,
+    /// What the engine knows it by, once it has heard of it.
+    pub(crate) handle: Option<Handle>,
     pub(crate) state_since: UnixNanos,
     /// Idle machines only.
     pub(crate) idle_since: Option<UnixNanos>,
@@ -48,6 +50,7 @@ impl Record {
     pub(crate) fn new(machine: Arc<Machine>, now: UnixNanos, generation: u64) -> Self {
         let state = machine.state;
         Self {
+            handle: None,
             state_since: now,
             idle_since: (state == MachineState::Idle).then_some(now),
             changed: generation,

@@ -52,13 +52,21 @@ impl Shapes {
         self.smallest.len()
     }
 
+    /// Whether the engine sees the machine otherwise than its record says.
+    pub(crate) fn doubts(&self, machine: &Machine) -> bool {
+        self.smallest_for(machine).is_some()
+    }
+
+    fn smallest_for(&self, machine: &Machine) -> Option<&Resources> {
+        if machine.state != MachineState::Speculative || self.smallest.is_empty() {
+            return None;
+        }
+        self.smallest.get(&(machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type))
+    }
+
     /// The machine as the engine should see it.
     pub(crate) fn believable(&self, machine: &Arc<Machine>) -> Arc<Machine> {
-        if machine.state != MachineState::Speculative || self.smallest.is_empty() {
-            return machine.clone();
-        }
-        let class = (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type);
-        match self.smallest.get(&class) {
+        match self.smallest_for(machine) {
             None => machine.clone(),
             Some(smallest) => {
                 let mut lowered = Machine::clone(machine);

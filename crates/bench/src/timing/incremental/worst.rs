@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use bigfleet_engine::Event;
 use bigfleet_types::{
-    CapacityType, ClusterId, Machine, MachineState, NanoDollars, Need, Operator, Profile, Requirement,
+    CapacityType, ClusterId, Machine, MachineId, MachineState, NanoDollars, Need, Operator, Profile,
+    Requirement,
 };
 use serde::Serialize;
 
@@ -37,6 +38,13 @@ pub(super) fn all(world: &mut World) -> Result<BTreeMap<&'static str, Worst>> {
     let mut worst = BTreeMap::new();
     world.engine.decide(world.now);
 
+    let model = world.machines.last().context("the fleet has no machines")?;
+    let new = Machine { id: MachineId::trusted("i-8-new"), ..Machine::clone(model) };
+    let creating = Machine { state: MachineState::Creating, ..new.clone() };
+    worst.insert("a machine with a new name appears", world.machine(new.clone()));
+    worst.insert("a machine is being created for nobody known", world.machine(creating));
+    world.machine(new);
+
     let kind = largest_kind(world).context("the fleet has no machines")?;
     let doubled = |machine: &mut Machine| machine.price = NanoDollars::from_nano(machine.price.nano() * 2);
     let changed = world.change(|machine| kind_of(machine) == kind, doubled);
@@ -46,11 +54,11 @@ pub(super) fn all(world: &mut World) -> Result<BTreeMap<&'static str, Worst>> {
     let zone = kind.1.clone();
     let lost = world.change(|machine| machine.zone == zone, |machine| machine.state = MachineState::Failed);
     worst.insert("a whole zone fails", lost);
-    worst.insert("and comes back", world.change(|machine| machine.zone == zone, |_| ()));
+    worst.insert("a whole zone comes back", world.change(|machine| machine.zone == zone, |_| ()));
 
     let (cluster, rows) = biggest_cluster(world).context("the fleet has no clusters")?;
     worst.insert("the biggest cluster wants nothing", world.demand(&cluster, Vec::new()));
-    worst.insert("and all of it again", world.demand(&cluster, rows.clone()));
+    worst.insert("the biggest cluster wants all of it again", world.demand(&cluster, rows.clone()));
     worst.insert("a row has a new label key", world.demand(&cluster, with_new_key(rows)));
     Ok(worst)
 }
@@ -71,10 +79,18 @@ impl World {
         self.after(took, number)
     }
 
+    /// Tells the engine of one machine.
+    fn machine(&mut self, machine: Machine) -> Worst {
+        self.apply(event(&Arc::new(machine), self.now), 1)
+    }
+
     /// A cluster wants other rows.
     fn demand(&mut self, cluster: &ClusterId, rows: Vec<Need>) -> Worst {
         let number = rows.len() as u64;
-        let event = Event::Demand { cluster: cluster.clone(), rows, at: START };
+        self.apply(Event::Demand { cluster: cluster.clone(), rows, at: START }, number)
+    }
+
+    fn apply(&mut self, event: Event, number: u64) -> Worst {
         let at = Instant::now();
         self.engine.apply(event);
         self.after(at.elapsed(), number)

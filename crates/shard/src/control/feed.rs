@@ -1,0 +1,38 @@
+//! The way to the engine. Transitions of machines wait here, for it takes many at once in less time; nobody gets at it without
+//! their being taken first.
+
+use bigfleet_engine::{Engine, Policy, Transition};
+
+/// So many transitions wait at most.
+const BATCH: usize = 1024;
+
+/// The engine and what it is still to hear.
+#[derive(Debug)]
+pub(super) struct Feed {
+    engine: Engine,
+    waiting: Vec<Transition>,
+}
+
+impl Feed {
+    pub(super) fn new(policy: Policy) -> Self {
+        Self { engine: Engine::new(policy), waiting: Vec::new() }
+    }
+
+    pub(super) fn push(&mut self, transition: Transition) {
+        self.waiting.push(transition);
+        if self.waiting.len() == BATCH {
+            self.flush();
+        }
+    }
+
+    /// The engine, which has heard all.
+    pub(super) fn engine(&mut self) -> &mut Engine {
+        self.flush();
+        &mut self.engine
+    }
+
+    fn flush(&mut self) {
+        self.engine.apply_transitions(&self.waiting);
+        self.waiting.clear();
+    }
+}
