@@ -39,7 +39,7 @@ fn story(world: &mut World) -> Result<()> {
         let comes = world.kubectl.get(&["cr", "comes", "-n", "default"])?;
         ensure(comes["status"]["phase"] == "Acknowledged", || format!("it is {}", comes["status"]))
     })?;
-    // It cannot go on where it was, and notices; the new request may have waited in its socket, and says nothing of that.
+    // It cannot go on where it was, and notices.
     world.until("the operator to read the requests anew", |world| {
         ensure(self::lists(world)? > lists, || "it has not listed them since".to_owned())
     })?;
@@ -52,6 +52,9 @@ fn story(world: &mut World) -> Result<()> {
 }
 
 fn miss(world: &mut World, request: &impl Fn(&str, &str) -> serde_json::Value) -> Result<()> {
+    // Its watches end first. What waits in a sleeper's socket is not missed, and from the last write of all it could go on.
+    world.plane.stop_api_server()?;
+    world.plane.start_api_server()?;
     world.kubectl.run(&["delete", "cr", "goes", "-n", "default"])?;
     world.kubectl.apply(&request("comes", "2").to_string())?;
     // The API server comes back without its memory of recent changes, and the store has none of older ones.
