@@ -49,9 +49,9 @@ impl Realistic {
         self.profile.clusters
     }
 
-    /// All that the cluster of a number wants in a round.
+    /// All that the cluster of a number wants in a round, with its deploys.
     pub(crate) fn rollup(&self, number: u64, round: u64) -> (ClusterId, Vec<Need>) {
-        (cluster(number), self.plan(number).needs(&self.tables, number, round))
+        (cluster(number), self.plan(number).deploying(number, round).needs(&self.tables, number, round))
     }
 
     fn plan(&self, cluster: u64) -> Plan {

@@ -7,6 +7,7 @@ use bigfleet_types::MachineState;
 use crate::ahead;
 use crate::decision::{Action, ActionKind};
 use crate::demand::Row;
+use crate::fleet::Hint;
 use crate::pass::Pass;
 use crate::phase1::Outcome;
 use crate::phase2::{self, Taken};
@@ -40,6 +41,7 @@ fn acquisitions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, actions: &mut Vec
             cluster: Some(pass.symbols.name(row.cluster).clone()),
             need: Some(row.need.clone()),
             need_key: Some(row.key(pass.symbols)),
+            hint: Hint::new(row.owner(), pass.symbols),
             grace: Duration::ZERO,
             preemptor_priority: 0,
         }
@@ -57,6 +59,7 @@ fn preemptions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, taken: &Taken, act
             cluster: pass.fleet.cluster(*slot).map(|cluster| pass.symbols.name(cluster).clone()),
             need: Some(row.need.clone()),
             need_key: Some(row.key(pass.symbols)),
+            hint: Hint::new(row.owner(), pass.symbols),
             grace: phase2::grace(preemptor, *taken.victims.get(slot)?),
             preemptor_priority: preemptor,
         })

@@ -1,8 +1,9 @@
 //! What was applied since the last decision, as far as the next one must know.
 
+use bigfleet_types::MachineState;
+
 use crate::class::ClassIx;
-use crate::intern::{ClusterIx, StampIx};
-use crate::place::{Drain, Place};
+use crate::place::Owner;
 use crate::pools::{PoolIx, Slot};
 use crate::roster::Shift;
 
@@ -18,7 +19,7 @@ pub(crate) struct Changes {
     /// Pools with other members, closed ones included, once they are settled.
     pub(crate) pools: Vec<PoolIx>,
     /// Needs for which a machine began or ceased to drain.
-    pub(crate) drains: Vec<(ClusterIx, StampIx)>,
+    pub(crate) drains: Vec<Owner>,
     /// Machines that are or were Idle.
     pub(crate) idle: Vec<Slot>,
     /// Classes that got their first free machine or lost the last one.
@@ -46,14 +47,13 @@ impl Changes {
         self.flipped.clear();
     }
 
-    /// A machine is, or was, in a place.
-    pub(crate) fn machine(&mut self, slot: Slot, place: Option<&Place>) {
+    /// A machine is, or was, in a state.
+    #[inline]
+    pub(crate) fn machine(&mut self, slot: Slot, state: MachineState, owner: Owner) {
         self.none = false;
-        match place.filter(|_| self.listed) {
-            Some(Place::Draining(Drain::For { cluster, stamp, .. })) => self.drains.push((*cluster, *stamp)),
-            Some(Place::Idle | Place::Held) => self.idle.push(slot),
-            // Any Need of any cluster may count on it.
-            Some(Place::CreatingForAnyone) => self.all(),
+        match state {
+            MachineState::Draining if self.listed && owner != Owner::NOBODY => self.drains.push(owner),
+            MachineState::Idle if self.listed => self.idle.push(slot),
             _ => {}
         }
     }
@@ -69,4 +69,11 @@ impl Changes {
     pub(crate) fn flipped(&mut self, class: ClassIx) {
         self.flipped.extend(self.listed.then_some(class));
     }
+}
+
+/// A list of changes to be filled again: with the room that a busy cycle takes, and not with that of a whole fleet.
+pub(crate) fn emptied<T>(mut list: Vec<T>) -> Vec<T> {
+    list.clear();
+    list.shrink_to(1 << 16);
+    list
 }

@@ -2,7 +2,7 @@
 
 use crate::demand::RowIx;
 use crate::fleet::Fleet;
-use crate::pools::{PoolIx, Slot};
+use crate::pools::{PoolIx, Slot, lengthen};
 
 /// Who has claimed a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +50,9 @@ impl Claims {
     /// Nobody claims anything.
     pub(crate) fn none(fleet: &Fleet) -> Self {
         let by_pool = (0..fleet.pools.len()).map(|at| Left::all(fleet, PoolIx::new(at))).collect();
-        Self { by_slot: vec![Claim::NOBODY; fleet.slots()], by_pool, pooled: Vec::new() }
+        let mut by_slot = Vec::new();
+        lengthen(&mut by_slot, fleet.slots(), Claim::NOBODY);
+        Self { by_slot, by_pool, pooled: Vec::new() }
     }
 
     /// Gives all claims on pools back and takes in the pools that changed. Names every pool of which something else is left.

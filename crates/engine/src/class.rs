@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::{CapacityType, NanoDollars, Probability, keys};
+use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys};
 use smallvec::SmallVec;
 
+use crate::ahead;
 use crate::intern::{KeyIx, Map, Symbols, ValueIx, index};
 use crate::lanes::Lanes;
 use crate::shape::Shape;
@@ -69,6 +70,20 @@ pub(crate) struct Supply {
 }
 
 impl Supply {
+    /// Counts machines that come to a state or leave it. Says whether that changes [`Self::is_free`].
+    #[inline]
+    pub(crate) fn count(&mut self, state: MachineState, change: i32) -> bool {
+        let was_free = self.is_free();
+        let number = match state {
+            MachineState::Configured => &mut self.configured,
+            MachineState::Idle => &mut self.idle,
+            MachineState::Speculative => &mut self.speculative,
+            _ => return false,
+        };
+        *number = number.saturating_add_signed(change);
+        self.is_free() != was_free
+    }
+
     /// Whether some machine is Idle or Speculative.
     pub(crate) fn is_free(self) -> bool {
         self.idle > 0 || self.speculative > 0
@@ -82,7 +97,6 @@ pub(crate) struct Class {
     pub(crate) capacity: CapacityIx,
     /// That of the traits, which are seldom at hand.
     pub(crate) price: NanoDollars,
-    pub(crate) supply: Supply,
     population: u32,
 }
 
@@ -91,6 +105,8 @@ pub(crate) struct Class {
 pub(crate) struct Classes {
     by_traits: Map<Arc<Traits>, ClassIx>,
     all: Vec<Class>,
+    /// By class, and apart from all else: most transitions change one.
+    supplies: Vec<Supply>,
     /// Those of the traits, by key and class.
     attributes: Vec<Vec<ValueIx>>,
     capacities: Vec<Lanes>,
@@ -132,13 +148,8 @@ impl Classes {
             }
             self.attributes[key].push(*value);
         }
-        self.all.push(Class {
-            price: traits.price,
-            traits,
-            capacity,
-            supply: Supply::default(),
-            population: 0,
-        });
+        self.all.push(Class { price: traits.price, traits, capacity, population: 0 });
+        self.supplies.push(Supply::default());
         self.empty += 1;
         ix
     }
@@ -151,7 +162,16 @@ impl Classes {
     }
 
     pub(crate) fn supply_mut(&mut self, ix: ClassIx) -> &mut Supply {
-        &mut self.all[ix.at()].supply
+        &mut self.supplies[ix.at()]
+    }
+
+    pub(crate) fn supply(&self, ix: ClassIx) -> Supply {
+        self.supplies[ix.at()]
+    }
+
+    /// Prefetches the supply of a class, if there is such a one.
+    pub(crate) fn fetch_supply(&self, ix: ClassIx) {
+        self.supplies.get(ix.at()).into_iter().for_each(ahead::fetch);
     }
 
     pub(crate) fn get(&self, ix: ClassIx) -> &Class {

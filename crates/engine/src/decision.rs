@@ -10,6 +10,7 @@ use std::time::Duration;
 use bigfleet_types::{ClusterId, MachineId, Need, NeedKey, Resources, UnixNanos};
 
 pub use self::verdicts::Verdicts;
+use crate::fleet::Hint;
 
 /// The answer of one [`crate::Engine::decide`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -125,6 +126,8 @@ pub struct Action {
     pub need: Option<Arc<Need>>,
     /// Whose Need that is; `None` with it.
     pub need_key: Option<NeedKey>,
+    /// The same for the engine, when it hears what became of the machine.
+    pub hint: Hint,
     /// How long the drain may take; zero unless Preempt or Reclaim.
     pub grace: Duration,
     /// The priority of the preemptor; 0 unless Preempt.

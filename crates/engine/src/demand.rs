@@ -1,71 +1,27 @@
 //! The demand table: what each cluster wants, one row per Need, replaced whole.
 
 mod merge;
+mod row;
 
-use std::borrow::Cow;
-use std::cmp::Ordering;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
-use bigfleet_types::{ClusterId, Fingerprint, Group, Need, NeedKey, Precedence, UnixNanos};
+use bigfleet_types::{ClusterId, Fingerprint, Group, Need, UnixNanos};
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 
 pub(crate) use self::merge::earliest;
 use self::merge::merge;
+pub(crate) use self::row::{Row, compare_neighbours};
 use crate::ahead;
 use crate::fold::{Folding, Forms, GangSet};
-use crate::intern::{ClusterIx, Map, Set, StampIx, Symbols, index};
+use crate::intern::{ClusterIx, Map, Set, Symbols, index};
 use crate::lanes::Lanes;
-use crate::matching::{Matching, ProfileIx};
+use crate::matching::Matching;
 
 index! {
     /// A row of the demand table.
     RowIx;
-}
-
-/// One Need with everything that the phases ask of it, in numbers.
-#[derive(Debug)]
-pub(crate) struct Row {
-    /// With its arrival.
-    pub(crate) need: Arc<Need>,
-    pub(crate) precedence: Precedence,
-    /// That of the Need, which is seldom at hand.
-    pub(crate) arrival: UnixNanos,
-    pub(crate) cluster: ClusterIx,
-    pub(crate) profile: ProfileIx,
-    /// What machines bound for this Need are stamped with.
-    pub(crate) stamp: StampIx,
-    pub(crate) aggregate: Lanes,
-    pub(crate) min_unit: Lanes,
-    /// The gangs that were folded into this row, by arrival, fingerprint and group; none for a row that is as it came.
-    pub(crate) gangs: Option<Arc<[Arc<Need>]>>,
-}
-
-impl Row {
-    pub(crate) fn key(&self, symbols: &Symbols) -> NeedKey {
-        self.need.key(symbols.name(self.cluster))
-    }
-
-    /// What a machine of this capacity is worth to the Need: all that it has, or whole gangs if it serves a fold.
-    pub(crate) fn worth<'c>(&self, capacity: &'c Lanes) -> Cow<'c, Lanes> {
-        if self.gangs.is_none() {
-            Cow::Borrowed(capacity)
-        } else {
-            Cow::Owned(self.min_unit.times(capacity.whole_units(&self.min_unit)))
-        }
-    }
-}
-
-/// The order in which the rows of one cluster have their turns. A fold comes after a row that has its key.
-pub(crate) fn compare_neighbours(a: &Row, b: &Row) -> Ordering {
-    let first = |row: &Row| (row.precedence, row.arrival);
-    let key = |row: &Row| row.need.profile.fingerprint();
-    first(a)
-        .cmp(&first(b))
-        .then_with(|| key(a).cmp(&key(b)))
-        .then_with(|| a.need.group.cmp(&b.need.group))
-        .then_with(|| a.gangs.is_some().cmp(&b.gangs.is_some()))
 }
 
 /// What one cluster wants.

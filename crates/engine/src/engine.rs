@@ -305,6 +305,7 @@ impl Engine {
     fn start_afresh(&mut self, by_host: bool) {
         let mut symbols = Symbols::default();
         symbols.distinct_hosts = by_host;
+        symbols.numbering = self.symbols.numbering.wrapping_add(1);
         self.matching = Matching::default();
         self.forms = Forms::default();
         self.demand.recompile(&mut self.forms, &mut symbols, &mut self.matching);

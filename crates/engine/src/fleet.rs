@@ -2,6 +2,8 @@
 //!
 //! Nothing of what a caller hands in is kept: a machine costs its record and its name, and shares the rest.
 
+use std::sync::Arc;
+
 use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars, UnixNanos};
 
 use crate::ahead;
@@ -11,54 +13,22 @@ use crate::event::{Eligibility, Facts};
 use crate::ids::Ids;
 use crate::intern::{ClusterIx, Map, Symbols};
 use crate::lanes::Lanes;
-use crate::place::{Binding, Place, PlaceIx, Places};
+use crate::place::{Binding, Owner, Place, PlaceIx, Places};
 use crate::pools::{PoolIx, Pools, Slot};
-use crate::roster::{Rosters, Sources};
+use crate::roster::{Member, Rosters, Sources};
 use crate::shape::{ShapeIx, Shapes, hostname};
 
 mod columns;
+mod record;
 mod transition;
+mod whereabouts;
 
 pub(crate) use columns::Columns;
+pub(crate) use record::Record;
+use record::{EligibilityBits, NEVER};
 pub use transition::{Handle, Transition};
-
-/// No point in time: not Idle, not excess.
-const NEVER: i64 = i64::MIN;
-
-/// What is known of one machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Record {
-    state: MachineState,
-    eligibility: Eligibility,
-    /// How many machines had the slot before, modulo 2^16.
-    generation: u16,
-    shape: ShapeIx,
-    pub(crate) class: ClassIx,
-    pub(crate) place: PlaceIx,
-    pub(crate) pool: PoolIx,
-    since: i64,
-}
-
-impl Record {
-    /// That of a slot without a machine.
-    fn vacant() -> Self {
-        Self {
-            state: MachineState::Failed,
-            eligibility: Eligibility::WITHHELD,
-            generation: 0,
-            shape: ShapeIx::new(0),
-            class: ClassIx::new(0),
-            place: PlaceIx::NONE,
-            pool: PoolIx::NONE,
-            since: NEVER,
-        }
-    }
-
-    /// Since when the machine is Idle or, if it is Configured, excess.
-    pub(crate) fn since(&self) -> Option<UnixNanos> {
-        (self.since != NEVER).then_some(UnixNanos(self.since))
-    }
-}
+pub use whereabouts::Hint;
+use whereabouts::Whereabouts;
 
 /// All machines.
 #[derive(Debug, Default)]
@@ -66,6 +36,8 @@ pub(crate) struct Fleet {
     pub(crate) ids: Ids,
     /// By slot.
     records: Vec<Record>,
+    /// By slot, of those that have a machine.
+    shape_of: Vec<ShapeIx>,
     /// Hostnames that are labels and not the machine's name.
     hosts: Map<Slot, Box<str>>,
     /// Slots given up since the last settling. Nothing may reuse them before rosters, pools and order have forgotten them.
@@ -84,20 +56,20 @@ pub(crate) struct Fleet {
 
 impl Fleet {
     /// Adds a machine or replaces all that was known of it.
-    pub(crate) fn upsert(&mut self, machine: &Machine, facts: &Facts, symbols: &mut Symbols) {
-        let known = self.ids.find(machine.id.as_str());
-        let shape = self.shapes.of(machine, known.map(|slot| self.records[slot.at()].shape));
+    pub(crate) fn upsert(&mut self, machine: &Arc<Machine>, facts: &Facts, symbols: &mut Symbols) {
+        let (known, to) = (self.ids.find(machine.id.as_str()), Whereabouts::of(machine, facts, None));
+        known.into_iter().for_each(|slot| self.fetch(slot));
+        let shape = self.shapes.of(machine, known.map(|slot| self.shape_of[slot.at()]));
         let host = hostname(machine).map(|host| &**host).filter(|host| *host != machine.id.as_str());
         // What changes most often is where a machine is, and not what it is.
         let is_same_kind = |slot: &Slot| {
-            self.records[slot.at()].shape == shape && self.hosts.get(slot).map(|known| &**known) == host
+            self.shape_of[slot.at()] == shape && self.hosts.get(slot).map(|known| &**known) == host
         };
         if let Some(slot) = known.filter(is_same_kind) {
-            let record = self.moved(slot, machine, facts, symbols);
-            return self.relocate(slot, record);
+            return self.relocate(slot, &to, symbols);
         }
         let slot = known.unwrap_or_else(|| self.take_slot(&machine.id));
-        let record = Record { shape, ..self.moved(slot, machine, facts, symbols) };
+        let record = self.moved(self.records[slot.at()], &to, symbols);
         self.shapes.join(shape);
         if known.is_some() {
             self.leave_place(slot);
@@ -107,45 +79,18 @@ impl Fleet {
             Some(host) => drop(self.hosts.insert(slot, host.into())),
             None => drop(self.hosts.remove(&slot)),
         }
-        self.records[slot.at()] = record;
-        self.join_class(slot, symbols);
-        self.join_place(slot, record.place);
+        self.shape_of[slot.at()] = shape;
+        self.file(slot, record, symbols);
     }
 
     /// Replaces the record of a machine that stays in its class.
-    fn relocate(&mut self, slot: Slot, record: Record) {
+    #[inline(always)]
+    fn relocate(&mut self, slot: Slot, to: &Whereabouts, symbols: &mut Symbols) {
+        let record = self.moved(self.records[slot.at()], to, symbols);
         if record != self.records[slot.at()] {
             self.leave_place(slot);
-            self.records[slot.at()] = record;
-            self.join_place(slot, record.place);
+            self.join_place(slot, record);
         }
-    }
-
-    /// The record of a slot with what is told of where its machine is.
-    #[inline]
-    fn moved(&mut self, slot: Slot, machine: &Machine, facts: &Facts, symbols: &mut Symbols) -> Record {
-        // No other state has a place in a cluster.
-        let bound = matches!(machine.state, MachineState::Configured | MachineState::Configuring);
-        let cluster = if bound { machine.cluster.as_ref().map(|id| symbols.cluster(id)) } else { None };
-        let since = match (machine.state, facts.excess_since, facts.idle_since) {
-            (MachineState::Configured, Some(since), _) | (MachineState::Idle, _, Some(since)) => since.0,
-            (MachineState::Configured, None, _) => self.excess_of(slot, cluster),
-            _ => NEVER,
-        };
-        let place = self.places.of(machine, facts, cluster, symbols);
-        Record {
-            state: machine.state,
-            eligibility: facts.eligibility,
-            place,
-            since,
-            ..self.records[slot.at()]
-        }
-    }
-
-    /// Since when a machine is excess, if it stays in this cluster.
-    fn excess_of(&self, slot: Slot, cluster: Option<ClusterIx>) -> i64 {
-        let stays = self.state(slot) == MachineState::Configured && self.cluster(slot) == cluster;
-        if stays { self.records[slot.at()].since } else { NEVER }
     }
 
     /// Forgets a machine. An unknown id is no matter.
@@ -168,25 +113,29 @@ impl Fleet {
         self.moves = 0;
         self.shapes.forget_classes();
         (self.pools, self.rosters) = Default::default();
-        let places = std::mem::take(&mut self.places);
-        let mut renumbered: Vec<Option<PlaceIx>> = vec![None; places.len()];
-        for position in 0..self.ids.slots() {
-            let slot = Slot::new(position);
-            if !self.ids.is_named(slot) {
-                continue;
+        self.renumber(old, new);
+        for slot in (0..self.ids.slots()).map(Slot::new) {
+            if self.ids.is_named(slot) {
+                self.file(slot, self.records[slot.at()], new);
             }
-            let ix = self.records[position].place;
-            let place = places.get(ix).map_or(PlaceIx::NONE, |place| {
-                *renumbered[ix.at()].get_or_insert_with(|| self.places.number(place.renumbered(old, new)))
-            });
-            self.join_class(slot, new);
-            self.join_place(slot, place);
+        }
+    }
+
+    /// Gives the places and owners of all records new numbers, and so drops those that nobody has.
+    fn renumber(&mut self, old: &Symbols, new: &mut Symbols) {
+        let (places, mut renumbered) = (std::mem::take(&mut self.places), new.renumbering(old));
+        for Record { place, owner, .. } in &mut self.records {
+            *place = self.places.number(places.get(*place));
+            if *owner != Owner::NOBODY {
+                (owner.cluster, owner.stamp) = renumbered(owner.cluster, owner.stamp);
+            }
         }
     }
 
     /// Brings order, rosters and pools up to date. Every pass begins with it.
     pub(crate) fn settle(&mut self) {
         self.ids.settle();
+        self.pools.admit(&mut self.records);
         let (records, ranks) = (&self.records, self.ids.ranks());
         self.pools.settle(records, ranks, |pool| self.changes.pool(pool));
         let sources = Sources { records, ranks, places: &self.places, classes: &self.classes };
@@ -197,77 +146,58 @@ impl Fleet {
     fn take_slot(&mut self, id: &MachineId) -> Slot {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.records.push(Record::vacant());
+            self.shape_of.push(ShapeIx::new(0));
             Slot::new(self.records.len() - 1)
         });
         self.ids.name(slot, id.as_str());
         slot
     }
 
-    /// Enters the machine of a slot, whose shape and host are known, into its class.
-    fn join_class(&mut self, slot: Slot, symbols: &mut Symbols) {
-        let at = slot.at();
+    /// Enters the machine of a slot, whose shape and host are known, into its class and into the place of a record.
+    fn file(&mut self, slot: Slot, record: Record, symbols: &mut Symbols) {
         let host = match self.hosts.get(&slot) {
             Some(host) => symbols.host(host),
             None => symbols.host(self.ids.text(slot)),
         };
-        let Some(shape) = self.shapes.get_mut(self.records[at].shape) else { return };
-        self.records[at].class = self.classes.join(shape, host, symbols);
+        let Some(shape) = self.shapes.get_mut(self.shape_of[slot.at()]) else { return };
+        let class = self.classes.join(shape, host, symbols);
+        self.join_place(slot, Record { class, ..record });
     }
 
     /// Takes the machine of a slot, which is in no place any more, out of its shape and class.
     fn leave_class(&mut self, slot: Slot) {
-        self.shapes.leave(self.records[slot.at()].shape);
+        self.shapes.leave(self.shape_of[slot.at()]);
         self.classes.leave(self.records[slot.at()].class);
     }
 
-    /// Enters the machine of a slot, whose class and state are known, into a place.
-    #[inline]
-    fn join_place(&mut self, slot: Slot, ix: PlaceIx) {
-        let record = &mut self.records[slot.at()];
-        let is_pooled = self.places.get(ix).is_some_and(|place| place.owner().is_none());
-        record.pool = if is_pooled { self.pools.open(record.class, ix) } else { PoolIx::NONE };
-        record.place = ix;
-        self.touch(slot);
-        self.count(slot.at(), 1);
+    /// Gives a slot a record, and enters its machine into the place that this names. It gets its pool when the fleet is settled.
+    #[inline(always)]
+    fn join_place(&mut self, slot: Slot, record: Record) {
+        let record = Record { pool: PoolIx::NONE, ..record };
+        self.note(slot, record, 1);
+        self.records[slot.at()] = record;
     }
 
-    /// Takes the machine of a slot out of its place.
-    #[inline]
+    /// Takes the machine of a slot out of its place. Its record has to be replaced next.
+    #[inline(always)]
     fn leave_place(&mut self, slot: Slot) {
-        self.touch(slot);
-        self.count(slot.at(), -1);
+        self.note(slot, self.records[slot.at()], -1);
         self.moves += 1;
-        let record = &mut self.records[slot.at()];
-        (record.place, record.pool) = (PlaceIx::NONE, PoolIx::NONE);
     }
 
-    /// Notes that a machine came to where its record says, or is about to leave.
-    #[inline]
-    fn touch(&mut self, slot: Slot) {
-        let place = self.places.get(self.records[slot.at()].place);
-        self.changes.machine(slot, place);
-        match place.map(Place::owner) {
-            Some(Some(owner)) => self.rosters.touch(owner, slot),
-            Some(None) => self.pools.touch(self.pool(slot), slot),
-            None => {}
+    /// Notes that a machine came to where its record says (1), or is about to leave (-1).
+    #[inline(always)]
+    fn note(&mut self, slot: Slot, record: Record, change: i32) {
+        let Record { state, eligibility, class, place, owner, pool, .. } = record;
+        self.changes.machine(slot, state, owner);
+        if record.is_pooled() {
+            self.pools.touch(pool, slot);
+        } else if place != PlaceIx::NONE {
+            self.rosters.touch(owner, slot);
         }
-    }
-
-    /// Keeps the class's supply numbers. A withheld machine is invisible; a Configured one is never withheld.
-    #[inline]
-    fn count(&mut self, at: usize, change: i32) {
-        let withheld = self.records[at].eligibility == Eligibility::WITHHELD;
-        let class = self.records[at].class;
-        let supply = self.classes.supply_mut(class);
-        let was_free = supply.is_free();
-        let number = match self.records[at].state {
-            MachineState::Configured => &mut supply.configured,
-            MachineState::Idle if !withheld => &mut supply.idle,
-            MachineState::Speculative if !withheld => &mut supply.speculative,
-            _ => return,
-        };
-        *number = number.saturating_add_signed(change);
-        if supply.is_free() != was_free {
+        // A withheld machine is no supply; a Configured one is never withheld.
+        let is_supply = state == MachineState::Configured || eligibility != EligibilityBits::WITHHELD;
+        if is_supply && self.classes.supply_mut(class).count(state, change) {
             self.changes.flipped(class);
         }
     }
@@ -297,7 +227,7 @@ impl Fleet {
     }
 
     pub(crate) fn releasable(&self, slot: Slot) -> bool {
-        self.records[slot.at()].eligibility.releasable
+        self.eligibility(slot).releasable
     }
 
     pub(crate) fn class(&self, slot: Slot) -> ClassIx {
@@ -311,6 +241,11 @@ impl Fleet {
 
     pub(crate) fn capacity(&self, slot: Slot) -> &Lanes {
         self.classes.capacity(self.class(slot))
+    }
+
+    /// The same for a machine on a roster, without a look at its record or class.
+    pub(crate) fn capacity_of(&self, member: &Member) -> &Lanes {
+        self.classes.amounts(self.rosters.terms(member).capacity)
     }
 
     pub(crate) fn pool(&self, slot: Slot) -> PoolIx {
@@ -327,6 +262,10 @@ impl Fleet {
         self.places.all()[self.pools.get(pool).place.at()]
     }
 
+    pub(crate) fn owner(&self, slot: Slot) -> Owner {
+        self.records[slot.at()].owner
+    }
+
     /// How a machine is bound, if it is.
     pub(crate) fn binding(&self, slot: Slot) -> Option<Binding> {
         self.place(slot)?.binding()
@@ -334,7 +273,7 @@ impl Fleet {
 
     /// Where a bound machine is bound.
     pub(crate) fn cluster(&self, slot: Slot) -> Option<ClusterIx> {
-        self.binding(slot).map(|binding| binding.cluster)
+        self.binding(slot).map(|_| self.owner(slot).cluster)
     }
 
     /// How a machine is paid for.
@@ -352,7 +291,7 @@ impl Fleet {
     }
 
     pub(crate) fn eligibility(&self, slot: Slot) -> Eligibility {
-        self.records[slot.at()].eligibility
+        self.records[slot.at()].eligibility.into()
     }
 
     /// Since when the Configured machine is excess, if it is.
@@ -405,13 +344,13 @@ mod tests {
         machine.instance_type = "small".into();
         for host in ["host-1", "host-2", "m-1", "host-1"] {
             machine.labels.insert(keys::HOSTNAME.into(), host.into());
-            fleet.upsert(&machine, &Facts::default(), &mut symbols);
+            fleet.upsert(&machine.clone().into(), &Facts::default(), &mut symbols);
             let (told, _) = fleet.columns().machines(&symbols.texts()).next().unwrap();
             assert_eq!(&*told.instance_type, "small", "{host}");
             let known = told.attribute(keys::HOSTNAME);
             assert_eq!(known, Some(host));
         }
-        let classes = (0..fleet.classes.len()).map(|at| fleet.classes.get(ClassIx::new(at)).supply.idle);
+        let classes = (0..fleet.classes.len()).map(|at| fleet.classes.supply(ClassIx::new(at)).idle);
         assert_eq!(classes.sum::<u32>(), 1);
     }
 
@@ -421,9 +360,9 @@ mod tests {
         let machine = |state| Machine::new(MachineId::trusted("m-1"), state);
         for state in [MachineState::Idle, MachineState::Failed, MachineState::Speculative, MachineState::Idle]
         {
-            fleet.upsert(&machine(state), &Facts::default(), &mut symbols);
+            fleet.upsert(&machine(state).into(), &Facts::default(), &mut symbols);
             fleet.settle();
-            let supply = fleet.classes.get(fleet.class(Slot::new(0))).supply;
+            let supply = fleet.classes.supply(fleet.class(Slot::new(0)));
             let expected =
                 (u32::from(state == MachineState::Idle), u32::from(state == MachineState::Speculative));
             assert_eq!((supply.idle, supply.speculative), expected, "{state:?}");

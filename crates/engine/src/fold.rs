@@ -16,7 +16,7 @@ use crate::fleet::Fleet;
 use crate::intern::{ClusterIx, Map, Set, StampIx, Symbols};
 use crate::lanes::Lanes;
 use crate::matching::{Matching, ProfileIx};
-use crate::roster::{Member, Shift};
+use crate::roster::Shift;
 
 /// All gangs of one cluster with one profile and size.
 #[derive(Debug)]
@@ -245,11 +245,7 @@ impl Plan {
 /// Whether no machine serves a gang of this stamp and size already as one of several.
 fn keeps_whole(fleet: &Fleet, cluster: ClusterIx, stamp: StampIx, size: &Lanes) -> bool {
     !fleet.rosters.is_stamped(stamp)
-        || fleet.rosters.line(cluster, stamp).iter().all(|member| holds(fleet, member, size))
-}
-
-fn holds(fleet: &Fleet, member: &Member, size: &Lanes) -> bool {
-    fleet.classes.amounts(fleet.rosters.terms(member).capacity).covers(size)
+        || fleet.rosters.line(cluster, stamp).iter().all(|member| fleet.capacity_of(member).covers(size))
 }
 
 impl Reach {
@@ -262,7 +258,9 @@ impl Reach {
         let free = self.free.entry((set.fingerprint, set.size.clone()));
         if *free.or_insert_with(|| is_free(fleet, matching, set.profile, &set.size)) {
             Room::Free
-        } else if home().any(|member| has(matches, member.class) && holds(fleet, member, &set.size)) {
+        } else if home()
+            .any(|member| has(matches, member.class) && fleet.capacity_of(member).covers(&set.size))
+        {
             Room::Home
         } else {
             Room::Nowhere
@@ -290,7 +288,7 @@ impl Reach {
             let Some(profile) = matching.find(*fingerprint) else { return false };
             matching.look(profile, &fleet.classes);
             let concerns = |class: &ClassIx| {
-                let class_is_free = fleet.classes.get(*class).supply.is_free();
+                let class_is_free = fleet.classes.supply(*class).is_free();
                 class_is_free != *free
                     && matching.matches(profile, *class)
                     && fleet.classes.capacity(*class).covers(aggregate)
@@ -310,7 +308,7 @@ impl Reach {
 /// Whether some free machine that matches is as large as this.
 fn is_free(fleet: &Fleet, matching: &Matching, profile: ProfileIx, aggregate: &Lanes) -> bool {
     matching.classes(profile).iter().any(|class| {
-        fleet.classes.get(*class).supply.is_free() && fleet.classes.capacity(*class).covers(aggregate)
+        fleet.classes.supply(*class).is_free() && fleet.classes.capacity(*class).covers(aggregate)
     })
 }
 

@@ -56,6 +56,11 @@ impl ValueIx {
     pub(crate) const EMPTY: Self = Self(2);
 }
 
+impl ClusterIx {
+    /// No cluster.
+    pub(crate) const NONE: Self = Self(u32::MAX);
+}
+
 impl StampIx {
     /// No stamp at all.
     pub(crate) const NONE: Self = Self(0);
@@ -128,6 +133,8 @@ impl Texts {
 /// content is dead.
 #[derive(Debug)]
 pub(crate) struct Symbols {
+    /// How often all was numbered anew before.
+    pub(crate) numbering: u32,
     clusters: Map<ClusterId, ClusterIx>,
     names: Vec<ClusterId>,
     keys: Interner,
@@ -153,6 +160,7 @@ impl Default for Symbols {
         let mut values = Interner::with_reserved(2);
         values.intern("");
         Self {
+            numbering: 0,
             clusters: Map::default(),
             names: Vec::new(),
             keys: Interner::default(),
@@ -267,13 +275,21 @@ impl Symbols {
         &self.names[cluster.at()]
     }
 
-    /// The number of what `old` numbers so.
-    pub(crate) fn renumbered_cluster(&mut self, cluster: ClusterIx, old: &Self) -> ClusterIx {
-        self.cluster(old.name(cluster))
+    /// Gives the numbers of what `old` numbers so.
+    pub(crate) fn renumbering(
+        &mut self,
+        old: &Self,
+    ) -> impl FnMut(ClusterIx, StampIx) -> (ClusterIx, StampIx) {
+        let (mut clusters, mut stamps) = (Map::default(), Map::default());
+        move |cluster, stamp| {
+            (
+                *clusters.entry(cluster).or_insert_with(|| self.cluster(old.name(cluster))),
+                *stamps.entry(stamp).or_insert_with(|| self.renumbered_stamp(stamp, old)),
+            )
+        }
     }
 
-    /// The number of what `old` numbers so.
-    pub(crate) fn renumbered_stamp(&mut self, stamp: StampIx, old: &Self) -> StampIx {
+    fn renumbered_stamp(&mut self, stamp: StampIx, old: &Self) -> StampIx {
         let pair = stamp.at().checked_sub(1).and_then(|at| old.stamped.get(at));
         let texts = pair.and_then(|(f, g)| Some((old.value_text(*f)?, old.value_text(*g)?)));
         texts.map_or(StampIx::NONE, |(fingerprint, group)| self.stamp(fingerprint, group))

@@ -19,13 +19,15 @@ use crate::decision::Verdicts;
 use crate::demand::{Demand, Tables};
 use crate::fleet::Fleet;
 use crate::fold::{Plan, Reach};
-use crate::intern::{ClusterIx, Symbols};
+use crate::intern::{ClusterIx, Set, Symbols};
 use crate::matching::Matching;
 use crate::phase1::{Bid, Listeners, Lookout};
 use crate::phase2::Taken;
 use crate::phase3::{Excess, Holds};
+use crate::place::Owner;
 use crate::policy::Policy;
 use crate::roster::Shift;
+use crate::turn::Seat;
 
 /// All that outlives a pass.
 #[derive(Debug, Default)]
@@ -36,6 +38,10 @@ pub(crate) struct Ledger {
     pub(crate) stirred: Vec<ClusterIx>,
     /// Those of the plain rows that credit did not cover.
     pub(crate) bids: Vec<Bid>,
+    /// Rows that may take other machines of their own cluster when some are being created for nobody known. Perhaps not any more.
+    pub(crate) swayable: Set<Seat>,
+    /// There were such machines in the last pass.
+    had_unowned: bool,
     pub(crate) claims: Claims,
     pub(crate) lookout: Lookout,
     pub(crate) listeners: Listeners,
@@ -55,9 +61,7 @@ impl Ledger {
         (forms, symbols, matching): Tables<'_>,
         policy: &Policy,
     ) -> Result<Vec<ClusterIx>, NeedsHosts> {
-        // Any Need of any cluster may count on a machine that is created for nobody known.
-        let is_unbounded = fleet.changes.is_everything() || !fleet.rosters.unowned().is_empty();
-        let refolds = if is_unbounded || self.reach.is_littered(demand.len()) {
+        let refolds = if fleet.changes.is_everything() || self.reach.is_littered(demand.len()) {
             self.start_over(fleet, symbols, policy);
             self.stirred.iter().map(|cluster| (*cluster, None)).collect()
         } else {
@@ -65,6 +69,13 @@ impl Ledger {
         };
         for (cluster, shifts) in refolds {
             self.refold(cluster, shifts, fleet, demand, (forms, symbols, matching))?;
+        }
+        let has_unowned = fleet.pools.has_unowned();
+        if std::mem::replace(&mut self.had_unowned, has_unowned) || has_unowned {
+            for Seat { cluster, at } in self.swayable.drain() {
+                self.books[cluster.at()].briefs[at as usize].minds = [Minds::Due; 2];
+                self.stirred.push(cluster);
+            }
         }
         self.stirred.sort_unstable();
         self.stirred.dedup();
@@ -94,7 +105,7 @@ impl Ledger {
         self.books.resize_with(symbols.cluster_count(), Book::default);
         self.claims.catch_up(fleet, |pool| self.lookout.note(&fleet.pools, pool));
         self.holds.catch_up(fleet, policy, &changes.idle);
-        for (cluster, stamp) in &changes.drains {
+        for Owner { cluster, stamp } in &changes.drains {
             self.books[cluster.at()].news.own(*stamp);
             self.stirred.push(*cluster);
         }

@@ -50,7 +50,7 @@ pub use explain::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,
     Rule, Shape, Victim, Why,
 };
-pub use fleet::{Handle, Transition};
+pub use fleet::{Handle, Hint, Transition};
 pub use fold::fold_key;
 pub use matching::matches;
 pub use observe::{Effort, Phase};

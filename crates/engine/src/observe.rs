@@ -42,7 +42,7 @@ impl Phase {
 /// How much one decision looked at. The same events give the same numbers on every machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Effort {
-    /// Needs that went through the phases, after folding.
+    /// Needs, after folding, that were credited anew or bid for free machines.
     pub needs: u64,
     /// Times that a phase looked at a single machine.
     pub machines: u64,

@@ -7,6 +7,8 @@ use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use bigfleet_types::NanoDollars;
+
 use crate::claims::{Claim, Claims};
 use crate::class::{ClassIx, Classes};
 use crate::cost::AcquireKey;
@@ -19,20 +21,23 @@ use crate::phase1::{Lookout, Queue, SpreadKey, Universe};
 use crate::place::PlaceIx;
 use crate::pools::{PoolIx, Slot};
 
-/// Which free machines.
+/// Which of the machines that are there for every cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Tier {
+    /// Being created for nobody known. They are credit, and not acquired.
+    Unowned,
     Idle,
     Speculative,
 }
 
 impl Tier {
     /// In the order of acquisition.
-    pub(crate) const ALL: [Self; 2] = [Self::Idle, Self::Speculative];
+    pub(crate) const FREE: [Self; 2] = [Self::Idle, Self::Speculative];
 
     /// Where such machines are.
     pub(crate) fn place(self) -> PlaceIx {
         match self {
+            Self::Unowned => PlaceIx::UNOWNED,
             Self::Idle => PlaceIx::IDLE,
             Self::Speculative => PlaceIx::SPECULATIVE,
         }
@@ -55,6 +60,8 @@ pub(crate) struct Pass<'a> {
     pub(crate) candidates: Map<(ProfileIx, LaneSet), Queue<AcquireKey>>,
     /// The same for Needs with an enforced spread.
     pub(crate) spread_candidates: Map<(ProfileIx, LaneSet), Queue<SpreadKey>>,
+    /// The same for machines being created for nobody known.
+    pub(crate) unowned: Map<ProfileIx, Queue<NanoDollars>>,
     /// By profile and floor.
     pub(crate) universes: RefCell<Map<(ProfileIx, Lanes), Universe>>,
     /// Kept from one pass to the next.
@@ -107,6 +114,7 @@ impl<'a> Pass<'a> {
             looked_at: 0,
             candidates: Map::default(),
             spread_candidates: Map::default(),
+            unowned: Map::default(),
             universes: RefCell::default(),
             lookout,
             given_back: Vec::new(),
@@ -186,7 +194,7 @@ impl<'a> Pass<'a> {
     /// Which free machines a pool has, if any.
     pub(crate) fn tier(&self, pool: PoolIx) -> Option<Tier> {
         let place = self.fleet.pools.get(pool).place;
-        Tier::ALL.into_iter().find(|tier| tier.place() == place)
+        Tier::FREE.into_iter().find(|tier| tier.place() == place)
     }
 
     /// The pools to which a free machine was given back so far.

@@ -18,13 +18,14 @@ mod stock;
 mod tell;
 mod terrain;
 pub(crate) mod trim;
+mod unowned;
 mod walk;
 
 use bigfleet_types::MachineState;
 
 use self::acquire::Within;
 pub(crate) use self::agenda::Bid;
-use self::agenda::Item;
+use self::agenda::{Item, Lack};
 pub(crate) use self::gang::Choice;
 pub(crate) use self::leeway::Leeway;
 pub(crate) use self::lookout::Lookout;
@@ -60,6 +61,10 @@ pub(crate) struct Relief {
 pub(crate) struct Outcome {
     pub(crate) seat: Seat,
     pub(crate) ix: RowIx,
+    /// What it bid for.
+    lack: Lack,
+    /// So many of the credited machines are of its own cluster. The rest is being created for nobody known.
+    local: usize,
     /// What credit left missing, raised to the floor where no credited machine is as large.
     pub(crate) missing: Lanes,
     /// What is missing in the end; no positive lane when satisfied.
@@ -91,9 +96,9 @@ pub(crate) struct Found {
 /// Runs the phase: walks some clusters, and serves their bids and those that the ledger kept. `all_bid`: the outcomes of rows that
 /// credit covers are wanted, too.
 pub(crate) fn run(pass: &mut Pass<'_>, ledger: &mut Ledger, clusters: &[ClusterIx], all_bid: bool) -> Found {
-    let Ledger { books, listeners, bids, .. } = ledger;
+    let Ledger { books, listeners, swayable, bids, .. } = ledger;
     let (agenda, found, stock, credit) = Default::default();
-    let mut walker = Walker { pass, listeners, all_bid, agenda, found, stock, credit };
+    let mut walker = Walker { pass, listeners, swayable, all_bid, agenda, found, stock, credit };
     for (at, cluster) in clusters.iter().enumerate() {
         fetch_for(walker.pass, books, &clusters[at..]);
         ahead::read_all(walker.pass.fleet.rosters.of(*cluster), |member| member.slot.at());
@@ -129,12 +134,15 @@ pub(crate) fn run(pass: &mut Pass<'_>, ledger: &mut Ledger, clusters: &[ClusterI
 /// Keeps for the next pass the rows that credit does not cover. A plain one bids for the same again; a gang chooses anew by what
 /// is free, and with its domain what its neighbours find.
 pub(crate) fn keep_open(ledger: &mut Ledger, outcomes: Vec<Outcome>) {
-    for Outcome { seat, ix, credited, missing, choice, .. } in outcomes.into_iter().filter(Outcome::is_open) {
+    for Outcome { seat, ix, mut credited, local, lack, choice, .. } in
+        outcomes.into_iter().filter(Outcome::is_open)
+    {
         if choice.is_some() {
             ledger.stirred.push(seat.cluster);
         } else {
             ledger.books[seat.cluster.at()].briefs[seat.at as usize].bids_again = true;
-            ledger.bids.push(Bid { seat, ix, credited, missing });
+            credited.truncate(local);
+            ledger.bids.push(Bid { seat, ix, credited, lack });
         }
     }
 }
@@ -142,15 +150,17 @@ pub(crate) fn keep_open(ledger: &mut Ledger, outcomes: Vec<Outcome>) {
 /// Acquires for a bid, and adds its row to those of the pass.
 fn serve(
     pass: &mut Pass<'_>,
-    Bid { seat, ix, credited, missing }: Bid,
+    Bid { seat, ix, mut credited, lack }: Bid,
     choice: Option<Box<Choice>>,
 ) -> Option<Outcome> {
-    let (row, mut residual) = (pass.demand.row(ix)?, missing.clone());
+    let (row, local) = (pass.demand.row(ix)?, credited.len());
     pass.rows.push(row);
     pass.serve(ix);
     pass.matching.look(row.profile, &pass.fleet.classes);
+    let missing = unowned::count_on(pass, row, choice.as_deref(), &lack, &mut credited);
+    let mut residual = missing.clone();
     let acquired = acquire(pass, row, &credited, choice.as_deref(), &mut residual);
-    Some(Outcome { seat, ix, missing, residual, credited, acquired, choice, relief: None })
+    Some(Outcome { seat, ix, lack, local, missing, residual, credited, acquired, choice, relief: None })
 }
 
 /// Prefetches for the clusters that follow the first: the nearer, the deeper.
@@ -235,12 +245,17 @@ impl Outcome {
 
     /// Whether what is free for all, or what others acquire, may change the outcome.
     pub(crate) fn is_open(&self) -> bool {
-        !self.missing.is_zero()
+        self.lack.is_any()
     }
 
     /// How many of the acquired machines were in this state.
     pub(crate) fn acquired_from(&self, pass: &Pass<'_>, state: MachineState) -> usize {
         self.acquired.iter().filter(|slot| pass.fleet.state(**slot) == state).count()
+    }
+
+    /// The machines that it has and any cluster could have had.
+    fn shared(&self) -> impl Iterator<Item = &Slot> {
+        self.credited[self.local..].iter().chain(&self.acquired)
     }
 
     /// All machines claimed.

@@ -11,7 +11,7 @@ use bigfleet_types::UnixNanos;
 pub(crate) use self::excess::{Excess, Unclaimed};
 pub(crate) use self::holds::Holds;
 use crate::decision::{Action, ActionKind};
-use crate::fleet::Fleet;
+use crate::fleet::{Fleet, Hint};
 use crate::intern::Symbols;
 use crate::ledger::Ledger;
 use crate::policy::Policy;
@@ -86,8 +86,8 @@ pub(crate) fn run(
         }
     }
     reclaims.sort_by_cached_key(|slot| {
-        let (cluster, reclamation) =
-            fleet.binding(*slot).map(|binding| (symbols.rank(binding.cluster), binding.reclamation)).unzip();
+        let cluster = symbols.rank(fleet.owner(*slot).cluster);
+        let reclamation = fleet.binding(*slot).map(|binding| binding.reclamation);
         (cluster, Reverse(fleet.price(*slot)), reclamation, Reverse(fleet.rank(*slot)))
     });
     deletes.sort_unstable_by_key(|slot| fleet.rank(*slot));
@@ -107,6 +107,7 @@ fn action(fleet: &Fleet, symbols: &Symbols, kind: ActionKind, slot: Slot, grace:
         cluster: cluster.map(|cluster| symbols.name(cluster).clone()),
         need: None,
         need_key: None,
+        hint: Hint::default(),
         grace,
         preemptor_priority: 0,
     }

@@ -1,10 +1,11 @@
-//! Where a machine is, as far as any phase tells it apart from others of its class.
+//! Where a machine is, as far as any phase tells it apart from others of its class, and for whom.
+//!
+//! A place names no cluster and no Need, so there are few of them and their table is always at hand. The names are in the [`Owner`].
 
 use bigfleet_types::{Machine, MachineState, NanoDollars, StampedPenalty};
 
-use crate::ahead;
 use crate::event::{Eligibility, Facts, Purpose};
-use crate::intern::{ClusterIx, Map, StampIx, Symbols, index};
+use crate::intern::{ClusterIx, Map, StampIx, index};
 
 index! {
     /// A place.
@@ -18,6 +19,8 @@ impl PlaceIx {
     pub(crate) const SPECULATIVE: Self = Self(1);
     /// That of [`Place::Held`].
     pub(crate) const HELD: Self = Self(2);
+    /// That of [`Place::CreatingForAnyone`].
+    pub(crate) const UNOWNED: Self = Self(3);
     /// No phase has a use for the machine.
     pub(crate) const NONE: Self = Self(u32::MAX);
 }
@@ -31,41 +34,39 @@ pub(crate) struct Places {
 
 impl Default for Places {
     fn default() -> Self {
-        let mut places = Self { numbers: Map::default(), all: Vec::new() };
-        places.number(Place::Idle);
-        places.number(Place::Speculative);
-        places.number(Place::Held);
-        places
+        Self {
+            numbers: Map::default(),
+            all: vec![Place::Idle, Place::Speculative, Place::Held, Place::CreatingForAnyone],
+        }
     }
 }
 
 impl Places {
-    /// Where the phases find a machine. `cluster`: where it is bound.
-    pub(crate) fn of(
-        &mut self,
-        machine: &Machine,
-        facts: &Facts,
-        cluster: Option<ClusterIx>,
-        symbols: &mut Symbols,
-    ) -> PlaceIx {
-        let other = || place(machine, facts, cluster, symbols).map(|place| self.number(place));
-        fixed_place(machine.state, facts).or_else(other).unwrap_or(PlaceIx::NONE)
+    /// That of a place, new or known, or [`PlaceIx::NONE`].
+    #[inline]
+    pub(crate) fn number(&mut self, place: Option<&Place>) -> PlaceIx {
+        match place {
+            None => PlaceIx::NONE,
+            Some(Place::Idle) => PlaceIx::IDLE,
+            Some(Place::Speculative) => PlaceIx::SPECULATIVE,
+            Some(Place::Held) => PlaceIx::HELD,
+            Some(Place::CreatingForAnyone) => PlaceIx::UNOWNED,
+            Some(place) => self.look_up(place),
+        }
     }
 
-    pub(crate) fn number(&mut self, place: Place) -> PlaceIx {
-        let next = PlaceIx::new(self.all.len());
-        *self.numbers.entry(place).or_insert_with(|| {
-            self.all.push(place);
-            next
+    #[inline(never)]
+    fn look_up(&mut self, place: &Place) -> PlaceIx {
+        self.numbers.get(place).copied().unwrap_or_else(|| {
+            let ix = PlaceIx::new(self.all.len());
+            self.all.push(*place);
+            self.numbers.insert(*place, ix);
+            ix
         })
     }
 
     pub(crate) fn get(&self, ix: PlaceIx) -> Option<&Place> {
         self.all.get(ix.at())
-    }
-
-    pub(crate) fn fetch(&self, ix: PlaceIx) {
-        self.all.get(ix.at()).into_iter().for_each(ahead::fetch);
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -90,7 +91,7 @@ pub(crate) enum Place {
     /// Configured or Configuring in a cluster.
     Bound(Binding),
     /// Being created for a known Need.
-    CreatingFor { cluster: ClusterIx, stamp: StampIx, creditable: bool },
+    CreatingFor { creditable: bool },
     /// Being created for a Need that nobody remembers.
     CreatingForAnyone,
     /// Draining, but not for a reclaim.
@@ -100,10 +101,8 @@ pub(crate) enum Place {
 /// How a machine is bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Binding {
-    pub(crate) cluster: ClusterIx,
     /// Not Ready yet.
     pub(crate) configuring: bool,
-    pub(crate) stamp: StampIx,
     /// The stamped priority; 0 when there is none.
     pub(crate) priority: i32,
     pub(crate) interruption: StampedPenalty,
@@ -117,29 +116,43 @@ pub(crate) struct Binding {
 /// What a machine drains for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Drain {
-    /// For this Need, which had this priority then.
-    For { cluster: ClusterIx, stamp: StampIx, priority: i32 },
+    /// For a known Need, which had this priority then.
+    For { priority: i32 },
     /// Nobody knows: found draining after a restart.
     Unknown,
 }
 
-/// On which roster a machine is, and in which line.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// The Need for which a machine is bound, created or drained.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Owner {
-    /// `None`: it is created for nobody known.
-    pub(crate) cluster: Option<ClusterIx>,
+    pub(crate) cluster: ClusterIx,
     pub(crate) stamp: StampIx,
 }
 
+impl Owner {
+    /// That of all other machines.
+    pub(crate) const NOBODY: Self = Self { cluster: ClusterIx::NONE, stamp: StampIx::NONE };
+}
+
 impl Place {
-    /// `None`: machines here are in pools.
-    pub(crate) fn owner(&self) -> Option<Owner> {
-        match *self {
-            Self::Bound(Binding { cluster, stamp, .. }) | Self::CreatingFor { cluster, stamp, .. } => {
-                Some(Owner { cluster: Some(cluster), stamp })
+    /// Where the phases find a machine; `None` when none has a use for it.
+    pub(crate) fn of(machine: &Machine, facts: &Facts) -> Option<Self> {
+        let Eligibility { acquirable, creditable, .. } = facts.eligibility;
+        match machine.state {
+            state if state != MachineState::Configured && facts.eligibility == Eligibility::WITHHELD => None,
+            MachineState::Configured | MachineState::Configuring => {
+                machine.cluster.is_some().then(|| Self::Bound(Binding::of(machine, facts.eligibility)))
             }
-            Self::CreatingForAnyone => Some(Owner { cluster: None, stamp: StampIx::NONE }),
-            Self::Idle | Self::Speculative | Self::Held | Self::Draining(_) => None,
+            MachineState::Idle => Some(if acquirable { Self::Idle } else { Self::Held }),
+            MachineState::Speculative => acquirable.then_some(Self::Speculative),
+            MachineState::Creating if facts.created_for.is_some() => Some(Self::CreatingFor { creditable }),
+            MachineState::Creating => creditable.then_some(Self::CreatingForAnyone),
+            MachineState::Draining => match &facts.preempted_for {
+                Purpose::None => None,
+                Purpose::Unknown => Some(Self::Draining(Drain::Unknown)),
+                Purpose::Preemption(by) => Some(Self::Draining(Drain::For { priority: by.priority })),
+            },
+            MachineState::Deleting | MachineState::Failed => None,
         }
     }
 
@@ -147,105 +160,28 @@ impl Place {
         if let Self::Bound(binding) = self { Some(binding) } else { None }
     }
 
-    /// The same place in other numbers.
-    pub(crate) fn renumbered(self, old: &Symbols, new: &mut Symbols) -> Self {
-        match self {
-            Self::Idle | Self::Speculative | Self::Held | Self::CreatingForAnyone => self,
-            Self::Bound(binding) => Self::Bound(Binding {
-                cluster: new.renumbered_cluster(binding.cluster, old),
-                stamp: new.renumbered_stamp(binding.stamp, old),
-                ..binding
-            }),
-            Self::CreatingFor { cluster, stamp, creditable } => Self::CreatingFor {
-                cluster: new.renumbered_cluster(cluster, old),
-                stamp: new.renumbered_stamp(stamp, old),
-                creditable,
-            },
-            Self::Draining(Drain::For { cluster, stamp, priority }) => Self::Draining(Drain::For {
-                cluster: new.renumbered_cluster(cluster, old),
-                stamp: new.renumbered_stamp(stamp, old),
-                priority,
-            }),
-            Self::Draining(Drain::Unknown) => self,
-        }
-    }
-
     /// Whether a machine here may count as supply of whom it is for.
     pub(crate) fn is_creditable(self) -> bool {
         match self {
             Self::Bound(binding) => binding.creditable,
-            Self::CreatingFor { creditable, .. } => creditable,
+            Self::CreatingFor { creditable } => creditable,
             Self::CreatingForAnyone => true,
             Self::Idle | Self::Speculative | Self::Held | Self::Draining(_) => false,
         }
     }
 }
 
-/// The penalty of a stamp; none counts as nothing.
-fn penalty(stamped: Option<StampedPenalty>) -> StampedPenalty {
-    stamped.unwrap_or(StampedPenalty::Finite(NanoDollars::ZERO))
-}
-
-/// Where a machine is, if that has the same number in every engine: no cluster or Need has a part in it.
-pub(crate) fn fixed_place(state: MachineState, facts: &Facts) -> Option<PlaceIx> {
-    let acquirable = facts.eligibility.acquirable;
-    match state {
-        MachineState::Configured => None,
-        _ if facts.eligibility == Eligibility::WITHHELD => Some(PlaceIx::NONE),
-        MachineState::Idle => Some(if acquirable { PlaceIx::IDLE } else { PlaceIx::HELD }),
-        MachineState::Speculative => Some(if acquirable { PlaceIx::SPECULATIVE } else { PlaceIx::NONE }),
-        MachineState::Deleting | MachineState::Failed => Some(PlaceIx::NONE),
-        MachineState::Draining => (facts.preempted_for == Purpose::None).then_some(PlaceIx::NONE),
-        MachineState::Creating | MachineState::Configuring => None,
-    }
-}
-
-/// Where any other machine is; `None` when no phase has a use for it.
-fn place(
-    machine: &Machine,
-    facts: &Facts,
-    cluster: Option<ClusterIx>,
-    symbols: &mut Symbols,
-) -> Option<Place> {
-    let Eligibility { creditable, preemptible, .. } = facts.eligibility;
-    match machine.state {
-        MachineState::Configured | MachineState::Configuring => Some(Place::Bound(Binding {
-            cluster: cluster?,
-            configuring: machine.state == MachineState::Configuring,
-            stamp: stamp(machine, symbols),
-            priority: machine.attribution.priority.unwrap_or(0),
-            interruption: penalty(machine.attribution.interruption),
-            reclamation: penalty(machine.attribution.reclamation),
-            attributed: !machine.attribution.is_empty(),
-            creditable,
-            preemptible: preemptible && machine.state == MachineState::Configured,
-        })),
-        MachineState::Creating => match &facts.created_for {
-            Some(key) => {
-                let (cluster, stamp) = symbols.destination(key);
-                Some(Place::CreatingFor { cluster, stamp, creditable })
-            }
-            None => creditable.then_some(Place::CreatingForAnyone),
-        },
-        MachineState::Draining => match &facts.preempted_for {
-            Purpose::None => None,
-            Purpose::Unknown => Some(Place::Draining(Drain::Unknown)),
-            Purpose::Preemption(by) => {
-                let (cluster, stamp) = symbols.destination(&by.need);
-                Some(Place::Draining(Drain::For { cluster, stamp, priority: by.priority }))
-            }
-        },
-        MachineState::Idle | MachineState::Speculative | MachineState::Deleting | MachineState::Failed => {
-            None
+impl Binding {
+    fn of(Machine { state, attribution, .. }: &Machine, eligibility: Eligibility) -> Self {
+        let nothing = StampedPenalty::Finite(NanoDollars::ZERO);
+        Self {
+            configuring: *state == MachineState::Configuring,
+            priority: attribution.priority.unwrap_or(0),
+            interruption: attribution.interruption.unwrap_or(nothing),
+            reclamation: attribution.reclamation.unwrap_or(nothing),
+            attributed: !attribution.is_empty(),
+            creditable: eligibility.creditable,
+            preemptible: eligibility.preemptible && *state == MachineState::Configured,
         }
-    }
-}
-
-fn stamp(machine: &Machine, symbols: &mut Symbols) -> StampIx {
-    let attribution = &machine.attribution;
-    match &attribution.fingerprint {
-        // A stamp without a group is one whose group is empty.
-        Some(fingerprint) => symbols.stamp(fingerprint, attribution.group.as_deref().unwrap_or("")),
-        None => StampIx::NONE,
     }
 }

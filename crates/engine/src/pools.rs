@@ -1,13 +1,16 @@
-//! Pools: machines that are of no cluster, free and draining ones, by class and place and in the byte order of their ids.
+//! Pools: machines that are of no cluster, free, unowned and draining ones, by class, place and owner and in the byte order of their ids.
 //!
 //! All members of a pool are equal to every Need but for the id, so a test that fails for one fails for all, and one cursor
 //! a pass tells which of them are taken.
 
+use std::collections::BTreeSet;
+
 use crate::ahead;
+use crate::changes::emptied;
 use crate::class::ClassIx;
 use crate::fleet::Record;
-use crate::intern::{Map, index};
-use crate::place::PlaceIx;
+use crate::intern::{Map, Set, index};
+use crate::place::{Owner, PlaceIx};
 use crate::sorted::merge_tail;
 
 index! {
@@ -27,11 +30,20 @@ impl Slot {
     pub(crate) const NONE: Self = Self(u32::MAX);
 }
 
+/// Makes a column as long as there are slots. A new one gets room for more, lest the first new machine have all of it copied.
+pub(crate) fn lengthen<T: Clone>(column: &mut Vec<T>, slots: usize, value: T) {
+    if column.is_empty() {
+        column.reserve(slots + slots / 8);
+    }
+    column.resize(slots, value);
+}
+
 /// One pool.
 #[derive(Debug)]
 pub(crate) struct Pool {
     pub(crate) class: ClassIx,
     pub(crate) place: PlaceIx,
+    pub(crate) owner: Owner,
     members: Vec<Slot>,
 }
 
@@ -52,10 +64,14 @@ impl Pool {
 pub(crate) struct Pools {
     all: Vec<Pool>,
     vacant: Vec<PoolIx>,
-    /// By class: its pool of Idle and its pool of Speculative machines, or [`PoolIx::NONE`], each with its first member.
-    free: Vec<[(PoolIx, Slot); 2]>,
-    held: Map<(ClassIx, PlaceIx), PoolIx>,
-    draining: Map<(ClassIx, PlaceIx), PoolIx>,
+    /// By class: its pools of Idle, Speculative and unowned machines, or [`PoolIx::NONE`], each with its first member.
+    free: Vec<[(PoolIx, Slot); 3]>,
+    /// Those of machines being created for nobody known, once settled.
+    unowned: Set<PoolIx>,
+    held: Map<(ClassIx, PlaceIx, Owner), PoolIx>,
+    draining: Map<(ClassIx, PlaceIx, Owner), PoolIx>,
+    /// Those of the draining ones that have an owner, once settled.
+    owned: BTreeSet<(Owner, PoolIx)>,
     /// Who came or went since the last settling. Perhaps repeatedly.
     moved: Vec<(PoolIx, Slot)>,
 }
@@ -75,7 +91,7 @@ impl Pools {
         u32::try_from(self.get(ix).members.len()).unwrap_or(u32::MAX)
     }
 
-    /// The pool of a class's Idle or Speculative machines.
+    /// The pool of a class's Idle, Speculative or unowned machines.
     pub(crate) fn find(&self, class: ClassIx, place: PlaceIx) -> Option<PoolIx> {
         self.first(class, place).map(|(ix, _)| ix)
     }
@@ -90,23 +106,37 @@ impl Pools {
         self.draining.values()
     }
 
+    /// Those that drain for one Need.
+    pub(crate) fn draining_for(&self, owner: Owner) -> impl Iterator<Item = PoolIx> {
+        self.owned.range((owner, PoolIx(0))..(owner, PoolIx::NONE)).map(|(_, ix)| *ix)
+    }
+
+    /// The pools of machines being created for nobody known, in no particular order.
+    pub(crate) fn unowned(&self) -> impl Iterator<Item = PoolIx> {
+        self.unowned.iter().copied()
+    }
+
+    pub(crate) fn has_unowned(&self) -> bool {
+        !self.unowned.is_empty()
+    }
+
     /// Every pool with machines, in no particular order.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Pool> {
         self.all.iter().filter(|pool| !pool.members.is_empty())
     }
 
-    /// The pool for machines of a class and place, which may be a new one.
-    pub(crate) fn open(&mut self, class: ClassIx, place: PlaceIx) -> PoolIx {
+    /// The pool for machines of a class, place and owner, which may be a new one.
+    fn open(&mut self, class: ClassIx, place: PlaceIx, owner: Owner) -> PoolIx {
         if class.at() >= self.free.len() {
-            self.free.resize(class.at() + 1, [(PoolIx::NONE, Slot::NONE); 2]);
+            self.free.resize(class.at() + 1, [(PoolIx::NONE, Slot::NONE); 3]);
         }
         let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
         let ix = match tier(place) {
             Some(tier) => &mut self.free[class.at()][tier].0,
-            None => others.entry((class, place)).or_insert(PoolIx::NONE),
+            None => others.entry((class, place, owner)).or_insert(PoolIx::NONE),
         };
         if *ix == PoolIx::NONE {
-            let pool = Pool { class, place, members: Vec::new() };
+            let pool = Pool { class, place, owner, members: Vec::new() };
             *ix = self.vacant.pop().unwrap_or(PoolIx::new(self.all.len()));
             match self.all.get_mut(ix.at()) {
                 Some(vacant) => *vacant = pool,
@@ -117,18 +147,40 @@ impl Pools {
     }
 
     fn close(&mut self, ix: PoolIx) {
-        let Pool { class, place, .. } = self.all[ix.at()];
+        let Pool { class, place, owner, .. } = self.all[ix.at()];
         let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
         match tier(place) {
             Some(tier) => self.free[class.at()][tier].0 = PoolIx::NONE,
-            None => drop(others.remove(&(class, place))),
+            None => drop(others.remove(&(class, place, owner))),
         }
+        self.owned.remove(&(owner, ix));
+        self.unowned.remove(&ix);
         self.vacant.push(ix);
     }
 
-    /// Notes that a machine came to a pool or left it. Its record says which.
+    /// Notes that a machine left a pool or, without one, that it may need one.
     pub(crate) fn touch(&mut self, ix: PoolIx, slot: Slot) {
         self.moved.push((ix, slot));
+    }
+
+    /// Writes their pools into the records, which are by [`Slot`], of the machines that need one. [`Self::settle`] has to follow.
+    pub(crate) fn admit(&mut self, records: &mut [Record]) {
+        let mut moved = std::mem::take(&mut self.moved);
+        for some in moved.chunks_mut(ahead::MANY) {
+            some.iter().for_each(|(_, slot)| ahead::fetch(&records[slot.at()]));
+            some.iter()
+                .filter_map(|(_, slot)| self.free.get(records[slot.at()].class.at()))
+                .for_each(ahead::fetch);
+            for (ix, slot) in some.iter_mut().filter(|(ix, _)| *ix == PoolIx::NONE) {
+                let record = &mut records[slot.at()];
+                if record.is_pooled() {
+                    record.pool = self.open(record.class, record.place, record.owner);
+                    *ix = record.pool;
+                }
+            }
+        }
+        moved.retain(|(ix, _)| *ix != PoolIx::NONE);
+        self.moved = moved;
     }
 
     /// Brings the pools that were touched in order, and names them; empty ones go. `records` and `ranks` are by [`Slot`].
@@ -145,28 +197,33 @@ impl Pools {
             }
             for moved in some {
                 let ix = moved[0].0;
-                let Pool { class, place, members } = &mut self.all[ix.at()];
+                let Pool { class, place, owner, members } = &mut self.all[ix.at()];
                 members.retain(|slot| moved.binary_search_by_key(slot, |(_, slot)| *slot).is_err());
                 let stayed = members.len();
                 members
                     .extend(moved.iter().map(|(_, slot)| *slot).filter(|slot| records[slot.at()].pool == ix));
                 merge_tail(members, stayed, |a, b| ranks[a.at()].cmp(&ranks[b.at()]));
+                if *place == PlaceIx::UNOWNED {
+                    self.unowned.insert(ix);
+                }
                 match (members.first(), tier(*place)) {
                     (None, _) => self.close(ix),
                     (Some(first), Some(tier)) => self.free[class.at()][tier].1 = *first,
-                    (Some(_), None) => {}
+                    (Some(_), None) => self.owned.extend((*owner != Owner::NOBODY).then_some((*owner, ix))),
                 }
                 settled(ix);
             }
         }
+        self.moved = emptied(moved);
     }
 }
 
-/// Which of a class's two free pools a place is.
+/// Which of a class's three pools for the taking a place is.
 fn tier(place: PlaceIx) -> Option<usize> {
     match place {
         PlaceIx::IDLE => Some(0),
         PlaceIx::SPECULATIVE => Some(1),
+        PlaceIx::UNOWNED => Some(2),
         _ => None,
     }
 }

@@ -14,6 +14,7 @@ use self::tenants::Tenants;
 pub(crate) use self::terms::Terms;
 use self::terms::{AllTerms, TermsIx};
 use crate::ahead;
+use crate::changes::emptied;
 use crate::class::{ClassIx, Classes};
 use crate::fleet::Record;
 use crate::intern::{ClusterIx, StampIx};
@@ -56,8 +57,6 @@ struct Roster {
 #[derive(Debug, Default)]
 pub(crate) struct Rosters {
     by_cluster: Vec<Roster>,
-    /// Machines being created for nobody known.
-    unowned: Roster,
     terms: AllTerms,
     pub(crate) tenants: Tenants,
     /// By stamp: how many machines of any cluster bear it. Most gangs have none.
@@ -86,16 +85,6 @@ impl Rosters {
         &members[line(members, stamp)]
     }
 
-    /// The machines being created for nobody known, in keep order.
-    pub(crate) fn unowned(&self) -> &[Member] {
-        &self.unowned.members
-    }
-
-    /// Whether a member is one of those.
-    pub(crate) fn is_unowned(&self, member: &Member) -> bool {
-        member.stamp == StampIx::NONE && self.terms(member).creating
-    }
-
     pub(crate) fn terms(&self, member: &Member) -> &Terms {
         self.terms.get(member.terms)
     }
@@ -122,7 +111,7 @@ impl Rosters {
 
     /// Takes every claim off.
     pub(crate) fn unclaim_all(&self) {
-        let members = self.by_cluster.iter().chain([&self.unowned]).flat_map(|roster| &roster.members);
+        let members = self.by_cluster.iter().flat_map(|roster| &roster.members);
         members.for_each(|member| member.claim.set(Turn::NOBODY));
     }
 
@@ -143,6 +132,7 @@ impl Rosters {
             self.settle_one(&mut roster, moved, from, &mut shifted);
             *self.roster_mut(moved[0].0.cluster) = roster;
         }
+        self.moved = emptied(moved);
     }
 
     /// Prefetches for the clusters that follow the first: the nearer, the deeper.
@@ -151,20 +141,18 @@ impl Rosters {
         for (owner, slot) in moved(2) {
             ahead::fetch(&from.records[slot.at()]);
             ahead::fetch(&from.ranks[slot.at()]);
-            owner.cluster.into_iter().for_each(|cluster| self.fetch(cluster));
+            self.fetch(owner.cluster);
         }
         for record in moved(1).map(|(_, slot)| &from.records[slot.at()]) {
-            from.places.fetch(record.place);
             ahead::fetch(from.classes.get(record.class));
             self.tenants.fetch(record.class);
         }
-        if let Some(cluster) = moved(1).find_map(|(owner, _)| owner.cluster) {
-            ahead::fetch_all(self.excess(cluster));
+        if let Some((owner, _)) = moved(1).next() {
+            ahead::fetch_all(self.excess(owner.cluster));
         }
     }
 
-    fn roster_mut(&mut self, cluster: Option<ClusterIx>) -> &mut Roster {
-        let Some(cluster) = cluster else { return &mut self.unowned };
+    fn roster_mut(&mut self, cluster: ClusterIx) -> &mut Roster {
         if cluster.at() >= self.by_cluster.len() {
             self.by_cluster.resize_with(cluster.at() + 1, Roster::default);
         }
@@ -201,7 +189,8 @@ impl Rosters {
         }
         for (owner, slot) in moved {
             let record = &from.records[slot.at()];
-            let Some(place) = from.places.get(record.place).filter(|place| place.owner() == Some(*owner))
+            let Some(place) =
+                from.places.get(record.place).filter(|_| record.owner == *owner && !record.is_pooled())
             else {
                 continue;
             };
@@ -222,14 +211,12 @@ impl Rosters {
     /// Counts a machine that came or, with this claim on it, left.
     fn count(
         &mut self,
-        cluster: Option<ClusterIx>,
+        cluster: ClusterIx,
         member: &Member,
         left: Option<Turn>,
         shifted: &mut impl FnMut(Shift),
     ) {
-        let (Some(cluster), Member { slot, class, stamp, .. }) = (cluster, member.clone()) else {
-            return;
-        };
+        let Member { slot, class, stamp, .. } = *member;
         let change = if left.is_some() { -1 } else { 1 };
         if stamp.at() >= self.stamped.len() {
             self.stamped.resize(stamp.at() + 1, 0);

@@ -146,12 +146,11 @@ impl Judge {
         }
         let (mut idle, mut configured, mut speculative) = (0u64, 0u64, 0u64);
         for class in pass.matching.classes(row.profile) {
-            let class = pass.fleet.classes.get(*class);
-            let capacity = pass.fleet.classes.amounts(class.capacity);
+            let (capacity, supply) = (pass.fleet.classes.capacity(*class), pass.fleet.classes.supply(*class));
             if capacity.covers(&row.min_unit) && capacity.reduces(&row.aggregate) {
-                idle += u64::from(class.supply.idle);
-                configured += u64::from(class.supply.configured);
-                speculative += u64::from(class.supply.speculative);
+                idle += u64::from(supply.idle);
+                configured += u64::from(supply.configured);
+                speculative += u64::from(supply.speculative);
             }
         }
         let cap = |number: u64| u16::try_from(number).unwrap_or(SUPPLY_CAP).min(SUPPLY_CAP);

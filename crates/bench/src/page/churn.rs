@@ -28,11 +28,18 @@ struct Row {
     machines_touched: u64,
     nothing_changed_us: f64,
     unchanged_need_ns: f64,
-    apply_10k_ms: f64,
-    apply_10k_joins_ms: f64,
+    transitions: Vec<Edge>,
     worst_ms: BTreeMap<String, Worst>,
     commit: String,
     load: Option<f64>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Edge {
+    name: String,
+    make_ms: f64,
+    settle_ms: f64,
+    apply_ms: f64,
 }
 
 #[derive(Debug, Deserialize)]
@@ -48,15 +55,17 @@ pub(super) fn is_ours(row: &Value) -> bool {
 }
 
 /// The tables by name.
-pub(super) fn tables<'r>(rows: impl Iterator<Item = &'r Value>) -> Result<[(&'static str, String); 2]> {
+pub(super) fn tables<'r>(rows: impl Iterator<Item = &'r Value>) -> Result<[(&'static str, String); 3]> {
     let row = |row: &Value| {
         Row::deserialize(row).with_context(|| format!("the row of {} cannot be used", row["workload"]))
     };
     let rows = rows.map(row).collect::<Result<Vec<_>>>()?;
     if rows.is_empty() {
-        return Ok(["churn", "worst"].map(|name| (name, "Nothing was measured yet.\n".to_owned())));
+        return Ok(
+            ["churn", "transitions", "worst"].map(|name| (name, "Nothing was measured yet.\n".to_owned()))
+        );
     }
-    Ok([("churn", seconds(&rows)), ("worst", worst(&rows))])
+    Ok([("churn", seconds(&rows)), ("transitions", transitions(&rows)), ("worst", worst(&rows))])
 }
 
 fn against(target: Option<f64>, ours: f64) -> String {
@@ -71,8 +80,8 @@ fn against(target: Option<f64>, ours: f64) -> String {
 
 fn seconds(rows: &[Row]) -> String {
     let mut text = "| Fleet | Records | Sent in a second: rows, machines | Taking them | Decision: p50 of all seconds | p99 (target), ms \
-        | Rows with a turn, machines looked at | Phases, mean ms | Nothing changed (10 us) | An unchanged row (50 ns) \
-        | 10,000 transitions out of clusters, ms (target) | The same into clusters |\n|---|---|---|---|---|---|---|---|---|---|---|---|\n"
+        | Rows with a turn, machines looked at | Phases, mean ms | Nothing changed (10 us) | p50 by all rows (unchanged: 50 ns) \
+        |\n|---|---|---|---|---|---|---|---|---|---|\n"
         .to_owned();
     for row in rows {
         let profile = row.workload.trim_start_matches(CHURN);
@@ -82,7 +91,7 @@ fn seconds(rows: &[Row]) -> String {
             phases.iter().map(|(name, ms)| format!("{name} {}", digits(**ms))).collect();
         let _ = writeln!(
             text,
-            "| {profile} | {} | {:.0}, {:.0} | {} | {} of {} | {}{} | {}, {} | {} | {} us | {} ns | {}{} | {}{} |",
+            "| {profile} | {} | {:.0}, {:.0} | {} | {} of {} | {}{} | {}, {} | {} | {} us | {} ns |",
             grouped(row.records),
             row.rows_a_second,
             row.machines_a_second,
@@ -96,10 +105,6 @@ fn seconds(rows: &[Row]) -> String {
             phases.join(", "),
             digits(row.nothing_changed_us),
             digits(row.unchanged_need_ns),
-            digits(row.apply_10k_ms),
-            against(Some(1.0), row.apply_10k_ms),
-            digits(row.apply_10k_joins_ms),
-            against(Some(1.0), row.apply_10k_joins_ms),
         );
     }
     let load = |row: &Row| row.load.map_or_else(String::new, |load| format!(" at load {}", digits(load)));
@@ -108,6 +113,26 @@ fn seconds(rows: &[Row]) -> String {
         .map(|row| format!("{} {}{}", row.workload.trim_start_matches(CHURN), row.commit, load(row)))
         .collect();
     let _ = write!(text, "\nCommits: {}.\n", places.join("; "));
+    text
+}
+
+fn transitions(rows: &[Row]) -> String {
+    let mut text =
+        "| Fleet | 10,000 machines become | Taking it, ms (target) | Making and dropping the transitions \
+        | Settling, in the next decision |\n|---|---|---|---|---|\n"
+            .to_owned();
+    for row in rows {
+        let profile = row.workload.trim_start_matches(CHURN);
+        for Edge { name, make_ms, apply_ms, settle_ms } in &row.transitions {
+            let (apply, target) = (digits(*apply_ms), against(Some(1.0), *apply_ms));
+            let _ = writeln!(
+                text,
+                "| {profile} | {name} | {apply}{target} | {} | {} |",
+                time(*make_ms),
+                time(*settle_ms)
+            );
+        }
+    }
     text
 }
 

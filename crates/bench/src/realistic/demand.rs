@@ -11,6 +11,11 @@ use crate::sizing::Sizing;
 /// all move, 7 of 100 rows change.
 const GANG_PERIOD: u64 = 111;
 
+/// A cluster deploys once in so many rounds of 10 s: with its 25,000 pods, that is one deploy a second for 10 million.
+const DEPLOY_PERIOD: u64 = 40;
+/// In so many rounds the pods of a deploy come. After as many more, the old ones go.
+const DEPLOY_ROUNDS: u64 = 3;
+
 /// The demand of one cluster.
 #[derive(Debug)]
 pub(super) struct Plan {
@@ -74,6 +79,18 @@ impl Plan {
             }
         }
         plan
+    }
+
+    /// Adds to one plain row what has come, by a round, of the 50 to 500 pods of the cluster's latest deploy.
+    pub(super) fn deploying(mut self, cluster: u64, round: u64) -> Self {
+        // Clusters that send in the same second do not deploy in the same round.
+        let age = (round + cluster + cluster / DEPLOY_PERIOD) % DEPLOY_PERIOD;
+        if age < round.min(2 * DEPLOY_ROUNDS) {
+            let deploy = cluster * 7919 + round - age;
+            let row = usize::try_from(deploy).unwrap_or(0) % self.plain.len();
+            self.plain[row].pods[0] += (50 + deploy % 451) * DEPLOY_ROUNDS.min(age + 1) / DEPLOY_ROUNDS;
+        }
+        self
     }
 
     pub(super) fn rows(&self) -> u64 {

@@ -1,8 +1,9 @@
 //! Decisions that build on the one before: a realistic fleet at rest, and seconds of its life.
 //!
-//! In each second a tenth of the clusters send their roll-up, in which 7 of 100 rows differ from the last one, machines
-//! fail and come back, and what was decided in the second before has been carried out.
+//! In each second a tenth of the clusters send their roll-up, in which 7 of 100 rows differ from the last one, some deploy,
+//! machines fail and come back, and what was decided in the second before has been carried out.
 
+mod transitions;
 mod worst;
 
 use std::collections::{BTreeMap, HashMap};
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bigfleet_engine::{Action, ActionKind, Decisions, Effort, Engine, Event, Facts, Transition};
+use bigfleet_engine::{Action, ActionKind, Decisions, Effort, Engine, Event, Facts};
 use bigfleet_types::{Attribution, Machine, MachineId, MachineState, UnixNanos};
 use serde::Serialize;
 
@@ -20,14 +21,13 @@ use crate::realistic::Realistic;
 use crate::sizing::{PROFILES, Tally};
 use crate::workload::{START, Workload};
 
+pub use transitions::Edge;
 pub use worst::Worst;
 
 /// A second in so many brings a cluster's roll-up.
 const ROLLUP_SECONDS: u64 = 10;
 /// Of so many machines one fails in each second.
 const FAILING: u64 = 25_000;
-/// How many transitions are taken at once.
-const TRANSITIONS: usize = 10_000;
 /// How often what was decided is carried out before the fleet has to be at rest.
 const SETTLING: i64 = 8;
 
@@ -66,12 +66,10 @@ pub struct Incremental {
     pub actions: u64,
     /// Deciding when nothing changed, in microseconds: the median.
     pub nothing_changed_us: f64,
-    /// Deciding when one row of one cluster changed, by the Needs that did not, in nanoseconds.
+    /// What an unchanged Need costs at most, in nanoseconds: all of the median decision, by the number of Needs.
     pub unchanged_need_ns: f64,
-    /// Taking 10,000 transitions from Configured to Draining: the median.
-    pub apply_10k_ms: f64,
-    /// The same back into their clusters, which reads their stamps, too.
-    pub apply_10k_joins_ms: f64,
+    /// 10,000 transitions of each kind.
+    pub transitions: Vec<Edge>,
     /// The worst that may happen: taking it, and the decision after it.
     pub worst_ms: BTreeMap<&'static str, Worst>,
     /// Where.
@@ -158,12 +156,8 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
     applies.sort_unstable();
     let mean = |sum: u64| sum / seconds.max(1);
     world.engine.decide(world.now);
-    let idle = world.median(5, |_| ());
-    let row = world.one_row();
-    let one = world.median(5, |engine| {
-        row.iter().for_each(|event| engine.apply(event.clone()));
-    });
-    let [apply_10k_ms, apply_10k_joins_ms] = world.ten_thousand();
+    let mut idle = [(); 5].map(|()| world.decide(&mut BTreeMap::new()).0);
+    idle.sort_unstable();
     Ok(Incremental {
         workload: profile.to_owned(),
         records: made.records(),
@@ -180,11 +174,9 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
         needs_evaluated: mean(sum.needs_evaluated),
         machines_touched: mean(sum.machines_touched),
         actions: mean(sum.actions),
-        nothing_changed_us: millis(idle) * 1e3,
-        unchanged_need_ns: millis(one) * 1e6 / to_f64(made.needs.max(1)),
-        apply_10k_ms,
-        apply_10k_joins_ms,
-
+        nothing_changed_us: millis(quantile(&idle, 50)) * 1e3,
+        unchanged_need_ns: millis(quantile(&decides, 50)) * 1e6 / to_f64(made.needs.max(1)),
+        transitions: transitions::all(&mut world)?,
         worst_ms: worst::all(&mut world)?,
         place: Place::here(),
     })
@@ -315,65 +307,6 @@ impl World {
             last = at;
         });
         (last - start, decisions)
-    }
-
-    /// The median of some decisions, each after some change.
-    fn median(&mut self, times: usize, change: impl Fn(&mut Engine)) -> Duration {
-        let mut took: Vec<Duration> = (0..times)
-            .map(|_| {
-                change(&mut self.engine);
-                self.decide(&mut BTreeMap::new()).0
-            })
-            .collect();
-        took.sort_unstable();
-        quantile(&took, 50)
-    }
-
-    /// One cluster says that its first row is another, and then that it is not.
-    fn one_row(&self) -> Vec<Event> {
-        let ((cluster, rows), at) = (self.workload.rollup(0, 1), START);
-        let mut other = rows.clone();
-        other[0].aggregate = other[0].aggregate.scale(2);
-        vec![Event::Demand { cluster: cluster.clone(), rows: other, at }, Event::Demand { cluster, rows, at }]
-    }
-
-    /// How long it takes to take 10,000 transitions of bound machines all over the fleet, out of their clusters and back in: the
-    /// medians, in milliseconds.
-    fn ten_thousand(&mut self) -> [f64; 2] {
-        let bound = self.machines.iter().filter(|machine| machine.state == MachineState::Configured);
-        // All handles beforehand and other machines in each run, so that a large fleet has none of them in a cache.
-        let bound: Vec<_> =
-            bound.filter_map(|machine| Some((self.engine.handle(&machine.id)?, machine))).collect();
-        let mut took = [Vec::new(), Vec::new()];
-        for run in 0..11 {
-            for (state, took) in [MachineState::Draining, MachineState::Configured].into_iter().zip(&mut took)
-            {
-                // A prime stride: no machine twice, and no order that a processor could guess.
-                let chosen = (run * TRANSITIONS..)
-                    .take(TRANSITIONS.min(bound.len()))
-                    .map(|at| bound[at * 2_654_435_761 % bound.len()]);
-                let transition = |(handle, machine): (_, &Arc<Machine>)| {
-                    Transition::new(
-                        handle,
-                        &Arc::new(Machine { state, ..Machine::clone(machine) }),
-                        Facts::default(),
-                    )
-                };
-                let transitions: Vec<_> = chosen.map(transition).collect();
-                let at = Instant::now();
-                self.engine.apply_transitions(&transitions);
-                // A small fleet has fewer.
-                took.push(
-                    at.elapsed()
-                        .mul_f64(to_f64(TRANSITIONS as u64) / to_f64(transitions.len().max(1) as u64)),
-                );
-            }
-            self.engine.decide(self.now);
-        }
-        took.map(|mut took| {
-            took.sort_unstable();
-            millis(quantile(&took, 50))
-        })
     }
 }
 

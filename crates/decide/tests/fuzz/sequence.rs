@@ -34,6 +34,7 @@ pub(crate) fn run(bytes: &[u8]) {
         pool: (0..10).map(|_| wish(&mut bytes)).collect(),
         fleet: BTreeMap::new(),
         actions: Vec::new(),
+        causes: BTreeMap::new(),
         now: UnixNanos(1),
         steps: 0,
     };
@@ -117,6 +118,8 @@ struct Pair {
     pool: Vec<Need>,
     fleet: BTreeMap<MachineId, (Machine, Facts)>,
     actions: Vec<Action>,
+    /// The last action on each machine, however old, and whatever became of it.
+    causes: BTreeMap<MachineId, Action>,
     now: UnixNanos,
     steps: usize,
 }
@@ -138,6 +141,7 @@ impl Pair {
         assert_eq!(ours, copied, "step {}: remembering (left) and an engine made of its content", self.steps);
         assert_eq!(content.marked(&self.remembers.marks()), marks, "marks of step {}", self.steps);
         self.actions = ours.actions.to_vec();
+        self.causes.extend(ours.actions.iter().map(|action| (action.machine.clone(), action.clone())));
     }
 
     fn step(&mut self, bytes: &mut Bytes<'_>) {
@@ -253,7 +257,8 @@ impl Pair {
         let machine = Arc::new(machine);
         // The one that remembers hears of transitions, as that of a shard does.
         if let Some(handle) = self.remembers.handle(&machine.id).filter(|_| is_same_kind) {
-            self.remembers.apply_transitions(&[Transition::new(handle, &machine, facts.clone())]);
+            let cause = self.causes.get(&machine.id);
+            self.remembers.apply_transitions(&[Transition::new(handle, &machine, &facts, cause)]);
             self.afresh.apply(Event::Machine { machine, facts });
         } else {
             self.apply(Event::Machine { machine, facts });

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_decide::{Input, Report};
-use bigfleet_engine::{Action, Decisions, Gangs, Shortfall, Verdict};
+use bigfleet_engine::{Action, Decisions, Gangs, Hint, Shortfall, Verdict};
 use bigfleet_oracle as oracle;
 use bigfleet_types::{Need, NeedKey, PenaltyBucket, Profile, Resources};
 
@@ -42,6 +42,7 @@ fn decisions(input: &Input, outcome: oracle::Outcome) -> Decisions {
             cluster: action.cluster,
             need: None,
             need_key: action.need,
+            hint: Hint::default(),
             grace: action.grace,
             preemptor_priority: action.preemptor_priority,
         }

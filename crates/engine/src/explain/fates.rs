@@ -224,28 +224,18 @@ impl<'p, 'a> Fates<'p, 'a> {
                 requirement.map(|requirement| requirement.key.clone()).unwrap_or_default(),
             );
         }
-        if !self.is_own(place) && !fleet.capacity(slot).covers(&self.row.min_unit) {
+        let is_own = !matches!(place, Place::Draining(_)) && fleet.owner(slot) == self.row.owner();
+        if !is_own && !fleet.capacity(slot).covers(&self.row.min_unit) {
             return Rule::BelowMinUnit;
         }
         match place {
-            Place::Bound(binding) if binding.cluster != self.row.cluster => {
+            Place::Bound(binding) if fleet.owner(slot).cluster != self.row.cluster => {
                 self.bound_elsewhere(slot, binding)
             }
-            Place::CreatingFor { .. } if !self.is_own(place) => Rule::ForAnotherNeed,
+            Place::CreatingFor { .. } if !is_own => Rule::ForAnotherNeed,
             Place::Bound(_) | Place::CreatingFor { .. } if !place.is_creditable() => Rule::Withheld,
-            Place::Draining(_) => self.draining(slot, place),
+            Place::Draining(_) => self.draining(slot),
             _ => self.phase1(slot, place),
-        }
-    }
-
-    /// Whether a machine is stamped, or being created, for this very Need.
-    fn is_own(&self, place: Place) -> bool {
-        let own = (self.row.cluster, self.row.stamp);
-        match place {
-            Place::Bound(Binding { cluster, stamp, .. }) | Place::CreatingFor { cluster, stamp, .. } => {
-                (cluster, stamp) == own
-            }
-            _ => false,
         }
     }
 
@@ -279,8 +269,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         let Some(by) = self.claims[slot.at()] else { return false };
         let other = self.pass.rows[by];
         let equal = other.precedence == self.row.precedence;
-        let own = matches!(place, Place::Bound(binding)
-            if (binding.cluster, binding.stamp) == (other.cluster, other.stamp));
+        let own = place.binding().is_some() && self.pass.fleet.owner(slot) == other.owner();
         by < self.position || equal && own
     }
 
@@ -307,7 +296,7 @@ impl<'p, 'a> Fates<'p, 'a> {
             Rule::Withheld
         } else if priority >= self.row.need.profile.priority() {
             Rule::PriorityNotLower
-        } else if !binding.attributed && !self.heard[binding.cluster.at()] {
+        } else if !binding.attributed && !self.heard[pass.fleet.owner(slot).cluster.at()] {
             Rule::ClusterSilent
         } else if self.taken_before.contains(&slot) {
             Rule::TakenInPhase2
@@ -329,10 +318,10 @@ impl<'p, 'a> Fates<'p, 'a> {
     }
 
     /// Why a draining machine does not count.
-    fn draining(&self, slot: Slot, place: Place) -> Rule {
+    fn draining(&self, slot: Slot) -> Rule {
         let is_gang = self.outcome.choice.is_some();
         let worth = self.row.worth(self.pass.fleet.capacity(slot));
-        if !phase2::may_count_on(self.row, is_gang, place) {
+        if !phase2::may_count_on(self.row, is_gang, self.pass.fleet, slot) {
             Rule::ForAnotherNeed
         } else if self.left.is_zero() {
             Rule::NotNeeded

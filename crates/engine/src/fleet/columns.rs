@@ -8,16 +8,17 @@ use super::{Fleet, NEVER, Record};
 use crate::content::{Mark, Marks};
 use crate::event::{Facts, PreemptedFor, Purpose};
 use crate::ids::Names;
-use crate::intern::{ClusterIx, StampIx, Texts};
-use crate::place::{Binding, Drain, Place};
+use crate::intern::{StampIx, Texts};
+use crate::place::{Binding, Drain, Owner, Place};
 use crate::pools::Slot;
-use crate::shape::Shape;
+use crate::shape::{Shape, ShapeIx};
 
 /// What is known of machines, by slot, and the tables that it refers to.
 #[derive(Debug)]
 pub(crate) struct Columns {
     names: Names,
     records: Vec<Record>,
+    shape_of: Vec<ShapeIx>,
     /// In ascending order of slots.
     hosts: Vec<(Slot, Box<str>)>,
     shapes: Vec<Option<Shape>>,
@@ -32,6 +33,7 @@ impl Fleet {
         Columns {
             names: self.ids.names(),
             records: self.records.clone(),
+            shape_of: self.shape_of.clone(),
             hosts,
             shapes: self.shapes.all().to_vec(),
             places: self.places.all().to_vec(),
@@ -56,7 +58,7 @@ impl Columns {
 
     fn machine(&self, slot: Slot, texts: &Texts) -> Option<(Machine, Facts)> {
         let at = slot.at();
-        let shape = self.shapes.get(self.records[at].shape.at())?.as_ref()?;
+        let shape = self.shapes.get(self.shape_of[at].at())?.as_ref()?;
         let mut machine = Machine::new(self.names.id(slot)?, self.records[at].state);
         machine.instance_type = shape.instance_type.clone();
         machine.zone = shape.zone.clone();
@@ -70,21 +72,22 @@ impl Columns {
         }
         let since = self.records[at].since();
         let mut facts = Facts {
-            eligibility: self.records[at].eligibility,
+            eligibility: self.records[at].eligibility.into(),
             idle_since: since.filter(|_| machine.state == MachineState::Idle),
             excess_since: since.filter(|_| machine.state == MachineState::Configured),
             ..Facts::default()
         };
+        let owner = self.records[at].owner;
         match self.place(slot) {
             Some(Place::Bound(binding)) => {
-                machine.cluster = Some(texts.cluster(binding.cluster).clone());
-                machine.attribution = attribution(&binding, texts);
+                machine.cluster = Some(texts.cluster(owner.cluster).clone());
+                machine.attribution = attribution(&binding, owner.stamp, texts);
             }
-            Some(Place::CreatingFor { cluster, stamp, .. }) => {
-                facts.created_for = key(cluster, stamp, texts);
+            Some(Place::CreatingFor { .. }) => {
+                facts.created_for = key(owner, texts);
             }
-            Some(Place::Draining(Drain::For { cluster, stamp, priority })) => {
-                let purpose = key(cluster, stamp, texts).map(|need| PreemptedFor { need, priority });
+            Some(Place::Draining(Drain::For { priority })) => {
+                let purpose = key(owner, texts).map(|need| PreemptedFor { need, priority });
                 facts.preempted_for = purpose.map_or(Purpose::None, Purpose::Preemption);
             }
             Some(Place::Draining(Drain::Unknown)) => facts.preempted_for = Purpose::Unknown,
@@ -112,11 +115,11 @@ impl Columns {
 }
 
 /// Stamps that place a machine where it is.
-fn attribution(binding: &Binding, texts: &Texts) -> Attribution {
+fn attribution(binding: &Binding, stamp: StampIx, texts: &Texts) -> Attribution {
     if !binding.attributed {
         return Attribution::default();
     }
-    let (fingerprint, group) = texts.stamp(binding.stamp).unzip();
+    let (fingerprint, group) = texts.stamp(stamp).unzip();
     Attribution {
         priority: Some(binding.priority),
         interruption: Some(binding.interruption),
@@ -126,7 +129,7 @@ fn attribution(binding: &Binding, texts: &Texts) -> Attribution {
     }
 }
 
-fn key(cluster: ClusterIx, stamp: StampIx, texts: &Texts) -> Option<NeedKey> {
+fn key(Owner { cluster, stamp }: Owner, texts: &Texts) -> Option<NeedKey> {
     let (fingerprint, group) = texts.stamp(stamp)?;
     Some(NeedKey {
         cluster: texts.cluster(cluster).clone(),

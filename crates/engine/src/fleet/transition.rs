@@ -2,14 +2,18 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::{Machine, MachineId, MachineState};
+use bigfleet_types::{Machine, MachineId};
 
-use super::{Fleet, NEVER, Record};
+use super::Fleet;
+use super::whereabouts::Whereabouts;
 use crate::ahead;
-use crate::event::{Eligibility, Facts};
+use crate::decision::Action;
+use crate::event::Facts;
 use crate::intern::Symbols;
-use crate::place::{PlaceIx, fixed_place};
 use crate::pools::Slot;
+
+/// For how many transitions records, and then supplies, are asked for at once. All of it stays in the first cache.
+const AT_ONCE: usize = 64;
 
 /// Stands for a machine in the engine that gave it out ([`crate::Engine::handle`]), and means nothing to any other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,29 +26,18 @@ pub struct Handle {
 #[derive(Debug, Clone)]
 pub struct Transition {
     machine: Handle,
-    to: To,
-}
-
-#[derive(Debug, Clone)]
-enum To {
-    /// A place that can be told without any text.
-    Fixed { state: MachineState, eligibility: Eligibility, place: PlaceIx, since: i64 },
-    /// That of some cluster or Need.
-    Named(Box<(Arc<Machine>, Facts)>),
+    to: Whereabouts,
 }
 
 impl Transition {
     /// The machine of a handle has this record and these facts now. The record has to be [of the same kind](Machine::is_same_kind)
     /// as the one before: only its state, cluster and stamps are read.
+    ///
+    /// `cause`: the action of the same engine that is being carried out on the machine, if any. It only saves time: where the record
+    /// names another Need than the action, the record holds.
     #[must_use]
-    pub fn new(handle: Handle, machine: &Arc<Machine>, facts: Facts) -> Self {
-        let (state, eligibility) = (machine.state, facts.eligibility);
-        let since = facts.idle_since.filter(|_| state == MachineState::Idle).map_or(NEVER, |since| since.0);
-        let to = match fixed_place(state, &facts) {
-            Some(place) => To::Fixed { state, eligibility, place, since },
-            None => To::Named(Box::new((machine.clone(), facts))),
-        };
-        Self { machine: handle, to }
+    pub fn new(handle: Handle, machine: &Arc<Machine>, facts: &Facts, cause: Option<&Action>) -> Self {
+        Self { machine: handle, to: Whereabouts::of(machine, facts, cause) }
     }
 }
 
@@ -55,39 +48,15 @@ impl Fleet {
 
     /// Takes transitions in order.
     pub(crate) fn take(&mut self, transitions: &[Transition], symbols: &mut Symbols) {
-        for (at, Transition { machine: handle, to }) in transitions.iter().enumerate() {
-            self.fetch_for(&transitions[at..]);
-            let Some(known) = self.record_of(*handle) else { continue };
-            let record = match *to {
-                To::Fixed { state, eligibility, place, since } => {
-                    Record { state, eligibility, place, since, ..*known }
+        for some in transitions.chunks(AT_ONCE) {
+            let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
+            records.clone().for_each(ahead::fetch);
+            records.for_each(|record| self.classes.fetch_supply(record.class));
+            for Transition { machine: Handle { slot, generation }, to } in some {
+                if self.records.get(slot.at()).is_some_and(|record| record.generation == *generation) {
+                    self.relocate(*slot, to, symbols);
                 }
-                To::Named(ref named) => self.moved(handle.slot, &named.0, &named.1, symbols),
-            };
-            self.relocate(handle.slot, record);
-        }
-    }
-
-    /// Prefetches for those that follow the first: the nearer, the deeper.
-    fn fetch_for(&self, transitions: &[Transition]) {
-        if let Some(Transition { machine, to }) = transitions.get(ahead::MANY) {
-            self.records.get(machine.slot.at()).into_iter().for_each(ahead::fetch);
-            if let To::Named(named) = to {
-                ahead::fetch(&**named);
             }
         }
-        if let Some(Transition { machine, to }) = transitions.get(ahead::MANY / 2)
-            && let Some(record) = self.record_of(*machine)
-        {
-            self.places.fetch(record.place);
-            ahead::fetch(&self.classes.get(record.class).supply);
-            if let To::Named(named) = to {
-                ahead::fetch(&*named.0);
-            }
-        }
-    }
-
-    fn record_of(&self, handle: Handle) -> Option<&Record> {
-        self.records.get(handle.slot.at()).filter(|record| record.generation == handle.generation)
     }
 }

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::pools::Slot;
+use crate::pools::{Slot, lengthen};
 use crate::sorted::merge_tail;
 
 /// Positions of the smallest window in which slots are spread anew.
@@ -47,7 +47,7 @@ impl Order {
 
     /// Puts slots in, all of them below `slots`.
     pub(super) fn extend<'n>(&mut self, fresh: &[Slot], slots: usize, name: impl Fn(&Slot) -> &'n str) {
-        self.ranks.resize(slots, 0);
+        lengthen(&mut self.ranks, slots, 0);
         let are_few = fresh.len() * BULK <= self.len;
         let inserted = fresh.iter().take_while(|slot| are_few && self.insert(**slot, &name)).count();
         if inserted < fresh.len() {

@@ -5,6 +5,7 @@ use smallvec::SmallVec;
 
 use super::news::{Minds, News};
 use crate::ahead;
+use crate::claims::{Claim, Claims};
 use crate::demand::{Demand, Row, RowIx, compare_neighbours};
 use crate::intern::StampIx;
 use crate::lanes::Lanes;
@@ -140,6 +141,13 @@ impl Book {
     /// Whether a stamp names a Need of today.
     pub(crate) fn names(&self, stamp: StampIx) -> bool {
         self.stamps.binary_search(&stamp).is_ok()
+    }
+
+    /// Takes the claim off a machine, which is news to later turns.
+    pub(crate) fn release(&mut self, member: &Member, claims: &mut Claims) {
+        member.claim.set(Turn::NOBODY);
+        claims.set(member.slot, Claim::NOBODY);
+        self.news.more(member.class, member.stamp);
     }
 
     /// A machine with this claim on it is gone, or an earlier turn took it.

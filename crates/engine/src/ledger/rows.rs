@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use super::book::{Book, Planned};
 use super::{Ledger, Minds};
-use crate::claims::Claim;
 use crate::demand::{Demand, Row, RowIx, Tables, compare_neighbours};
 use crate::fleet::Fleet;
 use crate::fold::Plan;
 use crate::intern::{ClusterIx, Map, StampIx, Symbols};
 use crate::roster::Shift;
-use crate::turn::{Seat, Turn};
+use crate::turn::Seat;
 use crate::{ahead, verdict};
 
 /// A gang that stays as it is wants one host, and the classes do not tell hosts apart yet.
@@ -126,9 +125,7 @@ impl Ledger {
         let book = &mut self.books[cluster.at()];
         for member in fleet.rosters.of(cluster) {
             if member.claim.get().seat().is_some_and(|at| seats.binary_search(&at).is_ok()) {
-                member.claim.set(Turn::NOBODY);
-                self.claims.set(member.slot, Claim::NOBODY);
-                book.news.more(member.class, member.stamp);
+                book.release(member, &mut self.claims);
             }
         }
         for seat in seats.iter().map(|at| Seat { cluster, at: *at }) {

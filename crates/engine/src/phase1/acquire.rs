@@ -24,7 +24,7 @@ impl Within {
     pub(super) const ANYWHERE: Self = Self { domain: None, buys: true };
 
     fn tiers(self) -> &'static [Tier] {
-        if self.buys { &Tier::ALL } else { &[Tier::Idle] }
+        if self.buys { &Tier::FREE } else { &[Tier::Idle] }
     }
 }
 

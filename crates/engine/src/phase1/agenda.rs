@@ -28,8 +28,21 @@ pub(crate) struct Bid {
     pub(super) ix: RowIx,
     /// What it has already.
     pub(super) credited: Vec<Slot>,
-    /// What that leaves, raised to the floor where none of it is as large.
-    pub(super) missing: Lanes,
+    pub(super) lack: Lack,
+}
+
+/// What the credit of its own cluster leaves of a row.
+#[derive(Debug)]
+pub(super) struct Lack {
+    pub(super) amounts: Lanes,
+    /// No machine of it is as large as the largest pod.
+    pub(super) floor: bool,
+}
+
+impl Lack {
+    pub(super) fn is_any(&self) -> bool {
+        self.floor || !self.amounts.is_zero()
+    }
 }
 
 /// One thing to do.

@@ -1,4 +1,5 @@
-//! What a row is credited with in one turn: machines that its cluster has or gets anyway, in five parts, each in keep order.
+//! What a row is credited with in one turn: machines that its cluster has or gets anyway, in four parts, each in keep order.
+//! The last part of credit is shared by all clusters: `unowned.rs`.
 
 use super::leeway::Gap;
 use super::stock::Stock;
@@ -25,13 +26,10 @@ pub(super) enum Part {
     /// Bound machines stamped for another Need of the cluster. After the purchases, which would otherwise be
     /// dropped for a neighbour's machine and bought again by the neighbour.
     Siblings,
-    /// Machines being created for nobody known.
-    CreatingForAnyone,
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 5] =
-        [Self::OwnBound, Self::Orphans, Self::OwnCreating, Self::Siblings, Self::CreatingForAnyone];
+    pub(super) const ALL: [Self; 4] = [Self::OwnBound, Self::Orphans, Self::OwnCreating, Self::Siblings];
 }
 
 /// The machines of a cluster as a row sees them in one turn.
@@ -79,13 +77,9 @@ impl<'a> View<'a, '_> {
         stock.looked_at += last.map_or(members.len(), |last| last + 1);
     }
 
-    pub(super) fn capacity(&self, member: &Member) -> &'a Lanes {
-        self.fleet.classes.amounts(self.fleet.rosters.terms(member).capacity)
-    }
-
     /// Whether a machine is as large as the row's largest pod.
     pub(super) fn is_large(&self, member: &Member) -> bool {
-        self.capacity(member).covers(&self.row.min_unit)
+        self.fleet.capacity_of(member).covers(&self.row.min_unit)
     }
 }
 
@@ -104,7 +98,11 @@ impl Worths {
         let ix = view.fleet.rosters.terms(member).capacity;
         let at = self.0.iter().position(|(known, ..)| *known == ix).unwrap_or_else(|| {
             self.0.truncate(Self::KEPT - 1);
-            self.0.push((ix, view.row.worth(view.capacity(member)).into_owned(), view.is_large(member)));
+            self.0.push((
+                ix,
+                view.row.worth(view.fleet.capacity_of(member)).into_owned(),
+                view.is_large(member),
+            ));
             self.0.len() - 1
         });
         (self.0[at].1.amounts(), self.0[at].2)

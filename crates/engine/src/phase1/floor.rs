@@ -7,18 +7,20 @@ use super::stock::Stock;
 use crate::lanes::Sum;
 use crate::roster::Member;
 
-/// Picks the first machine of all parts that covers the floor, though it lessens nothing that is missing. Smaller machines make
-/// room for it, but never for one that does not run yet.
-pub(super) fn guarantee<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, credit: &mut Credit<'a>) {
-    let first_large = |part| {
+/// The first machine of all parts that covers the floor.
+pub(super) fn first_large<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>) -> Option<&'a Member> {
+    Part::ALL.into_iter().find_map(|part| {
         let mut found = None;
         view.each(part, stock, |member| {
             found = view.is_large(member).then_some(member);
             found.is_none()
         });
         found
-    };
-    let Some(large) = Part::ALL.into_iter().find_map(first_large) else { return };
+    })
+}
+
+/// Picks it, though it lessens nothing that is missing. Smaller machines make room for it, but never for one that does not run yet.
+pub(super) fn guarantee<'a>(view: &View<'a, '_>, large: &'a Member, credit: &mut Credit<'a>) {
     if view.fleet.state(large.slot) == MachineState::Configured {
         drop_surplus(view, &mut credit.picks, large);
     }
@@ -28,7 +30,7 @@ pub(super) fn guarantee<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, credit: 
 
 /// Drops each pick, last first, without which the rest and one more machine still cover the Need.
 fn drop_surplus(view: &View<'_, '_>, picks: &mut Vec<&Member>, more: &Member) {
-    let worth = |member: &Member| view.row.worth(view.capacity(member));
+    let worth = |member: &Member| view.row.worth(view.fleet.capacity_of(member));
     let mut sum = Sum::default();
     picks.iter().chain([&more]).for_each(|member| sum.add(&worth(member)));
     picks.reverse();

@@ -13,7 +13,6 @@ use crate::demand::Row;
 use crate::intern::{KeyIx, Symbols, ValueIx};
 use crate::lanes::Lanes;
 use crate::pass::{Domain, Pass, Tier};
-use crate::place::{Drain, Place};
 
 /// How many candidates are told.
 pub(super) const TOLD: usize = 6;
@@ -104,7 +103,11 @@ impl Offer {
     /// Adds machines that are for the taking.
     pub(super) fn add_free(&mut self, capacity: &Lanes, machines: u32, tier: Tier) {
         if machines > 0 {
-            let kind = if tier == Tier::Idle { Kind::Idle } else { Kind::Speculative };
+            let kind = match tier {
+                Tier::Unowned => Kind::Nobodys,
+                Tier::Idle => Kind::Idle,
+                Tier::Speculative => Kind::Speculative,
+            };
             self.add(kind, capacity, machines);
         }
     }
@@ -114,11 +117,14 @@ impl Offer {
         self.count += free.count;
         self.total.add(&free.total);
         self.near.add(&free.near);
+        self.credit.add(&free.credit);
+        self.unspoken.add(&free.unspoken);
+        self.unspoken_count += free.unspoken_count;
     }
 }
 
 /// What kind of offer a machine is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Own,
     /// Credit that is stamped for no Need of today, or for whom is not known.
@@ -160,7 +166,7 @@ impl Census {
     fn add_part<'a>(&mut self, view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx, part: Part) {
         let kind = match part {
             Part::OwnBound | Part::OwnCreating => Kind::Own,
-            Part::Orphans | Part::CreatingForAnyone => Kind::Nobodys,
+            Part::Orphans => Kind::Nobodys,
             Part::Siblings => Kind::Siblings,
         };
         view.each(part, stock, |member| {
@@ -195,19 +201,15 @@ pub(super) fn own_suffice<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, key: K
 pub(super) fn claims_on<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx) -> Offers {
     let (View { fleet, row, .. }, mut census) = (view, Census::default());
     Part::ALL.into_iter().for_each(|part| census.add_part(view, stock, key, part));
-    for ix in fleet.pools.draining() {
-        let class = fleet.class_of(*ix);
-        if let Place::Draining(Drain::For { cluster, stamp, .. }) = fleet.place_of(*ix)
-            && (cluster, stamp) == (row.cluster, row.stamp)
-            && has(view.matches, class)
-            && fleet.classes.capacity(class).covers(&row.min_unit)
-        {
+    for ix in fleet.pools.draining_for(row.owner()) {
+        let class = fleet.class_of(ix);
+        if has(view.matches, class) && fleet.classes.capacity(class).covers(&row.min_unit) {
             census.add(
                 view,
                 key,
                 Kind::OwnDrain,
                 (class, fleet.classes.get(class).capacity),
-                fleet.pools.size(*ix),
+                fleet.pools.size(ix),
             );
         }
     }
@@ -220,6 +222,21 @@ pub(super) fn served_in(symbols: &Symbols, offers: &Offers, row: &Row, key: KeyI
     let rank =
         |(value, offer): &(ValueIx, Offer)| (offer.rank(&row.aggregate), Reverse(symbols.value_text(*value)));
     served.max_by(|a, b| rank(a).cmp(&rank(b))).map(|(value, _)| Domain { key, value: *value })
+}
+
+/// Whether the credit of its cluster covers a gang in a domain.
+pub(super) fn is_served(offers: &Offers, row: &Row, domain: Domain) -> bool {
+    offers.iter().any(|(value, offer)| *value == domain.value && offer.credit.covers(&row.aggregate))
+}
+
+/// Whether a gang has more of its own in a domain than anywhere else. If it is served there, no more credit can move it.
+pub(super) fn is_at_home(offers: &Offers, row: &Row, domain: Domain) -> bool {
+    let own = |here: bool| {
+        let offers =
+            offers.iter().filter(|(value, offer)| (*value == domain.value) == here && !offer.own.is_zero());
+        offers.map(|(_, offer)| offer.own.coverage(&row.aggregate, true)).max().unwrap_or(0)
+    };
+    own(true) > own(false)
 }
 
 /// Where a gang goes with what is free now.

@@ -101,7 +101,7 @@ pub(super) fn in_order(pass: &mut Pass<'_>, row: &Row, requested: &LaneSet) -> A
     let mut sorted: Vec<(AcquireKey, ClassIx)> = known.chain(new.iter().map(place)).collect();
     sorted.sort_unstable();
     let of_tier = |tier: Tier| sorted.iter().map(move |(key, ix)| ((tier, *key), *ix));
-    let order = Arc::new(Order::of(Tier::ALL.into_iter().flat_map(of_tier)));
+    let order = Arc::new(Order::of(Tier::FREE.into_iter().flat_map(of_tier)));
     let matched = Matched { number: classes.len(), order: order.clone() };
     pass.lookout.orders.insert(key, matched);
     order

@@ -104,10 +104,7 @@ fn free_universe(pass: &Pass<'_>, row: &Row) -> Universe {
         .classes(row.profile)
         .iter()
         .copied()
-        .filter(|class| {
-            let class = classes.get(*class);
-            class.supply.is_free() && classes.amounts(class.capacity).covers(&row.min_unit)
-        })
+        .filter(|class| classes.supply(*class).is_free() && classes.capacity(*class).covers(&row.min_unit))
         .collect();
     let domains = |rule: &SpreadRule| {
         let values: Set<ValueIx> = free.iter().filter_map(|class| classes.domain(*class, rule.key)).collect();
@@ -124,9 +121,8 @@ fn home(pass: &Pass<'_>, row: &Row) -> impl Iterator<Item = ClassIx> {
     let (rosters, matches) = (&pass.fleet.rosters, pass.matching.bits(row.profile));
     let members = rosters.of(row.cluster).iter().filter(move |member| has(matches, member.class));
     members.filter_map(move |member| {
-        let terms = rosters.terms(member);
-        let is_large = pass.fleet.classes.amounts(terms.capacity).covers(&row.min_unit);
-        (is_large && (!terms.creating || member.stamp == row.stamp)).then_some(member.class)
+        let is_large = pass.fleet.capacity_of(member).covers(&row.min_unit);
+        (is_large && (!rosters.terms(member).creating || member.stamp == row.stamp)).then_some(member.class)
     })
 }
 

@@ -18,7 +18,7 @@ struct Shelf<'a> {
     siblings: Range<usize>,
 }
 
-/// The lists of the cluster that is being walked, and those for all clusters.
+/// The lists of the cluster that is being walked.
 #[derive(Default)]
 pub(super) struct Stock<'a> {
     cluster: Option<ClusterIx>,
@@ -26,8 +26,6 @@ pub(super) struct Stock<'a> {
     listed: Vec<&'a Member>,
     /// Room for sorting: whether the stamp names a Need of today, and the rank.
     keyed: Vec<(bool, u32, &'a Member)>,
-    /// Machines being created for nobody known, and which of them may be left.
-    unowned: Map<ProfileIx, (Vec<&'a Member>, Range<usize>)>,
     /// How often a single machine was looked at.
     pub(super) looked_at: usize,
 }
@@ -49,34 +47,20 @@ impl<'a> Stock<'a> {
     /// The machines of a part that is not the row's own, some of them perhaps claimed by now, and whether all of them are as
     /// large as its largest pod.
     pub(super) fn of(&mut self, view: &View<'a, '_>, part: Part) -> (&[&'a Member], bool) {
-        let (row, unowned) = (view.row, view.fleet.rosters.unowned());
-        let (listed, left, are_large) = if part == Part::CreatingForAnyone {
-            let (listed, left) = self.unowned.entry(row.profile).or_insert_with(|| {
-                let listed: Vec<_> =
-                    unowned.iter().filter(|member| has(view.matches, member.class)).collect();
-                let all = 0..listed.len();
-                (listed, all)
-            });
-            (&*listed, left, false)
-        } else {
-            let mut list = |floor| {
-                self.looked_at += view.fleet.rosters.of(row.cluster).len();
-                Shelf::list(view, floor, &mut self.keyed, &mut self.listed)
-            };
-            let shelf = self.shelves.entry(row.profile).or_insert_with(|| list(Some(&row.min_unit)));
-            if shelf.floor.is_some_and(|floor| !row.min_unit.covers(floor)) {
-                *shelf = list(None);
-            }
-            let are_large = shelf.floor.is_some_and(|floor| floor.covers(&row.min_unit));
-            (
-                &self.listed,
-                if part == Part::Orphans { &mut shelf.orphans } else { &mut shelf.siblings },
-                are_large,
-            )
+        let row = view.row;
+        let mut list = |floor| {
+            self.looked_at += view.fleet.rosters.of(row.cluster).len();
+            Shelf::list(view, floor, &mut self.keyed, &mut self.listed)
         };
+        let shelf = self.shelves.entry(row.profile).or_insert_with(|| list(Some(&row.min_unit)));
+        if shelf.floor.is_some_and(|floor| !row.min_unit.covers(floor)) {
+            *shelf = list(None);
+        }
+        let are_large = shelf.floor.is_some_and(|floor| floor.covers(&row.min_unit));
+        let left = if part == Part::Orphans { &mut shelf.orphans } else { &mut shelf.siblings };
         let is_open = view.book.open_to(view.turn);
-        left.start += listed[left.clone()].iter().take_while(|member| !is_open(member)).count();
-        (&listed[left.clone()], are_large)
+        left.start += self.listed[left.clone()].iter().take_while(|member| !is_open(member)).count();
+        (&self.listed[left.clone()], are_large)
     }
 }
 
@@ -94,7 +78,7 @@ impl<'a> Shelf<'a> {
                 let terms = rosters.terms(member);
                 if terms.creditable
                     && !terms.creating
-                    && floor.is_none_or(|floor| view.capacity(member).covers(floor))
+                    && floor.is_none_or(|floor| view.fleet.capacity_of(member).covers(floor))
                 {
                     let same = keyed.last().filter(|(.., last)| last.stamp == member.stamp);
                     let is_named =

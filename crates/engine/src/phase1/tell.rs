@@ -238,7 +238,6 @@ impl Listeners {
     /// went or is in other hands than in the pass before.
     fn review(&mut self, pass: &mut Pass<'_>, outcomes: &[Outcome]) -> (Vec<usize>, Set<ClassIx>) {
         let fleet = pass.fleet;
-
         let mut wanted = vec![0; fleet.classes.len().div_ceil(64)];
         for profile in self.audiences.keys().map(|want| want.profile).collect::<Set<_>>() {
             wanted
@@ -248,7 +247,7 @@ impl Listeners {
         }
         let (mut acquirers, mut acquired) = (Vec::new(), Set::default());
         for (at, (row, outcome)) in pass.rows.iter().zip(outcomes).enumerate() {
-            for slot in outcome.acquired.iter().filter(|slot| has(&wanted, fleet.class(**slot))) {
+            for slot in outcome.shared().filter(|slot| has(&wanted, fleet.class(**slot))) {
                 acquired.insert((*slot, row.cluster, row.stamp, row.arrival, row.gangs.is_some()));
                 acquirers.push(at);
             }
@@ -323,7 +322,7 @@ impl Replay<'_, '_> {
     fn go_to(&mut self, done: usize) {
         for at in &self.acquirers[done.min(self.done)..done.max(self.done)] {
             self.pass.serve(self.outcomes[*at].ix);
-            for slot in &self.outcomes[*at].acquired {
+            for slot in self.outcomes[*at].shared() {
                 if done < self.done { self.pass.unclaim(*slot) } else { self.pass.claim(*slot) }
             }
         }

@@ -170,7 +170,7 @@ impl Terrain {
     fn look_at(&mut self, pass: &Pass<'_>, position: usize) {
         let mut offer = Offer::default();
         for class in &self.domains[position].classes {
-            for tier in Tier::ALL {
+            for tier in [Tier::Unowned, Tier::Idle, Tier::Speculative] {
                 let free = pass.fleet.pools.find(*class, tier.place()).map(|pool| pass.free(pool));
                 offer.add_free(pass.fleet.classes.capacity(*class), free.unwrap_or(0), tier);
             }
@@ -279,6 +279,11 @@ impl Terrain {
         self.views[deficit].best_covered.clone()
     }
 
+    /// The classes of a domain whose machines help.
+    pub(super) fn classes(&self, value: ValueIx) -> &[ClassIx] {
+        self.of_value.get(&value).map_or(&[], |at| &self.domains[*at].classes)
+    }
+
     /// The free pools of a domain in the order of acquisition, those of some tiers.
     pub(super) fn candidates(
         &self,
@@ -290,7 +295,7 @@ impl Terrain {
         let dimensions = &pass.symbols.dimensions;
         let requested = dimensions.extended_in(&row.aggregate, &row.min_unit);
         let interruption = pass.matching.interruption(row.profile);
-        let classes = self.of_value.get(&value).map_or(&[][..], |at| &self.domains[*at].classes);
+        let classes = self.classes(value);
         let places = tiers.iter().flat_map(|tier| classes.iter().map(|class| (*tier, *class)));
         let free = places.filter_map(|(tier, class)| {
             let pool = pass.fleet.pools.find(class, tier.place()).filter(|pool| pass.free(*pool) > 0)?;

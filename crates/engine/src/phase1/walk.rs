@@ -3,16 +3,16 @@
 //! Claims stay on the roster from one walk to the next. A turn sees a machine as unclaimed unless an earlier turn claims it; if it
 //! takes one from a later turn, that one is due.
 
-use super::agenda::{Agenda, Bid, Item, time};
+use super::agenda::{Agenda, Bid, Item, Lack, time};
 use super::credit::{Credit, View};
 use super::gang::{self, Best, Choice};
 use super::stock::Stock;
 use super::tell::Listeners;
-use super::{Found, floor};
+use super::{Found, floor, unowned};
 use crate::bits::has;
 use crate::claims::Claim;
 use crate::demand::Row;
-use crate::intern::{ClusterIx, KeyIx};
+use crate::intern::{ClusterIx, KeyIx, Set};
 use crate::ledger::{Book, Minds, News};
 use crate::pass::Pass;
 use crate::roster::Member;
@@ -22,6 +22,7 @@ use crate::turn::{Round, Seat, Turn};
 pub(super) struct Walker<'a, 'p> {
     pub(super) pass: &'p mut Pass<'a>,
     pub(super) listeners: &'p mut Listeners,
+    pub(super) swayable: &'p mut Set<Seat>,
     /// Rows that credit covers bid, too, for nothing: an explanation wants the outcomes of all.
     pub(super) all_bid: bool,
     pub(super) agenda: Agenda,
@@ -65,6 +66,7 @@ impl<'a> Walker<'a, '_> {
             let Some(row) = self.pass.demand.row(brief.ix) else { continue };
             let now = Now { seat, turn, row, line, is_in_order: waited == Some(turn) };
             if let Err(Waits) = self.take(book, now) {
+                book.briefs[seat.at as usize].bids_again = false;
                 return self
                     .agenda
                     .push(time(self.pass.symbols, book, row, turn), Item::Resume(cluster, turn));
@@ -82,10 +84,6 @@ impl<'a> Walker<'a, '_> {
         let Now { row, seat, .. } = now;
         self.pass.matching.look(row.profile, &self.pass.fleet.classes);
         let (same, round) = (self.pass.matching.same(row.profile), now.turn.round());
-        let looks_further = same.is_some() || round == Round::Second;
-        if looks_further && !now.is_in_order && !self.pass.fleet.rosters.unowned().is_empty() {
-            return Err(Waits);
-        }
         self.credit.reset(row);
         if std::mem::take(&mut book.briefs[seat.at as usize].lends) {
             now.line.iter().for_each(|member| book.news.more(member.class, member.stamp));
@@ -103,7 +101,7 @@ impl<'a> Walker<'a, '_> {
             }
             (Some(key), _) => self.choose_domain(book, now, key)?,
             (None, Round::First) => self.keep_own(book, now),
-            (None, Round::Second) => self.take_others(book, now),
+            (None, Round::Second) => self.take_others(book, now)?,
         }
         Ok(())
     }
@@ -121,24 +119,49 @@ impl<'a> Walker<'a, '_> {
     }
 
     /// Its second round. It begins with its own again: a row of the same stamp may have given some back.
-    fn take_others(&mut self, book: &mut Book, now: Now<'a>) {
+    fn take_others(&mut self, book: &mut Book, now: Now<'a>) -> Result<(), Waits> {
         let (view, first) = (now.view(self.pass, book), Turn::of(now.seat.at, Round::First));
         self.credit.pick_own(&view, |member| member.claim.get() == first);
         self.credit.pick(&view, &mut self.stock, None);
         let mut minds = Minds::More;
         if !self.credit.floor_met {
-            floor::guarantee(&view, &mut self.stock, &mut self.credit);
+            if let Some(large) = floor::first_large(&view, &mut self.stock)
+                && !self.will_count_on_unowned(now)?
+            {
+                floor::guarantee(&now.view(self.pass, book), large, &mut self.credit);
+            }
             // What it picked and dropped again had a part in what it keeps.
             minds = Minds::Any;
         }
         self.settle(book, now, minds, None);
+        Ok(())
+    }
+
+    /// Whether the bid of a plain row will get a machine that is created for nobody known, and with it its floor.
+    fn will_count_on_unowned(&mut self, now: Now<'a>) -> Result<bool, Waits> {
+        let missing = self.credit.gap.missing();
+        Ok(!missing.is_zero()
+            && self.minds_unowned(now)?
+            && unowned::first(self.pass, now.row, |worth| worth.reduces(&missing)).is_some())
+    }
+
+    /// Notes that such machines may change what a turn takes in its own cluster. Says whether there are any.
+    fn minds_unowned(&mut self, now: Now<'a>) -> Result<bool, Waits> {
+        self.swayable.insert(now.seat);
+        let are_there = self.pass.fleet.pools.has_unowned();
+        if are_there && !now.is_in_order { Err(Waits) } else { Ok(are_there) }
     }
 
     /// A gang chooses its domain and is credited there. What is free has no part in that if credit covers it somewhere.
     fn choose_domain(&mut self, book: &mut Book, now: Now<'a>, key: KeyIx) -> Result<(), Waits> {
         let Now { row, seat, turn, .. } = now;
         let offers = gang::claims_on(&now.view(self.pass, book), &mut self.stock, key);
-        let choice = if let Some(domain) = gang::served_in(self.pass.symbols, &offers, row, key) {
+        let mut served = gang::served_in(self.pass.symbols, &offers, row, key);
+        if served.is_some_and(|domain| !gang::is_at_home(&offers, row, domain)) && self.minds_unowned(now)? {
+            let chosen = gang::choose(self.pass, offers.clone(), row, key).domain;
+            served = chosen.filter(|domain| gang::is_served(&offers, row, *domain));
+        }
+        let choice = if let Some(domain) = served {
             let ix = book.briefs[seat.at as usize].ix;
             self.listeners.enter(seat, (ix, row), turn.round(), domain, &offers);
             // It is told of other domains when all have acquired.
@@ -191,12 +214,9 @@ impl<'a> Walker<'a, '_> {
         self.found.rows += 1;
 
         if is_open || self.all_bid {
-            let mut missing = gap.missing();
-            if lacks_floor {
-                missing.raise(&row.min_unit);
-            }
+            let lack = Lack { amounts: gap.missing(), floor: lacks_floor };
             let credited = picks.iter().map(|member| member.slot).collect();
-            let bid = Bid { seat, ix: brief.ix, credited, missing };
+            let bid = Bid { seat, ix: brief.ix, credited, lack };
             let time = time(self.pass.symbols, book, row, Turn::of(seat.at, Round::Second));
             self.agenda.push(time, Item::Bid(bid, choice.map(Box::new)));
         }
@@ -222,9 +242,7 @@ fn claim(pass: &mut Pass<'_>, book: &mut Book, now: Now<'_>, round: Round, picks
         kept().for_each(|member| member.claim.set(Turn::TAKEN));
         let all = now.line.iter().chain(rosters.of(now.seat.cluster));
         for member in all.filter(|member| member.claim.get() == turn).take(dropped) {
-            member.claim.set(Turn::NOBODY);
-            book.news.more(member.class, member.stamp);
-            pass.claims.set(member.slot, Claim::NOBODY);
+            book.release(member, &mut pass.claims);
         }
     }
     for member in picks {
@@ -235,13 +253,5 @@ fn claim(pass: &mut Pass<'_>, book: &mut Book, now: Now<'_>, round: Round, picks
             pass.claims.set(member.slot, by);
         }
     }
-    let mut held = picks.len();
-    if !rosters.unowned().is_empty() {
-        // A turn means nothing to the other clusters.
-        for member in picks.iter().filter(|member| rosters.is_unowned(member)) {
-            member.claim.set(Turn::TAKEN);
-            held -= 1;
-        }
-    }
-    book.briefs[at].held[round as usize] = u32::try_from(held).unwrap_or(u32::MAX);
+    book.briefs[at].held[round as usize] = u32::try_from(picks.len()).unwrap_or(u32::MAX);
 }

@@ -2,10 +2,10 @@
 
 use super::{Taken, Victims, drains, score};
 use crate::demand::Row;
+use crate::fleet::Fleet;
 use crate::lanes::Lanes;
 use crate::pass::{Domain, Pass};
 use crate::phase1::Outcome;
-use crate::place::Place;
 use crate::policy::Policy;
 use crate::pools::Slot;
 
@@ -68,9 +68,9 @@ impl Again {
     }
 }
 
-/// Whether a row may count on a machine that drains here.
-pub(crate) fn may_count_on(row: &Row, is_gang: bool, place: Place) -> bool {
-    drains::part(row, is_gang, place).is_some()
+/// Whether a row may count on a machine that drains.
+pub(crate) fn may_count_on(row: &Row, is_gang: bool, fleet: &Fleet, slot: Slot) -> bool {
+    drains::part(row, is_gang, fleet, fleet.pool(slot)).is_some()
 }
 
 /// How good a victim a machine of this effective priority is.

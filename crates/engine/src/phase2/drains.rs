@@ -1,6 +1,7 @@
 //! Pending drains: what was preempted before and is not Idle yet is not asked for again.
 
 use crate::demand::Row;
+use crate::fleet::Fleet;
 use crate::lanes::Lanes;
 use crate::pass::{Pass, Step};
 use crate::phase1::Outcome;
@@ -16,12 +17,12 @@ pub(super) enum Part {
     Unknown,
 }
 
-/// Which part of a row's pending drains a place belongs to.
-pub(super) fn part(row: &Row, is_gang: bool, place: Place) -> Option<Part> {
-    let Place::Draining(drain) = place else { return None };
+/// Which part of a row's pending drains a pool belongs to.
+pub(super) fn part(row: &Row, is_gang: bool, fleet: &Fleet, pool: PoolIx) -> Option<Part> {
+    let Place::Draining(drain) = fleet.place_of(pool) else { return None };
     match drain {
-        Drain::For { cluster, stamp, .. } if (cluster, stamp) == (row.cluster, row.stamp) => Some(Part::Own),
-        Drain::For { priority, .. } => {
+        Drain::For { .. } if fleet.pools.get(pool).owner == row.owner() => Some(Part::Own),
+        Drain::For { priority } => {
             (!is_gang && priority >= row.need.profile.priority()).then_some(Part::AsHigh)
         }
         Drain::Unknown => Some(Part::Unknown),
@@ -41,7 +42,7 @@ pub(super) fn count_on(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome, defici
         let pool = pass.fleet.pools.get(*ix);
         let inside = domain.is_none_or(|domain| domain.has(&pass.fleet.classes, pool.class));
         if let (Some(part), true) =
-            (part(row, is_gang, pass.fleet.place_of(*ix)), inside && super::suits(pass, row, pool.class))
+            (part(row, is_gang, pass.fleet, *ix), inside && super::suits(pass, row, pool.class))
         {
             pools.push((part, *ix));
         }

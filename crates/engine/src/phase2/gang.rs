@@ -12,7 +12,7 @@ use crate::pass::{Domain, Pass};
 use crate::phase1::Outcome;
 use crate::place::{Place, PlaceIx};
 use crate::policy::Policy;
-use crate::pools::{PoolIx, Slot};
+use crate::pools::Slot;
 
 /// A domain that preemption would complete.
 struct Move {
@@ -88,9 +88,7 @@ impl Hopeless {
 
 /// Whether no machine is bound, being created or draining for the gang.
 fn has_nothing(pass: &Pass<'_>, row: &Row) -> bool {
-    let pools = &pass.fleet.pools;
-    let drains = |ix: &PoolIx| drains::part(row, true, pass.fleet.place_of(*ix)) == Some(drains::Part::Own);
-    !pass.fleet.rosters.is_stamped(row.stamp) && !pools.draining().any(drains)
+    !pass.fleet.rosters.is_stamped(row.stamp) && pass.fleet.pools.draining_for(row.owner()).next().is_none()
 }
 
 fn best_move(
@@ -154,7 +152,7 @@ fn had(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &Taken) -> Map<ValueIx, Ve
     }
     for ix in fleet.pools.draining() {
         let pool = fleet.pools.get(*ix);
-        if suits(pass, row, pool.class) && drains::part(row, true, fleet.place_of(*ix)).is_some() {
+        if suits(pass, row, pool.class) && drains::part(row, true, fleet, *ix).is_some() {
             look(pool.class, pool.members(), &unclaimed);
         }
     }

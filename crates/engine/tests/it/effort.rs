@@ -49,6 +49,30 @@ fn a_need_that_changes_within_its_machines_has_no_turn() {
     }
 }
 
+/// As after a restart. Only who counts on such a machine bids in every decision; a gang that merely sees it is told, and
+/// has no turn.
+#[test]
+fn a_machine_created_for_nobody_known_concerns_only_those_who_count_on_it() {
+    let (plain, gang) = (gpu_need(0, 1), gpu_need(0, 2).requires(keys::ZONE, Operator::Same, &[]));
+    let mut fleet = gpus(2, "g", |m| m.zone("y").configured("gang").of(&gang.build()));
+    fleet.push(gpu("p").configured("plain").of(&plain.build()));
+    let mut engine = engine(Policy::default(), &fleet, &[("plain", &[plain]), ("gang", &[gang])]);
+    engine.decide(secs(0));
+    let elsewhere = |id| gpu(id).configured("far").event();
+    for (what, event, turns) in [
+        ("it comes", gpu("new").zone("z").state(MachineState::Creating).event(), 0),
+        ("it is still there", elsewhere("f1"), 0),
+        ("a row takes it", demand("taker", &[gpu_need(9, 1)]), 1),
+        ("the row keeps it", elsewhere("f2"), 1),
+        ("the row is gone", demand("taker", &[]), 0),
+    ] {
+        engine.apply(event);
+        let decisions = engine.decide(secs(0));
+        assert_eq!(engine.effort().needs, turns, "{what}");
+        assert_eq!(decisions, engine.decide_afresh(secs(0)), "{what}");
+    }
+}
+
 #[test]
 fn what_waits_to_go_is_looked_at_when_the_time_comes() {
     let mut fleet = gpus(3, "c", |m| m.configured("a"));

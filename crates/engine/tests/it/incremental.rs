@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_engine::{Engine, Event, Policy, Transition, Verdict, Verdicts, fold_key};
-use bigfleet_types::{Need, Operator, keys};
+use bigfleet_types::{MachineState, Need, Operator, keys};
 use proptest::prelude::*;
 
 use crate::dsl::{cluster, demand, engine, gpu, gpu_need, lines, machine, need, secs, vector};
@@ -219,7 +219,7 @@ fn a_handle_stands_for_its_machine_and_for_no_later_one() {
     let mut engine = engine(Policy::default(), &[stays.clone(), goes.clone()], &[]);
     let given_back = [stays, goes.clone()].map(|m| {
         let handle = engine.handle(&m.machine.id).unwrap();
-        Transition::new(handle, &Arc::new(m.clone().speculative().machine), m.facts)
+        Transition::new(handle, &Arc::new(m.clone().speculative().machine), &m.facts, None)
     });
     engine.apply(Event::Removed(goes.machine.id.clone()));
     assert_eq!(engine.handle(&goes.machine.id), None);
@@ -228,4 +228,44 @@ fn a_handle_stands_for_its_machine_and_for_no_later_one() {
     engine.apply(demand("a", &[gpu_need(0, 3).requires("new", Operator::DoesNotExist, &[])]));
     engine.apply_transitions(&given_back);
     assert_eq!(lines(&engine.decide(secs(1))), ["Bootstrap later a", "Provision stays a"]);
+}
+
+/// The action that a transition names only saves time, whatever became of the machine and of the engine's numbers since.
+#[test]
+fn the_record_of_a_transition_holds_and_not_its_cause() {
+    let (ordered, key) = (gpu_need(0, 1), need(0, "").requires("new", Operator::Exists, &[]));
+    let joins = |name, row: &crate::dsl::N| gpu("m").configured(name).of(&row.build());
+    let creating = |name| {
+        let mut m = gpu("m").state(MachineState::Creating);
+        m.facts.created_for = Some(ordered.key(name));
+        m
+    };
+    let records = [
+        joins("z", &ordered),
+        joins("y", &ordered),
+        joins("z", &gpu_need(1, 1)),
+        joins("z", &ordered.clone().group("other")),
+        gpu("m").configured("z"),
+        creating("z"),
+        creating("y"),
+    ];
+    for (at, m) in records.iter().enumerate() {
+        for is_numbered_anew in [false, true] {
+            let mut engine = engine(
+                Policy::default(),
+                &[joins("gone", &gpu_need(7, 1)), gpu("m")],
+                &[("z", std::slice::from_ref(&ordered))],
+            );
+            let action = engine.decide(secs(0)).actions[0].clone();
+            let handle = engine.handle(&action.machine).unwrap();
+            let transition = Transition::new(handle, &Arc::new(m.machine.clone()), &m.facts, Some(&action));
+            if is_numbered_anew {
+                engine.apply(demand("a", std::slice::from_ref(&key)));
+            }
+            engine.apply_transitions(&[transition]);
+            let known: Vec<_> = engine.content().machines().collect();
+            engine.apply(m.event());
+            assert_eq!(known, engine.content().machines().collect::<Vec<_>>(), "{at}, {is_numbered_anew}");
+        }
+    }
 }

@@ -97,7 +97,8 @@ impl Control {
                 && !self.shapes.doubts(&record.machine)
         };
         if let Some(handle) = record.handle.filter(|_| before.is_some_and(is_same_kind)) {
-            return self.feed.push(Transition::new(handle, &record.machine, self.facts(now, record)));
+            let cause = record.flight.as_ref().and_then(|flight| Some(&flight.work.as_ref()?.action));
+            return self.feed.push(Transition::new(handle, &record.machine, &self.facts(now, record), cause));
         }
         let event = self.as_event(now, record);
         let engine = self.feed.engine();

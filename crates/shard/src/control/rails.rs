@@ -118,6 +118,8 @@ mod tests {
 
     use bigfleet_types::MachineId;
 
+    use bigfleet_engine::Hint;
+
     use super::*;
 
     fn action(kind: ActionKind, n: usize) -> Action {
@@ -127,6 +129,7 @@ mod tests {
             cluster: Some(ClusterId::trusted("a")),
             need: None,
             need_key: None,
+            hint: Hint::default(),
             grace: Duration::ZERO,
             preemptor_priority: 0,
         }

@@ -10,7 +10,7 @@ use super::flight::{Flight, Operation, Stage, Work};
 use super::record::Record;
 use super::schedule::Timer;
 use crate::io::Mutation;
-use bigfleet_engine::{Action, ActionKind};
+use bigfleet_engine::{Action, ActionKind, Hint};
 
 /// How often a stuck machine is mentioned.
 const REMIND: Duration = Duration::from_secs(300);
@@ -104,6 +104,7 @@ impl Control {
                 cluster: Some(cluster.clone()),
                 need: Some(need.clone()),
                 need_key: Some(need.key(&cluster)),
+                hint: Hint::default(),
                 grace: Duration::ZERO,
                 preemptor_priority: 0,
             };

@@ -39,11 +39,22 @@ pub(super) fn all(world: &mut World) -> Result<BTreeMap<&'static str, Worst>> {
     world.engine.decide(world.now);
 
     let model = world.machines.last().context("the fleet has no machines")?;
-    let new = Machine { id: MachineId::trusted("i-8-new"), ..Machine::clone(model) };
-    let creating = Machine { state: MachineState::Creating, ..new.clone() };
-    worst.insert("a machine with a new name appears", world.machine(new.clone()));
-    worst.insert("a machine is being created for nobody known", world.machine(creating));
-    world.machine(new);
+    let [new, other] =
+        ["i-8-new", "i-8-other"].map(|id| Machine { id: MachineId::trusted(id), ..Machine::clone(model) });
+    worst.insert("a machine with a new name appears", world.machine(new));
+
+    let found = || share(1, |machine| machine.state == MachineState::Configured);
+    let restart = world.change(found(), |machine| machine.state = MachineState::Creating);
+    worst.insert("1 % of the bound machines are found Creating, for nobody known", restart);
+    worst.insert("1 % of them are still Creating, and another machine appears", world.machine(other));
+    world.change(found(), |_| ());
+
+    let spot = || share(30, |machine| machine.capacity_type == CapacityType::Spot);
+    worst.insert(
+        "30 % of the spot machines fail",
+        world.change(spot(), |machine| machine.state = MachineState::Failed),
+    );
+    world.change(spot(), |_| ());
 
     let kind = largest_kind(world).context("the fleet has no machines")?;
     let doubled = |machine: &mut Machine| machine.price = NanoDollars::from_nano(machine.price.nano() * 2);
@@ -65,7 +76,7 @@ pub(super) fn all(world: &mut World) -> Result<BTreeMap<&'static str, Worst>> {
 
 impl World {
     /// Tells the engine of all machines of a kind, changed or as they are.
-    fn change(&mut self, concerns: impl Fn(&Machine) -> bool, change: impl Fn(&mut Machine)) -> Worst {
+    fn change(&mut self, mut concerns: impl FnMut(&Machine) -> bool, change: impl Fn(&mut Machine)) -> Worst {
         let (mut number, mut took) = (0, Duration::ZERO);
         for machine in self.machines.iter().filter(|machine| concerns(machine)) {
             let mut machine = Machine::clone(machine);
@@ -101,6 +112,12 @@ impl World {
         drop(self.engine.decide(self.now));
         Worst { apply_ms: millis(took), decide_ms: millis(at.elapsed()), number }
     }
+}
+
+/// Says yes to so many in a hundred of some machines, evenly spread.
+fn share(percent: u64, of: impl Fn(&Machine) -> bool) -> impl FnMut(&Machine) -> bool {
+    let mut numbers = 0..;
+    move |machine| of(machine) && numbers.next().is_some_and(|number| number * percent % 100 < percent)
 }
 
 fn kind_of(machine: &Machine) -> Kind {

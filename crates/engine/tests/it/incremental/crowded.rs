@@ -81,7 +81,7 @@ impl Life {
         let (name, number) = (bytes.pick(&CLUSTERS), bytes.byte() % MACHINES);
         let (mut rows, at) = (self.world.demand[&cluster(name)].clone(), usize::from(number % ROWS));
         let (other, m) = (row(bytes, number % ROWS), free_machine(bytes, number));
-        match bytes.byte() % 8 {
+        match bytes.byte() % 9 {
             0 => self.put(m),
             1 => self.put(m.configured(name).of(&rows[at])),
             2 => {
@@ -94,6 +94,11 @@ impl Life {
             5 if let Some((profile, group)) = rows.iter().find_map(fold_key) => {
                 rows[at] = Need { profile: profile.into(), group, ..other };
             }
+            6 => {
+                for other in (number..MACHINES).take(bytes.pick(&[1, 1, 12])) {
+                    self.put(free_machine(bytes, other).state(MachineState::Creating));
+                }
+            }
             _ => rows[at].aggregate = other.aggregate,
         }
         self.want(name, rows);
@@ -104,7 +109,8 @@ impl Life {
         (machine.cluster, machine.attribution, *facts) = (None, Attribution::default(), Facts::default());
         machine.state = match (action.kind, action.need_key.clone().filter(|_| bytes.one_in(6))) {
             (ActionKind::Provision, Some(need)) => {
-                facts.created_for = Some(need);
+                // For whom is lost in a restart.
+                facts.created_for = bytes.one_in(2).then_some(need);
                 MachineState::Creating
             }
             (ActionKind::Preempt, Some(need)) => {
@@ -119,7 +125,7 @@ impl Life {
             }
             _ => MachineState::Idle,
         };
-        Transition::new(*handle, &Arc::new(machine.clone()), facts.clone())
+        Transition::new(*handle, &Arc::new(machine.clone()), facts, Some(action))
     }
 }
 

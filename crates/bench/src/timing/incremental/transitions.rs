@@ -1,0 +1,201 @@
+//! Transitions of every kind, 10,000 at once: bound machines all over the fleet drain, and what the engine orders in their stead is
+//! carried out step by step, with a decision after each. In the end the fleet is as it was.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use bigfleet_engine::{
+    Action, ActionKind, Decisions, Facts, Handle, Phase, PreemptedFor, Purpose, Transition,
+};
+use bigfleet_types::{Attribution, Machine, MachineState, UnixNanos};
+use serde::Serialize;
+
+use super::{World, event};
+use crate::measure::{millis, quantile, to_f64};
+
+/// How many machines drain at once, if the fleet has as many.
+const AT_ONCE: usize = 10_000;
+/// How often, each time with others.
+const RUNS: usize = 11;
+
+/// What 10,000 transitions of one kind take: medians, in milliseconds.
+#[derive(Debug, Clone, Copy, Serialize)]
+pub struct Edge {
+    /// The kind.
+    pub name: &'static str,
+    /// The fewest of them that were taken at once. Times are scaled to 10,000.
+    pub number: usize,
+    /// Making them of records and dropping them, which is the caller's part.
+    pub make_ms: f64,
+    /// Taking them.
+    pub apply_ms: f64,
+    /// Sorting the machines into rosters and pools, which is part of the next decision.
+    pub settle_ms: f64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Create,
+    Configure,
+    Ready,
+    Preempt,
+    Reclaim,
+    Drained,
+    Unasked,
+}
+
+impl Step {
+    const NAMED: [(Self, &str); 7] = [
+        (Self::Create, "Creating"),
+        (Self::Configure, "Configuring"),
+        (Self::Ready, "Configured"),
+        (Self::Preempt, "Draining for a Need"),
+        (Self::Reclaim, "Draining"),
+        (Self::Drained, "Idle"),
+        (Self::Unasked, "Configured, by no action"),
+    ];
+
+    /// What a machine is after it.
+    fn of(self, Mover { machine, cause, .. }: &Mover<'_>, now: UnixNanos) -> (Arc<Machine>, Facts) {
+        let (mut machine, mut facts) = (Machine::clone(machine), Facts::default());
+        let key = cause.and_then(|action| action.need_key.clone());
+        if let Some(Action { cluster, need: Some(need), .. }) = cause.filter(|_| self != Self::Create) {
+            (machine.cluster, machine.attribution) = (cluster.clone(), Attribution::of(need));
+        }
+        machine.state = match self {
+            Self::Create => {
+                facts.created_for = key;
+                MachineState::Creating
+            }
+            Self::Configure => MachineState::Configuring,
+            Self::Ready | Self::Unasked => MachineState::Configured,
+            Self::Preempt | Self::Reclaim => {
+                let by = key
+                    .zip(machine.attribution.priority)
+                    .map(|(need, priority)| PreemptedFor { need, priority });
+                facts.preempted_for = by.map_or(Purpose::None, Purpose::Preemption);
+                MachineState::Draining
+            }
+            Self::Drained => {
+                (machine.cluster, machine.attribution, facts.idle_since) =
+                    (None, Attribution::default(), Some(now));
+                MachineState::Idle
+            }
+        };
+        (Arc::new(machine), facts)
+    }
+}
+
+/// A machine as it was, and what a shard has at hand beside it.
+struct Mover<'a> {
+    machine: Arc<Machine>,
+    handle: Handle,
+    cause: Option<&'a Action>,
+}
+
+/// One step of some machines, scaled to [`AT_ONCE`] of them.
+struct Sample {
+    step: Step,
+    number: usize,
+    make: Duration,
+    apply: Duration,
+    settle: Duration,
+}
+
+/// Measures all kinds.
+///
+/// # Errors
+/// The fleet has no bound machines, or nothing in their stead.
+pub(super) fn all(world: &mut World) -> Result<Vec<Edge>> {
+    let bound: Vec<_> =
+        world.machines.iter().filter(|machine| machine.state == MachineState::Configured).collect();
+    // All handles beforehand, so that a large fleet has none of their records in a cache.
+    let bound = scattered(&bound)
+        .take(RUNS * AT_ONCE)
+        .map(|machine| world.mover(machine, None))
+        .collect::<Result<Vec<_>>>()?;
+    ensure!(!bound.is_empty(), "the fleet has no bound machines");
+    let mut samples = Vec::new();
+    for old in bound.chunks_exact(AT_ONCE.min(bound.len())).cycle().take(RUNS) {
+        let actions = world.step(Step::Reclaim, old, &mut samples).actions;
+        let new = scattered(&actions)
+            .filter(|action| matches!(action.kind, ActionKind::Bootstrap | ActionKind::Provision))
+            .map(|action| world.mover(&world.machines[world.places[&action.machine]], Some(action)))
+            .collect::<Result<Vec<_>>>()?;
+        ensure!(!new.is_empty(), "nothing is acquired for {} machines that drain", old.len());
+        world.step(Step::Drained, old, &mut samples);
+        for step in [Step::Create, Step::Configure, Step::Ready, Step::Preempt] {
+            world.step(step, &new, &mut samples);
+        }
+        new.iter().for_each(|mover| world.engine.apply(event(&mover.machine, world.now)));
+        world.engine.decide(world.now);
+        world.step(Step::Unasked, old, &mut samples);
+    }
+    Ok(Step::NAMED
+        .map(|(step, name)| {
+            edge(name, &samples.iter().filter(|sample| sample.step == step).collect::<Vec<_>>())
+        })
+        .into())
+}
+
+fn edge(name: &'static str, samples: &[&Sample]) -> Edge {
+    let median = |of: fn(&&Sample) -> Duration| {
+        let mut took: Vec<_> = samples.iter().map(of).collect();
+        took.sort_unstable();
+        millis(quantile(&took, 50))
+    };
+    let number = samples.iter().map(|sample| sample.number).min().unwrap_or(0);
+    Edge {
+        name,
+        number,
+        make_ms: median(|sample| sample.make),
+        apply_ms: median(|sample| sample.apply),
+        settle_ms: median(|sample| sample.settle),
+    }
+}
+
+/// All of a list by a large prime stride: none twice, and none near the one before.
+fn scattered<T>(list: &[T]) -> impl Iterator<Item = &T> {
+    (0..list.len()).map(|at| &list[at * 2_654_435_761 % list.len()])
+}
+
+impl World {
+    fn mover<'a>(&self, machine: &Arc<Machine>, cause: Option<&'a Action>) -> Result<Mover<'a>> {
+        let handle =
+            self.engine.handle(&machine.id).with_context(|| format!("the engine lost {}", machine.id))?;
+        Ok(Mover { machine: machine.clone(), handle, cause })
+    }
+
+    /// Some machines take a step. Gives the decision after it.
+    fn step(&mut self, step: Step, movers: &[Mover<'_>], samples: &mut Vec<Sample>) -> Decisions {
+        let (mut transitions, mut make) = (Vec::with_capacity(movers.len()), Duration::ZERO);
+        // A transition may share its record, and is not the last to let go of it.
+        let mut kept = Vec::new();
+        // Few at a time, for a shard makes each of a record that it has just written.
+        for movers in movers.chunks(32) {
+            let records: Vec<_> = movers.iter().map(|mover| (mover, step.of(mover, self.now))).collect();
+            let start = Instant::now();
+            transitions.extend(
+                records.iter().map(|(mover, (machine, facts))| {
+                    Transition::new(mover.handle, machine, facts, mover.cause)
+                }),
+            );
+            make += start.elapsed();
+            kept.push(records);
+        }
+        let start = Instant::now();
+        self.engine.apply_transitions(&transitions);
+        let apply = start.elapsed();
+        drop(transitions);
+        make += start.elapsed().saturating_sub(apply);
+        let mut phases = BTreeMap::new();
+        let (_, decisions) = self.decide(&mut phases);
+        let settle = phases.remove(Phase::Settle.name()).unwrap_or_default();
+        let scale = to_f64(AT_ONCE as u64) / to_f64(movers.len() as u64);
+        let [make, apply, settle] = [make, apply, settle].map(|took| took.mul_f64(scale));
+        samples.push(Sample { step, number: movers.len(), make, apply, settle });
+        decisions
+    }
+}

@@ -1,0 +1,100 @@
+//! The last part of credit: machines being created for nobody known, as after a restart.
+//!
+//! Any cluster may count on them, so they are kept and bid for as free machines are: in pools, anew in each pass. A bid takes them
+//! before it acquires anything, in keep order, which for them is by price and id.
+
+use std::sync::Arc;
+
+use super::Choice;
+use super::agenda::Lack;
+use super::queue::{Order, Queue};
+use super::terrain::{self, Wish};
+use crate::demand::Row;
+use crate::lanes::Lanes;
+use crate::pass::{Domain, Pass, Step, Tier};
+use crate::pools::{PoolIx, Slot};
+
+/// Claims those that lessen what a row lacks or, failing that, one for its floor, and adds them to `credited`. Gives what is left
+/// to acquire. `choice`: that of a gang.
+pub(super) fn count_on(
+    pass: &mut Pass<'_>,
+    row: &Row,
+    choice: Option<&Choice>,
+    lack: &Lack,
+    credited: &mut Vec<Slot>,
+) -> Lanes {
+    let (mut missing, before) = (lack.amounts.clone(), credited.len());
+    if pass.fleet.pools.has_unowned() && lack.is_any() && choice.is_none_or(|choice| choice.domain.is_some())
+    {
+        walk(pass, row, choice.and_then(|choice| choice.domain), |slot, worth| {
+            if missing.is_zero() {
+                return Step::Stop;
+            }
+            if !worth.reduces(&missing) {
+                return Step::SkipPool;
+            }
+            missing.subtract(worth);
+            credited.push(slot);
+            Step::Claimed
+        });
+        if lack.floor
+            && credited.len() == before
+            && let Some(slot) = first(pass, row, |_| true)
+        {
+            pass.claim(slot);
+            credited.push(slot);
+        }
+    }
+    if lack.floor && credited.len() == before {
+        missing.raise(&row.min_unit);
+    }
+    missing
+}
+
+/// The first that is left for a plain row, and of a worth that `suits`.
+pub(super) fn first(pass: &mut Pass<'_>, row: &Row, suits: impl Fn(&Lanes) -> bool) -> Option<Slot> {
+    let mut found = None;
+    walk(pass, row, None, |slot, worth| {
+        found = suits(worth).then_some(slot);
+        found.map_or(Step::SkipPool, |_| Step::Stop)
+    });
+    found
+}
+
+/// Shows those that match a row and cover its floor, each with its worth, and claims what the visitor says.
+fn walk(pass: &mut Pass<'_>, row: &Row, domain: Option<Domain>, mut visit: impl FnMut(Slot, &Lanes) -> Step) {
+    let fleet = pass.fleet;
+    let price = |class| fleet.classes.get(class).price;
+    let visit = |pass: &mut Pass<'_>, slot: Slot, pool: PoolIx| {
+        let capacity = fleet.classes.capacity(fleet.class_of(pool));
+        let step =
+            if capacity.covers(&row.min_unit) { visit(slot, &row.worth(capacity)) } else { Step::SkipPool };
+        if step == Step::Claimed {
+            pass.claim_in(slot, pool);
+        }
+        step
+    };
+    if let Some(domain) = domain {
+        let (sight, terrain) = terrain::borrow(pass, Wish::of(row), domain.key);
+        let classes = terrain.classes(domain.value).iter();
+        let mut inside: Vec<_> = classes
+            .filter_map(|class| Some((price(*class), fleet.pools.find(*class, Tier::Unowned.place())?)))
+            .collect();
+        terrain::give_back(pass, sight, terrain);
+        inside.sort_unstable();
+        pass.walk(&inside, visit);
+    } else {
+        let mut queue = pass.unowned.remove(&row.profile).unwrap_or_else(|| {
+            let classes = fleet
+                .pools
+                .unowned()
+                .map(|pool| fleet.class_of(pool))
+                .filter(|class| pass.matching.matches(row.profile, *class));
+            let mut sorted: Vec<_> = classes.map(|class| ((Tier::Unowned, price(class)), class)).collect();
+            sorted.sort_unstable();
+            Queue::new(pass, Arc::new(Order::of(sorted)))
+        });
+        queue.walk(pass, visit);
+        pass.unowned.insert(row.profile, queue);
+    }
+}

@@ -1,0 +1,36 @@
+//! What a machine is, as against where it is.
+
+use bigfleet_types::{
+    CapacityType, ClusterId, Machine, MachineId, MachineState, NanoDollars, Probability, ResourceName,
+    Resources,
+};
+
+type Change = fn(&mut Machine);
+
+fn core() -> Resources {
+    Resources::from_amounts([(ResourceName::new("cpu"), 1000)])
+}
+
+#[test]
+fn a_machine_is_of_the_same_kind_wherever_it_is_and_of_another_when_it_offers_or_costs_something_else() {
+    let changes: [(Change, bool); 12] = [
+        (|m| m.state = MachineState::Configured, true),
+        (|m| m.cluster = Some(ClusterId::trusted("a")), true),
+        (|m| m.attribution.priority = Some(1), true),
+        (|m| m.last_error = "lost".into(), true),
+        (|m| m.instance_type = "large".into(), false),
+        (|m| m.zone = "z".into(), false),
+        (|m| m.capacity_type = CapacityType::Spot, false),
+        (|m| m.price = NanoDollars::from_nano(1), false),
+        (|m| m.interruption_probability = Probability::new(0.5).unwrap(), false),
+        (|m| m.resources = core(), false),
+        (|m| m.allocatable = core(), false),
+        (|m| m.labels = [("rack".into(), "r".into())].into_iter().collect(), false),
+    ];
+    let before = Machine::new(MachineId::trusted("m"), MachineState::Idle);
+    for (change, is_same_kind) in changes {
+        let mut after = before.clone();
+        change(&mut after);
+        assert_eq!(before.is_same_kind(&after), is_same_kind, "{after:?}");
+    }
+}
