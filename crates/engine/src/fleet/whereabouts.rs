@@ -1,5 +1,6 @@
 //! Where a machine is told to be, and how that gets into its record.
 
+use std::fmt;
 use std::sync::Arc;
 
 use bigfleet_types::{Machine, MachineState, NeedKey};
@@ -11,8 +12,8 @@ use crate::intern::{StampIx, Symbols};
 use crate::place::{Drain, Owner, Place};
 
 /// The engine's own numbers for the [`Action::need_key`] beside it, which spare a [`crate::Transition`] the look-up of its texts.
-/// They mean nothing to another engine and are no part of a decision: all hints are equal. The default is none.
-#[derive(Debug, Clone, Copy, Default)]
+/// They mean nothing to another engine and are no part of a decision: all hints are equal and print alike. The default is none.
+#[derive(Clone, Copy, Default)]
 pub struct Hint(Option<(u32, Owner)>);
 
 impl Hint {
@@ -33,6 +34,12 @@ impl PartialEq for Hint {
 }
 
 impl Eq for Hint {}
+
+impl fmt::Debug for Hint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Hint").finish_non_exhaustive()
+    }
+}
 
 /// All that is told of a machine but its name and kind.
 #[derive(Debug, Clone)]
