@@ -269,3 +269,38 @@ fn the_record_of_a_transition_holds_and_not_its_cause() {
         }
     }
 }
+
+/// A row lets a machine of its own cluster go for as long as one is being created for nobody known: a plain one that had it only
+/// for its floor, and a gang that had it for want of a better fit.
+#[test]
+fn a_machine_created_for_nobody_known_sways_what_a_row_takes_in_its_cluster() {
+    let plain = need(0, "cpu=2 memory=8").floor("cpu=4");
+    let gang = need(0, "cpu=12").requires("rack", Operator::Same, &[]);
+    let in_rack = |id, size, rack| machine(id).has(size).label("rack", rack);
+    for (row, bound, unowned, swayed) in [
+        (
+            &plain,
+            [machine("b1").has("cpu=2").of(&plain.build()), machine("b2").has("cpu=4")],
+            vec![machine("u1").has("cpu=4 memory=8")],
+            ["b1", "u1"],
+        ),
+        (
+            &gang,
+            ["b1", "b2"].map(|id| in_rack(id, "cpu=8", "r1")),
+            ["u1", "u2"].map(|id| in_rack(id, "cpu=6", "r2")).into(),
+            ["u1", "u2"],
+        ),
+    ] {
+        let mut engine = engine(Policy::default(), &bound.map(|m| m.configured("a")), &[]);
+        want(&mut engine, "a", &[&row.build()]);
+        for (state, expected) in [
+            (MachineState::Failed, ["b1", "b2"]),
+            (MachineState::Creating, swayed),
+            (MachineState::Failed, ["b1", "b2"]),
+        ] {
+            unowned.iter().for_each(|m| engine.apply(m.clone().state(state).event()));
+            engine.decide(secs(0));
+            assert_eq!(engine.claimed().map(|id| id.to_string()).collect::<Vec<_>>(), expected, "{state:?}");
+        }
+    }
+}
