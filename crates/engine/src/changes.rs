@@ -3,7 +3,7 @@
 use bigfleet_types::MachineState;
 
 use crate::class::ClassIx;
-use crate::place::Owner;
+use crate::owner::Owner;
 use crate::pools::{PoolIx, Slot};
 use crate::roster::Shift;
 

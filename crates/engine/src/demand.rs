@@ -18,6 +18,7 @@ use crate::fold::{Folding, Forms, GangSet};
 use crate::intern::{ClusterIx, Map, Set, Symbols, index};
 use crate::lanes::Lanes;
 use crate::matching::Matching;
+use crate::owner::{Owner, OwnerName, Stamp};
 
 index! {
     /// A row of the demand table.
@@ -431,7 +432,8 @@ fn hash(fingerprint: Fingerprint, group: &Group) -> u64 {
 }
 
 fn compile(need: Arc<Need>, cluster: &ClusterId, symbols: &mut Symbols, matching: &mut Matching) -> Row {
-    let (cluster, stamp) = symbols.destination(&need.key(cluster));
+    let name = OwnerName { cluster, stamp: Stamp::of(need.profile.fingerprint(), &need.group) };
+    let Owner { cluster, stamp } = symbols.owner(&name);
     if need.profile.same().is_some() {
         symbols.mention_gang(stamp);
     }

@@ -9,7 +9,7 @@ use crate::decision::{Action, Decisions, Shared, Shortfall};
 use crate::demand::Demand;
 use crate::event::Event;
 use crate::explain::{Explainer, Explanation, Question};
-use crate::fleet::{Fleet, Handle, Transition};
+use crate::fleet::{Fleet, Handle, Transitions};
 use crate::fold::Forms;
 use crate::intern::{ClusterIx, Set, Symbols};
 use crate::ledger::Ledger;
@@ -103,7 +103,7 @@ impl Engine {
         }
     }
 
-    /// What stands for a machine in a [`Transition`], until it is removed. `None`: there is no such machine.
+    /// What stands for a machine in [`Transitions`], until it is removed. `None`: there is no such machine.
     #[must_use]
     pub fn handle(&self, machine: &MachineId) -> Option<Handle> {
         self.fleet.handle(machine)
@@ -111,7 +111,7 @@ impl Engine {
 
     /// Takes transitions, one after the other. Many at once take less time each, for their waits for memory overlap. That of a
     /// machine which was removed since changes nothing.
-    pub fn apply_transitions(&mut self, transitions: &[Transition]) {
+    pub fn apply_transitions(&mut self, transitions: &Transitions) {
         self.fleet.take(transitions, &mut self.symbols);
     }
 
@@ -295,7 +295,7 @@ impl Engine {
     fn is_littered(&self) -> bool {
         let Some(live) = self.live_symbols else { return false };
         let more = (self.symbols.size() + self.fleet.places()).saturating_sub(live);
-        // One machine or row that goes leaves a fingerprint, a group, a stamp and a place at most.
+        // One machine or row that goes leaves a cluster, a stamp, a place and a value.
         let gone = 4 * (self.fleet.moves + self.demand.withdrawn);
         more > live + 4096 && gone > more / 2
     }

@@ -2,8 +2,6 @@
 //!
 //! Nothing of what a caller hands in is kept: a machine costs its record and its name, and shares the rest.
 
-use std::sync::Arc;
-
 use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars, UnixNanos};
 
 use crate::ahead;
@@ -13,7 +11,8 @@ use crate::event::{Eligibility, Facts};
 use crate::ids::Ids;
 use crate::intern::{ClusterIx, Map, Symbols};
 use crate::lanes::Lanes;
-use crate::place::{Binding, Owner, Place, PlaceIx, Places};
+use crate::owner::Owner;
+use crate::place::{Binding, Place, PlaceIx, Places};
 use crate::pools::{PoolIx, Pools, Slot};
 use crate::roster::{Member, Rosters, Sources};
 use crate::shape::{ShapeIx, Shapes, hostname};
@@ -26,8 +25,7 @@ mod whereabouts;
 pub(crate) use columns::Columns;
 pub(crate) use record::Record;
 use record::{EligibilityBits, NEVER};
-pub use transition::{Handle, Transition};
-pub use whereabouts::Hint;
+pub use transition::{Handle, Hint, Transitions};
 use whereabouts::Whereabouts;
 
 /// All machines.
@@ -56,9 +54,10 @@ pub(crate) struct Fleet {
 
 impl Fleet {
     /// Adds a machine or replaces all that was known of it.
-    pub(crate) fn upsert(&mut self, machine: &Arc<Machine>, facts: &Facts, symbols: &mut Symbols) {
-        let (known, to) = (self.ids.find(machine.id.as_str()), Whereabouts::of(machine, facts, None));
+    pub(crate) fn upsert(&mut self, machine: &Machine, facts: &Facts, symbols: &mut Symbols) {
+        let (known, to) = (self.ids.find(machine.id.as_str()), Whereabouts::of(machine, facts));
         known.into_iter().for_each(|slot| self.fetch(slot));
+        let owner = to.owner(machine, facts).map_or(Owner::NOBODY, |name| symbols.owner(&name));
         let shape = self.shapes.of(machine, known.map(|slot| self.shape_of[slot.at()]));
         let host = hostname(machine).map(|host| &**host).filter(|host| *host != machine.id.as_str());
         // What changes most often is where a machine is, and not what it is.
@@ -66,10 +65,10 @@ impl Fleet {
             self.shape_of[slot.at()] == shape && self.hosts.get(slot).map(|known| &**known) == host
         };
         if let Some(slot) = known.filter(is_same_kind) {
-            return self.relocate(slot, &to, symbols);
+            return self.relocate(slot, &to, owner);
         }
         let slot = known.unwrap_or_else(|| self.take_slot(&machine.id));
-        let record = self.moved(self.records[slot.at()], &to, symbols);
+        let record = self.moved(self.records[slot.at()], &to, owner);
         self.shapes.join(shape);
         if known.is_some() {
             self.leave_place(slot);
@@ -85,8 +84,8 @@ impl Fleet {
 
     /// Replaces the record of a machine that stays in its class.
     #[inline(always)]
-    fn relocate(&mut self, slot: Slot, to: &Whereabouts, symbols: &mut Symbols) {
-        let record = self.moved(self.records[slot.at()], to, symbols);
+    fn relocate(&mut self, slot: Slot, to: &Whereabouts, owner: Owner) {
+        let record = self.moved(self.records[slot.at()], to, owner);
         if record != self.records[slot.at()] {
             self.leave_place(slot);
             self.join_place(slot, record);
@@ -123,11 +122,11 @@ impl Fleet {
 
     /// Gives the places and owners of all records new numbers, and so drops those that nobody has.
     fn renumber(&mut self, old: &Symbols, new: &mut Symbols) {
-        let (places, mut renumbered) = (std::mem::take(&mut self.places), new.renumbering(old));
+        let (places, mut owners) = (std::mem::take(&mut self.places), Map::default());
         for Record { place, owner, .. } in &mut self.records {
             *place = self.places.number(places.get(*place));
             if *owner != Owner::NOBODY {
-                (owner.cluster, owner.stamp) = renumbered(owner.cluster, owner.stamp);
+                *owner = *owners.entry(*owner).or_insert_with(|| new.renumbered(*owner, old));
             }
         }
     }
@@ -220,6 +219,11 @@ impl Fleet {
     /// The slot's place in the byte order of ids.
     pub(crate) fn rank(&self, slot: Slot) -> u32 {
         self.ids.ranks()[slot.at()]
+    }
+
+    /// Prefetches it.
+    pub(crate) fn fetch_rank(&self, slot: Slot) {
+        ahead::fetch(&self.ids.ranks()[slot.at()]);
     }
 
     pub(crate) fn state(&self, slot: Slot) -> MachineState {
@@ -344,7 +348,7 @@ mod tests {
         machine.instance_type = "small".into();
         for host in ["host-1", "host-2", "m-1", "host-1"] {
             machine.labels.insert(keys::HOSTNAME.into(), host.into());
-            fleet.upsert(&machine.clone().into(), &Facts::default(), &mut symbols);
+            fleet.upsert(&machine, &Facts::default(), &mut symbols);
             let (told, _) = fleet.columns().machines(&symbols.texts()).next().unwrap();
             assert_eq!(&*told.instance_type, "small", "{host}");
             let known = told.attribute(keys::HOSTNAME);
@@ -360,7 +364,7 @@ mod tests {
         let machine = |state| Machine::new(MachineId::trusted("m-1"), state);
         for state in [MachineState::Idle, MachineState::Failed, MachineState::Speculative, MachineState::Idle]
         {
-            fleet.upsert(&machine(state).into(), &Facts::default(), &mut symbols);
+            fleet.upsert(&machine(state), &Facts::default(), &mut symbols);
             fleet.settle();
             let supply = fleet.classes.supply(fleet.class(Slot::new(0)));
             let expected =

@@ -16,6 +16,7 @@ use crate::fleet::Fleet;
 use crate::intern::{ClusterIx, Map, Set, StampIx, Symbols};
 use crate::lanes::Lanes;
 use crate::matching::{Matching, ProfileIx};
+use crate::owner::Stamp;
 use crate::roster::Shift;
 
 /// All gangs of one cluster with one profile and size.
@@ -107,7 +108,7 @@ impl Forms {
             arrival: arrival.unwrap_or_default(),
             cluster: first.cluster,
             profile: matching.retain(&fold.profile, symbols),
-            stamp: symbols.stamp(&fold.profile.fingerprint().to_string(), fold.group.as_str()),
+            stamp: symbols.stamp(Stamp::of(fold.profile.fingerprint(), &fold.group).bytes()),
             aggregate: first.aggregate.times(number),
             min_unit: first.aggregate.clone(),
             gangs: Some(gangs.iter().map(|gang| gang.need.clone()).collect()),

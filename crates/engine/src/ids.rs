@@ -6,12 +6,11 @@ use bigfleet_types::MachineId;
 use rustc_hash::FxBuildHasher;
 
 use crate::ahead;
+use crate::index::Index;
 use crate::pools::Slot;
 
-mod index;
 mod order;
 
-use index::Index;
 use order::Order;
 
 /// Where a text lies in the buffer: its start and, in the low bits, its length.
@@ -73,7 +72,7 @@ impl Ids {
 
     /// The slot of a name.
     pub(crate) fn find(&self, id: &str) -> Option<Slot> {
-        self.index.find(hash(id), |slot| self.text(slot) == id)
+        self.index.find(hash(id), |slot| self.text(slot.into()) == id).map(Slot::from)
     }
 
     /// Prefetches the names of some slots that have one.
@@ -91,12 +90,12 @@ impl Ids {
         self.names.spans[slot.at()] = Span::new(self.names.texts.len(), id.len());
         self.names.texts.push_str(id);
         self.fresh.push(slot);
-        self.index.insert(hash(id), slot);
+        self.index.insert(hash(id), slot.into());
     }
 
     /// Takes the name off a slot.
     pub(crate) fn vacate(&mut self, slot: Slot) {
-        self.index.remove(hash(self.text(slot)), slot);
+        self.index.remove(hash(self.text(slot)), slot.into());
         self.garbage += self.text(slot).len();
         self.names.spans[slot.at()] = Span::VACANT;
         self.order.remove(slot);

@@ -4,11 +4,13 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::{ClusterId, NeedKey};
+use bigfleet_types::ClusterId;
 use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
 
+use crate::dictionary::{Dictionary, Strings};
 use crate::lanes::Dimensions;
+use crate::owner::{Owner, OwnerName, Stamp};
 
 pub(crate) type Map<K, V> = HashMap<K, V, FxBuildHasher>;
 pub(crate) type Set<K> = HashSet<K, FxBuildHasher>;
@@ -32,6 +34,18 @@ macro_rules! index {
                 self.0 as usize
             }
         }
+
+        impl From<u32> for $name {
+            fn from(number: u32) -> Self {
+                Self(number)
+            }
+        }
+
+        impl From<$name> for u32 {
+            fn from(ix: $name) -> Self {
+                ix.0
+            }
+        }
     )*};
 }
 pub(crate) use index;
@@ -41,7 +55,7 @@ index! {
     ClusterIx;
     /// A label key that some live requirement mentions.
     KeyIx;
-    /// A label value, instance type, zone, fingerprint or group.
+    /// A label value, instance type or zone.
     ValueIx;
     /// A fingerprint and group: what a machine is stamped for, or what a Need stamps.
     StampIx;
@@ -110,10 +124,7 @@ impl Interner {
 #[derive(Debug)]
 pub(crate) struct Texts {
     names: Vec<ClusterId>,
-    values: Vec<Arc<str>>,
-    /// The number of the first of `values`.
-    reserved: u32,
-    stamped: Vec<(ValueIx, ValueIx)>,
+    stamps: Strings,
 }
 
 impl Texts {
@@ -122,10 +133,8 @@ impl Texts {
     }
 
     /// Fingerprint and group.
-    pub(crate) fn stamp(&self, stamp: StampIx) -> Option<(&Arc<str>, &Arc<str>)> {
-        let (fingerprint, group) = self.stamped.get(stamp.at().checked_sub(1)?)?;
-        let text = |value: &ValueIx| self.values.get(value.0.checked_sub(self.reserved)? as usize);
-        Some((text(fingerprint)?, text(group)?))
+    pub(crate) fn stamp(&self, stamp: StampIx) -> Option<(&str, &str)> {
+        Stamp::split(self.stamps.get(stamp.at()))
     }
 }
 
@@ -135,14 +144,12 @@ impl Texts {
 pub(crate) struct Symbols {
     /// How often all was numbered anew before.
     pub(crate) numbering: u32,
-    clusters: Map<ClusterId, ClusterIx>,
+    clusters: Dictionary,
     names: Vec<ClusterId>,
     keys: Interner,
     key_texts: Vec<Arc<str>>,
     values: Interner,
-    stamps: Map<(ValueIx, ValueIx), StampIx>,
-    /// Fingerprint and group by [`StampIx`], but for the first.
-    stamped: Vec<(ValueIx, ValueIx)>,
+    stamps: Dictionary,
     /// By [`StampIx`]: it is or was that of some gang.
     of_gangs: Vec<bool>,
     hosts: Set<ValueIx>,
@@ -159,15 +166,16 @@ impl Default for Symbols {
     fn default() -> Self {
         let mut values = Interner::with_reserved(2);
         values.intern("");
+        let mut stamps = Dictionary::default();
+        stamps.intern(Stamp::default().bytes());
         Self {
             numbering: 0,
-            clusters: Map::default(),
+            clusters: Dictionary::default(),
             names: Vec::new(),
             keys: Interner::default(),
             key_texts: Vec::new(),
             values,
-            stamps: Map::default(),
-            stamped: Vec::new(),
+            stamps,
             of_gangs: Vec::new(),
             hosts: Set::default(),
             distinct_hosts: false,
@@ -179,18 +187,37 @@ impl Default for Symbols {
 }
 
 impl Symbols {
-    pub(crate) fn cluster(&mut self, id: &ClusterId) -> ClusterIx {
-        if let Some(ix) = self.clusters.get(id) {
-            return *ix;
+    pub(crate) fn owner(&mut self, name: &OwnerName<'_>) -> Owner {
+        Owner { cluster: self.cluster(name.cluster), stamp: self.stamp(name.stamp.bytes()) }
+    }
+
+    /// The same for some positions of two lists.
+    pub(crate) fn owners(
+        &mut self,
+        clusters: &Strings,
+        stamps: &Strings,
+        some: &[usize],
+    ) -> impl Iterator<Item = Owner> + use<> {
+        let (clusters, stamps) =
+            (self.clusters.intern_all(clusters, some), self.stamps.intern_all(stamps, some));
+        let new = (self.names.len()..self.clusters.len()).map(|at| self.clusters.texts().get(at));
+        self.names.extend(new.map(|name| ClusterId::trusted(String::from_utf8_lossy(name))));
+        clusters
+            .into_iter()
+            .zip(stamps)
+            .map(|(cluster, stamp)| Owner { cluster: cluster.into(), stamp: stamp.into() })
+    }
+
+    fn cluster(&mut self, id: &ClusterId) -> ClusterIx {
+        let ix = ClusterIx(self.clusters.intern(id.as_str().as_bytes()));
+        if ix.at() == self.names.len() {
+            self.names.push(id.clone());
         }
-        let ix = ClusterIx::new(self.names.len());
-        self.names.push(id.clone());
-        self.clusters.insert(id.clone(), ix);
         ix
     }
 
     pub(crate) fn known_cluster(&self, id: &ClusterId) -> Option<ClusterIx> {
-        self.clusters.get(id).copied()
+        self.clusters.find(id.as_str().as_bytes()).map(ClusterIx)
     }
 
     pub(crate) fn cluster_count(&self) -> usize {
@@ -241,18 +268,14 @@ impl Symbols {
         value.filter(|value| self.hosts.contains(value)).unwrap_or(ValueIx::OTHER_HOST)
     }
 
-    pub(crate) fn stamp(&mut self, fingerprint: &str, group: &str) -> StampIx {
-        let pair = (self.value(fingerprint), self.value(group));
-        let next = StampIx::new(self.stamped.len() + 1);
-        *self.stamps.entry(pair).or_insert_with(|| {
-            self.stamped.push(pair);
-            next
-        })
+    /// The number of the bytes of a [`Stamp`].
+    pub(crate) fn stamp(&mut self, bytes: &[u8]) -> StampIx {
+        StampIx(self.stamps.intern(bytes))
     }
 
     /// Notes the stamp of a gang.
     pub(crate) fn mention_gang(&mut self, stamp: StampIx) {
-        self.of_gangs.resize(self.stamped.len() + 1, false);
+        self.of_gangs.resize(self.stamps.len(), false);
         self.of_gangs[stamp.at()] = true;
     }
 
@@ -263,12 +286,7 @@ impl Symbols {
 
     /// A copy of the texts behind clusters and stamps.
     pub(crate) fn texts(&self) -> Texts {
-        Texts {
-            names: self.names.clone(),
-            values: self.values.texts.clone(),
-            reserved: self.values.reserved,
-            stamped: self.stamped.clone(),
-        }
+        Texts { names: self.names.clone(), stamps: self.stamps.texts().clone() }
     }
 
     pub(crate) fn name(&self, cluster: ClusterIx) -> &ClusterId {
@@ -276,31 +294,14 @@ impl Symbols {
     }
 
     /// Gives the numbers of what `old` numbers so.
-    pub(crate) fn renumbering(
-        &mut self,
-        old: &Self,
-    ) -> impl FnMut(ClusterIx, StampIx) -> (ClusterIx, StampIx) {
-        let (mut clusters, mut stamps) = (Map::default(), Map::default());
-        move |cluster, stamp| {
-            (
-                *clusters.entry(cluster).or_insert_with(|| self.cluster(old.name(cluster))),
-                *stamps.entry(stamp).or_insert_with(|| self.renumbered_stamp(stamp, old)),
-            )
+    pub(crate) fn renumbered(&mut self, Owner { cluster, stamp }: Owner, old: &Self) -> Owner {
+        Owner {
+            cluster: self.cluster(old.name(cluster)),
+            stamp: self.stamp(old.stamps.texts().get(stamp.at())),
         }
     }
 
-    fn renumbered_stamp(&mut self, stamp: StampIx, old: &Self) -> StampIx {
-        let pair = stamp.at().checked_sub(1).and_then(|at| old.stamped.get(at));
-        let texts = pair.and_then(|(f, g)| Some((old.value_text(*f)?, old.value_text(*g)?)));
-        texts.map_or(StampIx::NONE, |(fingerprint, group)| self.stamp(fingerprint, group))
-    }
-
-    /// Where a machine for this Need goes, and what it is stamped with there.
-    pub(crate) fn destination(&mut self, key: &NeedKey) -> (ClusterIx, StampIx) {
-        (self.cluster(&key.cluster), self.stamp(&key.fingerprint.to_string(), key.group.as_str()))
-    }
-
-    /// How many texts and pairs are kept, for the decision to start afresh.
+    /// How many texts are kept, for the decision to start afresh.
     pub(crate) fn size(&self) -> usize {
         self.values.len()
             + self.stamps.len()

@@ -15,17 +15,20 @@ mod content;
 mod cost;
 mod decision;
 mod demand;
+mod dictionary;
 mod engine;
 mod event;
 mod explain;
 mod fleet;
 mod fold;
 mod ids;
+mod index;
 mod intern;
 mod lanes;
 mod ledger;
 mod matching;
 mod observe;
+mod owner;
 mod pass;
 mod phase1;
 mod phase2;
@@ -50,7 +53,7 @@ pub use explain::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,
     Rule, Shape, Victim, Why,
 };
-pub use fleet::{Handle, Hint, Transition};
+pub use fleet::{Handle, Hint, Transitions};
 pub use fold::fold_key;
 pub use matching::matches;
 pub use observe::{Effort, Phase};

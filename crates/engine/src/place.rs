@@ -1,11 +1,11 @@
 //! Where a machine is, as far as any phase tells it apart from others of its class, and for whom.
 //!
-//! A place names no cluster and no Need, so there are few of them and their table is always at hand. The names are in the [`Owner`].
+//! A place names no cluster and no Need, so there are few of them and their table is always at hand. The names are in `owner.rs`.
 
 use bigfleet_types::{Machine, MachineState, NanoDollars, StampedPenalty};
 
 use crate::event::{Eligibility, Facts, Purpose};
-use crate::intern::{ClusterIx, Map, StampIx, index};
+use crate::intern::{Map, index};
 
 index! {
     /// A place.
@@ -122,18 +122,6 @@ pub(crate) enum Drain {
     Unknown,
 }
 
-/// The Need for which a machine is bound, created or drained.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Owner {
-    pub(crate) cluster: ClusterIx,
-    pub(crate) stamp: StampIx,
-}
-
-impl Owner {
-    /// That of all other machines.
-    pub(crate) const NOBODY: Self = Self { cluster: ClusterIx::NONE, stamp: StampIx::NONE };
-}
-
 impl Place {
     /// Where the phases find a machine; `None` when none has a use for it.
     pub(crate) fn of(machine: &Machine, facts: &Facts) -> Option<Self> {
@@ -165,8 +153,9 @@ impl Place {
         match self {
             Self::Bound(binding) => binding.creditable,
             Self::CreatingFor { creditable } => creditable,
-            Self::CreatingForAnyone => true,
-            Self::Idle | Self::Speculative | Self::Held | Self::Draining(_) => false,
+            Self::Idle | Self::Speculative | Self::Held | Self::CreatingForAnyone | Self::Draining(_) => {
+                false
+            }
         }
     }
 }

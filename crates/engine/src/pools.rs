@@ -10,7 +10,8 @@ use crate::changes::emptied;
 use crate::class::ClassIx;
 use crate::fleet::Record;
 use crate::intern::{Map, Set, index};
-use crate::place::{Owner, PlaceIx};
+use crate::owner::Owner;
+use crate::place::PlaceIx;
 use crate::sorted::merge_tail;
 
 index! {
@@ -64,14 +65,14 @@ impl Pool {
 pub(crate) struct Pools {
     all: Vec<Pool>,
     vacant: Vec<PoolIx>,
-    /// By class: its pools of Idle, Speculative and unowned machines, or [`PoolIx::NONE`], each with its first member.
-    free: Vec<[(PoolIx, Slot); 3]>,
+    /// For Idle, Speculative and unowned machines, by class: the pool, or [`PoolIx::NONE`], and its first member.
+    free: [Vec<(PoolIx, Slot)>; 3],
     /// Those of machines being created for nobody known, once settled.
     unowned: Set<PoolIx>,
     held: Map<(ClassIx, PlaceIx, Owner), PoolIx>,
     draining: Map<(ClassIx, PlaceIx, Owner), PoolIx>,
     /// Those of the draining ones that have an owner, once settled.
-    owned: BTreeSet<(Owner, PoolIx)>,
+    draining_for: BTreeSet<(Owner, PoolIx)>,
     /// Who came or went since the last settling. Perhaps repeatedly.
     moved: Vec<(PoolIx, Slot)>,
 }
@@ -98,7 +99,7 @@ impl Pools {
 
     /// The same with its first member, once settled.
     pub(crate) fn first(&self, class: ClassIx, place: PlaceIx) -> Option<(PoolIx, Slot)> {
-        Some(self.free.get(class.at())?[tier(place)?]).filter(|(ix, _)| *ix != PoolIx::NONE)
+        Some(*self.free[tier(place)?].get(class.at())?).filter(|(ix, _)| *ix != PoolIx::NONE)
     }
 
     /// The pools that drain for a preemption, or for a reason that nobody knows, in no particular order.
@@ -108,7 +109,7 @@ impl Pools {
 
     /// Those that drain for one Need.
     pub(crate) fn draining_for(&self, owner: Owner) -> impl Iterator<Item = PoolIx> {
-        self.owned.range((owner, PoolIx(0))..(owner, PoolIx::NONE)).map(|(_, ix)| *ix)
+        self.draining_for.range((owner, PoolIx(0))..(owner, PoolIx::NONE)).map(|(_, ix)| *ix)
     }
 
     /// The pools of machines being created for nobody known, in no particular order.
@@ -127,12 +128,13 @@ impl Pools {
 
     /// The pool for machines of a class, place and owner, which may be a new one.
     fn open(&mut self, class: ClassIx, place: PlaceIx, owner: Owner) -> PoolIx {
-        if class.at() >= self.free.len() {
-            self.free.resize(class.at() + 1, [(PoolIx::NONE, Slot::NONE); 3]);
-        }
         let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
         let ix = match tier(place) {
-            Some(tier) => &mut self.free[class.at()][tier].0,
+            Some(tier) => {
+                let free = &mut self.free[tier];
+                free.resize(free.len().max(class.at() + 1), (PoolIx::NONE, Slot::NONE));
+                &mut free[class.at()].0
+            }
             None => others.entry((class, place, owner)).or_insert(PoolIx::NONE),
         };
         if *ix == PoolIx::NONE {
@@ -150,10 +152,10 @@ impl Pools {
         let Pool { class, place, owner, .. } = self.all[ix.at()];
         let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
         match tier(place) {
-            Some(tier) => self.free[class.at()][tier].0 = PoolIx::NONE,
+            Some(tier) => self.free[tier][class.at()].0 = PoolIx::NONE,
             None => drop(others.remove(&(class, place, owner))),
         }
-        self.owned.remove(&(owner, ix));
+        self.draining_for.remove(&(owner, ix));
         self.unowned.remove(&ix);
         self.vacant.push(ix);
     }
@@ -169,7 +171,8 @@ impl Pools {
         for some in moved.chunks_mut(ahead::MANY) {
             some.iter().for_each(|(_, slot)| ahead::fetch(&records[slot.at()]));
             some.iter()
-                .filter_map(|(_, slot)| self.free.get(records[slot.at()].class.at()))
+                .map(|(_, slot)| &records[slot.at()])
+                .filter_map(|record| self.free[tier(record.place)?].get(record.class.at()))
                 .for_each(ahead::fetch);
             for (ix, slot) in some.iter_mut().filter(|(ix, _)| *ix == PoolIx::NONE) {
                 let record = &mut records[slot.at()];
@@ -208,8 +211,10 @@ impl Pools {
                 }
                 match (members.first(), tier(*place)) {
                     (None, _) => self.close(ix),
-                    (Some(first), Some(tier)) => self.free[class.at()][tier].1 = *first,
-                    (Some(_), None) => self.owned.extend((*owner != Owner::NOBODY).then_some((*owner, ix))),
+                    (Some(first), Some(tier)) => self.free[tier][class.at()].1 = *first,
+                    (Some(_), None) => {
+                        self.draining_for.extend((*owner != Owner::NOBODY).then_some((*owner, ix)))
+                    }
                 }
                 settled(ix);
             }

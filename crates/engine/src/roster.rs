@@ -18,7 +18,8 @@ use crate::changes::emptied;
 use crate::class::{ClassIx, Classes};
 use crate::fleet::Record;
 use crate::intern::{ClusterIx, StampIx};
-use crate::place::{Owner, Places};
+use crate::owner::Owner;
+use crate::place::Places;
 use crate::pools::Slot;
 use crate::sorted::merge_tail;
 use crate::turn::Turn;
@@ -183,9 +184,9 @@ impl Rosters {
             self.count(cluster, &member, Some(member.claim.get()), shifted);
         }
         let stayed = members.len();
-        if stayed == 0 {
-            // With room for the first purchases.
-            members.reserve_exact(moved.len() + moved.len() / 2);
+        if members.capacity() < stayed + moved.len() {
+            // With room for the next purchases. Twice as much would be fresh memory for thousands of clusters in one decision.
+            members.reserve_exact(moved.len() + (stayed + moved.len()) / 4);
         }
         for (owner, slot) in moved {
             let record = &from.records[slot.at()];

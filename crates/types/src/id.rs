@@ -148,13 +148,9 @@ impl Fingerprint {
         Some(Self(bytes))
     }
 
-    /// Whether `text` is what this prints as.
+    /// What this prints as: 32 lower-case hex digits in ASCII.
     #[must_use]
-    pub fn is_written(self, text: &str) -> bool {
-        text.as_bytes() == self.digits()
-    }
-
-    fn digits(self) -> [u8; 32] {
+    pub fn digits(self) -> [u8; 32] {
         const DIGITS: &[u8; 16] = b"0123456789abcdef";
         let mut text = [0; 32];
         for (pair, byte) in text.chunks_exact_mut(2).zip(self.0) {

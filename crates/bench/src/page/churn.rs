@@ -117,10 +117,9 @@ fn seconds(rows: &[Row]) -> String {
 }
 
 fn transitions(rows: &[Row]) -> String {
-    let mut text =
-        "| Fleet | 10,000 machines become | Taking it, ms (target) | Making and dropping the transitions \
+    let mut text = "| Fleet | 10,000 machines become | Taking it, ms (target) | Making the transitions \
         | Settling, in the next decision |\n|---|---|---|---|---|\n"
-            .to_owned();
+        .to_owned();
     for row in rows {
         let profile = row.workload.trim_start_matches(CHURN);
         for Edge { name, make_ms, apply_ms, settle_ms } in &row.transitions {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::{
-    Action, ActionKind, Eligibility, Engine, Event, Facts, Policy, PreemptedFor, Purpose, Transition,
+    Action, ActionKind, Eligibility, Engine, Event, Facts, Policy, PreemptedFor, Purpose, Transitions,
     fold_key,
 };
 use bigfleet_types::{
@@ -258,7 +258,9 @@ impl Pair {
         // The one that remembers hears of transitions, as that of a shard does.
         if let Some(handle) = self.remembers.handle(&machine.id).filter(|_| is_same_kind) {
             let cause = self.causes.get(&machine.id);
-            self.remembers.apply_transitions(&[Transition::new(handle, &machine, &facts, cause)]);
+            let mut one = Transitions::default();
+            one.push(handle, &machine, &facts, cause);
+            self.remembers.apply_transitions(&one);
             self.afresh.apply(Event::Machine { machine, facts });
         } else {
             self.apply(Event::Machine { machine, facts });

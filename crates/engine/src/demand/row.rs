@@ -9,7 +9,7 @@ use bigfleet_types::{Need, NeedKey, Precedence, UnixNanos};
 use crate::intern::{ClusterIx, StampIx, Symbols};
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;
-use crate::place::Owner;
+use crate::owner::Owner;
 
 /// One Need with everything that the phases ask of it, in numbers.
 #[derive(Debug)]

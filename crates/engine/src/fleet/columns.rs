@@ -9,7 +9,8 @@ use crate::content::{Mark, Marks};
 use crate::event::{Facts, PreemptedFor, Purpose};
 use crate::ids::Names;
 use crate::intern::{StampIx, Texts};
-use crate::place::{Binding, Drain, Owner, Place};
+use crate::owner::Owner;
+use crate::place::{Binding, Drain, Place};
 use crate::pools::Slot;
 use crate::shape::{Shape, ShapeIx};
 
@@ -124,8 +125,8 @@ fn attribution(binding: &Binding, stamp: StampIx, texts: &Texts) -> Attribution 
         priority: Some(binding.priority),
         interruption: Some(binding.interruption),
         reclamation: Some(binding.reclamation),
-        fingerprint: fingerprint.cloned(),
-        group: group.cloned(),
+        fingerprint: fingerprint.map(Arc::from),
+        group: group.map(Arc::from),
     }
 }
 

@@ -4,7 +4,8 @@ use bigfleet_types::{MachineState, UnixNanos};
 
 use crate::class::ClassIx;
 use crate::event::Eligibility;
-use crate::place::{Owner, PlaceIx};
+use crate::owner::Owner;
+use crate::place::PlaceIx;
 use crate::pools::PoolIx;
 
 /// No point in time: not Idle, not excess.

@@ -1,19 +1,19 @@
 //! Transitions: a known machine is elsewhere, and of the kind that it was. Neither its name is looked up nor its labels read.
 
-use std::sync::Arc;
+use std::fmt;
 
 use bigfleet_types::{Machine, MachineId};
+use smallvec::SmallVec;
 
 use super::Fleet;
 use super::whereabouts::Whereabouts;
 use crate::ahead;
 use crate::decision::Action;
+use crate::dictionary::{AT_ONCE, Strings};
 use crate::event::Facts;
 use crate::intern::Symbols;
+use crate::owner::{Owner, OwnerName};
 use crate::pools::Slot;
-
-/// For how many transitions records, and then supplies, are asked for at once. All of it stays in the first cache.
-const AT_ONCE: usize = 64;
 
 /// Stands for a machine in the engine that gave it out ([`crate::Engine::handle`]), and means nothing to any other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,22 +22,94 @@ pub struct Handle {
     generation: u16,
 }
 
-/// What [`crate::Event::Machine`] says, for [`crate::Engine::apply_transitions`], which takes a fraction of the time.
+/// The engine's own numbers for the [`Action::need_key`] beside it, which spare [`Transitions`] the look-up of its texts.
+/// They mean nothing to another engine and are no part of a decision: all hints are equal and print alike. The default is none.
+#[derive(Clone, Copy, Default)]
+pub struct Hint(Option<(u32, Owner)>);
+
+impl Hint {
+    pub(crate) fn new(owner: Owner, symbols: &Symbols) -> Self {
+        Self(Some((symbols.numbering, owner)))
+    }
+
+    /// Whom it names, unless all was numbered anew since.
+    fn owner(self, symbols: &Symbols) -> Option<Owner> {
+        self.0.filter(|(numbering, _)| *numbering == symbols.numbering).map(|(_, owner)| owner)
+    }
+}
+
+impl PartialEq for Hint {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Hint {}
+
+impl fmt::Debug for Hint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Hint").finish_non_exhaustive()
+    }
+}
+
+/// What some [`crate::Event::Machine`] say, in order, for [`crate::Engine::apply_transitions`], which takes a fraction of the time.
+#[derive(Debug, Clone, Default)]
+pub struct Transitions {
+    all: Vec<Transition>,
+    /// By position: the texts of the owner, copied while they were at hand. They are read only where no hint holds.
+    clusters: Strings,
+    stamps: Strings,
+}
+
 #[derive(Debug, Clone)]
-pub struct Transition {
+struct Transition {
     machine: Handle,
     to: Whereabouts,
+    /// `None`: the machine is for nobody.
+    owner: Option<Hint>,
 }
 
 impl Transition {
+    /// `None`: it has to be looked up.
+    fn owner(&self, symbols: &Symbols) -> Option<Owner> {
+        self.owner.map_or(Some(Owner::NOBODY), |hint| hint.owner(symbols))
+    }
+}
+
+impl Transitions {
     /// The machine of a handle has this record and these facts now. The record has to be [of the same kind](Machine::is_same_kind)
     /// as the one before: only its state, cluster and stamps are read.
     ///
     /// `cause`: the action of the same engine that is being carried out on the machine, if any. It only saves time: where the record
     /// names another Need than the action, the record holds.
+    pub fn push(&mut self, handle: Handle, machine: &Machine, facts: &Facts, cause: Option<&Action>) {
+        let to = Whereabouts::of(machine, facts);
+        let name = to.owner(machine, facts);
+        self.clusters.push(name.as_ref().map_or(&[], |name| name.cluster.as_str().as_bytes()));
+        self.stamps.push(name.as_ref().map_or(&[], |name| name.stamp.bytes()));
+        let is_obeyed = |action: &&Action| action.need_key.as_ref().map(OwnerName::of_need) == name;
+        let owner =
+            name.is_some().then(|| cause.filter(is_obeyed).map(|action| action.hint).unwrap_or_default());
+        self.all.push(Transition { machine: handle, to, owner });
+    }
+
+    /// How many there are.
     #[must_use]
-    pub fn new(handle: Handle, machine: &Arc<Machine>, facts: &Facts, cause: Option<&Action>) -> Self {
-        Self { machine: handle, to: Whereabouts::of(machine, facts, cause) }
+    pub fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    /// Whether there are none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Forgets all of them, and keeps the room for the next ones.
+    pub fn clear(&mut self) {
+        self.all.clear();
+        self.clusters.clear();
+        self.stamps.clear();
     }
 }
 
@@ -47,16 +119,60 @@ impl Fleet {
     }
 
     /// Takes transitions in order.
-    pub(crate) fn take(&mut self, transitions: &[Transition], symbols: &mut Symbols) {
-        for some in transitions.chunks(AT_ONCE) {
+    pub(crate) fn take(
+        &mut self,
+        Transitions { all, clusters, stamps }: &Transitions,
+        symbols: &mut Symbols,
+    ) {
+        for (start, some) in (0..).step_by(AT_ONCE).zip(all.chunks(AT_ONCE)) {
             let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
             records.clone().for_each(ahead::fetch);
+            let unknown: SmallVec<[usize; AT_ONCE]> =
+                (start..start + some.len()).filter(|at| all[*at].owner(symbols).is_none()).collect();
+            let mut looked_up = symbols.owners(clusters, stamps, &unknown);
             records.for_each(|record| self.classes.fetch_supply(record.class));
-            for Transition { machine: Handle { slot, generation }, to } in some {
-                if self.records.get(slot.at()).is_some_and(|record| record.generation == *generation) {
-                    self.relocate(*slot, to, symbols);
+            for transition @ Transition { machine: Handle { slot, generation }, to, .. } in some {
+                if let Some(owner) = transition.owner(symbols).or_else(|| looked_up.next())
+                    && self.records.get(slot.at()).is_some_and(|record| record.generation == *generation)
+                {
+                    self.relocate(*slot, to, owner);
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bigfleet_types::{ClusterId, Fingerprint, Group, MachineState, NeedKey};
+
+    use super::*;
+    use crate::ActionKind;
+
+    #[test]
+    fn a_transition_that_obeys_its_cause_needs_no_look_up_until_all_is_numbered_anew() {
+        let key = NeedKey {
+            cluster: ClusterId::trusted("a"),
+            fingerprint: Fingerprint([7; 16]),
+            group: Group::new("g"),
+        };
+        let (mut symbols, mut transitions) = (Symbols::default(), Transitions::default());
+        let owner = symbols.owner(&OwnerName::of_need(&key));
+        let machine = Machine::new(MachineId::trusted("m"), MachineState::Creating);
+        let cause = Action {
+            kind: ActionKind::Provision,
+            machine: machine.id.clone(),
+            cluster: None,
+            need: None,
+            need_key: Some(key.clone()),
+            hint: Hint::new(owner, &symbols),
+            grace: std::time::Duration::ZERO,
+            preemptor_priority: 0,
+        };
+        let facts = Facts { created_for: Some(key), ..Facts::default() };
+        transitions.push(Handle { slot: Slot::new(0), generation: 0 }, &machine, &facts, Some(&cause));
+        assert_eq!(transitions.all[0].owner(&symbols), Some(owner));
+        symbols.numbering += 1;
+        assert_eq!(transitions.all[0].owner(&symbols), None);
     }
 }

@@ -32,20 +32,7 @@ impl Within {
 pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, remaining: &mut Lanes, within: Within) -> Vec<Slot> {
     let mut taken = Vec::new();
     let missing = remaining.clone();
-    let visit = |pass: &mut Pass<'_>, slot: Slot, pool: PoolIx| {
-        if remaining.is_zero() {
-            return Step::Stop;
-        }
-        let capacity = pass.fleet.classes.capacity(pass.fleet.class_of(pool));
-        let worth = row.worth(capacity);
-        if !capacity.covers(&row.min_unit) || !worth.reduces(remaining) {
-            return Step::SkipPool;
-        }
-        remaining.subtract(&worth);
-        pass.claim_in(slot, pool);
-        taken.push(slot);
-        Step::Claimed
-    };
+    let visit = fill(row, remaining, &mut taken);
     if let Some(domain) = within.domain {
         let (sight, terrain) = terrain::borrow(pass, Wish::of(row), domain.key);
         let inside = terrain.candidates(pass, row, domain.value, within.tiers());
@@ -63,6 +50,28 @@ pub(super) fn acquire(pass: &mut Pass<'_>, row: &Row, remaining: &mut Lanes, wit
         }
     }
     taken
+}
+
+/// A visitor that claims machines which cover the floor of a row and lessen what is `remaining`, and adds them to `taken`.
+pub(super) fn fill(
+    row: &Row,
+    remaining: &mut Lanes,
+    taken: &mut Vec<Slot>,
+) -> impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Step {
+    move |pass, slot, pool| {
+        if remaining.is_zero() {
+            return Step::Stop;
+        }
+        let capacity = pass.fleet.classes.capacity(pass.fleet.class_of(pool));
+        let worth = row.worth(capacity);
+        if !capacity.covers(&row.min_unit) || !worth.reduces(remaining) {
+            return Step::SkipPool;
+        }
+        remaining.subtract(&worth);
+        pass.claim_in(slot, pool);
+        taken.push(slot);
+        Step::Claimed
+    }
 }
 
 /// All free pools that match, in the order of acquisition.

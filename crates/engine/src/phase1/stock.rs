@@ -24,8 +24,8 @@ pub(super) struct Stock<'a> {
     cluster: Option<ClusterIx>,
     shelves: Map<ProfileIx, Shelf<'a>>,
     listed: Vec<&'a Member>,
-    /// Room for sorting: whether the stamp names a Need of today, and the rank.
-    keyed: Vec<(bool, u32, &'a Member)>,
+    /// Room for sorting: whether the stamp names a Need of today.
+    keyed: Vec<(bool, &'a Member)>,
     /// How often a single machine was looked at.
     pub(super) looked_at: usize,
 }
@@ -69,25 +69,35 @@ impl<'a> Shelf<'a> {
     fn list(
         view: &View<'a, '_>,
         floor: Option<&'a Lanes>,
-        keyed: &mut Vec<(bool, u32, &'a Member)>,
+        keyed: &mut Vec<(bool, &'a Member)>,
         listed: &mut Vec<&'a Member>,
     ) -> Self {
         let (rosters, is_open) = (&view.fleet.rosters, view.book.open_to(view.turn));
-        for member in rosters.of(view.row.cluster) {
-            if is_open(member) && has(view.matches, member.class) {
-                let terms = rosters.terms(member);
-                if terms.creditable
-                    && !terms.creating
-                    && floor.is_none_or(|floor| view.fleet.capacity_of(member).covers(floor))
-                {
-                    let same = keyed.last().filter(|(.., last)| last.stamp == member.stamp);
-                    let is_named =
-                        same.map_or_else(|| view.book.names(member.stamp), |(is_named, ..)| *is_named);
-                    keyed.push((is_named, view.fleet.rank(member.slot), member));
-                }
+        // Few match, so that is asked first.
+        let matches = view.matches;
+        for member in
+            rosters.of(view.row.cluster).iter().filter(|member| has(matches, member.class) && is_open(member))
+        {
+            let terms = rosters.terms(member);
+            if terms.creditable
+                && !terms.creating
+                && floor.is_none_or(|floor| view.fleet.capacity_of(member).covers(floor))
+            {
+                let same = keyed.last().filter(|(_, last)| last.stamp == member.stamp);
+                let is_named = same.map_or_else(|| view.book.names(member.stamp), |(is_named, _)| *is_named);
+                view.fleet.fetch_rank(member.slot);
+                keyed.push((is_named, member));
             }
         }
-        keyed.sort_by_key(|(is_named, rank, member)| (*is_named, &rosters.terms(member).keep, *rank));
+        keyed.sort_by(|(a_is_named, a), (b_is_named, b)| {
+            let key = |member: &Member| (&rosters.terms(member).keep, view.fleet.rank(member.slot));
+            // A line is in keep order already.
+            if a.stamp == b.stamp {
+                std::ptr::from_ref(*a).cmp(&std::ptr::from_ref(*b))
+            } else {
+                a_is_named.cmp(b_is_named).then_with(|| key(a).cmp(&key(b)))
+            }
+        });
         let orphans = listed.len()..listed.len() + keyed.partition_point(|(is_named, ..)| !is_named);
         listed.extend(keyed.drain(..).map(|(.., member)| member));
         Self { floor, siblings: orphans.end..listed.len(), orphans }

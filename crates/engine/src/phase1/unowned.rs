@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use super::Choice;
+use super::acquire::fill;
 use super::agenda::Lack;
 use super::queue::{Order, Queue};
 use super::terrain::{self, Wish};
@@ -26,17 +27,7 @@ pub(super) fn count_on(
     let (mut missing, before) = (lack.amounts.clone(), credited.len());
     if pass.fleet.pools.has_unowned() && lack.is_any() && choice.is_none_or(|choice| choice.domain.is_some())
     {
-        walk(pass, row, choice.and_then(|choice| choice.domain), |slot, worth| {
-            if missing.is_zero() {
-                return Step::Stop;
-            }
-            if !worth.reduces(&missing) {
-                return Step::SkipPool;
-            }
-            missing.subtract(worth);
-            credited.push(slot);
-            Step::Claimed
-        });
+        walk(pass, row, choice.and_then(|choice| choice.domain), fill(row, &mut missing, credited));
         if lack.floor
             && credited.len() == before
             && let Some(slot) = first(pass, row, |_| true)
@@ -54,26 +45,23 @@ pub(super) fn count_on(
 /// The first that is left for a plain row, and of a worth that `suits`.
 pub(super) fn first(pass: &mut Pass<'_>, row: &Row, suits: impl Fn(&Lanes) -> bool) -> Option<Slot> {
     let mut found = None;
-    walk(pass, row, None, |slot, worth| {
-        found = suits(worth).then_some(slot);
+    walk(pass, row, None, |pass, slot, _| {
+        let capacity = pass.fleet.capacity(slot);
+        found = (capacity.covers(&row.min_unit) && suits(&row.worth(capacity))).then_some(slot);
         found.map_or(Step::SkipPool, |_| Step::Stop)
     });
     found
 }
 
-/// Shows those that match a row and cover its floor, each with its worth, and claims what the visitor says.
-fn walk(pass: &mut Pass<'_>, row: &Row, domain: Option<Domain>, mut visit: impl FnMut(Slot, &Lanes) -> Step) {
+/// Shows those that match a row to a visitor.
+fn walk(
+    pass: &mut Pass<'_>,
+    row: &Row,
+    domain: Option<Domain>,
+    visit: impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Step,
+) {
     let fleet = pass.fleet;
     let price = |class| fleet.classes.get(class).price;
-    let visit = |pass: &mut Pass<'_>, slot: Slot, pool: PoolIx| {
-        let capacity = fleet.classes.capacity(fleet.class_of(pool));
-        let step =
-            if capacity.covers(&row.min_unit) { visit(slot, &row.worth(capacity)) } else { Step::SkipPool };
-        if step == Step::Claimed {
-            pass.claim_in(slot, pool);
-        }
-        step
-    };
     if let Some(domain) = domain {
         let (sight, terrain) = terrain::borrow(pass, Wish::of(row), domain.key);
         let classes = terrain.classes(domain.value).iter();

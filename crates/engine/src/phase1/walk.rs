@@ -157,9 +157,10 @@ impl<'a> Walker<'a, '_> {
         let Now { row, seat, turn, .. } = now;
         let offers = gang::claims_on(&now.view(self.pass, book), &mut self.stock, key);
         let mut served = gang::served_in(self.pass.symbols, &offers, row, key);
+        let mut chosen = None;
         if served.is_some_and(|domain| !gang::is_at_home(&offers, row, domain)) && self.minds_unowned(now)? {
-            let chosen = gang::choose(self.pass, offers.clone(), row, key).domain;
-            served = chosen.filter(|domain| gang::is_served(&offers, row, *domain));
+            let choice = chosen.insert(gang::choose(self.pass, offers.clone(), row, key));
+            served = choice.domain.filter(|domain| gang::is_served(&offers, row, *domain));
         }
         let choice = if let Some(domain) = served {
             let ix = book.briefs[seat.at as usize].ix;
@@ -168,7 +169,7 @@ impl<'a> Walker<'a, '_> {
             Choice { domain: Some(domain), satisfiable: true, candidates: Best::new() }
         } else if now.is_in_order {
             self.listeners.remove(seat);
-            gang::choose(self.pass, offers, row, key)
+            chosen.unwrap_or_else(|| gang::choose(self.pass, offers, row, key))
         } else {
             return Err(Waits);
         };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::{Engine, Event, Policy, Transition, Verdict, Verdicts, fold_key};
+use bigfleet_engine::{Engine, Event, Policy, Transitions, Verdict, Verdicts, fold_key};
 use bigfleet_types::{MachineState, Need, Operator, keys};
 use proptest::prelude::*;
 
@@ -217,10 +217,11 @@ fn own_machines_that_a_row_of_the_same_key_gives_back_are_credited() {
 fn a_handle_stands_for_its_machine_and_for_no_later_one() {
     let (stays, goes) = (gpu("stays"), gpu("goes"));
     let mut engine = engine(Policy::default(), &[stays.clone(), goes.clone()], &[]);
-    let given_back = [stays, goes.clone()].map(|m| {
+    let mut given_back = Transitions::default();
+    for m in [&stays, &goes] {
         let handle = engine.handle(&m.machine.id).unwrap();
-        Transition::new(handle, &Arc::new(m.clone().speculative().machine), &m.facts, None)
-    });
+        given_back.push(handle, &m.clone().speculative().machine, &m.facts, None);
+    }
     engine.apply(Event::Removed(goes.machine.id.clone()));
     assert_eq!(engine.handle(&goes.machine.id), None);
     engine.decide(secs(0));
@@ -228,6 +229,37 @@ fn a_handle_stands_for_its_machine_and_for_no_later_one() {
     engine.apply(demand("a", &[gpu_need(0, 3).requires("new", Operator::DoesNotExist, &[])]));
     engine.apply_transitions(&given_back);
     assert_eq!(lines(&engine.decide(secs(1))), ["Bootstrap later a", "Provision stays a"]);
+}
+
+/// Hundreds at once: with and without an owner, of clusters and Needs that nobody knew, and of machines that are gone.
+#[test]
+fn many_transitions_at_once_say_what_their_records_say() {
+    let fleet: Vec<_> = (0..300).map(|at| gpu(&format!("m{at}"))).collect();
+    let [mut by_handle, mut by_record] = [(); 2].map(|()| engine(Policy::default(), &fleet, &[]));
+    let mut all = Transitions::default();
+    for round in 0..2 {
+        for (at, m) in (round..).zip(&fleet) {
+            let Some(handle) = by_handle.handle(&m.machine.id) else { continue };
+            let bound = m.clone().configured(&format!("c{}", at % 97));
+            let m = match at % 3 {
+                0 => m.clone().speculative(),
+                1 => bound,
+                _ => bound
+                    .of(&gpu_need(at % 5, 1).group(&"g".repeat(usize::try_from(at % 120).unwrap())).build()),
+            };
+            all.push(handle, &m.machine, &m.facts, None);
+            by_record.apply(m.event());
+            if at % 7 == 0 {
+                by_handle.apply(Event::Removed(m.machine.id.clone()));
+                by_record.apply(Event::Removed(m.machine.id));
+            }
+        }
+        assert!(all.len() > 250 && !all.is_empty());
+        by_handle.apply_transitions(&all);
+        all.clear();
+        assert!(all.is_empty());
+        assert!(by_handle.content().machines().eq(by_record.content().machines()), "round {round}");
+    }
 }
 
 /// The action that a transition names only saves time, whatever became of the machine and of the engine's numbers since.
@@ -258,11 +290,12 @@ fn the_record_of_a_transition_holds_and_not_its_cause() {
             );
             let action = engine.decide(secs(0)).actions[0].clone();
             let handle = engine.handle(&action.machine).unwrap();
-            let transition = Transition::new(handle, &Arc::new(m.machine.clone()), &m.facts, Some(&action));
+            let mut one = Transitions::default();
+            one.push(handle, &m.machine, &m.facts, Some(&action));
             if is_numbered_anew {
                 engine.apply(demand("a", std::slice::from_ref(&key)));
             }
-            engine.apply_transitions(&[transition]);
+            engine.apply_transitions(&one);
             let known: Vec<_> = engine.content().machines().collect();
             engine.apply(m.event());
             assert_eq!(known, engine.content().machines().collect::<Vec<_>>(), "{at}, {is_numbered_anew}");

@@ -1,7 +1,7 @@
 //! The way to the engine. Transitions of machines wait here, for it takes many at once in less time; nobody gets at it without
 //! their being taken first.
 
-use bigfleet_engine::{Engine, Policy, Transition};
+use bigfleet_engine::{Engine, Policy, Transitions};
 
 /// So many transitions wait at most.
 const BATCH: usize = 1024;
@@ -10,19 +10,20 @@ const BATCH: usize = 1024;
 #[derive(Debug)]
 pub(super) struct Feed {
     engine: Engine,
-    waiting: Vec<Transition>,
+    waiting: Transitions,
 }
 
 impl Feed {
     pub(super) fn new(policy: Policy) -> Self {
-        Self { engine: Engine::new(policy), waiting: Vec::new() }
+        Self { engine: Engine::new(policy), waiting: Transitions::default() }
     }
 
-    pub(super) fn push(&mut self, transition: Transition) {
-        self.waiting.push(transition);
-        if self.waiting.len() == BATCH {
+    /// Those that wait, with room for one more.
+    pub(super) fn transitions(&mut self) -> &mut Transitions {
+        if self.waiting.len() >= BATCH {
             self.flush();
         }
+        &mut self.waiting
     }
 
     /// The engine, which has heard all.

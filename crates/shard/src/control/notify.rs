@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::{Eligibility, Event, Facts, Transition};
+use bigfleet_engine::{Eligibility, Event, Facts};
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage, shard_message::Payload};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos, keys};
 
@@ -98,7 +98,8 @@ impl Control {
         };
         if let Some(handle) = record.handle.filter(|_| before.is_some_and(is_same_kind)) {
             let cause = record.flight.as_ref().and_then(|flight| Some(&flight.work.as_ref()?.action));
-            return self.feed.push(Transition::new(handle, &record.machine, &self.facts(now, record), cause));
+            let facts = self.facts(now, record);
+            return self.feed.transitions().push(handle, &record.machine, &facts, cause);
         }
         let event = self.as_event(now, record);
         let engine = self.feed.engine();

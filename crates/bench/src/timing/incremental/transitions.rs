@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use bigfleet_engine::{
-    Action, ActionKind, Decisions, Facts, Handle, Phase, PreemptedFor, Purpose, Transition,
+    Action, ActionKind, Decisions, Facts, Handle, Phase, PreemptedFor, Purpose, Transitions,
 };
 use bigfleet_types::{Attribution, Machine, MachineState, UnixNanos};
 use serde::Serialize;
@@ -27,7 +27,7 @@ pub struct Edge {
     pub name: &'static str,
     /// The fewest of them that were taken at once. Times are scaled to 10,000.
     pub number: usize,
-    /// Making them of records and dropping them, which is the caller's part.
+    /// Making them of records, which is the caller's part.
     pub make_ms: f64,
     /// Taking them.
     pub apply_ms: f64,
@@ -58,7 +58,7 @@ impl Step {
     ];
 
     /// What a machine is after it.
-    fn of(self, Mover { machine, cause, .. }: &Mover<'_>, now: UnixNanos) -> (Arc<Machine>, Facts) {
+    fn of(self, Mover { machine, cause, .. }: &Mover<'_>, now: UnixNanos) -> (Machine, Facts) {
         let (mut machine, mut facts) = (Machine::clone(machine), Facts::default());
         let key = cause.and_then(|action| action.need_key.clone());
         if let Some(Action { cluster, need: Some(need), .. }) = cause.filter(|_| self != Self::Create) {
@@ -84,7 +84,7 @@ impl Step {
                 MachineState::Idle
             }
         };
-        (Arc::new(machine), facts)
+        (machine, facts)
     }
 }
 
@@ -170,26 +170,20 @@ impl World {
 
     /// Some machines take a step. Gives the decision after it.
     fn step(&mut self, step: Step, movers: &[Mover<'_>], samples: &mut Vec<Sample>) -> Decisions {
-        let (mut transitions, mut make) = (Vec::with_capacity(movers.len()), Duration::ZERO);
-        // A transition may share its record, and is not the last to let go of it.
-        let mut kept = Vec::new();
+        let (mut transitions, mut make) = (Transitions::default(), Duration::ZERO);
         // Few at a time, for a shard makes each of a record that it has just written.
         for movers in movers.chunks(32) {
             let records: Vec<_> = movers.iter().map(|mover| (mover, step.of(mover, self.now))).collect();
             let start = Instant::now();
-            transitions.extend(
-                records.iter().map(|(mover, (machine, facts))| {
-                    Transition::new(mover.handle, machine, facts, mover.cause)
-                }),
-            );
+            for (mover, (machine, facts)) in &records {
+                transitions.push(mover.handle, machine, facts, mover.cause);
+            }
             make += start.elapsed();
-            kept.push(records);
         }
         let start = Instant::now();
         self.engine.apply_transitions(&transitions);
         let apply = start.elapsed();
-        drop(transitions);
-        make += start.elapsed().saturating_sub(apply);
+
         let mut phases = BTreeMap::new();
         let (_, decisions) = self.decide(&mut phases);
         let settle = phases.remove(Phase::Settle.name()).unwrap_or_default();

@@ -2,10 +2,9 @@
 //! out. After every step the engine, which hears of it as that of a shard does, answers as the oracle.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bigfleet_engine::{
-    Action, ActionKind, Engine, Event, Facts, Handle, PreemptedFor, Purpose, Transition, fold_key,
+    Action, ActionKind, Engine, Event, Facts, Handle, PreemptedFor, Purpose, Transitions, fold_key,
 };
 use bigfleet_oracle::World;
 use bigfleet_types::{Attribution, MachineId, MachineState, Need, Operator, WhenUnsatisfiable, keys};
@@ -57,8 +56,8 @@ fn live(bytes: &mut Bytes<'_>) {
         assert_eq!(answer(&decided), comparable(&expected), "step {step}: engine (left) and oracle");
 
         let most = if step == 0 { usize::MAX } else { bytes.pick(&[0, 2, 8, 100]) };
-        let done: Vec<_> =
-            decided.actions.iter().take(most).map(|action| life.carry_out(bytes, action)).collect();
+        let mut done = Transitions::default();
+        decided.actions.iter().take(most).for_each(|action| life.carry_out(bytes, action, &mut done));
         life.engine.apply_transitions(&done);
         (0..bytes.pick(&[0, 1, 1, 2, 5])).for_each(|_| life.change(bytes));
     }
@@ -104,7 +103,7 @@ impl Life {
         self.want(name, rows);
     }
 
-    fn carry_out(&mut self, bytes: &mut Bytes<'_>, action: &Action) -> Transition {
+    fn carry_out(&mut self, bytes: &mut Bytes<'_>, action: &Action, done: &mut Transitions) {
         let (handle, M { machine, facts }) = self.machines.get_mut(&action.machine).unwrap();
         (machine.cluster, machine.attribution, *facts) = (None, Attribution::default(), Facts::default());
         machine.state = match (action.kind, action.need_key.clone().filter(|_| bytes.one_in(6))) {
@@ -125,7 +124,7 @@ impl Life {
             }
             _ => MachineState::Idle,
         };
-        Transition::new(*handle, &Arc::new(machine.clone()), facts, Some(action))
+        done.push(*handle, machine, facts, Some(action));
     }
 }
 

@@ -1,26 +1,26 @@
-//! Slots by the hashes of their names: an open-addressed table with linear probing. Hash and slot stand side by side, so
-//! that a look-up among millions waits for memory once, and growing reads no name again.
+//! Numbers by the hashes of their texts: an open-addressed table with linear probing. Hash and number stand side by side, so
+//! that a look-up among millions waits for memory once, and growing reads no text again.
 
-use crate::pools::Slot;
+use crate::ahead;
 
 /// What stands at one position: the low bits of a hash, and whose they are.
 #[derive(Debug, Clone, Copy)]
 struct Entry {
     hash: u32,
-    slot: Slot,
+    number: u32,
 }
 
 impl Entry {
-    const VACANT: Self = Self { hash: 0, slot: Slot::NONE };
+    const VACANT: Self = Self { hash: 0, number: u32::MAX };
 
     fn is_vacant(self) -> bool {
-        self.slot == Slot::NONE
+        self.number == u32::MAX
     }
 }
 
 /// The table. At most three of four positions are taken.
 #[derive(Debug, Default)]
-pub(super) struct Index {
+pub(crate) struct Index {
     /// None, or a power of two.
     entries: Vec<Entry>,
     len: usize,
@@ -29,28 +29,33 @@ pub(super) struct Index {
 impl Index {
     const LEAST: usize = 16;
 
-    /// How many slots there are.
-    pub(super) fn len(&self) -> usize {
+    /// How many numbers there are.
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    /// A slot of this hash for which `is_it` holds.
-    pub(super) fn find(&self, hash: u64, is_it: impl Fn(Slot) -> bool) -> Option<Slot> {
-        self.position(hash, is_it).map(|at| self.entries[at].slot)
+    /// A number of this hash for which `is_it` holds.
+    pub(crate) fn find(&self, hash: u64, is_it: impl Fn(u32) -> bool) -> Option<u32> {
+        self.position(hash, is_it).map(|at| self.entries[at].number)
     }
 
-    /// Adds a slot.
-    pub(super) fn insert(&mut self, hash: u64, slot: Slot) {
+    /// Prefetches where a hash belongs.
+    pub(crate) fn fetch(&self, hash: u64) {
+        self.entries.get(self.home(low(hash))).into_iter().for_each(ahead::fetch);
+    }
+
+    /// Adds a number.
+    pub(crate) fn insert(&mut self, hash: u64, number: u32) {
         if (self.len + 1) * 4 > self.entries.len() * 3 {
             self.grow();
         }
-        self.put(Entry { hash: low(hash), slot });
+        self.put(Entry { hash: low(hash), number });
         self.len += 1;
     }
 
-    /// Takes a slot out, and moves those up that stand behind it because of it.
-    pub(super) fn remove(&mut self, hash: u64, slot: Slot) {
-        let Some(mut hole) = self.position(hash, |other| other == slot) else { return };
+    /// Takes a number out, and moves those up that stand behind it because of it.
+    pub(crate) fn remove(&mut self, hash: u64, number: u32) {
+        let Some(mut hole) = self.position(hash, |other| other == number) else { return };
         self.len -= 1;
         let mut at = self.next(hole);
         while !self.entries[at].is_vacant() {
@@ -64,13 +69,13 @@ impl Index {
         self.entries[hole] = Entry::VACANT;
     }
 
-    fn position(&self, hash: u64, is_it: impl Fn(Slot) -> bool) -> Option<usize> {
+    fn position(&self, hash: u64, is_it: impl Fn(u32) -> bool) -> Option<usize> {
         let hash = low(hash);
         let mut at = self.home(hash);
         loop {
             // Without any positions, there is none at home either.
             let entry = self.entries.get(at).filter(|entry| !entry.is_vacant())?;
-            if entry.hash == hash && is_it(entry.slot) {
+            if entry.hash == hash && is_it(entry.number) {
                 return Some(at);
             }
             at = self.next(at);
@@ -122,21 +127,21 @@ mod tests {
     }
 
     #[test]
-    fn slots_are_found_however_others_come_and_go() {
+    fn numbers_are_found_however_others_come_and_go() {
         let mut index = Index::default();
         let mut there = [false; 100];
         for step in 0..10_000 {
             let position = step * step % 101 * 37 % 100;
-            let slot = Slot::new(position);
+            let number = u32::try_from(position).unwrap();
             if there[position] {
-                index.remove(hash(position), slot);
+                index.remove(hash(position), number);
             } else {
-                index.insert(hash(position), slot);
+                index.insert(hash(position), number);
             }
             there[position] = !there[position];
             assert_eq!(index.len(), there.iter().filter(|there| **there).count());
             for (position, there) in there.iter().enumerate() {
-                let found = index.find(hash(position), |slot| slot.at() == position);
+                let found = index.find(hash(position), |number| number as usize == position);
                 assert_eq!(found.is_some(), *there, "{position} after {step} steps");
             }
         }
@@ -145,7 +150,7 @@ mod tests {
     #[test]
     fn nothing_is_found_in_an_empty_index() {
         let mut index = Index::default();
-        index.remove(3, Slot::new(3));
+        index.remove(3, 3);
         assert_eq!(index.find(3, |_| true), None);
     }
 }
