@@ -1,5 +1,6 @@
 //! What the engine answers.
 
+mod bulletin;
 mod verdicts;
 
 use std::fmt;
@@ -9,6 +10,7 @@ use std::time::Duration;
 
 use bigfleet_types::{ClusterId, MachineId, Need, NeedKey, Resources, UnixNanos};
 
+pub(crate) use self::bulletin::BulletinIx;
 pub use self::verdicts::Verdicts;
 use crate::fleet::Hint;
 
@@ -202,6 +204,11 @@ pub struct SameVerdict {
     pub satisfiable: bool,
     /// The best values by coverage, at most 6, the chosen one perhaps not among them.
     pub candidates: Vec<Candidate>,
+}
+
+impl SameVerdict {
+    /// How many it names at most.
+    pub(crate) const CANDIDATES: usize = 6;
 }
 
 /// A value that was considered for a gang.

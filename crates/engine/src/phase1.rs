@@ -26,6 +26,7 @@ use bigfleet_types::MachineState;
 use self::acquire::Within;
 pub(crate) use self::agenda::Bid;
 use self::agenda::{Item, Lack};
+use self::gang::Best;
 pub(crate) use self::gang::Choice;
 pub(crate) use self::leeway::Leeway;
 pub(crate) use self::lookout::Lookout;
@@ -34,6 +35,7 @@ pub(crate) use self::spread::{Key as SpreadKey, Spread, Universe};
 pub(crate) use self::tell::Listeners;
 use self::walk::Walker;
 use crate::ahead;
+use crate::decision::BulletinIx;
 use crate::demand::{Row, RowIx};
 use crate::intern::ClusterIx;
 use crate::lanes::Lanes;
@@ -88,6 +90,8 @@ pub(crate) struct Found {
     pub(crate) served: Vec<(Seat, u32)>,
     /// Gangs that credit covers and that may hear something else of domains than before.
     pub(crate) told: Vec<(Seat, Choice)>,
+    /// Bulletins that name other domains than before.
+    pub(crate) posted: Vec<(BulletinIx, Best)>,
     pub(crate) unclaimed: Unclaimed,
     /// How many rows took a turn or bid.
     pub(crate) rows: u64,
@@ -127,7 +131,7 @@ pub(crate) fn run(pass: &mut Pass<'_>, ledger: &mut Ledger, clusters: &[ClusterI
     }
     let Walker { mut found, stock, .. } = walker;
     pass.looked(stock.looked_at);
-    listeners.tell(pass, &found.outcomes, &mut found.told);
+    listeners.tell(pass, &mut found);
     found
 }
 

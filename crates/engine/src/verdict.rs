@@ -53,6 +53,13 @@ pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, found: &Found) {
         known.for_each(|same| ahead::fetch_all(&same.candidates));
         told.iter().for_each(|(seat, choice)| tell(verdicts, *seat, choice, pass.symbols));
     }
+    for (ix, best) in &found.posted {
+        let candidates = best.iter().filter_map(|told| {
+            let (domain, per_mille) = (pass.symbols.value_text(told.value)?.clone(), told.per_mille);
+            Some(Candidate { domain, per_mille, satisfiable: per_mille == 1000 })
+        });
+        verdicts.post(*ix, candidates.collect());
+    }
     let mut judge = Judge::default();
     for (rows, outcomes) in pass.rows.chunks(ahead::MANY).zip(found.outcomes.chunks(ahead::MANY)) {
         outcomes
@@ -191,6 +198,7 @@ fn reason(outcome: &Outcome, supply: Option<MatchingSupply>) -> UnmetReason {
 
 /// Writes down where a gang goes.
 fn tell(verdicts: &mut Verdicts, seat: Seat, choice: &Choice, symbols: &Symbols) {
+    verdicts.subscribe(seat, choice.bulletin);
     let domain = choice.domain.and_then(|domain| symbols.value_text(domain.value));
     let told = || {
         choice.candidates.iter().filter_map(|told| Some((symbols.value_text(told.value)?, told.per_mille)))

@@ -91,7 +91,7 @@ impl DecisionAudit {
         };
         rows.compare("action on", &actions(live), &actions(&full.decisions), ToString::to_string, action);
         let verdicts = |decisions: &Decisions| -> BTreeMap<NeedKey, Arc<Verdict>> {
-            decisions.verdicts.unordered().map(|verdict| (verdict.key.clone(), verdict.clone())).collect()
+            decisions.verdicts.iter().map(|verdict| (verdict.key.clone(), verdict.clone())).collect()
         };
         rows.compare("verdict of", &verdicts(live), &verdicts(&full.decisions), key, |v| verdict(v));
         let shortfalls = |decisions: &Decisions| -> BTreeMap<NeedKey, Shortfall> {

@@ -5,33 +5,49 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
-use super::Verdict;
+use super::bulletin::{BulletinIx, completed};
+use super::{Candidate, Verdict};
 use crate::ahead;
 use crate::turn::Seat;
 
 /// One verdict per Need after folding. As a slice they are in precedence order, which whoever reads them first pays for; a copy
 /// is cheap and stays as it is.
+///
+/// [`Self::changes`] and [`Self::unordered`] make nothing, and give them *abridged*: of a gang that the machines of its cluster cover,
+/// the candidates may be only those where it has a claim on something. All else is as in the slice.
 #[derive(Clone, Default)]
 pub struct Verdicts(Arc<Kept>);
 
 #[derive(Default)]
 struct Kept {
     by_cluster: Vec<Arc<List>>,
+    bulletins: Vec<Arc<[Candidate]>>,
     ordered: OnceLock<Vec<Arc<Verdict>>>,
 }
 
 /// Those of one cluster. A Need keeps its place as long as it is there.
-type List = Vec<Option<Arc<Verdict>>>;
+type List = Vec<Entry>;
+
+#[derive(Clone, Default)]
+struct Entry {
+    verdict: Option<Arc<Verdict>>,
+    /// What completes it, if it is abridged.
+    bulletin: Option<BulletinIx>,
+}
 
 impl Clone for Kept {
     /// To be changed, so the order is not worth a copy.
     fn clone(&self) -> Self {
-        Self { by_cluster: self.by_cluster.clone(), ordered: OnceLock::new() }
+        Self {
+            by_cluster: self.by_cluster.clone(),
+            bulletins: self.bulletins.clone(),
+            ordered: OnceLock::new(),
+        }
     }
 }
 
 impl Verdicts {
-    /// The verdicts that are not the same value in memory as before, each with what was in its place: `(before, now)`. Takes
+    /// The abridged verdicts that are not the same value in memory as before, each with what was in its place: `(before, now)`. Takes
     /// time for clusters of which something changed. Both are of one engine.
     pub fn changes<'v>(
         &'v self,
@@ -48,7 +64,7 @@ impl Verdicts {
         });
         let places = changed.flat_map(|(old, new)| {
             let number = |list: Option<&Arc<List>>| list.map_or(0, |list| list.len());
-            let at = |list: Option<&'v Arc<List>>, place: usize| list?.get(place)?.as_ref();
+            let at = |list: Option<&'v Arc<List>>, place: usize| list?.get(place)?.verdict.as_ref();
             (0..number(old).max(number(new))).map(move |place| (at(old, place), at(new, place)))
         });
         places.filter(|(old, new)| match (old, new) {
@@ -57,14 +73,22 @@ impl Verdicts {
         })
     }
 
-    /// All of them in no particular order, which nobody has to make.
+    /// All of them, abridged and in no particular order, which nobody has to make.
     pub fn unordered(&self) -> impl Iterator<Item = &Arc<Verdict>> {
-        self.0.by_cluster.iter().flat_map(|list| list.iter().flatten())
+        self.entries().filter_map(|entry| entry.verdict.as_ref())
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.0.by_cluster.iter().flat_map(|list| list.iter())
+    }
+
+    fn entry(&self, seat: Seat) -> Option<&Entry> {
+        self.0.by_cluster.get(seat.cluster.at())?.get(seat.at as usize)
     }
 
     /// The verdict of a row.
     pub(crate) fn get(&self, seat: Seat) -> Option<&Verdict> {
-        self.0.by_cluster.get(seat.cluster.at())?.get(seat.at as usize)?.as_deref()
+        self.entry(seat)?.verdict.as_deref()
     }
 
     /// Prefetches it.
@@ -76,39 +100,65 @@ impl Verdicts {
     pub(crate) fn fetch_all(&self, seats: impl Iterator<Item = Seat> + Clone) {
         let list = |seat: Seat| self.0.by_cluster.get(seat.cluster.at()).map(|list| &**list);
         seats.clone().filter_map(list).for_each(ahead::fetch_shared);
-        seats.clone().filter_map(|seat| list(seat)?.get(seat.at as usize)).for_each(ahead::fetch);
+        seats.clone().filter_map(|seat| self.entry(seat)).for_each(ahead::fetch);
         seats.for_each(|seat| self.fetch(seat));
     }
 
     /// The verdict of a row, to be changed. Whoever has a copy keeps the old one.
     pub(crate) fn edit(&mut self, seat: Seat) -> Option<&mut Verdict> {
-        self.place(seat).as_mut().map(Arc::make_mut)
+        self.entry_mut(seat).verdict.as_mut().map(Arc::make_mut)
     }
 
-    /// Where it is kept.
-    pub(crate) fn place(&mut self, seat: Seat) -> &mut Option<Arc<Verdict>> {
+    /// A row came to a seat, or left it.
+    pub(crate) fn replace(&mut self, seat: Seat, verdict: Option<Verdict>) {
+        *self.entry_mut(seat) = Entry { verdict: verdict.map(Arc::new), bulletin: None };
+    }
+
+    /// Says what completes the verdict of a gang from now on, if anything.
+    pub(crate) fn subscribe(&mut self, seat: Seat, bulletin: Option<BulletinIx>) {
+        if self.entry(seat).is_some_and(|entry| entry.bulletin != bulletin) {
+            self.entry_mut(seat).bulletin = bulletin;
+        }
+    }
+
+    /// Says what a bulletin names from now on.
+    pub(crate) fn post(&mut self, ix: BulletinIx, best: Arc<[Candidate]>) {
+        let bulletins = &mut self.kept_mut().bulletins;
+        bulletins.resize_with(bulletins.len().max(ix.at() + 1), Arc::default);
+        bulletins[ix.at()] = best;
+    }
+
+    fn kept_mut(&mut self) -> &mut Kept {
+        let kept = Arc::make_mut(&mut self.0);
+        kept.ordered.take();
+        kept
+    }
+
+    fn entry_mut(&mut self, seat: Seat) -> &mut Entry {
         let (cluster, place) = (seat.cluster.at(), seat.at as usize);
-        let Kept { by_cluster, ordered } = Arc::make_mut(&mut self.0);
-        ordered.take();
+        let by_cluster = &mut self.kept_mut().by_cluster;
         if cluster >= by_cluster.len() {
             by_cluster.resize_with(cluster + 1, Arc::default);
         }
         let list = Arc::make_mut(&mut by_cluster[cluster]);
         if place >= list.len() {
-            list.resize(place + 1, None);
+            list.resize_with(place + 1, Entry::default);
         }
         &mut list[place]
     }
 
     fn ordered(&self) -> Vec<Arc<Verdict>> {
-        let all = self.unordered();
+        let all = self.entries().filter_map(|Entry { verdict, bulletin }| match bulletin {
+            Some(ix) => Some(Arc::new(completed(verdict.as_ref()?, &self.0.bulletins[ix.at()]))),
+            None => verdict.clone(),
+        });
         let mut keyed: Vec<_> = all.map(|v| ((v.need.precedence(), v.arrival), v)).collect();
         // A fold comes after a row that has its key.
         keyed.sort_by(|(a, one), (b, other)| {
             let ties = || (&one.key, !one.gangs.is_empty()).cmp(&(&other.key, !other.gangs.is_empty()));
             a.cmp(b).then_with(ties)
         });
-        keyed.into_iter().map(|(_, verdict)| verdict.clone()).collect()
+        keyed.into_iter().map(|(_, verdict)| verdict).collect()
     }
 }
 
@@ -138,8 +188,10 @@ impl FromIterator<Arc<Verdict>> for Verdicts {
     /// Verdicts that are in precedence order.
     fn from_iter<I: IntoIterator<Item = Arc<Verdict>>>(verdicts: I) -> Self {
         let ordered: Vec<_> = verdicts.into_iter().collect();
-        let by_cluster = vec![Arc::new(ordered.iter().cloned().map(Some).collect())];
-        Self(Arc::new(Kept { by_cluster, ordered: ordered.into() }))
+        let by_cluster = vec![Arc::new(
+            ordered.iter().map(|verdict| Entry { verdict: Some(verdict.clone()), bulletin: None }).collect(),
+        )];
+        Self(Arc::new(Kept { by_cluster, bulletins: Vec::new(), ordered: ordered.into() }))
     }
 }
 

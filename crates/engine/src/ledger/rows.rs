@@ -1,7 +1,5 @@
 //! Which rows a cluster has after folding, and which of them stand though they want something else.
 
-use std::sync::Arc;
-
 use super::book::{Book, Planned};
 use super::{Ledger, Minds};
 use crate::demand::{Demand, Row, RowIx, Tables, compare_neighbours};
@@ -110,7 +108,7 @@ impl Ledger {
             let at = book.seat(ix, row);
             book.planned[place].at = at;
             seated.push((at, row));
-            *self.verdicts.place(Seat { cluster, at }) = Some(Arc::new(verdict::blank(row, symbols)));
+            self.verdicts.replace(Seat { cluster, at }, Some(verdict::blank(row, symbols)));
             restamp(book, cluster, row.stamp, fleet);
         }
         book.line_up(&seated, demand);
@@ -129,7 +127,7 @@ impl Ledger {
             }
         }
         for seat in seats.iter().map(|at| Seat { cluster, at: *at }) {
-            *self.verdicts.place(seat) = None;
+            self.verdicts.replace(seat, None);
             self.listeners.remove(seat);
             restamp(book, cluster, book.briefs[seat.at as usize].stamp, fleet);
         }

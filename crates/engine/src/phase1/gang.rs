@@ -9,13 +9,14 @@ use super::stock::Stock;
 use super::terrain::{self, Wish};
 use crate::bits::has;
 use crate::class::{CapacityIx, ClassIx};
+use crate::decision::{BulletinIx, SameVerdict};
 use crate::demand::Row;
 use crate::intern::{KeyIx, Symbols, ValueIx};
 use crate::lanes::Lanes;
 use crate::pass::{Domain, Pass, Tier};
 
 /// How many candidates are told.
-pub(super) const TOLD: usize = 6;
+pub(super) const TOLD: usize = SameVerdict::CANDIDATES;
 
 /// Where a gang goes.
 #[derive(Debug, Clone)]
@@ -24,6 +25,8 @@ pub(crate) struct Choice {
     pub(crate) domain: Option<Domain>,
     pub(crate) satisfiable: bool,
     pub(crate) candidates: Best,
+    /// What has the other candidates, if those are only where the gang has a claim on something.
+    pub(crate) bulletin: Option<BulletinIx>,
 }
 
 /// The best covered values, at most [`TOLD`]; of equally covered ones those whose texts come first.
@@ -35,7 +38,7 @@ pub(super) type Offers = SmallVec<[(ValueIx, Offer); 6]>;
 impl Choice {
     /// That of a gang that wants nothing: it needs no domain.
     pub(crate) fn nothing_wanted() -> Self {
-        Self { domain: None, satisfiable: true, candidates: Best::new() }
+        Self { domain: None, satisfiable: true, candidates: Best::new(), bulletin: None }
     }
 }
 
@@ -257,7 +260,7 @@ pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: Ke
     let best = all.max_by_key(|(rank, value)| (*rank, Reverse(symbols.value_text(*value))));
     terrain::give_back(pass, sight, terrain);
     let satisfiable = best.is_some_and(|((satisfiable, ..), _)| satisfiable);
-    Choice { domain: best.map(|(_, value)| Domain { key, value }), satisfiable, candidates }
+    Choice { domain: best.map(|(_, value)| Domain { key, value }), satisfiable, candidates, bulletin: None }
 }
 
 /// The best covered values, from the best by what is `free` and those where the gang has a claim on something. A claim only adds

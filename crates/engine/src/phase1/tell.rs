@@ -1,20 +1,23 @@
 //! What gangs that credit covers are told of what is free: the only thing about them that other clusters change.
 //!
 //! A gang is told the best covered domains as they were in its turn. These are among the best by what is free, which are the same
-//! for all gangs that want the same at the same time, and those where it has a claim on something.
+//! for all gangs that want the same at the same time, and those where it has a claim on something. The former are in a
+//! bulletin (`decision/bulletin.rs`), so that news of them needs no look at any gang.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::{Precedence, UnixNanos};
 use hashbrown::hash_map::Entry;
 use smallvec::SmallVec;
 
-use super::Outcome;
 use super::gang::{self, Best, Choice, Offers, Told};
 use super::terrain::{self, Terrain, Wish};
+use super::{Found, Outcome};
 use crate::ahead::{self, Batch};
 use crate::bits::has;
 use crate::class::ClassIx;
+use crate::decision::BulletinIx;
 use crate::demand::{Row, RowIx, compare_neighbours};
 use crate::intern::{ClusterIx, KeyIx, Map, Set, StampIx, Symbols, ValueIx};
 use crate::lanes::Lanes;
@@ -44,18 +47,21 @@ impl Want {
 /// What may be new to a served gang.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum News {
-    /// What there is in its own domains, and all else.
+    /// Anything: it took a turn that changed it, or the bulletin does not hold for all of its want.
+    All,
+    /// What is free in some of its own domains.
     Own,
-    /// Only which domains are the best by what is free.
-    Best,
 }
 
 /// The served gangs of one want.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Audience {
     seats: Set<Seat>,
-    /// The best domains by what is free, if these were the same in the turns of all.
-    heard: Option<Best>,
+    bulletin: BulletinIx,
+    /// What that names: the best domains by what is free when their round begins. `None`: the audience is new.
+    posted: Option<Best>,
+    /// Others were the best when the round ended, so the bulletin may not hold for all.
+    is_split: bool,
 }
 
 /// A served gang.
@@ -74,14 +80,22 @@ struct Listener {
 /// A free machine, and all that tells when a row acquired it.
 type Acquired = (Slot, ClusterIx, StampIx, UnixNanos, bool);
 
+/// Domains of which something else is free at some time, as the gangs of a profile see them.
+type Domains = Set<(ProfileIx, ValueIx)>;
+
+/// After how many acquirers, and with the eyes of which want.
+type Moment = (usize, Arc<Want>);
+
 /// All served gangs.
 #[derive(Debug, Default)]
 pub(crate) struct Listeners {
     by_seat: Map<Seat, Box<Listener>>,
     audiences: Map<Arc<Want>, Audience>,
+    /// Bulletins that no audience has any more.
+    vacant: Vec<BulletinIx>,
     /// Who has a claim on something in a domain that does not cover it: what is free there adds to that.
     by_domain: Map<(ProfileIx, ValueIx), Set<Seat>>,
-    /// Those of this pass that are not as they were.
+    /// Those of this pass to which anything may be new. Perhaps repeatedly.
     fresh: Vec<Seat>,
     /// What was acquired in the pass before, of what some listener could use.
     acquired: Set<Acquired>,
@@ -123,7 +137,7 @@ impl Listeners {
         self.remove(seat);
         let want =
             self.audiences.get_key_value(&want).map_or_else(|| Arc::new(want), |(known, _)| known.clone());
-        self.audiences.entry(want.clone()).or_default().seats.insert(seat);
+        self.audience(want.clone()).seats.insert(seat);
         for (value, _) in offers.iter().filter(|(_, offer)| !covers(&offer.total)) {
             self.by_domain.entry((row.profile, *value)).or_default().insert(seat);
         }
@@ -140,6 +154,17 @@ impl Listeners {
         self.fresh.push(seat);
     }
 
+    /// That of a want, which may be a new one.
+    fn audience(&mut self, want: Arc<Want>) -> &mut Audience {
+        let next = BulletinIx::new(self.audiences.len());
+        self.audiences.entry(want).or_insert_with(|| Audience {
+            seats: Set::default(),
+            bulletin: self.vacant.pop().unwrap_or(next),
+            posted: None,
+            is_split: false,
+        })
+    }
+
     /// The row of a seat is no served gang, if it ever was.
     pub(crate) fn remove(&mut self, seat: Seat) {
         let Some(listener) = self.by_seat.remove(&seat) else { return };
@@ -154,66 +179,93 @@ impl Listeners {
         if let Some(audience) = self.audiences.get_mut(&listener.want) {
             audience.seats.remove(&seat);
             if audience.seats.is_empty() {
+                self.vacant.push(audience.bulletin);
                 self.audiences.remove(&listener.want);
             }
         }
     }
 
-    /// Adds to `told` the gangs that may hear something else than before, with what that is. Call it when all rows of the pass,
-    /// whose outcomes these are, have acquired what they acquire.
-    pub(super) fn tell(&mut self, pass: &mut Pass<'_>, outcomes: &[Outcome], told: &mut Vec<(Seat, Choice)>) {
+    /// Adds to what was found the gangs that may hear something else than before, with what that is. Call it when all rows of the
+    /// pass have acquired what they acquire.
+    pub(super) fn tell(&mut self, pass: &mut Pass<'_>, Found { outcomes, told, posted, .. }: &mut Found) {
         let (acquirers, touched) = self.review(pass, outcomes);
+        let domains = self.domains_of(pass, &touched);
         let mut replay = Replay { pass, outcomes, done: acquirers.len(), acquirers };
-        let mut asked = self.concerned(&mut replay, &touched);
+        self.post(&mut replay, &touched, posted);
+        told.reserve(self.fresh.len());
+        let mut asked: Vec<_> = self.fresh.drain(..).map(|seat| (seat, News::All)).collect();
+        let there = domains.iter().filter_map(|domain| self.by_domain.get(domain)).flatten();
+        asked.extend(there.map(|seat| (*seat, News::Own)));
         asked.sort_unstable();
         asked.dedup_by_key(|(seat, _)| *seat);
-        told.reserve(asked.len());
 
-        let mut later = Vec::new();
-        for some in asked.chunks(ahead::MANY) {
-            let listeners: Batch<&Listener> = some.iter().map(|(seat, _)| &*self.by_seat[seat]).collect();
-            fetch(&listeners, replay.pass.symbols);
-            for ((seat, news), listener) in some.iter().zip(listeners) {
-                match (news, &self.audiences[&listener.want].heard) {
-                    (News::Best, Some(best)) => told.push((*seat, listener.choice(replay.pass, best))),
-                    _ => {
-                        let before = replay.count(|row| listener.follows(row, *seat, replay.pass));
-                        later.push(((before, listener.want.clone()), *seat));
+        for ((before, want), equals) in self.by_time(&replay, &asked) {
+            replay.look(before, &want, |pass, terrain| {
+                let (best, audience) = (terrain.best_covered(&want.aggregate), &self.audiences[&want]);
+                let bulletin = (audience.posted.as_ref() == Some(&best)).then_some(audience.bulletin);
+                for some in equals.chunks(ahead::MANY) {
+                    self.fetch(some).iter().for_each(|listener| ahead::fetch_all(&listener.had));
+                    for (seat, news) in some {
+                        let is_new = |value| *news == News::All || domains.contains(&(want.profile, value));
+                        if let Some(listener) = self.by_seat.get_mut(seat)
+                            && (listener.look_at_own(terrain, is_new) || *news == News::All)
+                        {
+                            told.push((*seat, listener.choice(pass.symbols, &best, bulletin)));
+                        }
                     }
-                }
-            }
-        }
-        // Equal wants are one value in memory. Which of them comes first makes no difference.
-        later.sort_unstable_by_key(|((before, want), _)| (*before, Arc::as_ptr(want)));
-        for equals in later.chunk_by(|a, b| a.0 == b.0) {
-            let (before, want) = &equals[0].0;
-            replay.look(*before, want, |pass, terrain| {
-                let best = terrain.best_covered(&want.aggregate);
-                for (_, seat) in equals {
-                    let Some(listener) = self.by_seat.get_mut(seat) else { continue };
-                    listener.look_at_own(terrain);
-                    told.push((*seat, listener.choice(pass, &best)));
                 }
             });
         }
         replay.go_to(replay.acquirers.len());
     }
 
-    /// Those for whom there may be news, perhaps repeatedly. `touched`: the classes of which something else is free at some time.
-    fn concerned(&mut self, replay: &mut Replay<'_, '_>, touched: &Set<ClassIx>) -> Vec<(Seat, News)> {
-        let Pass { fleet, matching, .. } = &*replay.pass;
-        let mut domains = Set::default();
+    /// Some listeners by what they see, the earliest first.
+    fn by_time(&self, replay: &Replay<'_, '_>, asked: &[(Seat, News)]) -> Vec<(Moment, Vec<(Seat, News)>)> {
+        // Equal wants are one value in memory. Which of them comes first makes no difference.
+        let mut groups = BTreeMap::new();
+        for some in asked.chunks(ahead::MANY) {
+            for ((seat, news), listener) in some.iter().zip(self.fetch(some)) {
+                let before = replay.count(|row| listener.follows(row, *seat, replay.pass));
+                let group = groups.entry((before, Arc::as_ptr(&listener.want)));
+                group.or_insert_with(|| ((before, listener.want.clone()), Vec::new())).1.push((*seat, *news));
+            }
+        }
+        groups.into_values().collect()
+    }
+
+    /// Prefetches some listeners.
+    fn fetch(&self, some: &[(Seat, News)]) -> Batch<&Listener> {
+        let listeners: Batch<&Listener> = some.iter().map(|(seat, _)| &*self.by_seat[seat]).collect();
+        listeners.iter().for_each(|listener| ahead::fetch(*listener));
+        listeners
+    }
+
+    /// Those of some classes.
+    fn domains_of(&self, Pass { fleet, matching, .. }: &Pass<'_>, touched: &Set<ClassIx>) -> Domains {
+        let mut domains = Domains::default();
         for (profile, key) in self.audiences.keys().map(|want| (want.profile, want.key)).collect::<Set<_>>() {
             let classes = touched.iter().filter(|class| matching.matches(profile, **class));
             domains.extend(classes.filter_map(|class| Some((profile, fleet.classes.domain(*class, key)?))));
         }
-        let there = domains.iter().filter_map(|value| self.by_domain.get(value)).flatten().copied();
-        let mut concerned: Vec<_> = self.fresh.drain(..).chain(there).map(|seat| (seat, News::Own)).collect();
+        domains
+    }
 
+    /// Brings bulletins up to date, and notes the gangs that have to be told one by one. `touched`: the classes of which something else
+    /// is free at some time.
+    fn post(
+        &mut self,
+        replay: &mut Replay<'_, '_>,
+        touched: &Set<ClassIx>,
+        posted: &mut Vec<(BulletinIx, Best)>,
+    ) {
         // What is free only shrinks in a pass: best domains that are the same before and after a round were so all along.
         let is_touched =
             |want: &Want| touched.iter().any(|class| replay.pass.matching.matches(want.profile, *class));
-        let mut audiences: Vec<_> = self.audiences.iter_mut().filter(|(want, _)| is_touched(want)).collect();
+        let mut audiences: Vec<_> = self
+            .audiences
+            .iter_mut()
+            .filter(|(want, audience)| audience.posted.is_none() || is_touched(want))
+            .collect();
         audiences.sort_unstable_by_key(|(want, _)| want.when());
         for equals in audiences.chunk_by_mut(|a, b| a.0.when() == b.0.when()) {
             let when = equals[0].0.when();
@@ -224,14 +276,15 @@ impl Listeners {
             };
             let at_start: Vec<Best> = equals.iter().map(|(want, _)| best(start, want)).collect();
             for ((want, audience), at_start) in equals.iter_mut().zip(at_start) {
-                let heard = Some(best(end, want)).filter(|at_end| *at_end == at_start);
-                if heard.is_none() || heard != audience.heard {
-                    concerned.extend(audience.seats.iter().map(|seat| (*seat, News::Best)));
+                let is_split = best(end, want) != at_start;
+                if std::mem::replace(&mut audience.is_split, is_split) || is_split {
+                    self.fresh.extend(&audience.seats);
                 }
-                audience.heard = heard;
+                if audience.posted.replace(at_start.clone()).as_ref() != Some(&at_start) {
+                    posted.push((audience.bulletin, at_start));
+                }
             }
         }
-        concerned
     }
 
     /// Of what some listener could use: the positions of the rows that acquired any, and the classes of which something free came,
@@ -273,33 +326,28 @@ impl Listener {
         order.is_lt() || order.is_eq() && pass.demand.row(self.ix).is_some_and(is_behind)
     }
 
-    /// Takes in what is free where it has a claim on something.
-    fn look_at_own(&mut self, terrain: &Terrain) {
-        for (told, had) in self.own.iter_mut().zip(&self.had) {
+    /// Takes in what is free where it has a claim on something and that may be new. Says whether any is covered otherwise.
+    fn look_at_own(&mut self, terrain: &Terrain, is_new: impl Fn(ValueIx) -> bool) -> bool {
+        let mut differs = false;
+        for (told, had) in self.own.iter_mut().zip(&self.had).filter(|(told, _)| is_new(told.value)) {
             let mut total = had.clone();
             if !had.covers(&self.want.aggregate)
                 && let Some(free) = terrain.free(told.value)
             {
                 total.add(&free.total);
             }
-            told.per_mille = total.per_mille(&self.want.aggregate);
+            let per_mille = total.per_mille(&self.want.aggregate);
+            differs |= std::mem::replace(&mut told.per_mille, per_mille) != per_mille;
         }
+        differs
     }
 
-    /// What it is told when these are the best domains by what is free.
-    fn choice(&self, pass: &Pass<'_>, best: &Best) -> Choice {
+    /// What it is told when these are the best domains by what is free. `bulletin`: one that names them.
+    fn choice(&self, symbols: &Symbols, best: &[Told], bulletin: Option<BulletinIx>) -> Choice {
+        let free = if bulletin.is_some() { &[] } else { best };
         let domain = Some(Domain { key: self.want.key, value: self.domain });
-        Choice { domain, satisfiable: true, candidates: gang::tell(pass.symbols, best, &self.own) }
+        Choice { domain, satisfiable: true, candidates: gang::tell(symbols, free, &self.own), bulletin }
     }
-}
-
-/// Prefetches listeners, and the texts that break their ties with the best domains.
-fn fetch(listeners: &[&Listener], symbols: &Symbols) {
-    listeners.iter().for_each(|listener| ahead::fetch(*listener));
-    let tied = listeners.iter().flat_map(|listener| &listener.own).filter(|told| told.per_mille == 1000);
-    let texts: Batch<_> =
-        tied.filter_map(|told| symbols.value_text(told.value)).inspect(|text| ahead::fetch(*text)).collect();
-    texts.iter().for_each(|text| ahead::fetch_all(text.as_bytes()));
 }
 
 /// The acquisitions of a pass, to be undone and done again.

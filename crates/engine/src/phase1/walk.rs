@@ -166,7 +166,7 @@ impl<'a> Walker<'a, '_> {
             let ix = book.briefs[seat.at as usize].ix;
             self.listeners.enter(seat, (ix, row), turn.round(), domain, &offers);
             // It is told of other domains when all have acquired.
-            Choice { domain: Some(domain), satisfiable: true, candidates: Best::new() }
+            Choice { domain: Some(domain), satisfiable: true, candidates: Best::new(), bulletin: None }
         } else if now.is_in_order {
             self.listeners.remove(seat);
             chosen.unwrap_or_else(|| gang::choose(self.pass, offers, row, key))

@@ -121,3 +121,26 @@ fn a_served_gang_is_told_what_another_need_leaves() {
     let first = served(2).into_iter().chain([slot, ahead]).collect();
     assert_eq!(told(vec![first, vec![odd]]), ["r1 1000", "r1 1000, r2 500"]);
 }
+
+/// The verdict of no served gang is written for that, and an answer that somebody holds stays as it was, however late it is read.
+#[test]
+fn other_best_domains_change_no_abridged_verdict_and_no_earlier_answer() {
+    let mut engine = Engine::new(Policy::default());
+    served(2).into_iter().for_each(|event| engine.apply(event));
+    let answers = [free("m3", "r2"), free("m4", "r3")].map(|event| {
+        engine.apply(event);
+        engine.decide(secs(1)).verdicts
+    });
+    assert_eq!(answers[1].changes(&answers[0]).count(), 0);
+    assert_eq!(answers.map(|verdicts| verdicts[0].same.as_ref().unwrap().candidates.len()), [2, 3]);
+}
+
+/// A gang without machines of its own is served in the second round, in which an equal in front of it acquires.
+#[test]
+fn a_served_gang_follows_what_is_free_when_an_equal_begins_and_ceases_to_acquire() {
+    let orphans = ["o1", "o2"].map(|id| rack(id, "r1").configured("z").event());
+    let first = orphans.into_iter().chain([demand("z", &[gang(2)]), free("m3", "r2")]).collect();
+    let equal = demand("a", &[need(100, "cpu=8").floor("cpu=8")]);
+    let steps = vec![first, vec![equal], vec![demand("a", &[])], vec![free("m4", "r2")]];
+    assert_eq!(told(steps), ["r1 1000, r2 500", "r1 1000", "r1 1000, r2 500", "r1 1000, r2 1000"]);
+}
