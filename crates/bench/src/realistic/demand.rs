@@ -83,8 +83,8 @@ impl Plan {
 
     /// Adds to one plain row what has come, by a round, of the 50 to 500 pods of the cluster's latest deploy.
     pub(super) fn deploying(mut self, cluster: u64, round: u64) -> Self {
-        // Clusters that send in the same second do not deploy in the same round.
-        let age = (round + cluster + cluster / DEPLOY_PERIOD) % DEPLOY_PERIOD;
+        // Clusters that send in the same second do not deploy in the same round, and some of the first twenty deploy soon.
+        let age = (round + 3 * cluster + cluster / DEPLOY_PERIOD) % DEPLOY_PERIOD;
         if age < round.min(2 * DEPLOY_ROUNDS) {
             let deploy = cluster * 7919 + round - age;
             let row = usize::try_from(deploy).unwrap_or(0) % self.plain.len();

@@ -127,7 +127,8 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
     let mut sum = Second::NONE;
     for second in 0..how.warm {
         let (events, rows) = world.second(second, &decisions.actions, &failing);
-        drop(decisions);
+        // As a shard does for its readers: a verdict that changes has to be copied.
+        let _held = decisions;
         let machines = events.iter().filter(|event| matches!(event, Event::Machine { .. })).count() as u64;
         let at = Instant::now();
         events.into_iter().for_each(|event| world.engine.apply(event));

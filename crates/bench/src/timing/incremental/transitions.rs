@@ -2,6 +2,7 @@
 //! carried out step by step, with a decision after each. In the end the fleet is as it was.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -44,10 +45,13 @@ enum Step {
     Reclaim,
     Drained,
     Unasked,
+    /// Any of the others, by the name of the machine.
+    Random,
 }
 
 impl Step {
-    const NAMED: [(Self, &str); 7] = [
+    const NAMED: [(Self, &str); 8] = [
+        (Self::Random, "any of the following, at random"),
         (Self::Create, "Creating"),
         (Self::Configure, "Configuring"),
         (Self::Ready, "Configured"),
@@ -58,13 +62,20 @@ impl Step {
     ];
 
     /// What a machine is after it.
-    fn of(self, Mover { machine, cause, .. }: &Mover<'_>, now: UnixNanos) -> (Machine, Facts) {
+    fn of(self, mover @ Mover { machine, cause, .. }: &Mover<'_>, now: UnixNanos) -> (Machine, Facts) {
         let (mut machine, mut facts) = (Machine::clone(machine), Facts::default());
         let key = cause.and_then(|action| action.need_key.clone());
         if let Some(Action { cluster, need: Some(need), .. }) = cause.filter(|_| self != Self::Create) {
             (machine.cluster, machine.attribution) = (cluster.clone(), Attribution::of(need));
         }
         machine.state = match self {
+            Self::Random => {
+                let steps = match cause {
+                    Some(_) => &[Self::Create, Self::Configure, Self::Ready, Self::Preempt][..],
+                    None => &[Self::Reclaim, Self::Drained, Self::Unasked],
+                };
+                return steps[usize::from(mover.lot().to_le_bytes()[0]) % steps.len()].of(mover, now);
+            }
             Self::Create => {
                 facts.created_for = key;
                 MachineState::Creating
@@ -89,10 +100,18 @@ impl Step {
 }
 
 /// A machine as it was, and what a shard has at hand beside it.
+#[derive(Clone)]
 struct Mover<'a> {
     machine: Arc<Machine>,
     handle: Handle,
     cause: Option<&'a Action>,
+}
+
+impl Mover<'_> {
+    /// As good as chance, and the same in every run.
+    fn lot(&self) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.machine.id)
+    }
 }
 
 /// One step of some machines, scaled to [`AT_ONCE`] of them.
@@ -129,9 +148,19 @@ pub(super) fn all(world: &mut World) -> Result<Vec<Edge>> {
         for step in [Step::Create, Step::Configure, Step::Ready, Step::Preempt] {
             world.step(step, &new, &mut samples);
         }
-        new.iter().for_each(|mover| world.engine.apply(event(&mover.machine, world.now)));
-        world.engine.decide(world.now);
+        world.restore(&new);
         world.step(Step::Unasked, old, &mut samples);
+
+        let mut both = [old, &new].concat();
+        both.sort_by_cached_key(Mover::lot);
+        // From a state to which no step leads, so that each is a change.
+        for mover in old {
+            let failed = Machine { state: MachineState::Failed, ..Machine::clone(&mover.machine) };
+            world.engine.apply(event(&Arc::new(failed), world.now));
+        }
+        world.engine.decide(world.now);
+        world.step(Step::Random, &both, &mut samples);
+        world.restore(&both);
     }
     Ok(Step::NAMED
         .map(|(step, name)| {
@@ -166,6 +195,12 @@ impl World {
         let handle =
             self.engine.handle(&machine.id).with_context(|| format!("the engine lost {}", machine.id))?;
         Ok(Mover { machine: machine.clone(), handle, cause })
+    }
+
+    /// Some machines are again as they were.
+    fn restore(&mut self, movers: &[Mover<'_>]) {
+        movers.iter().for_each(|mover| self.engine.apply(event(&mover.machine, self.now)));
+        self.engine.decide(self.now);
     }
 
     /// Some machines take a step. Gives the decision after it.
