@@ -5,7 +5,6 @@ use std::sync::Arc;
 use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys};
 use smallvec::SmallVec;
 
-use crate::ahead;
 use crate::intern::{KeyIx, Map, Symbols, ValueIx, index};
 use crate::lanes::Lanes;
 use crate::shape::Shape;
@@ -74,13 +73,11 @@ impl Supply {
     #[inline]
     pub(crate) fn count(&mut self, state: MachineState, change: i32) -> bool {
         let was_free = self.is_free();
-        let number = match state {
-            MachineState::Configured => &mut self.configured,
-            MachineState::Idle => &mut self.idle,
-            MachineState::Speculative => &mut self.speculative,
-            _ => return false,
-        };
-        *number = number.saturating_add_signed(change);
+        // Without a branch: nobody can foresee states.
+        let count = |number: u32, of| number.saturating_add_signed(change * i32::from(state == of));
+        self.idle = count(self.idle, MachineState::Idle);
+        self.configured = count(self.configured, MachineState::Configured);
+        self.speculative = count(self.speculative, MachineState::Speculative);
         self.is_free() != was_free
     }
 
@@ -169,9 +166,10 @@ impl Classes {
         self.supplies[ix.at()]
     }
 
-    /// Prefetches the supply of a class, if there is such a one.
-    pub(crate) fn fetch_supply(&self, ix: ClassIx) {
-        self.supplies.get(ix.at()).into_iter().for_each(ahead::fetch);
+    /// Reads the supplies of those classes that exist. Processors drop prefetches that follow a long run of others.
+    pub(crate) fn read_supplies(&self, classes: impl Iterator<Item = ClassIx>) {
+        let supplies = classes.filter_map(|ix| self.supplies.get(ix.at()));
+        std::hint::black_box(supplies.map(|supply| supply.idle.max(supply.speculative)).max());
     }
 
     pub(crate) fn get(&self, ix: ClassIx) -> &Class {

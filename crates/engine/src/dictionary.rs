@@ -62,6 +62,7 @@ impl Dictionary {
 
     /// The same for some texts of a list, whose waits for memory overlap.
     pub(crate) fn intern_all(&mut self, list: &Strings, some: &[usize]) -> SmallVec<[u32; AT_ONCE]> {
+        some.iter().for_each(|at| ahead::fetch_all(list.get(*at)));
         let hashes: SmallVec<[_; AT_ONCE]> =
             some.iter().map(|at| hash(list.get(*at))).inspect(|hash| self.index.fetch(*hash)).collect();
         let likely = hashes.iter().filter_map(|hash| Some(self.index.find(*hash, |_| true)? as usize));

@@ -55,9 +55,10 @@ pub(crate) struct Fleet {
 impl Fleet {
     /// Adds a machine or replaces all that was known of it.
     pub(crate) fn upsert(&mut self, machine: &Machine, facts: &Facts, symbols: &mut Symbols) {
-        let (known, to) = (self.ids.find(machine.id.as_str()), Whereabouts::of(machine, facts));
+        let known = self.ids.find(machine.id.as_str());
         known.into_iter().for_each(|slot| self.fetch(slot));
-        let owner = to.owner(machine, facts).map_or(Owner::NOBODY, |name| symbols.owner(&name));
+        let (to, name) = Whereabouts::of(machine, facts, &mut self.places);
+        let owner = name.map_or(Owner::NOBODY, |name| symbols.owner(&name));
         let shape = self.shapes.of(machine, known.map(|slot| self.shape_of[slot.at()]));
         let host = hostname(machine).map(|host| &**host).filter(|host| *host != machine.id.as_str());
         // What changes most often is where a machine is, and not what it is.
@@ -65,10 +66,10 @@ impl Fleet {
             self.shape_of[slot.at()] == shape && self.hosts.get(slot).map(|known| &**known) == host
         };
         if let Some(slot) = known.filter(is_same_kind) {
-            return self.relocate(slot, &to, owner);
+            return self.relocate(slot, to, owner);
         }
         let slot = known.unwrap_or_else(|| self.take_slot(&machine.id));
-        let record = self.moved(self.records[slot.at()], &to, owner);
+        let record = self.records[slot.at()].moved(to, owner);
         self.shapes.join(shape);
         if known.is_some() {
             self.leave_place(slot);
@@ -84,8 +85,8 @@ impl Fleet {
 
     /// Replaces the record of a machine that stays in its class.
     #[inline(always)]
-    fn relocate(&mut self, slot: Slot, to: &Whereabouts, owner: Owner) {
-        let record = self.moved(self.records[slot.at()], to, owner);
+    fn relocate(&mut self, slot: Slot, to: Whereabouts, owner: Owner) {
+        let record = self.records[slot.at()].moved(to, owner);
         if record != self.records[slot.at()] {
             self.leave_place(slot);
             self.join_place(slot, record);

@@ -2,6 +2,8 @@
 //!
 //! A place names no cluster and no Need, so there are few of them and their table is always at hand. The names are in `owner.rs`.
 
+use std::hash::{Hash, Hasher};
+
 use bigfleet_types::{Machine, MachineState, NanoDollars, StampedPenalty};
 
 use crate::event::{Eligibility, Facts, Purpose};
@@ -26,7 +28,7 @@ impl PlaceIx {
 }
 
 /// All places that some machine is or was in. They are only ever added; a fresh start drops the empty ones.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Places {
     numbers: Map<Place, PlaceIx>,
     all: Vec<Place>,
@@ -65,6 +67,12 @@ impl Places {
         })
     }
 
+    /// Forgets all that were added.
+    pub(crate) fn clear(&mut self) {
+        self.all.truncate(self.all.len() - self.numbers.len());
+        self.numbers.clear();
+    }
+
     pub(crate) fn get(&self, ix: PlaceIx) -> Option<&Place> {
         self.all.get(ix.at())
     }
@@ -99,7 +107,7 @@ pub(crate) enum Place {
 }
 
 /// How a machine is bound.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Binding {
     /// Not Ready yet.
     pub(crate) configuring: bool,
@@ -111,6 +119,19 @@ pub(crate) struct Binding {
     pub(crate) attributed: bool,
     pub(crate) creditable: bool,
     pub(crate) preemptible: bool,
+}
+
+impl Hash for Binding {
+    /// Three words and no branch, for most transitions look one up.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let flags = [self.configuring, self.attributed, self.creditable, self.preemptible].map(u8::from);
+        state.write_i64(i64::from(self.priority) << 32 | i64::from(u32::from_le_bytes(flags)));
+        for penalty in [self.interruption, self.reclamation] {
+            let dollars =
+                if let StampedPenalty::Finite(dollars) = penalty { dollars } else { NanoDollars::ZERO };
+            dollars.hash(state);
+        }
+    }
 }
 
 /// What a machine drains for.

@@ -13,6 +13,7 @@ use crate::dictionary::{AT_ONCE, Strings};
 use crate::event::Facts;
 use crate::intern::Symbols;
 use crate::owner::{Owner, OwnerName};
+use crate::place::{PlaceIx, Places};
 use crate::pools::Slot;
 
 /// Stands for a machine in the engine that gave it out ([`crate::Engine::handle`]), and means nothing to any other.
@@ -56,6 +57,8 @@ impl fmt::Debug for Hint {
 #[derive(Debug, Clone, Default)]
 pub struct Transitions {
     all: Vec<Transition>,
+    /// Those that they name, which are few.
+    places: Places,
     /// By position: the texts of the owner, copied while they were at hand. They are read only where no hint holds.
     clusters: Strings,
     stamps: Strings,
@@ -83,8 +86,7 @@ impl Transitions {
     /// `cause`: the action of the same engine that is being carried out on the machine, if any. It only saves time: where the record
     /// names another Need than the action, the record holds.
     pub fn push(&mut self, handle: Handle, machine: &Machine, facts: &Facts, cause: Option<&Action>) {
-        let to = Whereabouts::of(machine, facts);
-        let name = to.owner(machine, facts);
+        let (to, name) = Whereabouts::of(machine, facts, &mut self.places);
         self.clusters.push(name.as_ref().map_or(&[], |name| name.cluster.as_str().as_bytes()));
         self.stamps.push(name.as_ref().map_or(&[], |name| name.stamp.bytes()));
         let is_obeyed = |action: &&Action| action.need_key.as_ref().map(OwnerName::of_need) == name;
@@ -108,6 +110,7 @@ impl Transitions {
     /// Forgets all of them, and keeps the room for the next ones.
     pub fn clear(&mut self) {
         self.all.clear();
+        self.places.clear();
         self.clusters.clear();
         self.stamps.clear();
     }
@@ -118,23 +121,33 @@ impl Fleet {
         self.ids.find(id.as_str()).map(|slot| Handle { slot, generation: self.records[slot.at()].generation })
     }
 
+    /// Brings the records of some machines into the cache, and the supplies of their classes.
+    fn fetch_for(&self, some: &[Transition]) {
+        let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
+        records.clone().for_each(ahead::fetch);
+        self.classes.read_supplies(records.map(|record| record.class));
+    }
+
     /// Takes transitions in order.
     pub(crate) fn take(
         &mut self,
-        Transitions { all, clusters, stamps }: &Transitions,
+        Transitions { all, places, clusters, stamps }: &Transitions,
         symbols: &mut Symbols,
     ) {
+        let ours: SmallVec<[PlaceIx; 32]> =
+            places.all().iter().map(|place| self.places.number(Some(place))).collect();
         for (start, some) in (0..).step_by(AT_ONCE).zip(all.chunks(AT_ONCE)) {
-            let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
-            records.clone().for_each(ahead::fetch);
+            self.fetch_for(some);
             let unknown: SmallVec<[usize; AT_ONCE]> =
                 (start..start + some.len()).filter(|at| all[*at].owner(symbols).is_none()).collect();
             let mut looked_up = symbols.owners(clusters, stamps, &unknown);
-            records.for_each(|record| self.classes.fetch_supply(record.class));
+
             for transition @ Transition { machine: Handle { slot, generation }, to, .. } in some {
                 if let Some(owner) = transition.owner(symbols).or_else(|| looked_up.next())
                     && self.records.get(slot.at()).is_some_and(|record| record.generation == *generation)
                 {
+                    let mut to = *to;
+                    to.place = ours.get(to.place.at()).copied().unwrap_or(PlaceIx::NONE);
                     self.relocate(*slot, to, owner);
                 }
             }

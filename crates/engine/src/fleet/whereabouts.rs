@@ -2,58 +2,58 @@
 
 use bigfleet_types::{Machine, MachineState};
 
-use super::{EligibilityBits, Fleet, NEVER, Record};
+use super::{EligibilityBits, NEVER, Record};
 use crate::event::{Facts, Purpose};
 use crate::owner::{Owner, OwnerName};
-use crate::place::{Drain, Place};
+use crate::place::{Drain, Place, PlaceIx, Places};
 
 /// All that is told of a machine but its name, kind and owner.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Copy)]
 pub(super) struct Whereabouts {
     state: MachineState,
     eligibility: EligibilityBits,
     since: i64,
-    place: Option<Place>,
+    pub(super) place: PlaceIx,
 }
 
 impl Whereabouts {
-    pub(super) fn of(machine: &Machine, facts: &Facts) -> Self {
+    /// Those of a machine, with the number that its place has in `places`, and for whom it is there.
+    pub(super) fn of<'a>(
+        machine: &'a Machine,
+        facts: &'a Facts,
+        places: &mut Places,
+    ) -> (Self, Option<OwnerName<'a>>) {
         let (state, place) = (machine.state, Place::of(machine, facts));
         let since = match state {
             MachineState::Configured => facts.excess_since,
             MachineState::Idle => facts.idle_since,
             _ => None,
         };
-        Self {
-            state,
-            eligibility: facts.eligibility.into(),
-            since: since.map_or(NEVER, |since| since.0),
-            place,
-        }
-    }
-
-    /// For whom the machine is there of which these were made.
-    pub(super) fn owner<'a>(&self, machine: &'a Machine, facts: &'a Facts) -> Option<OwnerName<'a>> {
-        match (self.place?, &facts.preempted_for) {
-            (Place::Bound(_), _) => OwnerName::of_bound(machine),
-            (Place::CreatingFor { .. }, _) => facts.created_for.as_ref().map(OwnerName::of_need),
-            (Place::Draining(Drain::For { .. }), Purpose::Preemption(by)) => {
+        let owner = match (place, &facts.preempted_for) {
+            (Some(Place::Bound(_)), _) => OwnerName::of_bound(machine),
+            (Some(Place::CreatingFor { .. }), _) => facts.created_for.as_ref().map(OwnerName::of_need),
+            (Some(Place::Draining(Drain::For { .. })), Purpose::Preemption(by)) => {
                 Some(OwnerName::of_need(&by.need))
             }
             _ => None,
-        }
+        };
+        let (since, place) = (since.map_or(NEVER, |since| since.0), places.number(place.as_ref()));
+        (Self { state, eligibility: facts.eligibility.into(), since, place }, owner)
     }
 }
 
-impl Fleet {
-    /// A record with other whereabouts. Its pool is still the old one.
+impl Record {
+    /// The same with other whereabouts. Its pool is still the old one.
     #[inline(always)]
-    pub(super) fn moved(&mut self, known: Record, to: &Whereabouts, owner: Owner) -> Record {
+    pub(super) fn moved(
+        self,
+        Whereabouts { state, eligibility, since, place }: Whereabouts,
+        owner: Owner,
+    ) -> Self {
         // The clock of excess runs on while a machine stays Configured in its cluster.
         let stays =
-            [known.state, to.state] == [MachineState::Configured; 2] && known.owner.cluster == owner.cluster;
-        let since = if stays && to.since == NEVER { known.since } else { to.since };
-        let place = self.places.number(to.place.as_ref());
-        Record { state: to.state, eligibility: to.eligibility, place, owner, since, ..known }
+            [self.state, state] == [MachineState::Configured; 2] && self.owner.cluster == owner.cluster;
+        let since = if stays && since == NEVER { self.since } else { since };
+        Self { state, eligibility, place, owner, since, ..self }
     }
 }

@@ -259,6 +259,7 @@ fn many_transitions_at_once_say_what_their_records_say() {
         all.clear();
         assert!(all.is_empty());
         assert!(by_handle.content().machines().eq(by_record.content().machines()), "round {round}");
+        assert_eq!(by_handle.decide(secs(0)), by_record.decide_afresh(secs(0)));
     }
 }
 
