@@ -122,12 +122,6 @@ impl Engine {
         Marks { claimed: self.ledger.claims.by_slot(), since: self.fleet.since() }
     }
 
-    /// Whether anything was applied since the last decision.
-    #[must_use]
-    pub fn is_changed(&self) -> bool {
-        !self.fleet.changes.none
-    }
-
     /// Overlooks that anything was applied since the last decision, as a mistake in keeping track would: the next decision
     /// repeats the last one. For tests of those who are to notice.
     #[cfg(feature = "faults")]

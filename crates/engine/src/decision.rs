@@ -195,6 +195,14 @@ pub struct Verdict {
     pub gangs: Gangs,
 }
 
+impl Verdict {
+    /// What no other verdict of a decision has: the key, and whether the Need is a fold. A row may bear the key of a fold.
+    #[must_use]
+    pub fn identity(&self) -> (NeedKey, bool) {
+        (self.key.clone(), !self.gangs.is_empty())
+    }
+}
+
 /// Where a gang goes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SameVerdict {

@@ -90,10 +90,16 @@ impl DecisionAudit {
             decisions.actions.iter().map(|action| (action.machine.clone(), action.clone())).collect()
         };
         rows.compare("action on", &actions(live), &actions(&full.decisions), ToString::to_string, action);
-        let verdicts = |decisions: &Decisions| -> BTreeMap<NeedKey, Arc<Verdict>> {
-            decisions.verdicts.iter().map(|verdict| (verdict.key.clone(), verdict.clone())).collect()
+        let verdicts = |decisions: &Decisions| -> BTreeMap<_, Arc<Verdict>> {
+            decisions.verdicts.iter().map(|verdict| (verdict.identity(), verdict.clone())).collect()
         };
-        rows.compare("verdict of", &verdicts(live), &verdicts(&full.decisions), key, |v| verdict(v));
+        rows.compare(
+            "verdict of",
+            &verdicts(live),
+            &verdicts(&full.decisions),
+            |(of, _)| key(of),
+            |v| verdict(v),
+        );
         let shortfalls = |decisions: &Decisions| -> BTreeMap<NeedKey, Shortfall> {
             decisions.shortfalls.iter().map(|shortfall| (shortfall.key.clone(), shortfall.clone())).collect()
         };
@@ -159,12 +165,12 @@ fn action(action: &Action) -> String {
 
 fn verdict(verdict: &Verdict) -> String {
     let Verdict { satisfied, residual, claimed, bootstraps, provisions, reason, supply, same, .. } = verdict;
-    let domain = same.as_ref().and_then(|same| same.domain.as_deref()).unwrap_or("-");
+
     let gangs = verdict.gangs.iter().filter(|gang| gang.satisfied).count();
     let victims = verdict.preemption.as_ref().map_or(0, |preemption| preemption.victims);
     format!(
         "satisfied {satisfied}, residual {{{residual}}}, claimed {claimed}, bootstraps {bootstraps}, provisions \
-         {provisions}, {reason:?}, supply {supply:?}, domain {domain}, gangs {gangs} of {}, victims {victims}",
+         {provisions}, {reason:?}, supply {supply:?}, domain {same:?}, gangs {gangs} of {}, victims {victims}",
         verdict.gangs.len()
     )
 }

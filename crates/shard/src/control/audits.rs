@@ -19,8 +19,7 @@ pub(super) struct Audits {
     last: Option<UnixNanos>,
     /// Cycles since then.
     cycles: u32,
-    /// Something changed since then.
-    changed: bool,
+
     running: bool,
     /// How many found something.
     #[cfg(feature = "faults")]
@@ -29,15 +28,14 @@ pub(super) struct Audits {
 
 impl Audits {
     /// Whether the decision of this cycle is to be audited; then it counts as under way.
-    fn begin(&mut self, now: UnixNanos, changed: bool, interval: Duration, cycles: u32) -> bool {
-        self.changed |= changed;
+    fn begin(&mut self, now: UnixNanos, interval: Duration, cycles: u32) -> bool {
         self.cycles = self.cycles.saturating_add(1);
         let last = *self.last.get_or_insert(now);
-        let due = self.changed && (self.cycles >= cycles || now.since(last) >= interval);
+        let due = self.cycles >= cycles || now.since(last) >= interval;
         if !due || self.running {
             return false;
         }
-        (self.last, self.cycles, self.changed, self.running) = (Some(now), 0, false, true);
+        (self.last, self.cycles, self.running) = (Some(now), 0, true);
         true
     }
 }
@@ -52,7 +50,7 @@ impl Control {
     /// Copies what the engine knows, if the decision that it is about to take is to be audited.
     pub(super) fn copy_for_audit(&mut self, now: UnixNanos) -> Option<Copied> {
         let (interval, cycles) = (self.config.decision_audit_interval, self.config.decision_audit_cycles);
-        if !self.audits.begin(now, self.feed.engine().is_changed(), interval, cycles) {
+        if !self.audits.begin(now, interval, cycles) {
             return None;
         }
         let moving = self.fleet.in_flight().filter_map(|(id, _)| self.fleet.get(id));
@@ -131,31 +129,31 @@ mod tests {
 
     const MINUTE: Duration = Duration::from_secs(60);
 
-    fn begins(audits: &mut Audits, second: i64, changed: bool) -> bool {
-        audits.begin(UnixNanos(second * 1_000_000_000), changed, MINUTE, 100)
+    fn begins(audits: &mut Audits, second: i64) -> bool {
+        audits.begin(UnixNanos(second * 1_000_000_000), MINUTE, 100)
     }
 
     #[test]
-    fn a_minute_or_a_hundred_cycles_with_a_change_among_them() {
+    fn a_minute_or_a_hundred_cycles() {
         let mut audits = Audits::default();
-        assert!(!begins(&mut audits, 0, true));
-        assert!(!begins(&mut audits, 59, false));
-        assert!(begins(&mut audits, 60, false), "something changed in the first cycle");
+        assert!(!begins(&mut audits, 0));
+        assert!(!begins(&mut audits, 59));
+        assert!(begins(&mut audits, 60));
         audits.running = false;
-        assert!(!begins(&mut audits, 200, false), "nothing changed");
-        assert!(begins(&mut audits, 201, true));
+        assert!(!begins(&mut audits, 119));
+        assert!(begins(&mut audits, 201));
         audits.running = false;
-        assert!((0..99).all(|_| !begins(&mut audits, 202, true)));
-        assert!(begins(&mut audits, 202, false));
+        assert!((0..99).all(|_| !begins(&mut audits, 202)));
+        assert!(begins(&mut audits, 202));
     }
 
     #[test]
     fn never_two_at_once() {
         let mut audits = Audits::default();
-        begins(&mut audits, 0, true);
-        assert!(begins(&mut audits, 60, true));
-        assert!(!begins(&mut audits, 130, true), "the one before has not ended");
+        begins(&mut audits, 0);
+        assert!(begins(&mut audits, 60));
+        assert!(!begins(&mut audits, 130), "the one before has not ended");
         audits.running = false;
-        assert!(begins(&mut audits, 131, false), "what changed in the meantime is not forgotten");
+        assert!(begins(&mut audits, 131), "it is overdue");
     }
 }

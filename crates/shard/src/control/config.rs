@@ -33,9 +33,9 @@ pub struct Config {
     pub bootstrap_timeout: Duration,
     /// How long one action may take from its start to the provider's acknowledgement.
     pub execute_timeout: Duration,
-    /// The longest time between two audits of decisions, as long as something changes.
+    /// The longest time between two audits of decisions.
     pub decision_audit_interval: Duration,
-    /// The largest number of cycles between two audits of decisions, as long as something changes. At least 1.
+    /// The largest number of cycles between two audits of decisions. At least 1.
     pub decision_audit_cycles: u32,
     /// Overlook what changes after the first cycle, until an audit notices.
     #[cfg(feature = "faults")]

@@ -14,7 +14,7 @@ use bigfleet_types::NeedKey;
 pub(super) struct Open {
     /// All verdicts of the last cycle.
     known: Verdicts,
-    rows: BTreeMap<NeedKey, Arc<Verdict>>,
+    rows: BTreeMap<(NeedKey, bool), Arc<Verdict>>,
 }
 
 /// Whether anybody waits for the Need, or something begins for it.
@@ -33,13 +33,13 @@ impl Open {
         let is_open = |verdict: &&Arc<Verdict>| is_open(verdict);
         for (before, _) in verdicts.changes(&self.known) {
             if let Some(verdict) = before.filter(is_open) {
-                self.rows.remove(&verdict.key);
+                self.rows.remove(&verdict.identity());
             }
         }
         // Afterwards, for a Need may be in another place than before.
         for (_, now) in verdicts.changes(&self.known) {
             if let Some(verdict) = now.filter(is_open) {
-                self.rows.insert(verdict.key.clone(), verdict.clone());
+                self.rows.insert(verdict.identity(), verdict.clone());
             }
         }
         self.known = verdicts.clone();
@@ -48,10 +48,10 @@ impl Open {
 
 #[cfg(test)]
 mod tests {
-    use bigfleet_engine::{Engine, Event, Policy};
+    use bigfleet_engine::{Engine, Event, Policy, fold_key};
     use bigfleet_types::{
-        ClusterId, Group, Machine, MachineId, MachineState, Need, PenaltyBucket, Profile, ResourceName,
-        Resources, UnixNanos,
+        ClusterId, Group, Machine, MachineId, MachineState, Need, Operator, PenaltyBucket, Profile,
+        Requirement, ResourceName, Resources, UnixNanos,
     };
     use proptest::prelude::*;
 
@@ -66,6 +66,31 @@ mod tests {
             min_unit: one,
             group: Group::NONE,
             arrival: None,
+        }
+    }
+
+    #[test]
+    fn a_fold_stays_open_when_a_row_of_its_key_goes() {
+        let same = Requirement { key: "rack".into(), operator: Operator::Same, values: Default::default() };
+        let zero = PenaltyBucket::ZERO;
+        let gang = Need {
+            profile: Profile::new(vec![same], Vec::new(), 0, zero, zero).into(),
+            group: Group::new("g"),
+            ..row(0)
+        };
+        let (profile, group) = fold_key(&gang).unwrap();
+        let twin = Need { profile: profile.into(), group, ..row(0) };
+        let (mut engine, mut open) = (Engine::new(Policy::default()), Open::default());
+        for id in ["m1", "m2"] {
+            let mut machine = Machine::new(MachineId::trusted(id), MachineState::Idle);
+            machine.resources = row(0).aggregate;
+            machine.labels.insert("rack".into(), "r".into());
+            engine.apply(Event::Machine { machine: machine.into(), facts: Default::default() });
+        }
+        for (rows, expected) in [(vec![gang.clone(), twin], &[0, 1][..]), (vec![gang], &[1])] {
+            engine.apply(Event::Demand { cluster: ClusterId::trusted("a"), rows, at: UnixNanos(1) });
+            open.take_in(&engine.decide(UnixNanos(1)).verdicts);
+            assert_eq!(Vec::from_iter(open.iter().map(|verdict| verdict.gangs.len())), expected);
         }
     }
 

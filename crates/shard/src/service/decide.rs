@@ -128,7 +128,9 @@ impl Shell {
                 }
             }
             Output::Publish(published) => {
-                self.published.send_replace(published);
+                // What readers made of the old one is as large as all demand, and not for this thread to free.
+                let old = self.published.send_replace(published);
+                self.runtime.spawn_blocking(move || drop(old));
             }
             Output::AuditDecision(audit) => self.audit_decision(audit),
             Output::CheckEpoch => {

@@ -64,6 +64,16 @@ fn an_engine_that_overlooked_a_machine_goes_on() {
     assert!(engine.decide(UnixNanos(1)).verdicts.is_empty());
 }
 
+/// That nothing changed is what the engine believes, and has to be checked like all else.
+#[test]
+fn a_quiet_shard_is_audited_too() {
+    let mut world = World::new(Config::default(), idle(1));
+    world.run(Duration::from_secs(130));
+    let before = counted(&world, "audits");
+    world.run(Duration::from_secs(130));
+    assert!(counted(&world, "audits") > before);
+}
+
 /// An audit that dies is told and counted, and the next one comes.
 #[test]
 fn an_audit_without_an_answer_is_no_end() {
