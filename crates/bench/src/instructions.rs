@@ -66,7 +66,8 @@ pub fn run(name: &str, only_prepare: bool) -> Result<()> {
         }
         _ => bail!("there is no bench {name:?}; known are {}", NAMES.join(", ")),
     }
-    black_box(&engine);
+    // What freeing takes depends on how the heap lies, and is no part of any bench.
+    std::mem::forget(black_box(engine));
     Ok(())
 }
 
