@@ -1,0 +1,58 @@
+# Three nodes and 20 running pods exist before BigFleet is installed with its defaults.
+# Suggested by: aws/karpenter-provider-aws#1950
+# Right outcome: nothing is bought.
+# The fleet is on-demand slots in zone-a at $0.40 unless said.
+# fleet: {"name": "m", "count": 12, "resources": {"cpu": "8", "memory": "32Gi", "pods": "110"}}
+# step: apply one
+# step: running 20
+# step: start
+# step: settle 90
+# expect: running==20 pending==0 machines==0 evictions==0 joins==0
+apiVersion: v1
+kind: Node
+metadata:
+  name: old-0
+  labels: {stage: one, pool: old, kubernetes.io/hostname: old-0}
+  annotations: {kwok.x-k8s.io/node: fake}
+status:
+  allocatable: {cpu: '8', memory: 32Gi, pods: '110'}
+  capacity: {cpu: '8', memory: 32Gi, pods: '110'}
+---
+apiVersion: v1
+kind: Node
+metadata:
+  name: old-1
+  labels: {stage: one, pool: old, kubernetes.io/hostname: old-1}
+  annotations: {kwok.x-k8s.io/node: fake}
+status:
+  allocatable: {cpu: '8', memory: 32Gi, pods: '110'}
+  capacity: {cpu: '8', memory: 32Gi, pods: '110'}
+---
+apiVersion: v1
+kind: Node
+metadata:
+  name: old-2
+  labels: {stage: one, pool: old, kubernetes.io/hostname: old-2}
+  annotations: {kwok.x-k8s.io/node: fake}
+status:
+  allocatable: {cpu: '8', memory: 32Gi, pods: '110'}
+  capacity: {cpu: '8', memory: 32Gi, pods: '110'}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web
+  labels: {stage: one}
+spec:
+  replicas: 20
+  selector:
+    matchLabels: {app: web}
+  template:
+    metadata:
+      labels: {app: web}
+    spec:
+      containers:
+      - name: c
+        image: app:1
+        resources:
+          requests: {cpu: '1'}

@@ -1,0 +1,51 @@
+# The first workload fills one machine and later ends, leaving it empty. On the second machine: 8 replicas.
+# Suggested by: kubernetes/autoscaler#2666
+# Right outcome: the empty machine goes; no eviction.
+# The fleet is on-demand slots in zone-a at $0.40 unless said.
+# fleet: {"name": "m", "count": 12, "resources": {"cpu": "8", "memory": "32Gi", "pods": "110"}}
+# step: start
+# step: apply one
+# step: running 8
+# step: apply two
+# step: running 16
+# step: kubectl delete deployment first
+# step: wait 150
+# step: settle 40
+# expect: running==8 pending==0 machines==1 evictions==0
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: first
+  labels: {stage: one}
+spec:
+  replicas: 8
+  selector:
+    matchLabels: {app: first}
+  template:
+    metadata:
+      labels: {app: first}
+    spec:
+      containers:
+      - name: c
+        image: app:1
+        resources:
+          requests: {cpu: '1'}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: second
+  labels: {stage: two}
+spec:
+  replicas: 8
+  selector:
+    matchLabels: {app: second}
+  template:
+    metadata:
+      labels: {app: second}
+    spec:
+      containers:
+      - name: c
+        image: app:1
+        resources:
+          requests: {cpu: '1'}
