@@ -4,6 +4,7 @@ pub mod client;
 pub mod connect;
 pub mod crd;
 pub mod lease;
+pub mod observe;
 pub mod operator;
 pub mod pods;
 pub mod shell;

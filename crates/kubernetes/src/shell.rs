@@ -6,7 +6,7 @@
 //!   in between. A list that is refused (403, 404) is not an empty one.
 //! * An object that cannot be read costs one Event, one count and a log line a minute, and changes nothing else.
 
-mod convert;
+pub(crate) mod convert;
 mod daemon_sets;
 mod events;
 pub(crate) mod follow;

@@ -72,7 +72,7 @@ fn requirements(all: &[(String, String, Vec<String>)]) -> Vec<Requirement> {
     all.iter().map(one).collect()
 }
 
-fn selector(selector: &LabelSelector) -> io::LabelSelector {
+pub(crate) fn selector(selector: &LabelSelector) -> io::LabelSelector {
     io::LabelSelector {
         match_labels: selector.match_labels.clone().unwrap_or_default(),
         match_expressions: selector

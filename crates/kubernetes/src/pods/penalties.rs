@@ -71,7 +71,7 @@ impl Defaults {
                     Value::String(text) => text,
                     _ => return Err(wrong("is neither a quantity nor a number".to_owned())),
                 };
-                check(&text).map_err(wrong)?;
+                parse(&text).map_err(wrong)?;
                 *slot = Some(text);
             }
             classes.insert(class, penalties);
@@ -86,8 +86,8 @@ impl Defaults {
         let class = class.and_then(|class| self.0.get(class));
         let mut problems = Vec::new();
         let mut one = |annotation: &Option<String>, key: &str, default: Option<&String>| {
-            match annotation.as_deref().map(|text| (text, check(text))) {
-                Some((text, Ok(()))) => return Some(text.to_owned()),
+            match annotation.as_deref().map(|text| (text, parse(text))) {
+                Some((text, Ok(_))) => return Some(text.to_owned()),
                 Some((text, Err(problem))) => {
                     let instead = default.map_or("0", String::as_str);
                     problems.push(format!("annotation {key}: {text:?} {problem}; {instead} is used instead"));
@@ -112,11 +112,12 @@ impl Defaults {
     }
 }
 
-fn check(text: &str) -> Result<(), String> {
+/// A penalty in dollars, or what is wrong with the text.
+pub(crate) fn parse(text: &str) -> Result<Quantity, String> {
     match Quantity::parse(text) {
         Err(error) => Err(error.to_string()),
         Ok(quantity) if quantity.is_negative() => Err("is negative".to_owned()),
         Ok(_) if text.len() > LONGEST => Err(format!("is longer than {LONGEST} characters")),
-        Ok(_) => Ok(()),
+        Ok(quantity) => Ok(quantity),
     }
 }

@@ -14,6 +14,8 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
 type Texts = BTreeMap<String, Text>;
 /// Nano-units by resource name.
 type Amounts = BTreeMap<String, i128>;
+/// Reads the quantity of a named resource, in nano-units.
+type Parse<E> = fn(&str, &Text) -> Result<i128, E>;
 
 /// A quantity of a pod that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -33,16 +35,7 @@ pub struct BadQuantity {
 /// A quantity that cannot be read or is negative.
 pub fn of(pod: &Pod) -> Result<Texts, BadQuantity> {
     let Some(spec) = &pod.spec else { return Ok(Texts::new()) };
-    let status = pod.status.as_ref();
-    let infeasible = status.is_some_and(resize_infeasible);
-    let mut total = containers(spec, status, infeasible)?;
-    if let Some(requests) = spec.resources.as_ref().and_then(|resources| resources.requests.as_ref()) {
-        for (name, amount) in pod_level(requests, status, infeasible)? {
-            total.insert(name, amount);
-        }
-    }
-    add(&mut total, &amounts(spec.overhead.iter().flatten())?);
-    Ok(total
+    Ok(effective(spec, pod.status.as_ref(), amount)?
         .into_iter()
         .filter(|(_, nano)| *nano > 0)
         .map(|(name, nano)| {
@@ -52,26 +45,52 @@ pub fn of(pod: &Pod) -> Result<Texts, BadQuantity> {
         .collect())
 }
 
+/// The effective request in nano-units, with every quantity read by `parse`.
+pub(crate) fn effective<E>(
+    spec: &PodSpec,
+    status: Option<&PodStatus>,
+    parse: Parse<E>,
+) -> Result<Amounts, E> {
+    let infeasible = status.is_some_and(resize_infeasible);
+    let mut total = containers(spec, status, infeasible, parse)?;
+    if let Some(resources) = &spec.resources {
+        // The API server does this defaulting for pods, but not for templates.
+        for (name, limit) in pod_level(resources.limits.as_ref(), None, false, parse)? {
+            if name.starts_with("hugepages-") || !total.contains_key(&name) {
+                total.insert(name, limit);
+            }
+        }
+        total.extend(pod_level(resources.requests.as_ref(), status, infeasible, parse)?);
+    }
+    add(&mut total, &amounts(spec.overhead.iter().flatten(), parse)?);
+    Ok(total)
+}
+
 /// The larger of what is wanted, promised and in force, each summed over the containers.
-fn containers(spec: &PodSpec, status: Option<&PodStatus>, infeasible: bool) -> Result<Amounts, BadQuantity> {
-    let wanted = |container: &Container| container_request(container);
+fn containers<E>(
+    spec: &PodSpec,
+    status: Option<&PodStatus>,
+    infeasible: bool,
+    parse: Parse<E>,
+) -> Result<Amounts, E> {
+    let wanted = |container: &Container| container_request(container, parse);
     // A resize that the node can never grant will not come.
     let or_wanted = |container: &Container| match infeasible {
         true => Ok(Amounts::new()),
-        false => container_request(container),
+        false => container_request(container, parse),
     };
     let of_container =
         |container: &Container| status.and_then(|status| container_status(status, &container.name));
     let promised = |container: &Container| match of_container(container)
         .and_then(|one| one.allocated_resources.as_ref())
     {
-        Some(allocated) => amounts(allocated),
+        Some(allocated) => amounts(allocated, parse),
         None => or_wanted(container),
     };
     let in_force = |container: &Container| match of_container(container)
         .and_then(|one| requests(one.resources.as_ref()))
     {
-        Some(requests) => amounts(requests),
+        Some(requests) => amounts(requests, parse),
         None => promised(container),
     };
     // Of the pod as a whole, where the node says so.
@@ -79,7 +98,7 @@ fn containers(spec: &PodSpec, status: Option<&PodStatus>, infeasible: bool) -> R
         Some((status.allocated_resources.as_ref()?, requests(status.resources.as_ref())?))
     });
     let (promised, in_force) = match whole {
-        Some((allocated, actual)) => (amounts(allocated)?, amounts(actual)?),
+        Some((allocated, actual)) => (amounts(allocated, parse)?, amounts(actual, parse)?),
         None => (staged(spec, &promised)?, staged(spec, &in_force)?),
     };
     let mut total = if infeasible { Amounts::new() } else { staged(spec, &wanted)? };
@@ -89,10 +108,7 @@ fn containers(spec: &PodSpec, status: Option<&PodStatus>, infeasible: bool) -> R
 }
 
 /// The larger of the running pod and of every stage of its start.
-fn staged(
-    spec: &PodSpec,
-    request: &dyn Fn(&Container) -> Result<Amounts, BadQuantity>,
-) -> Result<Amounts, BadQuantity> {
+fn staged<E>(spec: &PodSpec, request: &dyn Fn(&Container) -> Result<Amounts, E>) -> Result<Amounts, E> {
     let mut running = Amounts::new();
     for container in &spec.containers {
         add(&mut running, &request(container)?);
@@ -116,25 +132,31 @@ fn staged(
 }
 
 /// What the pod asks for as a whole. Only cpu, memory and huge pages can be asked for that way.
-fn pod_level(wanted: &Texts, status: Option<&PodStatus>, infeasible: bool) -> Result<Amounts, BadQuantity> {
-    let mut effective = amounts(wanted)?;
+fn pod_level<E>(
+    wanted: Option<&Texts>,
+    status: Option<&PodStatus>,
+    infeasible: bool,
+    parse: Parse<E>,
+) -> Result<Amounts, E> {
+    let Some(wanted) = wanted else { return Ok(Amounts::new()) };
+    let mut effective = amounts(wanted, parse)?;
     if let Some(actual) = status.and_then(|status| status.resources.as_ref()) {
         if infeasible {
             effective.clear();
         }
-        maximise(&mut effective, &amounts(actual.requests.iter().flatten())?);
+        maximise(&mut effective, &amounts(actual.requests.iter().flatten(), parse)?);
         let allocated = status.and_then(|status| status.allocated_resources.as_ref());
-        maximise(&mut effective, &amounts(allocated.into_iter().flatten())?);
+        maximise(&mut effective, &amounts(allocated.into_iter().flatten(), parse)?);
     }
     effective.retain(|name, _| matches!(name.as_str(), "cpu" | "memory") || name.starts_with("hugepages-"));
     Ok(effective)
 }
 
 /// The request of a container; where it has only a limit, that is the request.
-fn container_request(container: &Container) -> Result<Amounts, BadQuantity> {
+fn container_request<E>(container: &Container, parse: Parse<E>) -> Result<Amounts, E> {
     let Some(resources) = &container.resources else { return Ok(Amounts::new()) };
-    let mut all = amounts(resources.limits.iter().flatten())?;
-    all.extend(amounts(resources.requests.iter().flatten())?);
+    let mut all = amounts(resources.limits.iter().flatten(), parse)?;
+    all.extend(amounts(resources.requests.iter().flatten(), parse)?);
     Ok(all)
 }
 
@@ -155,11 +177,15 @@ fn resize_infeasible(status: &PodStatus) -> bool {
         .is_some_and(|one| one.reason.as_deref() == Some("Infeasible"))
 }
 
-fn amounts<'a>(texts: impl IntoIterator<Item = (&'a String, &'a Text)>) -> Result<Amounts, BadQuantity> {
-    texts.into_iter().map(|(name, text)| Ok((name.clone(), amount(name, text)?))).collect()
+fn amounts<'a, E>(
+    texts: impl IntoIterator<Item = (&'a String, &'a Text)>,
+    parse: Parse<E>,
+) -> Result<Amounts, E> {
+    texts.into_iter().map(|(name, text)| Ok((name.clone(), parse(name, text)?))).collect()
 }
 
-fn amount(name: &str, text: &Text) -> Result<i128, BadQuantity> {
+/// A quantity in nano-units.
+pub(crate) fn amount(name: &str, text: &Text) -> Result<i128, BadQuantity> {
     let bad = |problem: String| BadQuantity { name: name.to_owned(), text: text.0.clone(), problem };
     let quantity = Quantity::parse(&text.0).map_err(|error| bad(error.to_string()))?;
     if quantity.is_negative() {

@@ -7,14 +7,18 @@ use bigfleet_operator::io;
 use bigfleet_types::Quantity;
 use k8s_openapi::api::core::v1;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
+use kube::api::ObjectMeta;
 
 /// Marks the API server's picture of a static pod.
 const MIRROR: &str = "kubernetes.io/config.mirror";
+/// Node annotations of other autoscalers that protect a node from scale-down.
+const PROTECTIONS: [&str; 2] =
+    ["karpenter.sh/do-not-disrupt", "cluster-autoscaler.kubernetes.io/scale-down-disabled"];
 /// The grace of a pod that names none.
 const DEFAULT_GRACE: Duration = Duration::from_secs(30);
 
 /// A node.
-pub(super) fn node(object: &v1::Node) -> io::Node {
+pub(crate) fn node(object: &v1::Node) -> io::Node {
     let meta = &object.metadata;
     let spec = object.spec.as_ref();
     let conditions = object.status.as_ref().and_then(|status| status.conditions.as_ref());
@@ -26,8 +30,8 @@ pub(super) fn node(object: &v1::Node) -> io::Node {
             .annotations
             .iter()
             .flatten()
-            // Others' annotations are long and decide nothing.
-            .filter(|(key, _)| key.starts_with("bigfleet.lucy.sh/"))
+            // Other annotations can be long, and nothing reads them.
+            .filter(|(key, _)| key.starts_with("bigfleet.lucy.sh/") || PROTECTIONS.contains(&key.as_str()))
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect(),
         provider_id: spec.and_then(|spec| spec.provider_id.clone()).unwrap_or_default(),
@@ -62,6 +66,12 @@ pub(super) fn amounts(all: &BTreeMap<String, Text>) -> Result<io::Amounts, Strin
     Ok(io::Amounts { cpu: of("cpu")?, memory: of("memory")? })
 }
 
+/// Whether the pod with this metadata mirrors a static pod.
+pub(crate) fn is_mirror(meta: &ObjectMeta) -> bool {
+    meta.annotations.as_ref().is_some_and(|all| all.contains_key(MIRROR))
+        || meta.owner_references.iter().flatten().any(|owner| owner.kind == "Node")
+}
+
 /// A pod on `node`. `own` is the namespace and name of the pod that we run in.
 pub(super) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) -> io::Pod {
     let meta = &object.metadata;
@@ -81,8 +91,7 @@ pub(super) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) 
                 && owner.kind == "DaemonSet"
                 && owner.api_version.starts_with("apps/")
         }),
-        mirror: meta.annotations.as_ref().is_some_and(|all| all.contains_key(MIRROR))
-            || owners().any(|owner| owner.kind == "Node"),
+        mirror: is_mirror(meta),
         naked: !owners().any(|owner| owner.controller == Some(true)),
         operator_itself: own.is_some_and(|(ns, own)| *ns == namespace && *own == name),
         termination_grace: grace

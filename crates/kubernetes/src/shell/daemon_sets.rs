@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_operator::io::{self, Input};
 use k8s_openapi::api::apps::v1::DaemonSet;
-use k8s_openapi::api::core::v1::{NodeSelectorRequirement, Pod, PodSpec};
+use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::{Api, Resource as _};
@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 
 use super::Inner;
 use super::convert::amounts;
+use crate::observe::constraints;
 use crate::pods::request;
 
 pub(super) const KIND: &str = "DaemonSet";
@@ -98,36 +99,8 @@ fn read(object: &DeserializeGuard<DaemonSet>) -> Result<io::DaemonSet, String> {
         requests: amounts(&taken)?,
         node: spec.node_name.clone().filter(|name| !name.is_empty()),
         selector: spec.node_selector.clone().unwrap_or_default(),
-        terms: terms(spec),
-        tolerations: spec.tolerations.iter().flatten().map(toleration).collect(),
+        terms: constraints::node_terms(spec),
+        tolerations: constraints::tolerations(spec),
         host_network: spec.host_network.unwrap_or(false),
     })
-}
-
-fn terms(spec: &PodSpec) -> Option<Vec<io::NodeTerm>> {
-    let affinity = spec.affinity.as_ref()?.node_affinity.as_ref()?;
-    let required = affinity.required_during_scheduling_ignored_during_execution.as_ref()?;
-    let term = |term: &k8s_openapi::api::core::v1::NodeSelectorTerm| io::NodeTerm {
-        labels: term.match_expressions.iter().flatten().map(condition).collect(),
-        fields: term.match_fields.iter().flatten().map(condition).collect(),
-    };
-    Some(required.node_selector_terms.iter().map(term).collect())
-}
-
-fn condition(one: &NodeSelectorRequirement) -> io::NodeCondition {
-    io::NodeCondition {
-        key: one.key.clone(),
-        operator: one.operator.clone(),
-        values: one.values.clone().unwrap_or_default(),
-    }
-}
-
-fn toleration(one: &k8s_openapi::api::core::v1::Toleration) -> io::Toleration {
-    let text = |field: &Option<String>| field.clone().unwrap_or_default();
-    io::Toleration {
-        key: text(&one.key),
-        operator: text(&one.operator),
-        value: text(&one.value),
-        effect: text(&one.effect),
-    }
 }

@@ -1,0 +1,90 @@
+//! Converts Kubernetes objects into the observations that the operator's placement reads. No I/O.
+//!
+//! Each function returns `None` for an object that lacks the name or uid that identifies it.
+
+pub(crate) mod constraints;
+mod storage;
+mod workloads;
+
+use std::sync::Arc;
+
+use bigfleet_operator::placement::{Budget, NodeStatus, Observation};
+use bigfleet_types::{Quantity, ResourceName, Resources, Rounding, UnixNanos};
+use k8s_openapi::api::core::v1::{Namespace, Node};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::api::ObjectMeta;
+
+pub use self::storage::{claim, storage_class, volume};
+pub use self::workloads::{daemon_set, pod, replica_set, stateful_set};
+use crate::crd;
+
+/// A Node. An allocatable amount that cannot be read counts as zero.
+#[must_use]
+pub fn node(object: &Node) -> Option<Observation> {
+    let meta = &object.metadata;
+    meta.name.as_ref()?;
+    let status = object.status.as_ref();
+    let allocatable = status.and_then(|status| status.allocatable.as_ref()).into_iter().flatten();
+    let mut conditions = status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
+    let mut observed = NodeStatus::default();
+    observed.allocatable = Resources::from_amounts(allocatable.filter_map(|(name, text)| {
+        let quantity = Quantity::parse(&text.0).ok()?;
+        Some((ResourceName::new(name), Resources::amount(name, quantity, Rounding::Down)))
+    }));
+    observed.created = meta.creation_timestamp.as_ref().map(unix_nanos).unwrap_or_default();
+    observed.ready_changed = conditions
+        .find(|condition| condition.type_ == "Ready")
+        .map(|ready| ready.last_transition_time.as_ref().map_or(observed.created, unix_nanos));
+    observed.deleting = meta.deletion_timestamp.is_some();
+    Some(Observation::Node(Arc::new(crate::shell::convert::node(object)), observed))
+}
+
+/// A CapacityRequest, with the uid of the pod that owns it.
+#[must_use]
+pub fn request(object: &crd::CapacityRequest) -> Option<Observation> {
+    let request = crd::convert::capacity_request(object).ok()?;
+    let mut owners = object.metadata.owner_references.iter().flatten();
+    let pod = owners.find(|owner| owner.kind == "Pod" && owner.api_version == "v1");
+    Some(Observation::Request(Arc::new(request), pod.map(|owner| owner.uid.as_str().into())))
+}
+
+/// A PodDisruptionBudget. It allows no disruption until its controller has seen the current spec, as in the Eviction API.
+#[must_use]
+pub fn budget(object: &PodDisruptionBudget) -> Option<Observation> {
+    let generation = object.metadata.generation.unwrap_or(0);
+    let status =
+        object.status.as_ref().filter(|status| status.observed_generation.unwrap_or(0) >= generation);
+    let mut budget = Budget::default();
+    budget.selector =
+        object.spec.as_ref().and_then(|spec| spec.selector.as_ref()).map(crd::convert::selector);
+    budget.disruptions_allowed =
+        status.and_then(|status| u32::try_from(status.disruptions_allowed?).ok()).unwrap_or(0);
+    Some(Observation::Budget(namespaced_name(&object.metadata)?, Some(budget)))
+}
+
+/// A Namespace's labels.
+#[must_use]
+pub fn namespace(object: &Namespace) -> Option<Observation> {
+    let name = object.metadata.name.clone()?;
+    let mut labels = object.metadata.labels.clone().unwrap_or_default();
+    labels.insert("kubernetes.io/metadata.name".to_owned(), name.clone());
+    Some(Observation::Namespace(name, Some(labels)))
+}
+
+/// An object's namespace and name.
+pub(crate) fn namespaced_name(meta: &ObjectMeta) -> Option<(String, String)> {
+    Some((meta.namespace.clone().unwrap_or_default(), meta.name.clone()?))
+}
+
+fn annotation<'a>(meta: &'a ObjectMeta, key: &str) -> Option<&'a str> {
+    meta.annotations.as_ref()?.get(key).map(String::as_str)
+}
+
+fn non_empty(text: Option<&String>) -> Option<&str> {
+    text.map(String::as_str).filter(|text| !text.is_empty())
+}
+
+fn unix_nanos(time: &Time) -> UnixNanos {
+    UnixNanos(i64::try_from(time.0.as_nanosecond().max(0)).unwrap_or(i64::MAX))
+}

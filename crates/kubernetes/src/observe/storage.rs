@@ -1,0 +1,75 @@
+//! Claims, volumes and storage classes: the nodes on which a pod's volumes can be mounted.
+
+use bigfleet_operator::io::NodeTerm;
+use bigfleet_operator::placement::{Claim, Observation, StorageClass, Volume};
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, TopologySelectorTerm};
+use k8s_openapi::api::storage::v1 as storage;
+
+use super::constraints::{is_in, selector_terms};
+use super::{annotation, namespaced_name};
+
+const ZONE: &str = "topology.kubernetes.io/zone";
+const REGION: &str = "topology.kubernetes.io/region";
+/// A volume's topology labels, narrowest first, each with the node label that it is compared with.
+const TOPOLOGY_LABELS: [(&str, &str); 4] = [
+    (ZONE, ZONE),
+    ("failure-domain.beta.kubernetes.io/zone", ZONE),
+    (REGION, REGION),
+    ("failure-domain.beta.kubernetes.io/region", REGION),
+];
+/// Separates the zones in the label of a volume that is replicated across zones.
+const ZONE_SEPARATOR: &str = "__";
+/// The deprecated form of `spec.storageClassName`, which Kubernetes still prefers to the field.
+const CLASS_ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
+
+/// A PersistentVolumeClaim.
+#[must_use]
+pub fn claim(object: &PersistentVolumeClaim) -> Option<Observation> {
+    let spec = object.spec.as_ref();
+    let class =
+        annotation(&object.metadata, CLASS_ANNOTATION).or_else(|| spec?.storage_class_name.as_deref());
+    let mut claim = Claim::default();
+    claim.volume = spec.and_then(|spec| spec.volume_name.clone()).filter(|name| !name.is_empty());
+    claim.storage_class = class.filter(|name| !name.is_empty()).map(str::to_owned);
+    claim.deleting = object.metadata.deletion_timestamp.is_some();
+    Some(Observation::Claim(namespaced_name(&object.metadata)?, Some(claim)))
+}
+
+/// A PersistentVolume: its required node affinity, or else its zone or region label.
+#[must_use]
+pub fn volume(object: &PersistentVolume) -> Option<Observation> {
+    let affinity = object.spec.as_ref().and_then(|spec| spec.node_affinity.as_ref()?.required.as_ref());
+    let mut volume = Volume::default();
+    volume.node_terms = affinity.map(selector_terms).or_else(|| label_term(object).map(|term| vec![term]));
+    Some(Observation::Volume(object.metadata.name.clone()?, Some(volume)))
+}
+
+fn label_term(object: &PersistentVolume) -> Option<NodeTerm> {
+    let labels = object.metadata.labels.as_ref()?;
+    TOPOLOGY_LABELS.iter().find_map(|(label, node_label)| {
+        let values: Vec<String> = labels.get(*label)?.split(ZONE_SEPARATOR).map(str::to_owned).collect();
+        // The scheduler ignores a label with an empty part.
+        let valid = !values.iter().any(String::is_empty);
+        valid.then(|| NodeTerm { labels: vec![is_in(node_label, values)], fields: Vec::new() })
+    })
+}
+
+/// A StorageClass.
+#[must_use]
+pub fn storage_class(object: &storage::StorageClass) -> Option<Observation> {
+    let term = |term: &TopologySelectorTerm| NodeTerm {
+        labels: term
+            .match_label_expressions
+            .iter()
+            .flatten()
+            .map(|one| is_in(&one.key, one.values.clone()))
+            .collect(),
+        fields: Vec::new(),
+    };
+    let topologies = object.allowed_topologies.as_ref().filter(|terms| !terms.is_empty());
+    let mut class = StorageClass::default();
+    class.waits_for_consumer = object.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer");
+    class.provisions = !matches!(object.provisioner.as_str(), "" | "kubernetes.io/no-provisioner");
+    class.node_terms = topologies.map(|terms| terms.iter().map(term).collect());
+    Some(Observation::StorageClass(object.metadata.name.clone()?, Some(class)))
+}

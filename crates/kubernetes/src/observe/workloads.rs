@@ -1,0 +1,201 @@
+//! Pods, and the controllers that create them from templates.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use bigfleet_operator::io::{NodeTerm, Toleration};
+use bigfleet_operator::placement::{Observation, Owner, Pod, PodSpec};
+use bigfleet_types::{PenaltyBucket, Quantity, ResourceName, Resources, Rounding, family};
+use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet, StatefulSet};
+use k8s_openapi::api::core::v1;
+use kube::api::ObjectMeta;
+
+use super::{annotation, constraints, non_empty, unix_nanos};
+use crate::crd::names;
+use crate::pods::{penalties, request};
+use crate::shell::convert::is_mirror;
+
+/// The only field that `matchFields` can name.
+const NODE_NAME: &str = "metadata.name";
+/// Stands in for an unreadable request, in nano-units: 10^14 cores or bytes is more than any machine has, so the pod
+/// is never moved and its node has no room, yet sums of such requests do not overflow.
+const UNREADABLE: i128 = 10_i128.pow(23);
+/// The taints that the DaemonSet controller makes its pods tolerate: key and effect.
+const DAEMON_TOLERATIONS: [(&str, &str); 6] = [
+    ("node.kubernetes.io/not-ready", "NoExecute"),
+    ("node.kubernetes.io/unreachable", "NoExecute"),
+    ("node.kubernetes.io/disk-pressure", "NoSchedule"),
+    ("node.kubernetes.io/memory-pressure", "NoSchedule"),
+    ("node.kubernetes.io/pid-pressure", "NoSchedule"),
+    ("node.kubernetes.io/unschedulable", "NoSchedule"),
+];
+/// One more, for pods on the host network.
+const HOST_NETWORK_TOLERATION: (&str, &str) = ("node.kubernetes.io/network-unavailable", "NoSchedule");
+
+/// A pod, or [`Observation::PodGone`] once it has finished. `operator_itself` is left false.
+///
+/// A request that cannot be read counts as larger than any machine.
+#[must_use]
+pub fn pod(object: &v1::Pod) -> Option<Observation> {
+    let meta = &object.metadata;
+    let uid = meta.uid.as_deref()?.into();
+    let status = object.status.as_ref();
+    if matches!(status.and_then(|status| status.phase.as_deref()), Some("Succeeded" | "Failed")) {
+        return Some(Observation::PodGone(uid));
+    }
+    let name = meta.name.as_deref()?;
+    let declared = object.spec.as_ref()?;
+    let mut spec = pod_spec(meta.namespace.as_deref().unwrap_or_default(), meta, declared);
+    let Ok(requests) = request::effective::<Infallible>(declared, status, |name, text| {
+        Ok(request::amount(name, text).unwrap_or(UNREADABLE))
+    });
+    spec.requests = resources(requests);
+    spec.claims = declared.volumes.iter().flatten().filter_map(|volume| claim_name(name, volume)).collect();
+
+    let mut pod = Pod::default();
+    pod.uid = uid;
+    pod.name = name.into();
+    pod.node = non_empty(declared.node_name.as_ref()).map(Arc::from);
+    if pod.node.is_none() {
+        let nominated = status.and_then(|status| non_empty(status.nominated_node_name.as_ref()));
+        pod.nominated = daemon_target(&spec).or(nominated).map(Arc::from);
+    }
+    pod.unschedulable =
+        status.and_then(|status| status.conditions.as_ref()).into_iter().flatten().any(|one| {
+            one.type_ == "PodScheduled"
+                && one.status == "False"
+                && one.reason.as_deref() == Some("Unschedulable")
+        });
+    pod.gated = declared.scheduling_gates.as_ref().is_some_and(|gates| !gates.is_empty());
+    pod.deletion = meta.deletion_timestamp.as_ref().map(unix_nanos);
+    pod.spec = Arc::new(spec);
+    Some(Observation::Pod(pod))
+}
+
+/// A DaemonSet's pod template, with the tolerations that its controller adds. The template is `None` when the set is
+/// being deleted, since it creates no more pods, or when its requests cannot be read.
+#[must_use]
+pub fn daemon_set(object: &DaemonSet) -> Option<Observation> {
+    let uid = object.metadata.uid.as_deref()?;
+    Some(Observation::DaemonSet(uid.into(), daemon_template(uid, object).map(Arc::new)))
+}
+
+fn daemon_template(uid: &str, object: &DaemonSet) -> Option<PodSpec> {
+    if object.metadata.deletion_timestamp.is_some() {
+        return None;
+    }
+    let template = &object.spec.template;
+    let declared = template.spec.as_ref()?;
+    let namespace = object.metadata.namespace.as_deref().unwrap_or_default();
+    let mut spec = pod_spec(namespace, &template.metadata.clone().unwrap_or_default(), declared);
+    spec.requests = template_requests(template)?;
+    spec.owner = Some(owner(uid, "DaemonSet"));
+    let on_host_network = (declared.host_network == Some(true)).then_some(HOST_NETWORK_TOLERATION);
+    spec.tolerations.extend(DAEMON_TOLERATIONS.into_iter().chain(on_host_network).map(|(key, effect)| {
+        Toleration {
+            key: key.to_owned(),
+            operator: "Exists".to_owned(),
+            value: String::new(),
+            effect: effect.to_owned(),
+        }
+    }));
+    if let Some(node) = non_empty(declared.node_name.as_ref()) {
+        for term in spec.node_terms.get_or_insert_with(|| vec![NodeTerm::default()]) {
+            term.fields.push(constraints::is_in(NODE_NAME, vec![node.to_owned()]));
+        }
+    }
+    Some(spec)
+}
+
+/// The requests of a ReplicaSet's pod template; `None` inside when they cannot be read.
+#[must_use]
+pub fn replica_set(object: &ReplicaSet) -> Option<Observation> {
+    let requests = object.spec.template.as_ref().and_then(template_requests);
+    Some(Observation::Controller(object.metadata.uid.as_deref()?.into(), requests))
+}
+
+/// The requests of a StatefulSet's pod template; `None` inside when they cannot be read.
+#[must_use]
+pub fn stateful_set(object: &StatefulSet) -> Option<Observation> {
+    let requests = template_requests(&object.spec.template);
+    Some(Observation::Controller(object.metadata.uid.as_deref()?.into(), requests))
+}
+
+fn template_requests(template: &v1::PodTemplateSpec) -> Option<Resources> {
+    request::effective(template.spec.as_ref()?, None, request::amount).ok().map(resources)
+}
+
+fn resources(nano_units: impl IntoIterator<Item = (String, i128)>) -> Resources {
+    Resources::from_amounts(nano_units.into_iter().map(|(name, nano)| {
+        let amount = Resources::amount(&name, Quantity::from_nano(nano, family(&name)), Rounding::Up);
+        (ResourceName::new(&name), amount)
+    }))
+}
+
+/// Everything but the requests and claims, which differ between a pod and a template.
+fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSpec {
+    let affinity = declared.affinity.as_ref();
+    let together = affinity.and_then(|all| all.pod_affinity.as_ref());
+    let apart = affinity.and_then(|all| all.pod_anti_affinity.as_ref());
+    let controller = meta.owner_references.iter().flatten().find(|one| one.controller == Some(true));
+    let mut spec = PodSpec::default();
+    spec.namespace = namespace.to_owned();
+    spec.labels = meta.labels.clone().unwrap_or_default();
+    spec.owner = controller.map(|one| owner(&one.uid, &one.kind));
+    spec.mirror = is_mirror(meta);
+    spec.priority = declared.priority.unwrap_or(0);
+    spec.interruption = penalty(meta, names::INTERRUPTION_PENALTY);
+    spec.reclamation = penalty(meta, names::RECLAMATION_PENALTY);
+    spec.safe_to_evict = safe_to_evict(meta);
+    spec.node_selector = declared.node_selector.clone().unwrap_or_default();
+    spec.node_terms = constraints::node_terms(declared);
+    spec.tolerations = constraints::tolerations(declared);
+    spec.host_ports = constraints::host_ports(declared);
+    spec.affinity = constraints::pod_terms(
+        together.and_then(|one| one.required_during_scheduling_ignored_during_execution.as_ref()),
+        namespace,
+    );
+    spec.anti_affinity = constraints::pod_terms(
+        apart.and_then(|one| one.required_during_scheduling_ignored_during_execution.as_ref()),
+        namespace,
+    );
+    spec.spread = constraints::spread(declared, &spec.labels);
+    spec.resource_claims = declared.resource_claims.as_ref().is_some_and(|claims| !claims.is_empty());
+    spec
+}
+
+fn owner(uid: &str, kind: &str) -> Owner {
+    let mut owner = Owner::default();
+    owner.uid = uid.into();
+    owner.kind = kind.to_owned();
+    owner
+}
+
+fn penalty(meta: &ObjectMeta, key: &str) -> Option<PenaltyBucket> {
+    penalties::parse(annotation(meta, key)?).ok().map(PenaltyBucket::from_dollars)
+}
+
+fn safe_to_evict(meta: &ObjectMeta) -> Option<bool> {
+    if annotation(meta, "karpenter.sh/do-not-disrupt") == Some("true") {
+        return Some(false);
+    }
+    annotation(meta, "cluster-autoscaler.kubernetes.io/safe-to-evict")?.parse().ok()
+}
+
+fn claim_name(pod: &str, volume: &v1::Volume) -> Option<String> {
+    match (&volume.persistent_volume_claim, &volume.ephemeral) {
+        (Some(claim), _) => Some(claim.claim_name.clone()),
+        (None, Some(_)) => Some(format!("{pod}-{}", volume.name)),
+        (None, None) => None,
+    }
+}
+
+/// The node that a DaemonSet pod was created for, which its controller writes into the node affinity.
+fn daemon_target(spec: &PodSpec) -> Option<&str> {
+    spec.owner.as_ref().filter(|owner| owner.kind == "DaemonSet")?;
+    let mut fields = spec.node_terms.iter().flatten().flat_map(|term| &term.fields);
+    match fields.find(|one| one.key == NODE_NAME && one.operator == "In")?.values.as_slice() {
+        [node] => Some(node),
+        _ => None,
+    }
+}
