@@ -54,6 +54,7 @@ impl Script {
                 grace_period_seconds: reclaim.grace_seconds,
                 preemptor_priority: 0,
                 machine_ids: reclaim.machines,
+                ..Default::default()
             }),
         };
         let session = self.with(|state| state.session.clone());

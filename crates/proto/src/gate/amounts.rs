@@ -8,11 +8,27 @@ use super::{Error, MAX_AMOUNT, MAX_TEXT_BYTES, Problem, Texts, shown};
 
 /// Kinds of resources in one map of a roll-up.
 const MAX_RESOURCES: usize = 32;
+/// Kinds of resources that a Node may offer: it lists every device plugin and huge page size.
+const MAX_NODE_RESOURCES: usize = 256;
 
 /// What a cluster asks for: bounded, and rounded up.
 pub(super) fn demand(map: &BTreeMap<String, String>, texts: &mut Texts) -> Result<Resources, Error> {
-    if map.len() > MAX_RESOURCES {
-        return Err(Error::at("", Problem::TooMany { found: map.len(), limit: MAX_RESOURCES }));
+    bounded(map, MAX_RESOURCES, Rounding::Up, texts)
+}
+
+/// What a cluster says that a Node offers: bounded, and rounded down.
+pub(super) fn node(map: &BTreeMap<String, String>, texts: &mut Texts) -> Result<Resources, Error> {
+    bounded(map, MAX_NODE_RESOURCES, Rounding::Down, texts)
+}
+
+fn bounded(
+    map: &BTreeMap<String, String>,
+    limit: usize,
+    rounding: Rounding,
+    texts: &mut Texts,
+) -> Result<Resources, Error> {
+    if map.len() > limit {
+        return Err(Error::at("", Problem::TooMany { found: map.len(), limit }));
     }
     let mut amounts = Vec::with_capacity(map.len());
     for (name, text) in map {
@@ -25,7 +41,7 @@ pub(super) fn demand(map: &BTreeMap<String, String>, texts: &mut Texts) -> Resul
                 return Err(at(Problem::TooLong { found: bytes, limit: MAX_TEXT_BYTES }));
             }
         }
-        let amount = Resources::amount(name, quantity(text).map_err(at)?, Rounding::Up);
+        let amount = Resources::amount(name, quantity(text).map_err(at)?, rounding);
         if amount > MAX_AMOUNT {
             return Err(at(Problem::TooLarge(shown(text))));
         }
@@ -34,11 +50,19 @@ pub(super) fn demand(map: &BTreeMap<String, String>, texts: &mut Texts) -> Resul
     Ok(Resources::from_amounts(amounts))
 }
 
+/// A provider's resource map.
+#[derive(Debug, Clone)]
+pub(super) struct Supply {
+    pub(super) amounts: Resources,
+    /// The names that it lists with an amount of zero, which [`Resources`] does not keep.
+    pub(super) zeros: Vec<ResourceName>,
+}
+
 /// What a machine has: rounded down, and saturating.
 pub(super) fn supply<'a>(
     entries: impl IntoIterator<Item = (&'a str, &'a str)>,
     texts: &mut Texts,
-) -> Result<Resources, Error> {
+) -> Result<Supply, Error> {
     let amounts: Result<Vec<(ResourceName, i64)>, Error> = entries
         .into_iter()
         .map(|(name, text)| {
@@ -47,7 +71,9 @@ pub(super) fn supply<'a>(
             Ok((texts.resource(name), amount))
         })
         .collect();
-    Ok(Resources::from_amounts(amounts?))
+    let amounts = amounts?;
+    let zeros = amounts.iter().filter(|(_, amount)| *amount == 0).map(|(name, _)| name.clone()).collect();
+    Ok(Supply { amounts: Resources::from_amounts(amounts), zeros })
 }
 
 fn quantity(text: &str) -> Result<Quantity, Problem> {

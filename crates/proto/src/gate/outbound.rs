@@ -1,11 +1,13 @@
 //! From domain to wire. Nothing can fail on this way.
 
+use bigfleet_types::placement::Unit;
 use bigfleet_types::{
     CapacityType, Host, Machine, MachineState, Need, Operator, PenaltyBucket, Requirement, Resources,
     SpreadTerm, WhenUnsatisfiable,
 };
 
 use super::metadata;
+use super::rollup::Extension;
 use crate::v1alpha1 as wire;
 
 /// A count for a 32-bit field; more than fit is the most that fits.
@@ -54,7 +56,33 @@ impl From<&Need> for wire::CapacityNeed {
             reclamation_penalty_bucket: wire::PenaltyBucket::from(profile.reclamation()).into(),
             min_unit: need.min_unit.to_strings(),
             group: need.group.as_str().to_owned(),
+            ..Default::default()
         }
+    }
+}
+
+impl From<&Unit> for wire::Unit {
+    fn from(unit: &Unit) -> Self {
+        Self {
+            resources: unit.resources.to_strings(),
+            count: unit.count.try_into().unwrap_or(i64::MAX),
+            max_per_machine: saturating_count(unit.max_per_machine),
+        }
+    }
+}
+
+impl Extension {
+    /// Sets the extension fields of a row.
+    pub fn write_to(&self, row: &mut wire::CapacityNeed) {
+        if let Some(demand) = &self.demand {
+            row.by_units = true;
+            row.units = demand.units.iter().map(Into::into).collect();
+            row.overhead = demand.overhead.to_strings();
+            row.max_effective_cost = demand.max_effective_cost.map(|cost| cost.dollars());
+        }
+        row.pending_pods = self.pending_pods.try_into().unwrap_or(i64::MAX);
+        row.blocked_pods = self.blocked_pods.try_into().unwrap_or(i64::MAX);
+        row.blocked_reason.clone_from(&self.blocked_reason);
     }
 }
 

@@ -1,7 +1,8 @@
 //! A cluster's demand: accepted whole or refused whole.
 //!
 //! Limits: 250,000 rows; a row has at most 64 requirements, a requirement at most 256 values, a resource map at most 32
-//! names, a group at most 253 bytes, every other text at most 317. Amounts are at most 2^62 units.
+//! names, a group at most 253 bytes, every other text at most 317. Amounts are at most 2^62 units. A row has at
+//! most 64 units; a node report at most 250,000 nodes, 10,000 instance types and 64 label keys; a reason at most 4 KiB.
 
 use std::sync::Arc;
 
@@ -12,9 +13,15 @@ use bigfleet_types::{
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
 
+mod extension;
 mod ingest;
+mod report;
+mod update;
 
-pub use ingest::{Change, Heading, Ingest, Refused, RowKey, row_key};
+pub use extension::{Extension, MAX_PODS, MAX_REASON_BYTES, Row};
+pub use ingest::{Change, Heading, Ingest, Refused, RowKey, carries_report, row_key};
+pub use report::{MAX_LABEL_KEYS, MAX_NODES, MAX_TYPES, Report};
+pub use update::Update;
 
 use super::{Error, MAX_TEXT_BYTES, Problem, Texts, amounts, shown};
 use crate::v1alpha1::{CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement, TopologySpread};
@@ -39,7 +46,8 @@ pub struct Rollup {
 }
 
 /// Checks a roll-up that came in on `session`'s stream, and adds up rows of equal profile and group: aggregates are
-/// summed (saturating), the larger `min_unit` counts.
+/// summed (saturating), the larger `min_unit` counts. Extensions are checked and left out: [`Ingest::accept_update`]
+/// keeps them.
 ///
 /// # Errors
 /// The first field that breaks a rule. Nothing of the message is to be used then.
@@ -50,23 +58,27 @@ pub fn accept(session: &ClusterId, message: &ClusterCapacityNeeds) -> Result<Rol
     let mut texts = Texts::default();
     let mut profiles = ingest::Profiles::default();
     let mut index: HashMap<(Fingerprint, Group), usize> = HashMap::with_capacity(message.needs.len());
-    let mut needs: Vec<Need> = Vec::with_capacity(message.needs.len());
+    let mut rows: Vec<Row> = Vec::with_capacity(message.needs.len());
     for (i, row) in message.needs.iter().enumerate() {
-        let accepted = profiles.of(row, &mut texts).and_then(|profile| accept_row(row, profile, &mut texts));
-        let need = accepted.map_err(|error| error.within(format_args!("needs[{i}]")))?;
-        match index.entry(row_key(&need)) {
+        let at = |error: Error| error.within(format_args!("needs[{i}]"));
+        let profile = profiles.of(row, &mut texts).map_err(at)?;
+        let row = accept_row(row, profile, &mut texts).map_err(at)?;
+        match index.entry(row_key(&row.need)) {
             Entry::Occupied(known) => {
-                if let Some(known) = needs.get_mut(*known.get()) {
-                    known.aggregate = known.aggregate.add(&need.aggregate);
-                    known.min_unit = known.min_unit.max(&need.min_unit);
+                if let Some(known) = rows.get_mut(*known.get()) {
+                    *known = known.add(&row).map_err(at)?;
                 }
             }
             Entry::Vacant(new) => {
-                new.insert(needs.len());
-                needs.push(need);
+                new.insert(rows.len());
+                rows.push(row);
             }
         }
     }
+    if let Some(report) = &message.node_report {
+        report::accept(report, &mut texts)?;
+    }
+    let needs = rows.into_iter().map(|row| Arc::unwrap_or_clone(row.need)).collect();
     Ok(Rollup { timestamp_unix_nanos: message.timestamp_unix_nanos, needs })
 }
 
@@ -76,7 +88,7 @@ impl TryFrom<&CapacityNeed> for Need {
     /// Checks one row by itself.
     fn try_from(row: &CapacityNeed) -> Result<Self, Error> {
         let texts = &mut Texts::default();
-        accept_row(row, Arc::new(accept_profile(row, texts)?), texts)
+        Ok(Arc::unwrap_or_clone(accept_row(row, Arc::new(accept_profile(row, texts)?), texts)?.need))
     }
 }
 
@@ -129,13 +141,18 @@ fn accept_profile(row: &CapacityNeed, texts: &mut Texts) -> Result<Profile, Erro
 }
 
 /// The row of a profile.
-fn accept_row(row: &CapacityNeed, profile: Arc<Profile>, texts: &mut Texts) -> Result<Need, Error> {
+fn accept_row(row: &CapacityNeed, profile: Arc<Profile>, texts: &mut Texts) -> Result<Row, Error> {
     let aggregate = amounts::demand(&row.aggregate_resources, texts)
         .map_err(|error| error.within("aggregate_resources"))?;
     let min_unit = amounts::demand(&row.min_unit, texts).map_err(|error| error.within("min_unit"))?;
-    within_aggregate(&min_unit, &aggregate)?;
+    let extension = extension::accept(row, texts)?;
+    // The pods of a row with units may be counted in the aggregate of another row.
+    if !(aggregate.is_empty() && extension.as_ref().is_some_and(|extension| extension.demand.is_some())) {
+        within_aggregate(&min_unit, &aggregate)?;
+    }
     length("group", &row.group, MAX_GROUP_BYTES)?;
-    Ok(Need { profile, aggregate, min_unit, group: Group::new(&row.group), arrival: None })
+    let need = Need { profile, aggregate, min_unit, group: Group::new(&row.group), arrival: None };
+    Ok(Row { need: Arc::new(need), extension })
 }
 
 fn accept_requirement(wire: &NodeSelectorRequirement, texts: &mut Texts) -> Result<Requirement, Error> {

@@ -4,6 +4,7 @@ mod arbitrary;
 mod lists;
 mod machine;
 mod metadata;
+mod placement;
 mod rollup;
 mod session;
 

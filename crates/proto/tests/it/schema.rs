@@ -5,16 +5,27 @@ use bigfleet_proto::schema::{COMMITTED_FILE, Schema, Subject, check, compare};
 use crate::golden::fixture;
 
 /// Messages, enums and services that only we have. Everything else is public, number by number.
-const OURS: [&str; 9] = [
+const OURS: [&str; 20] = [
     "bigfleet.v1alpha1.AssignmentSet",
+    "bigfleet.v1alpha1.LabelValues",
+    "bigfleet.v1alpha1.MachineComing",
     "bigfleet.v1alpha1.MachineSelector",
     "bigfleet.v1alpha1.NodeObservation",
+    "bigfleet.v1alpha1.NodeReport",
+    "bigfleet.v1alpha1.NodeUsage",
+    "bigfleet.v1alpha1.NodeUsage.Use",
     "bigfleet.v1alpha1.OpenTransfer",
     "bigfleet.v1alpha1.OpenTransfer.Role",
     "bigfleet.v1alpha1.OpenTransfer.State",
+    "bigfleet.v1alpha1.PlacementUpdate",
     "bigfleet.v1alpha1.PoolCount",
     "bigfleet.v1alpha1.QuotaSlice",
+    "bigfleet.v1alpha1.RowVerdict",
     "bigfleet.v1alpha1.TransferPhase",
+    "bigfleet.v1alpha1.TypeAllocatable",
+    "bigfleet.v1alpha1.Unit",
+    "bigfleet.v1alpha1.UnitVerdict",
+    "bigfleet.v1alpha1.UnitVerdict.Reason",
 ];
 
 /// Public messages are extended from this field number on.

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use bigfleet_types::{
     Attribution, CapacityType, ClusterId, Host, Machine, MachineId, MachineState, NanoDollars, Probability,
-    Resources,
+    Resources, is_extended,
 };
 
 use super::view::View;
 use super::{MAX_LABELS, MAX_LAST_ERROR_BYTES, MAX_METADATA_BYTES, Reason, Record, Refused, Violation};
+use crate::gate::amounts::Supply;
 use crate::gate::{Error, Problem, Texts, metadata};
 
 const CUT_MARK: &str = " [cut]";
@@ -57,7 +58,9 @@ fn build(
         out_of_range(Reason::InterruptionProbability, field, wire.interruption_probability, expected)
     })?;
     let resources = vector("resources", wire.resources.as_ref())?;
+    let resources = resources.map_or(Resources::EMPTY, |resources| resources.amounts.clone());
     let allocatable = vector("allocatable", wire.allocatable.as_ref())?;
+    let allocatable = allocatable.map_or(Resources::EMPTY, |declared| complete(declared, &resources));
     if wire.labels.len() > MAX_LABELS {
         let problem = Problem::TooMany { found: wire.labels.len(), limit: MAX_LABELS };
         return Err(structural("labels", problem));
@@ -136,10 +139,27 @@ fn host(wire: Option<(&str, &str)>, texts: &mut Texts) -> Option<Host> {
     Some(Host { provider: texts.text(provider), reference: reference.into() })
 }
 
-fn vector(field: &str, read: Option<&Result<Resources, Error>>) -> Result<Resources, Refused> {
+/// Adds to `allocatable` the extended resources that only `resources` names: providers often list GPUs there alone. An
+/// explicit zero stays zero.
+fn complete(allocatable: &Supply, resources: &Resources) -> Resources {
+    let Supply { amounts, zeros } = allocatable;
+    if amounts.is_empty() && zeros.is_empty() {
+        return Resources::EMPTY;
+    }
+    // An empty vector would stand for all of `resources`, so a map of zeros alone takes every other name.
+    let omitted = resources.iter().filter(|(name, _)| {
+        (amounts.is_empty() || is_extended(name.as_str()))
+            && amounts.get(name.as_str()) == 0
+            && !zeros.contains(name)
+    });
+    let omitted = Resources::from_amounts(omitted.map(|(name, amount)| (name.clone(), amount)));
+    if omitted.is_empty() { amounts.clone() } else { amounts.add(&omitted) }
+}
+
+fn vector<'a>(field: &str, read: Option<&'a Result<Supply, Error>>) -> Result<Option<&'a Supply>, Refused> {
     match read {
-        None => Ok(Resources::EMPTY),
-        Some(Ok(resources)) => Ok(resources.clone()),
+        None => Ok(None),
+        Some(Ok(supply)) => Ok(Some(supply)),
         Some(Err(error)) => Err(Refused {
             reason: Reason::Structural,
             error: error.clone().within("resources").within(field),

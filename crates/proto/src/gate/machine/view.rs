@@ -1,7 +1,8 @@
 //! A record of a provider before the gate, its texts still where they came from.
 
-use bigfleet_types::{Labels, Resources};
+use bigfleet_types::Labels;
 
+use crate::gate::amounts::Supply;
 use crate::gate::{Error, Texts, amounts};
 use crate::v1alpha1 as wire;
 
@@ -18,10 +19,10 @@ pub(super) struct View<'a> {
     pub(super) capacity_type: i32,
     pub(super) price_per_hour: f64,
     pub(super) interruption_probability: f64,
-    pub(super) resources: Option<Result<Resources, Error>>,
+    pub(super) resources: Option<Result<Supply, Error>>,
     pub(super) labels: Labels,
     pub(super) last_error: &'a str,
-    pub(super) allocatable: Option<Result<Resources, Error>>,
+    pub(super) allocatable: Option<Result<Supply, Error>>,
     pub(super) cluster: &'a str,
     /// Sorted by key, each once.
     pub(super) shard_metadata: Vec<(&'a str, &'a str)>,

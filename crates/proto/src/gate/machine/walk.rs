@@ -5,10 +5,11 @@
 
 use std::hash::Hasher as _;
 
-use bigfleet_types::{Labels, Resources};
+use bigfleet_types::Labels;
 use hashbrown::HashMap;
 
 use super::view::View;
+use crate::gate::amounts::Supply;
 use crate::gate::cursor::{Cursor, Read, Unusual, delimited, fixed64, varint};
 use crate::gate::digest::Key;
 use crate::gate::{Error, Texts, amounts};
@@ -78,7 +79,7 @@ pub(super) fn digest<'a>(digests: &Key, record: &'a [u8]) -> Read<(u64, &'a [u8]
 #[derive(Default)]
 pub(super) struct Reader<'a> {
     pub(super) texts: Texts,
-    vectors: HashMap<&'a [u8], Result<Resources, Error>>,
+    vectors: HashMap<&'a [u8], Result<Supply, Error>>,
     labels: HashMap<&'a [u8], Labels>,
 }
 
@@ -129,7 +130,7 @@ impl<'a> Reader<'a> {
         sort(&mut into.shard_metadata)
     }
 
-    fn vector(&mut self, message: &'a [u8]) -> Read<Result<Resources, Error>> {
+    fn vector(&mut self, message: &'a [u8]) -> Read<Result<Supply, Error>> {
         if let Some(known) = self.vectors.get(message) {
             return Ok(known.clone());
         }

@@ -12,11 +12,16 @@ use hashbrown::hash_map::Entry;
 use hashbrown::{HashMap, HashSet};
 use prost::Message as _;
 
-use super::{Error, MAX_NEEDS, Texts, accept_profile, accept_row, limit, of_session};
+use super::{
+    Error, MAX_NEEDS, Problem, Report, Row, Texts, Update, accept_profile, accept_row, limit, of_session,
+    report,
+};
 use crate::gate::Unreadable;
 use crate::gate::cursor::{Cursor, Read, Unusual, delimited, varint};
 use crate::gate::digest::WideKey;
-use crate::v1alpha1::{CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement, TopologySpread};
+use crate::v1alpha1::{
+    CapacityNeed, ClusterCapacityNeeds, NodeReport, NodeSelectorRequirement, TopologySpread,
+};
 
 /// What tells the rows of one cluster apart.
 pub type RowKey = (Fingerprint, Group);
@@ -94,10 +99,18 @@ impl<'a> Heading<'a> {
     }
 }
 
-/// A roll-up whose rows are still bytes.
+/// Whether the bytes of a [`ClusterCapacityNeeds`] are written as usual and contain a node report.
+#[must_use]
+pub fn carries_report(message: &[u8]) -> bool {
+    Raw::read(message).is_ok_and(|raw| raw.report.is_some())
+}
+
+/// A roll-up whose rows and report are still bytes.
 struct Raw<'a> {
     heading: Heading<'a>,
     rows: Vec<&'a [u8]>,
+    placement: bool,
+    report: Option<&'a [u8]>,
 }
 
 impl<'a> Raw<'a> {
@@ -105,15 +118,20 @@ impl<'a> Raw<'a> {
         const CLUSTER_ID: u64 = delimited(1);
         const TIMESTAMP: u64 = varint(2);
         const NEEDS: u64 = delimited(3);
-        let (mut heading, mut rows) = (Heading::default(), Vec::new());
+        const PLACEMENT: u64 = varint(100);
+        const REPORT: u64 = delimited(101);
+        let (mut heading, mut rows, mut placement, mut report) =
+            (Heading::default(), Vec::new(), false, None);
         let mut cursor = Cursor::new(message);
         loop {
             match cursor.key()? {
-                0 => return Ok(Self { heading, rows }),
+                0 => return Ok(Self { heading, rows, placement, report }),
                 CLUSTER_ID => heading.cluster_id = cursor.text()?,
                 TIMESTAMP => heading.timestamp_unix_nanos = cursor.int64()?,
                 NEEDS => rows.push(cursor.bytes()?),
-                key => cursor.skip_unless(key, &[1, 2, 3])?,
+                PLACEMENT => placement = cursor.int64()? != 0,
+                REPORT if report.is_none() => report = Some(cursor.bytes()?),
+                key => cursor.skip_unless(key, &[1, 2, 3, 100, 101])?,
             }
         }
     }
@@ -125,9 +143,11 @@ pub struct Ingest {
     number: u64,
     profiles: Profiles,
     /// What each row as it came was found to be.
-    seen: HashMap<u128, Arc<Need>>,
+    seen: HashMap<u128, Row>,
     /// One row per key.
-    rows: HashMap<RowKey, Arc<Need>>,
+    rows: HashMap<RowKey, Row>,
+    /// The last node report, and the digest of its bytes.
+    report: Option<(u128, Arc<Report>)>,
 }
 
 impl Ingest {
@@ -137,8 +157,16 @@ impl Ingest {
     /// # Errors
     /// The message is none, or the first field that breaks a rule. It counts as never sent then.
     pub fn accept(&mut self, session: &ClusterId, message: &[u8]) -> Result<Change, Refused> {
+        self.accept_update(session, message).map(Change::from)
+    }
+
+    /// [`Self::accept`], keeping units and the node report.
+    ///
+    /// # Errors
+    /// As [`Self::accept`]. A roll-up that sets `placement` is also refused until one of the stream has carried a report.
+    pub fn accept_update(&mut self, session: &ClusterId, message: &[u8]) -> Result<Update, Refused> {
         let stop = match Raw::read(message).map_err(Stop::from).and_then(|raw| self.take(session, &raw)) {
-            Ok(change) => return Ok(change),
+            Ok(update) => return Ok(update),
             Err(stop) => stop,
         };
         // A message that cannot be read is that before anything else.
@@ -153,45 +181,43 @@ impl Ingest {
         })
     }
 
-    fn take(&mut self, session: &ClusterId, message: &Raw<'_>) -> Result<Change, Stop> {
+    fn take(&mut self, session: &ClusterId, message: &Raw<'_>) -> Result<Update, Stop> {
         of_session(session, message.heading.cluster_id)?;
         limit("needs", message.rows.len(), MAX_NEEDS)?;
 
         let mut texts = Texts::default();
-        let mut seen: HashMap<u128, Arc<Need>> = HashMap::with_capacity(message.rows.len());
-        let mut rows: HashMap<RowKey, Arc<Need>> = HashMap::with_capacity(message.rows.len());
+        let mut seen: HashMap<u128, Row> = HashMap::with_capacity(message.rows.len());
+        let mut rows: HashMap<RowKey, Row> = HashMap::with_capacity(message.rows.len());
         let mut order: Vec<RowKey> = Vec::new();
         for (i, row) in message.rows.iter().enumerate() {
             let at = |error: Error| error.within(format_args!("needs[{i}]"));
             let digest = self.profiles.key.of(row);
-            let need = match self.seen.get(&digest).or_else(|| seen.get(&digest)) {
-                Some(need) => need.clone(),
+            let row = match self.seen.get(&digest).or_else(|| seen.get(&digest)) {
+                Some(row) => row.clone(),
                 None => {
                     let row = CapacityNeed::decode(*row).map_err(|_| Stop::Unusual)?;
                     let profile = self.profiles.of(&row, &mut texts).map_err(at)?;
-                    Arc::new(accept_row(&row, profile, &mut texts).map_err(at)?)
+                    accept_row(&row, profile, &mut texts).map_err(at)?
                 }
             };
-            seen.insert(digest, need.clone());
-            match rows.entry(row_key(&need)) {
+            seen.insert(digest, row.clone());
+            match rows.entry(row_key(&row.need)) {
                 Entry::Vacant(new) => {
-                    let is_as_it_was = self.rows.get(new.key()).is_some_and(|old| Arc::ptr_eq(old, &need));
+                    let is_as_it_was =
+                        self.rows.get(new.key()).is_some_and(|old| Arc::ptr_eq(&old.need, &row.need));
                     if !is_as_it_was {
                         order.push(new.key().clone());
                     }
-                    new.insert(need);
+                    new.insert(row);
                 }
                 Entry::Occupied(mut first) => {
                     order.push(first.key().clone());
-                    let sum = Need {
-                        aggregate: first.get().aggregate.add(&need.aggregate),
-                        min_unit: first.get().min_unit.max(&need.min_unit),
-                        ..Need::clone(&need)
-                    };
-                    *first.get_mut() = Arc::new(sum);
+                    *first.get_mut() = first.get().add(&row).map_err(at)?;
                 }
             }
         }
+
+        let report = self.report(message, &mut texts)?;
 
         let mut changed = Vec::new();
         let mut told: HashSet<&RowKey> = HashSet::new();
@@ -210,7 +236,28 @@ impl Ingest {
         self.number += 1;
         (self.seen, self.rows) = (seen, rows);
         self.profiles.forget_unused(self.rows.len());
-        Ok(Change { number: self.number, whole, changed, removed })
+        self.report = report;
+        let report = self.report.as_ref().filter(|_| message.placement).map(|(_, report)| report.clone());
+        Ok(Update { number: self.number, whole, changed, removed, report })
+    }
+
+    /// The stream's report after this roll-up. Bytes that passed last time are not parsed again.
+    fn report(&self, message: &Raw<'_>, texts: &mut Texts) -> Result<Option<(u128, Arc<Report>)>, Stop> {
+        let Some(bytes) = message.report else {
+            if message.placement && self.report.is_none() {
+                let problem = Problem::Missing(
+                    "although `placement` is set and this session has no accepted report yet",
+                );
+                return Err(Error::at("node_report", problem).into());
+            }
+            return Ok(self.report.clone());
+        };
+        let digest = self.profiles.key.of(bytes);
+        if self.report.as_ref().is_some_and(|(known, _)| *known == digest) {
+            return Ok(self.report.clone());
+        }
+        let decoded = NodeReport::decode(bytes).map_err(|_| Stop::Unusual)?;
+        Ok(Some((digest, Arc::new(report::accept(&decoded, texts)?))))
     }
 }
 
@@ -252,6 +299,13 @@ fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
         aggregate_resources: _,
         min_unit: _,
         group: _,
+        units: _,
+        by_units: _,
+        overhead: _,
+        max_effective_cost: _,
+        pending_pods: _,
+        blocked_pods: _,
+        blocked_reason: _,
     } = row;
     requirements.len().hash(hasher);
     for NodeSelectorRequirement { key, operator, values } in requirements {

@@ -67,8 +67,7 @@ prop_compose! {
             interruption_penalty_bucket: penalties.0,
             reclamation_penalty_bucket: penalties.1,
             min_unit,
-            group,
-        }
+            group, ..Default::default() }
     }
 }
 
@@ -166,7 +165,7 @@ fn try_machine(wire: &Machine) {
 proptest! {
     #[test]
     fn rollups(needs in vec(need(), 0..4), cluster_id in text()) {
-        let message = ClusterCapacityNeeds { cluster_id, timestamp_unix_nanos: 0, needs };
+        let message = ClusterCapacityNeeds { cluster_id, timestamp_unix_nanos: 0, needs, ..Default::default() };
         try_rollup(&message);
         try_rollup_bytes(&message.cluster_id, &message.encode_to_vec());
     }

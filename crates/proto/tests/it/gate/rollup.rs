@@ -41,11 +41,17 @@ fn row() -> CapacityNeed {
         reclamation_penalty_bucket: 0,
         min_unit: map(&[("cpu", "500m"), ("memory", "2Gi")]),
         group: "gang-1".to_owned(),
+        ..Default::default()
     }
 }
 
 fn message(needs: Vec<CapacityNeed>) -> ClusterCapacityNeeds {
-    ClusterCapacityNeeds { cluster_id: "c1".to_owned(), timestamp_unix_nanos: 42, needs }
+    ClusterCapacityNeeds {
+        cluster_id: "c1".to_owned(),
+        timestamp_unix_nanos: 42,
+        needs,
+        ..Default::default()
+    }
 }
 
 fn session() -> ClusterId {

@@ -96,8 +96,12 @@ fn frames_are_operator_messages_with_their_rollups_as_bytes() {
     use prost::Message as _;
 
     let hello = Hello { cluster_id: "c".to_owned(), protocol_version: "v".to_owned() };
-    let rollup =
-        ClusterCapacityNeeds { cluster_id: "c".to_owned(), timestamp_unix_nanos: 5, needs: Vec::new() };
+    let rollup = ClusterCapacityNeeds {
+        cluster_id: "c".to_owned(),
+        timestamp_unix_nanos: 5,
+        needs: Vec::new(),
+        ..Default::default()
+    };
     let response = BootstrapBlobResponse { request_id: "r".to_owned(), ..BootstrapBlobResponse::default() };
     let ack = ReclaimAck { instruction_id: "i".to_owned(), nodes_started: 2 };
     let seen = NodeObservation { machine_id: "m".to_owned(), ready: true, ..NodeObservation::default() };
