@@ -106,6 +106,7 @@ fn rollup(machines: usize) -> ClusterCapacityNeeds {
             min_unit: amounts(1),
             ..CapacityNeed::default()
         }],
+        ..Default::default()
     }
 }
 

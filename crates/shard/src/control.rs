@@ -14,6 +14,7 @@ mod config;
 mod cooldown;
 mod cycle;
 mod demand;
+mod drain;
 mod endings;
 mod execute;
 mod feed;
@@ -21,6 +22,7 @@ mod flight;
 mod guard;
 mod hints;
 mod inventory;
+mod labels;
 mod laps;
 mod ledger;
 mod notes;
@@ -28,29 +30,36 @@ mod notify;
 mod observe;
 mod open;
 mod outcome;
+mod proposals;
 mod rails;
 mod reconcile;
 mod record;
+mod reports;
+mod rows;
 mod schedule;
 mod sessions;
 mod shapes;
 mod stock;
 mod tally;
+mod verdicts;
 mod watch;
 mod watchdog;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::chance::Chance;
-use bigfleet_types::{Machine, MachineId, MachineState, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
+use prometheus_client::registry::Registry;
 
 pub use board::WorkKey;
 pub use config::{Config, StuckAfter};
 pub use ledger::{Deficit, ProfileDeficit};
+pub(crate) use sessions::Position;
 
-use crate::io::{Input, Output};
-use crate::metrics::Metrics;
+use crate::io::{Input, Output, PlacementView};
+use crate::metrics::{Metrics, PlacementMetrics};
 use schedule::{Call, Timer};
 
 /// Reads a monotonic clock, for measurements only.
@@ -60,6 +69,7 @@ pub type Stopwatch = Box<dyn Fn() -> Duration + Send>;
 pub struct Control {
     config: Config,
     metrics: Metrics,
+    placement_metrics: PlacementMetrics,
     chance: Box<dyn Chance>,
     stopwatch: Option<Stopwatch>,
     feed: feed::Feed,
@@ -72,6 +82,11 @@ pub struct Control {
     timers: schedule::Timers,
     sessions: sessions::Sessions,
     demand: demand::Demand,
+    reports: reports::Reports,
+    proposals: proposals::Proposals,
+    labels: labels::LabelIndex,
+    sent_updates: BTreeMap<ClusterId, verdicts::Sent>,
+    view: Arc<PlacementView>,
     bootstraps: bootstraps::Bootstraps,
     board: board::Board,
     breaker: breaker::Breaker,
@@ -107,6 +122,7 @@ impl Control {
             feed: feed::Feed::new(config.policy.clone()),
             config,
             metrics,
+            placement_metrics: PlacementMetrics::register(&mut Registry::default()),
             chance,
             stopwatch: None,
             fleet: inventory::Inventory::default(),
@@ -118,6 +134,11 @@ impl Control {
             timers: schedule::Timers::default(),
             sessions: sessions::Sessions::default(),
             demand: demand::Demand::default(),
+            reports: reports::Reports::default(),
+            proposals: proposals::Proposals::default(),
+            labels: labels::LabelIndex::default(),
+            sent_updates: BTreeMap::new(),
+            view: Arc::default(),
             bootstraps: bootstraps::Bootstraps::default(),
             board: board::Board::default(),
             breaker: breaker::Breaker::default(),
@@ -147,6 +168,13 @@ impl Control {
         self
     }
 
+    /// Feeds these metrics of units, node reports and proposals. Without this call they are not exported.
+    #[must_use]
+    pub fn with_placement_metrics(mut self, metrics: PlacementMetrics) -> Self {
+        self.placement_metrics = metrics;
+        self
+    }
+
     /// Takes in what happened. Time never goes back.
     pub fn handle(&mut self, now: UnixNanos, input: Input) {
         match input {
@@ -171,10 +199,14 @@ impl Control {
             Input::HelloAgain { session } => self.hello_again(session),
             Input::SessionClosed { session } => self.session_closed(now, session),
             Input::Rollup { session, timestamp_unix_nanos, rows } => {
-                self.rollup(now, session, timestamp_unix_nanos, rows);
+                self.rollup(now, self.sessions.position(session), timestamp_unix_nanos, rows.map(Into::into));
             }
-            Input::Blob { session, request_id, answer } => self.blob(now, session, &request_id, answer),
+            Input::Blob { session, request_id, answer } => {
+                self.sessions.count_answer(session);
+                self.blob(now, session, &request_id, answer);
+            }
             Input::ReclaimAcked { session, instruction_id } => {
+                self.sessions.count_answer(session);
                 self.reclaim_acked(now, session, &instruction_id);
             }
             Input::DecisionAudited { cycle, result } => self.decision_audited(cycle, result),

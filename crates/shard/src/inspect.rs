@@ -15,12 +15,12 @@ use bigfleet_proto::v1alpha1::{
     DomainCoverage, InspectNeedsHeader, InspectNeedsRequest, InspectNeedsResponse, MatchingSupply, NeedView,
     PreemptionSummary, UnmetReason,
 };
-use bigfleet_types::ClusterId;
+use bigfleet_types::{ClusterId, NeedKey};
 use futures::Stream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::{Request, Response, Status};
 
-use crate::io::{Note, Published};
+use crate::io::{Note, PlacementView, Published};
 
 /// Readers served at once.
 const READERS: usize = 8;
@@ -29,6 +29,7 @@ const READERS: usize = 8;
 #[derive(Debug, Clone)]
 pub struct ReadService {
     published: watch::Receiver<Arc<Published>>,
+    placement: watch::Receiver<Arc<PlacementView>>,
     readers: Arc<Semaphore>,
 }
 
@@ -36,7 +37,14 @@ impl ReadService {
     /// A service that shows the newest of `published`.
     #[must_use]
     pub fn new(published: watch::Receiver<Arc<Published>>) -> Self {
-        Self { published, readers: Arc::new(Semaphore::new(READERS)) }
+        let (_, placement) = watch::channel(Arc::default());
+        Self { published, placement, readers: Arc::new(Semaphore::new(READERS)) }
+    }
+
+    /// Also shows the units, pending pods and deliveries of the newest of `placement`.
+    #[must_use]
+    pub fn with_placement(self, placement: watch::Receiver<Arc<PlacementView>>) -> Self {
+        Self { placement, ..self }
     }
 
     /// The gRPC service.
@@ -63,13 +71,14 @@ impl ShardRead for ReadService {
             Status::resource_exhausted(format!("{READERS} readers are served already; try again later"))
         })?;
         let published = self.published.borrow().clone();
+        let placement = self.placement.borrow().clone();
         let sorted = {
             let published = published.clone();
             tokio::task::spawn_blocking(move || order(&published, cluster.as_ref()))
         };
         let rows =
             sorted.await.map_err(|error| Status::internal(format!("cannot sort the Needs: {error}")))?;
-        Ok(Response::new(Box::pin(frames(published, rows, limit, permit))))
+        Ok(Response::new(Box::pin(frames(published, placement, rows, limit, permit))))
     }
 }
 
@@ -101,6 +110,7 @@ fn order(published: &Published, cluster: Option<&ClusterId>) -> Vec<Place> {
 
 fn frames(
     published: Arc<Published>,
+    placement: Arc<PlacementView>,
     rows: Vec<Place>,
     limit: Option<usize>,
     permit: OwnedSemaphorePermit,
@@ -115,10 +125,12 @@ fn frames(
         let _reading = &permit;
         let verdict = &published.decisions.verdicts[i];
         let age = published.unmet_age.get(&verdict.key).copied().unwrap_or(0);
-        let row = view(verdict, age, published.notes.get(&verdict.key));
+        let mut row = view(verdict, age, published.notes.get(&verdict.key));
+        let undelivered = placement.undelivered.get(&verdict.key).copied().unwrap_or(0);
+        row.delivered_machine_count = Some(saturating_count(verdict.claimed.saturating_sub(undelivered)));
         Frame::Need(match gang.and_then(|gang| verdict.gangs.get(gang)) {
-            None => row,
-            Some(gang) => gang_view(row, &gang),
+            None => with_units(row, &verdict.key, &placement),
+            Some(gang) => with_units(gang_view(row, &gang), &gang.key, &placement),
         })
     });
     let frames = std::iter::once(Frame::Header(header)).chain(needs);
@@ -160,7 +172,31 @@ fn view(verdict: &Verdict, unmet_age: u32, note: Option<&Note>) -> NeedView {
         }),
         same_candidates: candidates.map(coverage).collect(),
         note: note.map(|note| note.cause.to_string()).unwrap_or_default(),
+        ..NeedView::default()
     }
+}
+
+/// Adds the row's units, pending pods and what was decided for them.
+fn with_units(mut row: NeedView, key: &NeedKey, placement: &PlacementView) -> NeedView {
+    if let Some(verdict) = placement.verdicts.get(key) {
+        row.unit_verdicts.clone_from(&verdict.units);
+        row.note.clone_from(&verdict.note);
+    }
+    let (Some(extension), Some(need)) = (placement.pending.get(key), &mut row.need) else { return row };
+    extension.write_to(need);
+    if extension.is_replacement() {
+        // Its pods run whether or not a cheaper machine is found.
+        let unmet_reason = UnmetReason::Unspecified.into();
+        return NeedView {
+            satisfied: true,
+            residual_deficit: None,
+            age_cycles_unmet: 0,
+            unmet_reason,
+            ..row
+        };
+    }
+    row.satisfied &= extension.blocked_pods == 0 && row.unit_verdicts.iter().all(|unit| unit.unserved == 0);
+    row
 }
 
 /// One gang of a folded Need, whose machines serve all of its gangs together: counts and supply are those of the fold,

@@ -13,8 +13,10 @@ use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, NeedKey, Resour
 use crate::decision_audit::{DecisionAudit, Divergence};
 
 mod listing;
+mod placement;
 
 pub use listing::{Known, Listing};
+pub use placement::PlacementView;
 
 /// One call to the provider, numbered from 1 in the order in which the core asked for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,4 +1,6 @@
-//! Every metric of the shard. One struct of typed handles; cloning shares them.
+//! The metrics of the shard: structs of typed handles; cloning shares them.
+
+mod placement;
 
 use std::sync::atomic::AtomicU64;
 
@@ -11,6 +13,9 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
+
+pub use placement::PlacementMetrics;
+pub(crate) use placement::{NODE_USES, UNSERVED_REASONS};
 
 /// A gauge of fractions.
 pub type FloatGauge = Gauge<f64, AtomicU64>;

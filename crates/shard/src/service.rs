@@ -28,7 +28,7 @@ use crate::control::{self, Control};
 use crate::epoch::{self, Epoch, Superseded};
 use crate::inspect::ReadService;
 use crate::io::Published;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, PlacementMetrics};
 use crate::options::{Invalid, Options};
 use crate::provider_client::{self, ProviderClient};
 use crate::session::{SessionService, Sessions};
@@ -113,6 +113,7 @@ impl Shard {
         let span = tracing::error_span!("shard", id = %options.id, epoch = epoch.value());
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
+        let placement_metrics = PlacementMetrics::register(&mut registry);
         let build = BuildInfo::this("shard");
         build.register(&mut registry);
 
@@ -133,13 +134,14 @@ impl Shard {
 
         let (inputs, incoming) = mpsc::channel(INPUTS);
         let (published, readers) = watch::channel(Arc::new(Published::default()));
+        let (placement, placement_readers) = watch::channel(Arc::default());
         let sessions = Sessions::new(metrics.clone());
         let server = grpc::Server::new(listener)
             .add_service(
                 SessionService::new(sessions.clone(), inputs.clone(), span.clone())
                     .into_server(options.max_rollup_bytes),
             )
-            .add_service(ReadService::new(readers.clone()).into_server());
+            .add_service(ReadService::new(readers.clone()).with_placement(placement_readers).into_server());
         let grpc_addr = server.dial_addr();
 
         let stops = Stops::default();
@@ -156,6 +158,7 @@ impl Shard {
             audit,
             data_dir: options.data_dir.clone(),
             published,
+            placement,
             inputs: inputs.clone(),
             mutations: mutations.clone(),
             epoch: epoch.clone(),
@@ -163,8 +166,9 @@ impl Shard {
             readiness: readiness.clone(),
         };
         let origin = Instant::now();
-        let core =
-            Control::new(config, Box::new(chance), metrics).measured_by(Box::new(move || origin.elapsed()));
+        let core = Control::new(config, Box::new(chance), metrics)
+            .with_placement_metrics(placement_metrics)
+            .measured_by(Box::new(move || origin.elapsed()));
         let decided =
             shell.spawn(core, incoming, stops.decisions.clone(), span.clone()).map_err(StartError::Thread)?;
         tokio::spawn(paused.run(stops.decisions.clone()).instrument(span.clone()));

@@ -11,6 +11,7 @@
 //! | too many sessions, a frame above the limit, an operator that does not read | RESOURCE_EXHAUSTED |
 //! | the shard stops | UNAVAILABLE |
 
+mod message;
 mod registry;
 mod rollup;
 
@@ -27,8 +28,10 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::Instrument as _;
 
+use crate::control::Position;
 use crate::io::{Blob, Input, SessionId};
 use crate::outbox::{Outbox, Outgoing};
+pub(crate) use message::Message;
 pub(crate) use registry::Sessions;
 use rollup::Mailbox;
 
@@ -46,7 +49,7 @@ const ANSWER_ID_BYTES_MAX: usize = 64;
 #[derive(Debug, Clone)]
 pub(crate) struct SessionService {
     sessions: Sessions,
-    inputs: mpsc::Sender<Input>,
+    inputs: mpsc::Sender<Message>,
     decode_budget: Arc<Semaphore>,
     /// Marks what its tasks log.
     span: tracing::Span,
@@ -54,7 +57,7 @@ pub(crate) struct SessionService {
 
 impl SessionService {
     /// A service that installs its streams in `sessions` and hands what they say to `inputs`.
-    pub(crate) fn new(sessions: Sessions, inputs: mpsc::Sender<Input>, span: tracing::Span) -> Self {
+    pub(crate) fn new(sessions: Sessions, inputs: mpsc::Sender<Message>, span: tracing::Span) -> Self {
         Self { sessions, inputs, decode_budget: Arc::new(Semaphore::new(DECODE_BUDGET_KIB)), span }
     }
 
@@ -110,12 +113,13 @@ impl SessionService {
             outbox,
             inputs: &self.inputs,
             rollups: Mailbox::default(),
+            answers: 0,
             warned: false,
         };
         let end = reader.run(&mut stream, &ended, &self.decode_budget).await;
         self.sessions.remove(session);
         // Nobody listens any more only when the decision thread is gone, which ends the process.
-        let _ = self.inputs.send(Input::SessionClosed { session }).await;
+        let _ = self.inputs.send(Input::SessionClosed { session }.into()).await;
         end
     }
 }
@@ -144,8 +148,10 @@ struct Reader<'a> {
     session: SessionId,
     cluster: &'a ClusterId,
     outbox: &'a Outbox,
-    inputs: &'a mpsc::Sender<Input>,
+    inputs: &'a mpsc::Sender<Message>,
     rollups: Mailbox,
+    /// Bootstrap responses and reclaim acknowledgements handed on so far.
+    answers: u64,
     warned: bool,
 }
 
@@ -156,12 +162,7 @@ impl Reader<'_> {
         ended: &CancellationToken,
         budget: &Arc<Semaphore>,
     ) -> Status {
-        let task = self.rollups.clone().serve(
-            self.session,
-            self.cluster.clone(),
-            self.inputs.clone(),
-            budget.clone(),
-        );
+        let task = self.rollups.clone().serve(self.cluster.clone(), self.inputs.clone(), budget.clone());
         let _rollups = AbortOnDropHandle::new(tokio::spawn(task.in_current_span()));
         let mut check = tokio::time::interval(STUCK_CHECK);
         loop {
@@ -206,7 +207,7 @@ impl Reader<'_> {
         let session = self.session;
         let input = match payload {
             Some(Payload::Rollup(rollup)) => {
-                self.rollups.put(rollup);
+                self.rollups.put(Position { session, answers: self.answers }, rollup);
                 return Ok(());
             }
             Some(Payload::BootstrapResponse(mut response)) => {
@@ -219,17 +220,19 @@ impl Reader<'_> {
                 let answer = gate::session::blob(response)
                     .map(|gate::session::Blob { user_data, ttl }| Blob { user_data: user_data.into(), ttl })
                     .map_err(|error| error.to_string());
-                Input::Blob { session, request_id, answer }
+                self.answers += 1;
+                Input::Blob { session, request_id, answer }.into()
             }
             Some(Payload::ReclaimAck(ack)) => {
                 if ack.instruction_id.len() > ANSWER_ID_BYTES_MAX {
                     self.warn("a reclaim ack to no instruction of ours");
                     return Ok(());
                 }
-                Input::ReclaimAcked { session, instruction_id: ack.instruction_id }
+                self.answers += 1;
+                Message::ReclaimAck { session, ack }
             }
             Some(Payload::Hello(hello)) if hello.cluster_id == self.cluster.as_str() => {
-                Input::HelloAgain { session }
+                Input::HelloAgain { session }.into()
             }
             Some(Payload::Hello(_)) => {
                 tracing::error!(

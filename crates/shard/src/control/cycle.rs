@@ -11,6 +11,7 @@ use super::Control;
 use super::flight::Work;
 use super::laps::{Lap, Laps};
 use super::ledger::ProfileDeficit;
+use super::proposals::ReclaimStep;
 use super::rails;
 use crate::io::{Output, Published};
 
@@ -48,6 +49,7 @@ impl Control {
         self.dirty = false;
         let paused = self.is_paused();
         self.metrics.actuation_paused.set(i64::from(paused));
+        self.apply_reports();
         let copied = self.copy_for_audit(now);
         #[cfg(feature = "faults")]
         self.plant_fault();
@@ -62,6 +64,8 @@ impl Control {
         self.fleet.sweep();
         self.send_hints(now);
         let notes = self.notes(now, &decisions);
+        self.publish_verdicts(now, &notes.by_need);
+        self.review_proposals(now, &decisions.actions);
         if paused || self.config.dry_run {
             self.withhold(&decisions, paused);
         } else {
@@ -120,8 +124,11 @@ impl Control {
     /// Hands what still fits to the workers.
     fn dispatch(&mut self, now: UnixNanos, decisions: &Decisions) {
         let mut actions: Vec<&Action> = Vec::with_capacity(decisions.actions.len());
+        // Proposals whose node is empty now. They counted against the reclaim cap when they were made.
+        let mut drains: Vec<&Action> = Vec::new();
         for action in &decisions.actions {
             match self.fits(now, action) {
+                Ok(()) if self.proposals.continues(action) => drains.push(action),
                 Ok(()) => actions.push(action),
                 Err(Skip::Quiet) => {}
                 Err(Skip::Duplicate) => {
@@ -132,11 +139,13 @@ impl Control {
                 }
             }
         }
+        self.order_proposals(now, &mut actions);
         let fleet = &self.fleet;
         let fraction = self.config.reclaim_cap_fraction;
         let capped =
             self.rails.cap_reclaims(now, fraction, &mut actions, |cluster| fleet.configured(cluster));
         self.metrics.reclaims_capped.inc_by(u64::try_from(capped).unwrap_or(u64::MAX));
+        actions.splice(0..0, drains);
         let limit = usize::try_from(self.config.max_actions_per_cycle).unwrap_or(usize::MAX);
         let deferred = rails::cap_actions(limit, &mut actions);
         if deferred > 0 {
@@ -149,7 +158,7 @@ impl Control {
         self.posted.clear();
         for action in actions {
             let key = (action.machine.clone(), action.kind, action.cluster.clone());
-            if !waiting.contains(&key) {
+            if !waiting.contains(&key) && !self.proposals.continues(action) {
                 self.metrics.actions.get_or_create(&[("kind", action.kind.name())]).inc();
             }
             self.posted.push(key);
@@ -180,6 +189,9 @@ impl Control {
         let Some(cluster) = &action.cluster else { return Ok(()) };
         match action.kind {
             ActionKind::Reclaim if self.sessions.of(cluster).is_none() => Err(Skip::NoSession),
+            ActionKind::Reclaim if self.reclaim_step(now, cluster, &action.machine) == ReclaimStep::Wait => {
+                Err(Skip::Quiet)
+            }
             ActionKind::Bootstrap if self.bootstraps.is_paused(cluster, now) => Err(Skip::Quiet),
             ActionKind::Bootstrap | ActionKind::Provision
                 if action

@@ -1,16 +1,18 @@
 //! Roll-ups: what each cluster wants.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use bigfleet_engine::Event;
-use bigfleet_proto::gate::rollup::{Change, RowKey, row_key};
-use bigfleet_types::{ClusterId, Fingerprint, Need, Profile, UnixNanos};
+use bigfleet_engine::{Engine, Event};
+use bigfleet_proto::gate::rollup::{Extension, Heading, Ingest, Row, Update};
+use bigfleet_types::{ClusterId, Need, NeedKey, UnixNanos};
+use bytes::Bytes;
 use tracing::{error, warn};
 
 use super::Control;
-use super::guard::{Guard, Judgement, Size};
+use super::guard::{Guard, Judgement};
+use super::rows::{ClusterRows, RowChange};
+use super::sessions::Position;
 use super::tally::BUCKETS;
 use crate::io::{CloseReason, Output, SessionId};
 use crate::metrics::FloatGauge;
@@ -18,15 +20,7 @@ use crate::metrics::FloatGauge;
 /// One cluster's demand.
 #[derive(Debug, Default)]
 pub(super) struct ClusterDemand {
-    /// In force, by key.
-    pub(super) needs: BTreeMap<RowKey, Arc<Need>>,
-    /// The profiles of these, and how many rows each has.
-    pub(super) profiles: BTreeMap<Fingerprint, (Arc<Profile>, usize)>,
-    /// How the last roll-up differs from what is in force; `None` takes a row out. Empty unless it is held.
-    held: BTreeMap<RowKey, Option<Arc<Need>>>,
-    /// The last roll-up, held or not: its stream and its number there.
-    last: Option<(SessionId, u64)>,
-    size: Size,
+    pub(super) rows: ClusterRows,
     guard: Guard,
     /// When the roll-up in force came.
     pub(super) accepted: Option<UnixNanos>,
@@ -35,74 +29,6 @@ pub(super) struct ClusterDemand {
     waiting: Option<(SessionId, i64)>,
     /// The series of its age, once there is one.
     age: Option<FloatGauge>,
-}
-
-impl ClusterDemand {
-    /// Takes in what a roll-up says. `false`: it builds on one that was never here.
-    fn offer(&mut self, session: SessionId, change: Change) -> bool {
-        let Change { number, whole, changed, removed } = change;
-        if !whole && self.last != Some((session, number.wrapping_sub(1))) {
-            return false;
-        }
-        self.last = Some((session, number));
-        if whole {
-            self.held.clear();
-            self.size = Size::default();
-            let mut gone = self.needs.clone();
-            for need in changed {
-                self.size.add(&need, 1);
-                let key = row_key(&need);
-                if gone.remove(&key).is_none_or(|known| known != need) {
-                    self.held.insert(key, Some(need));
-                }
-            }
-            self.held.extend(gone.into_keys().map(|key| (key, None)));
-            return true;
-        }
-        let after = changed.into_iter().map(|need| (row_key(&need), Some(need)));
-        for (key, need) in after.chain(removed.into_iter().map(|key| (key, None))) {
-            let in_force = self.needs.get(&key);
-            let before = self.held.get(&key).map_or(in_force, Option::as_ref);
-            before.into_iter().for_each(|before| self.size.add(before, -1));
-            need.iter().for_each(|need| self.size.add(need, 1));
-            if need.as_ref() == in_force {
-                self.held.remove(&key);
-            } else {
-                self.held.insert(key, need);
-            }
-        }
-        true
-    }
-
-    /// Puts the last roll-up in force; gives what that changed.
-    fn take_over(&mut self, tally: &mut Rows) -> (Vec<Arc<Need>>, Vec<RowKey>) {
-        let (mut changed, mut removed) = (Vec::new(), Vec::new());
-        for (key, need) in std::mem::take(&mut self.held) {
-            if let Some(need) = &need {
-                tally.count(need, 1);
-                let profile = self.profiles.entry(key.0).or_insert_with(|| (need.profile.clone(), 0));
-                profile.1 += 1;
-            }
-            let before = match &need {
-                Some(need) => self.needs.insert(key.clone(), need.clone()),
-                None => self.needs.remove(&key),
-            };
-            if let Some(before) = before {
-                tally.count(&before, -1);
-                if let Entry::Occupied(mut profile) = self.profiles.entry(key.0) {
-                    profile.get_mut().1 -= 1;
-                    if profile.get().1 == 0 {
-                        profile.remove();
-                    }
-                }
-            }
-            match need {
-                Some(need) => changed.push(need),
-                None => removed.push(key),
-            }
-        }
-        (changed, removed)
-    }
 }
 
 /// How many rows there are in force.
@@ -124,9 +50,61 @@ impl Rows {
 pub(super) struct Demand {
     clusters: BTreeMap<ClusterId, ClusterDemand>,
     rows: Rows,
+    /// The rows in force that have units or pending pods. Shared with readers.
+    pending: Arc<BTreeMap<NeedKey, Arc<Extension>>>,
+}
+
+/// The row's extension, if the row has units or pending pods.
+fn pending(row: &Row) -> Option<&Arc<Extension>> {
+    let has_units = row.demand().is_some_and(|demand| !demand.units.is_empty());
+    row.extension
+        .as_ref()
+        .filter(|extension| has_units || extension.pending_pods > 0 || extension.blocked_pods > 0)
 }
 
 impl Demand {
+    /// The rows in force that have units or pending pods.
+    pub(super) fn pending(&self) -> &Arc<BTreeMap<NeedKey, Arc<Extension>>> {
+        &self.pending
+    }
+
+    /// Whether the row asks for a cheaper machine for pods that already run.
+    pub(super) fn is_replacement(&self, key: &NeedKey) -> bool {
+        self.pending.get(key).is_some_and(|extension| extension.is_replacement())
+    }
+
+    /// Counts the rows that changed and hands them to the engine.
+    fn apply(&mut self, now: UnixNanos, cluster: &ClusterId, changes: Vec<RowChange>, engine: &mut Engine) {
+        let (mut changed, mut removed) = (Vec::with_capacity(changes.len()), Vec::new());
+        for RowChange { key, before, after } in changes {
+            before.iter().for_each(|row| self.rows.count(&row.need, -1));
+            after.iter().for_each(|row| self.rows.count(&row.need, 1));
+            let need_key = || NeedKey { cluster: cluster.clone(), fingerprint: key.0, group: key.1.clone() };
+            if let Some(extension) = after.as_ref().and_then(pending) {
+                Arc::make_mut(&mut self.pending).insert(need_key(), extension.clone());
+            } else if before.as_ref().and_then(pending).is_some() {
+                Arc::make_mut(&mut self.pending).remove(&need_key());
+            }
+            // The pod counts for display are of no concern to the engine.
+            let is_same = |row: &Row| {
+                before
+                    .as_ref()
+                    .is_some_and(|before| before.need == row.need && before.demand() == row.demand())
+            };
+            match after {
+                Some(row) if is_same(&row) => {}
+                Some(row) => {
+                    let demand = row.demand().cloned();
+                    changed.push((row.need, demand));
+                }
+                None => removed.push(key),
+            }
+        }
+        if !(changed.is_empty() && removed.is_empty()) {
+            engine.apply_rows(cluster.clone(), changed, &removed, now);
+        }
+    }
+
     pub(super) fn get(&self, cluster: &ClusterId) -> Option<&ClusterDemand> {
         self.clusters.get(cluster)
     }
@@ -145,14 +123,31 @@ impl Demand {
 }
 
 impl Control {
-    /// A roll-up arrived, or something that should have been one.
-    pub(super) fn rollup(
+    /// Takes in an encoded `ClusterCapacityNeeds`, with its extensions, through the same checks as a real session.
+    /// `ingest` remembers the session's earlier roll-ups: use a new one for each session. A refusal is acknowledged to the
+    /// operator and changes nothing.
+    pub fn handle_rollup_bytes(
         &mut self,
         now: UnixNanos,
         session: SessionId,
-        timestamp: i64,
-        rows: Result<Change, String>,
+        ingest: &mut Ingest,
+        bytes: Bytes,
     ) {
+        let Some(cluster) = self.sessions.cluster_of(session) else { return };
+        let timestamp = Heading::of(&bytes).map_or(0, |heading| heading.timestamp_unix_nanos);
+        let update = ingest.accept_update(cluster, &bytes).map_err(|refused| refused.to_string());
+        self.rollup(now, self.sessions.position(session), timestamp, update);
+    }
+
+    /// A roll-up arrived, or something that should have been one.
+    pub(crate) fn rollup(
+        &mut self,
+        now: UnixNanos,
+        position: Position,
+        timestamp: i64,
+        rows: Result<Update, String>,
+    ) {
+        let session = position.session;
         let Some(cluster) = self.sessions.cluster_of(session).cloned() else { return };
         match rows {
             Err(reason) => {
@@ -165,12 +160,12 @@ impl Control {
                 let ready = self.ready();
                 let demand = self.demand.clusters.entry(cluster.clone()).or_default();
                 let number = change.number;
-                if !demand.offer(session, change) {
+                if !demand.rows.offer(position, change) {
                     error!(%cluster, number, "a roll-up builds on one that never came; the session ends, a whole one follows");
                     self.outputs.push_back(Output::Close { session, reason: CloseReason::OutOfStep });
                     return;
                 }
-                if demand.size.rows() == 0 && !ready && !demand.guard.has_baseline() {
+                if demand.rows.size.rows() == 0 && !ready && !demand.guard.has_baseline() {
                     demand.waiting = Some((session, timestamp));
                     return;
                 }
@@ -196,9 +191,8 @@ impl Control {
     /// Judges the last roll-up of a cluster.
     fn ingest(&mut self, now: UnixNanos, session: SessionId, timestamp: i64, cluster: &ClusterId) {
         let configured = self.fleet.configured(cluster);
-        let Demand { clusters, rows: tally } = &mut self.demand;
-        let demand = clusters.entry(cluster.clone()).or_default();
-        let (size, rows) = (demand.size, demand.size.rows());
+        let demand = self.demand.clusters.entry(cluster.clone()).or_default();
+        let (size, rows) = (demand.rows.size, demand.rows.size.rows());
         let judgement = match self.config.empty_rollup_guard {
             true => demand.guard.judge(size, configured),
             false => Judgement::Accept,
@@ -227,11 +221,11 @@ impl Control {
             demand.accepted = Some(now);
             let age = || self.metrics.rollup_age_seconds.get_or_create_owned(&labels).clone();
             demand.age.get_or_insert_with(age);
-            let (changed, removed) = demand.take_over(tally);
-            if !(changed.is_empty() && removed.is_empty()) {
-                self.bootstraps.demanded(cluster, &demand.profiles);
-                let cluster = cluster.clone();
-                self.feed.engine().apply(Event::DemandChanged { cluster, changed, removed, at: now });
+            self.reports.accept(cluster, demand.rows.report.clone(), demand.rows.position);
+            let changes = demand.rows.take_over();
+            if !changes.is_empty() {
+                self.bootstraps.demanded(cluster, &demand.rows.profiles);
+                self.demand.apply(now, cluster, changes, self.feed.engine());
             }
             self.dirty = true;
         }

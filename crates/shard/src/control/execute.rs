@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_engine::{ActionKind, PreemptedFor, Purpose};
+use bigfleet_engine::ActionKind;
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage, shard_message::Payload};
 use bigfleet_types::{Attribution, Machine, MachineId, MachineState, Rollback, UnixNanos};
 use bytes::Bytes;
 
 use super::Control;
 use super::board::{Busy, Limits};
-use super::config::{BLOB_SAFETY, RECLAIM_ACK_WAIT};
+use super::config::BLOB_SAFETY;
 use super::flight::{Flight, Operation, Stage, Work};
 use super::notify::{node_key, node_labels};
 use super::record::Record;
@@ -184,7 +184,11 @@ impl Control {
         flight.stage = Stage::Blob { request: request.clone(), asked: now, again };
         self.timers.set(flight.deadline, Timer::Stage(id.clone()));
         self.sessions.requests.insert(request, id.clone());
-        self.send(session, Payload::BootstrapRequest(message));
+        // An operator that still reports the machine's last binding must hear of the new one before it answers.
+        let rebound = machine.cluster.as_ref().is_some_and(|cluster| self.reports.mentions(cluster, id));
+        let lane = if rebound { Lane::Behind(node_key(id)) } else { Lane::Fifo };
+        let message = Box::new(ShardMessage { payload: Some(Payload::BootstrapRequest(message)) });
+        self.outputs.push_back(Output::Send { session, lane, message });
     }
 
     /// The operator answered a bootstrap request.
@@ -207,6 +211,7 @@ impl Control {
         let (asked, again, reissued) = (*asked, *again, flight.reissued);
         let fingerprint = flight.work.as_ref().and_then(|w| Some(w.action.need_key.as_ref()?.fingerprint));
         self.sessions.requests.remove(request_id);
+        self.reports.binding_known(&cluster, &id, self.sessions.position_of(&cluster));
         match answer {
             Ok(blob) => {
                 self.bootstraps.answered(&cluster);
@@ -236,91 +241,6 @@ impl Control {
         let Some(cluster) = machine.cluster.clone() else { return };
         let mutation = Mutation::Configure { cluster, blob, attribution: machine.attribution.clone() };
         self.call(now, id, mutation);
-    }
-
-    /// Tells the operator to begin a drain, or drains at once when it is away and the matter is urgent.
-    fn start_drain(&mut self, now: UnixNanos, work: Work, machine: &Arc<Machine>) {
-        if machine.state != MachineState::Configured {
-            return self.conclude(&work, "success", "", "");
-        }
-        let Some(cluster) = work.action.cluster.clone().filter(|c| machine.cluster.as_ref() == Some(c))
-        else {
-            return self.conclude(&work, "transition_error", "stale_state", "");
-        };
-        let id = &machine.id;
-        let reclaim = work.kind() == ActionKind::Reclaim;
-        let session = self.sessions.of(&cluster);
-        if reclaim && session.is_none() {
-            self.metrics.reclaims_deferred_no_session.inc();
-            return self.conclude(&work, "no_session", "", "");
-        }
-        if reclaim {
-            self.rails.reclaimed(now, &cluster);
-        }
-        let (grace, priority) = (work.action.grace, work.action.preemptor_priority);
-        self.take_off(now, id, Operation::Drain, work);
-        let Some(session) = session else { return self.drain(now, id) };
-        let instruction = self.fresh_id();
-        let message = wire::ReclaimInstruction {
-            instruction_id: instruction.clone(),
-            nodes: vec![id.to_string()],
-            grace_period_seconds: seconds(grace),
-            preemptor_priority: priority,
-            machine_ids: vec![id.to_string()],
-        };
-        let deadline = now.after(RECLAIM_ACK_WAIT);
-        if let Some(flight) = self.fleet.flight_mut(id) {
-            flight.deadline = deadline;
-            flight.stage = Stage::Instructed { instruction: instruction.clone() };
-        }
-        self.timers.set(deadline, Timer::Stage(id.clone()));
-        self.sessions.instructions.insert(instruction, id.clone());
-        // A state told before must not be heard after it: CONFIGURED behind an instruction calls it off.
-        let lane = Lane::Behind(node_key(id));
-        let message = Box::new(ShardMessage { payload: Some(Payload::ReclaimInstruction(message)) });
-        self.outputs.push_back(Output::Send { session, lane, message });
-    }
-
-    /// The operator began a drain.
-    pub(super) fn reclaim_acked(&mut self, now: UnixNanos, session: SessionId, instruction_id: &str) {
-        let Some(cluster) = self.sessions.cluster_of(session) else { return };
-        let Some(id) = self.sessions.instructions.get(instruction_id).cloned() else { return };
-        let ours = self.fleet.get(&id).is_some_and(|record| {
-            let awaited = record.flight.as_deref().map(|flight| &flight.stage);
-            record.machine.cluster.as_ref() == Some(cluster)
-                && matches!(awaited, Some(Stage::Instructed { instruction }) if instruction == instruction_id)
-        });
-        if ours {
-            self.drain(now, &id);
-        }
-    }
-
-    /// Cordoned, or not in time: the provider's turn.
-    pub(super) fn drain(&mut self, now: UnixNanos, id: &MachineId) {
-        let Some(flight) = self.fleet.flight_mut(id) else { return };
-        self.sessions.forget_question(&flight.stage);
-        let Some(work) = flight.work.as_deref().cloned() else { return };
-        let live = self.fleet.get(id).is_some_and(|record| record.state() == MachineState::Configured);
-        if !live || !self.breaker.allows(id, now) {
-            return self.abandon(
-                now,
-                id,
-                "transition_error",
-                if live { "breaker_open" } else { "stale_state" },
-            );
-        }
-        let purpose = match (&work.action.need_key, work.kind()) {
-            (Some(need), ActionKind::Preempt) => Purpose::Preemption(PreemptedFor {
-                need: need.clone(),
-                priority: work.action.preemptor_priority,
-            }),
-            _ => Purpose::None,
-        };
-        self.change(now, id, |record| {
-            record.machine = with_state(&record.machine, MachineState::Draining);
-            record.purpose = purpose;
-        });
-        self.call(now, id, Mutation::Drain { grace: work.action.grace });
     }
 
     /// The wait of a stage is over.
@@ -375,7 +295,7 @@ impl Control {
         self.change(now, id, |record| record.machine = with_state(&record.machine, origin));
     }
 
-    fn take_off(&mut self, now: UnixNanos, id: &MachineId, operation: Operation, work: Work) {
+    pub(super) fn take_off(&mut self, now: UnixNanos, id: &MachineId, operation: Operation, work: Work) {
         // Replaced before anyone looks: every path sends a call or asks an operator next.
         let stage = Stage::Instructed { instruction: String::new() };
         self.fleet.take_off(
@@ -396,7 +316,7 @@ impl Control {
         self.change(now, id, |record| record.machine = with_state(&record.machine, state));
     }
 
-    fn fresh_id(&mut self) -> String {
+    pub(super) fn fresh_id(&mut self) -> String {
         format!("{:016x}", self.chance.next_u64())
     }
 

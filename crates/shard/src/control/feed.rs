@@ -32,6 +32,11 @@ impl Feed {
         &mut self.engine
     }
 
+    /// The engine, for reading the results of its last decision.
+    pub(super) fn decided(&self) -> &Engine {
+        &self.engine
+    }
+
     fn flush(&mut self) {
         self.engine.apply_transitions(&self.waiting);
         self.waiting.clear();

@@ -1,6 +1,6 @@
 //! The empty-roll-up guard: demand that vanishes at once is believed only when it stays vanished.
 
-use bigfleet_types::Need;
+use bigfleet_proto::gate::rollup::Row;
 
 use super::config::{GUARD_ROLLUPS, GUARD_ROWS};
 
@@ -10,6 +10,10 @@ pub(super) struct Size {
     rows: usize,
     cpu: i128,
     memory: i128,
+    /// Of `rows`, those that only list units: replacement rows, and rows whose pods are counted in another row.
+    auxiliary: usize,
+    /// Pods move between the rows of a placement roll-up as they are bound, so the number of rows says little.
+    pub(super) placement: bool,
 }
 
 impl Size {
@@ -19,8 +23,13 @@ impl Size {
     }
 
     /// One row more (1), or one less (-1) that was added before.
-    pub(super) fn add(&mut self, need: &Need, sign: i8) {
+    pub(super) fn add(&mut self, row: &Row, sign: i8) {
+        let need = &row.need;
         self.rows = self.rows.saturating_add_signed(sign.into());
+        if row.is_replacement() || (row.demand().is_some() && need.aggregate.is_empty()) {
+            self.auxiliary = self.auxiliary.saturating_add_signed(sign.into());
+            return;
+        }
         self.cpu += i128::from(sign) * i128::from(need.aggregate.get("cpu"));
         self.memory += i128::from(sign) * i128::from(need.aggregate.get("memory"));
     }
@@ -52,12 +61,13 @@ impl Guard {
     pub(super) fn judge(&mut self, new: Size, configured: usize) -> Judgement {
         let suspicious = match self.accepted {
             None => new.rows == 0 && configured >= GUARD_ROWS,
-            Some(old) if old.rows < GUARD_ROWS => false,
+            Some(old) if old.rows - old.auxiliary < GUARD_ROWS => false,
             Some(old) => {
                 let amount = |sum: i128| sum.min(i64::MAX.into());
                 let sunk = |new: i128, old: i128| amount(new) * 10 < amount(old);
                 let torn = sunk(new.cpu, old.cpu) && sunk(new.memory, old.memory);
-                new.rows * 10 < old.rows || torn
+                let vanished = if new.placement { new.rows == 0 } else { new.rows * 10 < old.rows };
+                vanished || torn
             }
         };
         let confirmed = suspicious && self.held + 1 >= GUARD_ROLLUPS;
@@ -87,7 +97,7 @@ mod tests {
     use Judgement::{Accept, Confirmed, Hold};
 
     fn rows(rows: usize) -> Size {
-        Size { rows, cpu: 0, memory: 0 }
+        Size { rows, ..Size::default() }
     }
 
     fn run(configured: usize, steps: &[(Size, Judgement)]) {
@@ -118,7 +128,7 @@ mod tests {
 
     #[test]
     fn rows_that_survive_without_their_amounts_are_suspicious() {
-        let size = |cpu, memory| Size { rows: 10, cpu, memory };
+        let size = |cpu, memory| Size { rows: 10, cpu, memory, ..Size::default() };
         run(0, &[(size(1000, 1000), Accept), (size(99, 99), HELD), (size(99, 100), Accept)]);
         // Devices only: no amount to judge by.
         run(0, &[(size(0, 0), Accept), (size(0, 0), Accept)]);

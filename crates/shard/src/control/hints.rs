@@ -53,11 +53,11 @@ impl Control {
         let none = BTreeMap::new();
         for (cluster, session) in self.sessions.clusters() {
             let demand = self.demand.get(cluster);
-            let profiles = demand.map_or(&none, |demand| &demand.profiles);
+            let profiles = demand.map_or(&none, |demand| &demand.rows.profiles);
             let sent = hints.sent.entry(cluster.clone()).or_default();
             sent.retain(|fingerprint, _| profiles.contains_key(fingerprint));
-            for (fingerprint, (profile, _)) in profiles {
-                let fingerprint = *fingerprint;
+            for (fingerprint, used) in profiles.iter().filter(|(_, used)| !used.is_replacement_only()) {
+                let (fingerprint, profile) = (*fingerprint, &used.profile);
                 demanded.entry(fingerprint).or_insert_with(|| profile.clone());
                 let last = sent.get(&fingerprint);
                 if last.is_some_and(|(_, at)| now.since(*at) < self.config.available_capacity_interval) {

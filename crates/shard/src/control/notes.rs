@@ -32,15 +32,15 @@ impl Control {
         for verdict in all.into_iter().flatten().filter(|verdict| refused.contains_key(&verdict.key)) {
             let reason = self.bootstraps.refusal(&verdict.key.cluster, verdict.key.fingerprint);
             let (Some(reason), Some(skipped)) = (reason, refused.get(&verdict.key)) else { continue };
-            let missing = missing(verdict, skipped);
-            notes.shortfalls.push(Shortfall {
+            let missing = (!self.demand.is_replacement(&verdict.key)).then(|| missing(verdict, skipped));
+            notes.shortfalls.extend(missing.clone().map(|deficit| Shortfall {
                 key: verdict.key.clone(),
                 need: verdict.need.clone(),
-                deficit: missing.clone(),
+                deficit,
                 preempted: false,
-            });
+            }));
             let cause = format!("the operator refuses to bootstrap it: {reason}").into();
-            notes.by_need.insert(verdict.key.clone(), Note { cause, missing: Some(missing) });
+            notes.by_need.insert(verdict.key.clone(), Note { cause, missing });
         }
         let begins = self.open.iter().filter(|verdict| verdict.bootstraps > 0 || verdict.provisions > 0);
         for verdict in begins.filter(|verdict| !refused.contains_key(&verdict.key)) {
@@ -53,7 +53,7 @@ impl Control {
     }
 
     /// Why nothing at all begins.
-    fn halted_by(&self, now: UnixNanos) -> Option<&'static str> {
+    pub(super) fn halted_by(&self, now: UnixNanos) -> Option<&'static str> {
         if self.is_paused() {
             Some("paused")
         } else if self.config.dry_run {
@@ -68,7 +68,7 @@ impl Control {
     }
 
     /// Why no machine joins the cluster.
-    fn kept_waiting_by(&self, now: UnixNanos, cluster: &ClusterId) -> Option<&'static str> {
+    pub(super) fn kept_waiting_by(&self, now: UnixNanos, cluster: &ClusterId) -> Option<&'static str> {
         if self.config.local_bootstrap {
             None
         } else if self.sessions.of(cluster).is_none() {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::{Eligibility, Event, Facts};
+use bigfleet_engine::{Eligibility, Engine, Event, Facts};
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage, shard_message::Payload};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos, keys};
 
@@ -39,6 +39,7 @@ impl Control {
         let Some(record) = self.fleet.remove(id) else { return };
         self.feed.engine().apply(Event::Removed(id.clone()));
         self.breaker.ends(id);
+        self.track_placement(id, Some(&record.machine), None);
         if let Some(cluster) = record.audience() {
             self.end_binding(now, cluster, &record.machine, MachineState::Speculative);
         }
@@ -50,6 +51,8 @@ impl Control {
         let Some(record) = self.fleet.get(id) else { return };
         let (machine, state) = (record.machine.clone(), record.state());
         let audience = record.audience().cloned();
+        self.track_placement(id, before.as_ref().map(|told| &*told.machine), Some(&machine));
+        let Some(record) = self.fleet.get(id) else { return };
         let waits_for_its_cluster = state == MachineState::Idle;
         let moved = before.as_ref().is_none_or(|told| told.machine.state != state);
         if moved && state.is_transitional() {
@@ -68,7 +71,8 @@ impl Control {
             let instructed = record
                 .flight
                 .as_deref()
-                .is_some_and(|flight| matches!(flight.stage, Stage::Instructed { .. }));
+                .is_some_and(|flight| matches!(flight.stage, Stage::Instructed { .. }))
+                || self.proposals.is_open(cluster, id);
             let news = before.as_ref().is_none_or(|told| {
                 let differs = !instructed && looks_different(&told.machine, &machine);
                 told.audience != audience || moved || differs
@@ -115,24 +119,48 @@ impl Control {
     fn facts(&self, now: UnixNanos, record: &Record) -> Facts {
         Facts {
             eligibility: self.eligibility(now, record),
-            idle_since: record.idle_since,
+            idle_since: self.idle_since(record),
             created_for: record.created_for.clone(),
             preempted_for: record.purpose.clone(),
             excess_since: None,
         }
     }
 
+    /// Since when the engine is to hold an Idle machine. One whose node failed is of no use, so its hold is over at once.
+    fn idle_since(&self, record: &Record) -> Option<UnixNanos> {
+        let since = record.idle_since?;
+        let hold = self.config.policy.idle_hold(record.machine.capacity_type).filter(|_| record.node_failed);
+        let skipped = hold.map_or(0, |hold| i64::try_from(hold.as_nanos()).unwrap_or(i64::MAX));
+        Some(UnixNanos(since.0.saturating_sub(skipped)))
+    }
+
     /// All that the engine knows, as events for one that knows nothing; but for arrivals that it gave itself, and for
     /// its own clock of how long machines have been excess. In no particular order: none matters. For audits.
+    ///
+    /// Events cannot carry units or node reports: [`Self::copy_placement_to`] adds those.
     #[must_use]
     pub fn told(&self, now: UnixNanos) -> Vec<Event> {
         let machines = self.fleet.iter().map(|(_, record)| self.as_event(now, record));
         let demand = self.demand.iter().filter_map(|(cluster, demand)| {
-            let rows = demand.needs.values().map(|need| Need::clone(need)).collect();
+            let rows = demand.rows.in_force.values().map(|row| Need::clone(&row.need)).collect();
             Some(Event::Demand { cluster: cluster.clone(), rows, at: demand.accepted? })
         });
         let heard = self.demand.iter().filter(|(_, demand)| demand.heard);
         machines.chain(demand).chain(heard.map(|(cluster, _)| Event::Heard(cluster.clone()))).collect()
+    }
+
+    /// Gives the units and node reports of the last cycle to an engine that has been given the events of [`Self::told`].
+    pub fn copy_placement_to(&self, engine: &mut Engine) {
+        for (cluster, demand) in self.demand.iter() {
+            let rows = demand.rows.in_force.values().filter(|row| row.demand().is_some());
+            let rows: Vec<_> = rows.map(|row| (row.need.clone(), row.demand().cloned())).collect();
+            if let Some(at) = demand.accepted.filter(|_| !rows.is_empty()) {
+                engine.apply_rows(cluster.clone(), rows, &[], at);
+            }
+        }
+        for (cluster, report) in self.reports.applied() {
+            engine.apply_report(cluster.clone(), Some(report.clone()));
+        }
     }
 
     /// Hands the engine every machine for which `concerned` holds, because a judgement about it changed.
@@ -162,7 +190,7 @@ impl Control {
             }
             MachineState::Idle if cooling => Eligibility::WITHHELD,
             MachineState::Idle => Eligibility {
-                acquirable: has(Operation::Configure),
+                acquirable: has(Operation::Configure) && !record.node_failed,
                 releasable: has(Operation::Delete),
                 ..Eligibility::ALL
             },
@@ -214,15 +242,21 @@ fn looks_different(before: &Machine, after: &Machine) -> bool {
         || before.last_error != after.last_error
         || before.instance_type != after.instance_type
         || before.zone != after.zone
+        || before.capacity_type != after.capacity_type
+        || before.price != after.price
+        || before.interruption_probability != after.interruption_probability
 }
 
-/// The labels that the machine's node will carry.
+/// The labels that the machine's node will carry: all that requirements are matched against, or the scheduler would reject
+/// a node that was acquired for the pod. The hostname is the kubelet's to set.
 pub(super) fn node_labels(machine: &Machine) -> std::collections::BTreeMap<String, String> {
     let mut labels: std::collections::BTreeMap<String, String> =
         machine.labels.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
-    for (key, value) in [(keys::INSTANCE_TYPE, &machine.instance_type), (keys::ZONE, &machine.zone)] {
-        if !value.is_empty() {
-            labels.insert(key.to_owned(), value.to_string());
+    for key in
+        [keys::INSTANCE_TYPE, keys::INSTANCE_TYPE_BETA, keys::ZONE, keys::ZONE_BETA, keys::CAPACITY_TYPE]
+    {
+        if let Some(value) = machine.attribute(key) {
+            labels.insert(key.to_owned(), value.to_owned());
         }
     }
     labels
@@ -244,6 +278,8 @@ fn node_update(cluster: &ClusterId, machine: &Machine, state: MachineState) -> w
         last_error: if failed { machine.last_error.to_string() } else { String::new() },
         labels: node_labels(machine),
         resources: Some(machine.capacity().into()),
+        price_per_hour: machine.price.dollars(),
+        interruption_probability: machine.interruption_probability.value(),
         ..wire::NodeStateUpdate::default()
     }
 }

@@ -11,6 +11,7 @@ use super::cooldown::after_strikes;
 use super::flight::{Flight, Operation, Stage, Watch};
 use super::record::StockClass;
 use super::schedule::Timer;
+use super::shapes::is_promise;
 use crate::io::Refused;
 
 impl Control {
@@ -61,6 +62,8 @@ impl Control {
                     // The provider moved it on its own: whatever ailed it may be over.
                     record.cool_until = None;
                 }
+                // Another host under the same id is a repair.
+                record.node_failed &= before.host == machine.host || before.state != machine.state;
                 record.machine = Arc::new(machine);
             });
             self.dirty |= before.state != after || !owned;
@@ -124,9 +127,7 @@ impl Control {
             );
             self.metrics.over_advertised_shapes.inc();
         }
-        self.rejudge(now, |record| {
-            record.state() == MachineState::Speculative && record.stock_class() == class
-        });
+        self.rejudge(now, |record| is_promise(&record.machine) && record.stock_class() == class);
     }
 
     /// Brings the operation under way in line with the machine's state.

@@ -221,6 +221,7 @@ impl Control {
 
     /// Ends every action that waits for an operator: nothing of it has reached the provider.
     pub(super) fn abandon_waiting(&mut self, now: UnixNanos, detail: &str) {
+        self.call_off_proposals(detail);
         let waiting: Vec<MachineId> = self
             .fleet
             .in_flight()

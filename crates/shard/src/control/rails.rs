@@ -35,6 +35,15 @@ impl Rails {
         self.started.entry(cluster.clone()).or_default().push_back(now);
     }
 
+    /// The Reclaim that began at this time came to nothing and does not count.
+    pub(super) fn refund(&mut self, cluster: &ClusterId, began: UnixNanos) {
+        if let Some(started) = self.started.get_mut(cluster)
+            && let Some(at) = started.iter().position(|at| *at == began)
+        {
+            started.remove(at);
+        }
+    }
+
     fn spent(&mut self, now: UnixNanos, cluster: &ClusterId) -> usize {
         let Some(started) = self.started.get_mut(cluster) else { return 0 };
         while started.front().is_some_and(|at| now.since(*at) >= RECLAIM_WINDOW) {

@@ -28,7 +28,7 @@ pub(crate) struct Record {
     pub(crate) meant_for: Option<ClusterId>,
     /// Draining machines: why.
     pub(crate) purpose: Purpose,
-    /// From Create to Configured: what the slot promised.
+    /// From Create, or first sight, to Configured: what the machine promised.
     pub(crate) advertised: Option<Resources>,
     /// Failed machines: what they were doing.
     pub(crate) failed_from: Option<MachineState>,
@@ -40,6 +40,8 @@ pub(crate) struct Record {
     pub(crate) stuck: bool,
     /// Stuck for so long that the engine is not to count on it.
     pub(crate) withheld: bool,
+    /// Draining or Idle after its node was reported FAILED: not to be acquired until it is deleted or repaired.
+    pub(crate) node_failed: bool,
     pub(crate) flight: Option<Box<Flight>>,
 }
 
@@ -49,6 +51,8 @@ pub(crate) type StockClass = (Arc<str>, Arc<str>, CapacityType);
 impl Record {
     pub(crate) fn new(machine: Arc<Machine>, now: UnixNanos, generation: u64) -> Self {
         let state = machine.state;
+        let joins_later =
+            matches!(state, MachineState::Creating | MachineState::Idle | MachineState::Configuring);
         Self {
             handle: None,
             state_since: now,
@@ -59,12 +63,13 @@ impl Record {
             created_for: None,
             meant_for: None,
             purpose: if state == MachineState::Draining { Purpose::Unknown } else { Purpose::None },
-            advertised: None,
+            advertised: joins_later.then(|| machine.capacity().clone()),
             failed_from: None,
             strikes: 0,
             cool_until: None,
             stuck: false,
             withheld: false,
+            node_failed: false,
             flight: None,
             machine,
         }
@@ -104,6 +109,9 @@ impl Record {
         if state != MachineState::Draining {
             self.purpose = Purpose::None;
         }
+        // Deleting may be rolled back. Any other state means that the provider replaced, repaired or kept the host.
+        self.node_failed &=
+            matches!(state, MachineState::Draining | MachineState::Idle | MachineState::Deleting);
         self.failed_from = (state == MachineState::Failed).then_some(before);
         if matches!(state, MachineState::Speculative | MachineState::Failed | MachineState::Configured) {
             self.advertised = None;

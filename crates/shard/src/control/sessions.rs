@@ -16,11 +16,28 @@ use crate::io::{CloseReason, Lane, Output, SessionId};
 /// The series of a cluster that has been away for this long are taken out.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(24 * 3600);
 
+/// A place in the frames of a cluster's operator. Roll-ups take longer through the shell than answers, so the order of
+/// arrival at the core does not say what the operator knew when it sent one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Position {
+    pub(crate) session: SessionId,
+    /// Bootstrap responses and reclaim acknowledgements of the session up to here.
+    pub(crate) answers: u64,
+}
+
+impl Default for Position {
+    /// Before every session.
+    fn default() -> Self {
+        Self { session: SessionId(0), answers: 0 }
+    }
+}
+
 /// The connected operators.
 #[derive(Debug, Default)]
 pub(super) struct Sessions {
     by_cluster: BTreeMap<ClusterId, (SessionId, UnixNanos)>,
-    by_session: BTreeMap<SessionId, ClusterId>,
+    /// The cluster, and how many answers have arrived.
+    by_session: BTreeMap<SessionId, (ClusterId, u64)>,
     /// Bootstrap requests that wait for an answer.
     pub(super) requests: BTreeMap<String, MachineId>,
     /// Reclaim instructions that wait for an acknowledgement.
@@ -42,7 +59,24 @@ impl Sessions {
 
     /// The cluster that a session speaks for, as long as it is the newest of that cluster.
     pub(super) fn cluster_of(&self, session: SessionId) -> Option<&ClusterId> {
-        self.by_session.get(&session)
+        self.by_session.get(&session).map(|(cluster, _)| cluster)
+    }
+
+    /// A bootstrap response or a reclaim acknowledgement arrived.
+    pub(super) fn count_answer(&mut self, session: SessionId) {
+        if let Some((_, answers)) = self.by_session.get_mut(&session) {
+            *answers += 1;
+        }
+    }
+
+    /// The position after the last answer that arrived.
+    pub(super) fn position(&self, session: SessionId) -> Position {
+        Position { session, answers: self.by_session.get(&session).map_or(0, |(_, answers)| *answers) }
+    }
+
+    /// [`Self::position`] in the cluster's session.
+    pub(super) fn position_of(&self, cluster: &ClusterId) -> Position {
+        self.of(cluster).map_or_else(Position::default, |session| self.position(session))
     }
 
     pub(super) fn clusters(&self) -> impl Iterator<Item = (&ClusterId, SessionId)> {
@@ -74,12 +108,12 @@ impl Sessions {
         if let Some((before, _)) = before {
             self.by_session.remove(&before);
         }
-        self.by_session.insert(session, cluster.clone());
+        self.by_session.insert(session, (cluster.clone(), 0));
         before
     }
 
     fn uninstall(&mut self, now: UnixNanos, session: SessionId) -> Option<(ClusterId, UnixNanos)> {
-        let cluster = self.by_session.remove(&session)?;
+        let (cluster, _) = self.by_session.remove(&session)?;
         let (_, opened) = self.by_cluster.remove(&cluster)?;
         self.gone.insert(cluster.clone(), (now, false));
         Some((cluster, opened))
@@ -155,6 +189,8 @@ impl Control {
     /// What a cluster's operator was asked will not be answered.
     fn operator_gone(&mut self, now: UnixNanos, cluster: &ClusterId, opened: UnixNanos, detail: &str) {
         self.hints.forget(cluster);
+        self.sent_updates.remove(cluster);
+        self.end_proposals_of(cluster, detail);
         self.sessions.endings.written(now, cluster, opened);
         let waiting: Vec<MachineId> = self
             .fleet
@@ -208,6 +244,7 @@ impl Control {
             shard_epoch: self.config.epoch,
             rollup_timestamp_unix_nanos: timestamp,
             reason,
+            placement: echo == "hello",
         };
         Box::new(ShardMessage { payload: Some(Payload::Ack(ack)) })
     }

@@ -22,6 +22,11 @@ fn smaller(left: &Resources, right: &Resources) -> Resources {
     )
 }
 
+/// Whether the machine has no host yet, so that its allocatable is only what the provider advertises.
+pub(crate) fn is_promise(machine: &Machine) -> bool {
+    matches!(machine.state, MachineState::Speculative | MachineState::Creating)
+}
+
 impl Shapes {
     /// A host turned up with `delivered` where `promised` was said. Gives whether slots of the class are to be
     /// taken for less than before.
@@ -58,7 +63,7 @@ impl Shapes {
     }
 
     fn smallest_for(&self, machine: &Machine) -> Option<&Resources> {
-        if machine.state != MachineState::Speculative || self.smallest.is_empty() {
+        if !is_promise(machine) || self.smallest.is_empty() {
             return None;
         }
         self.smallest.get(&(machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type))
@@ -71,8 +76,34 @@ impl Shapes {
             Some(smallest) => {
                 let mut lowered = Machine::clone(machine);
                 lowered.allocatable = smaller(machine.capacity(), smallest);
+                if lowered.allocatable.is_empty() {
+                    // An empty allocatable stands for all of `resources`.
+                    lowered.resources = Resources::EMPTY;
+                }
                 Arc::new(lowered)
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bigfleet_types::{MachineId, ResourceName};
+
+    use super::*;
+
+    #[test]
+    fn only_machines_without_a_host_are_lowered() {
+        let cpu = |milli| Resources::from_amounts([(ResourceName::new("cpu"), milli)]);
+        let machine =
+            |state| Machine { resources: cpu(8000), ..Machine::new(MachineId::trusted("m"), state) };
+        let class: StockClass = ("".into(), "".into(), machine(MachineState::Idle).capacity_type);
+        let mut shapes = Shapes::default();
+        for delivered in [7000, 0] {
+            assert!(shapes.delivered(class.clone(), &cpu(8000), &cpu(delivered)));
+            let believed = [MachineState::Speculative, MachineState::Creating, MachineState::Idle]
+                .map(|state| shapes.believable(&Arc::new(machine(state))).capacity().get("cpu"));
+            assert_eq!(believed, [delivered, delivered, 8000]);
         }
     }
 }

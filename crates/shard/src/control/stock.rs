@@ -110,7 +110,7 @@ impl Stock {
         } else {
             self.empty.remove(&number);
         }
-        let cools = record.cool_until.is_some();
+        let cools = record.cool_until.is_some() || record.node_failed;
         let prices = match machine.state {
             MachineState::Idle if !cools => &mut class.idle,
             MachineState::Speculative if !cools => &mut class.speculative,

@@ -51,6 +51,7 @@ pub(crate) struct Tally {
     stuck: BTreeMap<&'static str, i64>,
     unattributed: i64,
     cooling: i64,
+    awaiting_repair: i64,
     changed: bool,
 }
 
@@ -86,6 +87,9 @@ impl Tally {
         if record.cool_until.is_some() {
             self.cooling += sign;
         }
+        if record.node_failed && state == MachineState::Idle {
+            self.awaiting_repair += sign;
+        }
         self.changed = true;
     }
 
@@ -93,6 +97,11 @@ impl Tally {
     pub(crate) fn in_state(&self, state: MachineState) -> usize {
         let cells = self.machines.iter().filter(|((s, _, _), _)| *s == state);
         cells.map(|(_, n)| usize::try_from(*n).unwrap_or(0)).sum()
+    }
+
+    /// Idle machines whose node failed.
+    pub(crate) fn awaiting_repair(&self) -> i64 {
+        self.awaiting_repair
     }
 
     /// Machines in a cool-down.

@@ -95,8 +95,10 @@ impl Control {
             let need = self
                 .demand
                 .get(&cluster)?
-                .needs
+                .rows
+                .in_force
                 .values()
+                .map(|row| &row.need)
                 .find(|need| need.profile.fingerprint().to_string() == *stamp)?;
             let action = Action {
                 kind: ActionKind::Bootstrap,

@@ -19,9 +19,9 @@ use crate::audit::Audit;
 use crate::control::Control;
 use crate::decision_audit::DecisionAudit;
 use crate::epoch::{Epoch, Superseded};
-use crate::io::{Input, Output, Published};
+use crate::io::{Input, Output, PlacementView, Published};
 use crate::provider_client::ProviderClient;
-use crate::session::Sessions;
+use crate::session::{Message, Sessions};
 
 /// Inputs taken in before the core is asked what to do about them.
 const BATCH: usize = 1024;
@@ -38,7 +38,8 @@ pub(super) struct Shell {
     /// Where audits of decisions leave what they find.
     pub(super) data_dir: PathBuf,
     pub(super) published: watch::Sender<Arc<Published>>,
-    pub(super) inputs: mpsc::Sender<Input>,
+    pub(super) placement: watch::Sender<Arc<PlacementView>>,
+    pub(super) inputs: mpsc::Sender<Message>,
     /// The calls in flight that change machines.
     pub(super) mutations: TaskTracker,
     pub(super) epoch: Arc<Epoch>,
@@ -51,7 +52,7 @@ impl Shell {
     pub(super) fn spawn(
         self,
         core: Control,
-        inputs: mpsc::Receiver<Input>,
+        inputs: mpsc::Receiver<Message>,
         stop: CancellationToken,
         span: tracing::Span,
     ) -> std::io::Result<oneshot::Receiver<()>> {
@@ -66,11 +67,12 @@ impl Shell {
         Ok(decided)
     }
 
-    async fn run(mut self, mut core: Control, mut inputs: mpsc::Receiver<Input>, stop: CancellationToken) {
+    async fn run(mut self, mut core: Control, mut inputs: mpsc::Receiver<Message>, stop: CancellationToken) {
         let mut measure = tokio::time::interval(MEASURE_EVERY);
         loop {
             let now = self.clock.now();
             core.poll(now);
+            self.placement.send_replace(core.placement_view());
             core.drain_outputs().for_each(|output| self.carry_out(output));
             if core.ready() {
                 self.readiness.set_ready();
@@ -80,10 +82,10 @@ impl Shell {
                 biased;
                 () = stop.cancelled() => break,
                 Some(input) = inputs.recv() => {
-                    core.handle(self.clock.now(), input);
+                    input.deliver(&mut core, self.clock.now());
                     for _ in 1..BATCH {
                         let Ok(input) = inputs.try_recv() else { break };
-                        core.handle(self.clock.now(), input);
+                        input.deliver(&mut core, self.clock.now());
                     }
                 }
                 _ = measure.tick() => self.sessions.measure(),
@@ -102,21 +104,21 @@ impl Shell {
             Output::List { call, known } => {
                 let task = async move {
                     let (known, result) = provider.list(known).await;
-                    let _ = inputs.send(Input::Listed { call, known, result }).await;
+                    let _ = inputs.send(Input::Listed { call, known, result }.into()).await;
                 };
                 self.runtime.spawn(task.in_current_span());
             }
             Output::Get { call, machine } => {
                 let task = async move {
                     let result = provider.get(&machine).await;
-                    let _ = inputs.send(Input::Got { call, result }).await;
+                    let _ = inputs.send(Input::Got { call, result }.into()).await;
                 };
                 self.runtime.spawn(task.in_current_span());
             }
             Output::Mutate { call, machine, mutation } => {
                 let task = async move {
                     let result = provider.mutate(&machine, mutation).await;
-                    let _ = inputs.send(Input::Acked { call, result }).await;
+                    let _ = inputs.send(Input::Acked { call, result }.into()).await;
                 };
                 self.mutations.spawn_on(task.in_current_span(), &self.runtime);
             }
@@ -156,13 +158,13 @@ impl Shell {
             let result = result.map_err(|panic| said(&*panic));
             // The large parts go before the answer wakes somebody up.
             drop(audit);
-            let _ = inputs.blocking_send(Input::DecisionAudited { cycle, result });
+            let _ = inputs.blocking_send(Input::DecisionAudited { cycle, result }.into());
         };
         if let Err(error) = std::thread::Builder::new().name("decision-audit".into()).spawn(work) {
             let inputs = self.inputs.clone();
             let result = Err(format!("it has no thread: {error}"));
             self.runtime.spawn(async move {
-                let _ = inputs.send(Input::DecisionAudited { cycle, result }).await;
+                let _ = inputs.send(Input::DecisionAudited { cycle, result }.into()).await;
             });
         }
     }

@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::io::{Input, Published};
 use crate::options::Options;
+use crate::session::Message;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 const COMPLAINT_PAUSE: Duration = Duration::from_secs(60);
@@ -20,7 +21,7 @@ pub(super) struct Watch {
     /// Paused anyway, by flag.
     flag: bool,
     there: bool,
-    inputs: mpsc::Sender<Input>,
+    inputs: mpsc::Sender<Message>,
     cycles: watch::Receiver<Arc<Published>>,
     complaints: LogLimit,
 }
@@ -29,7 +30,7 @@ impl Watch {
     /// Looks once and tells the core, so that it knows before it decides anything.
     pub(super) async fn begin(
         options: &Options,
-        inputs: mpsc::Sender<Input>,
+        inputs: mpsc::Sender<Message>,
         cycles: watch::Receiver<Arc<Published>>,
     ) -> Self {
         let mut watch = Self {
@@ -82,6 +83,6 @@ impl Watch {
             tracing::debug!(%path, "no PAUSE file");
         }
         // Fails only when the deciding thread is gone.
-        let _ = self.inputs.send(Input::Paused(self.flag || self.there)).await;
+        let _ = self.inputs.send(Input::Paused(self.flag || self.there).into()).await;
     }
 }

@@ -13,7 +13,7 @@ use tokio_util::task::TaskTracker;
 use super::Failure;
 use crate::epoch::{Epoch, Superseded};
 use crate::io::Input;
-use crate::session::Sessions;
+use crate::session::{Message, Sessions};
 
 /// How long streams that were told to end may take.
 pub(super) const STREAMS_GRACE: Duration = Duration::from_secs(2);
@@ -30,7 +30,7 @@ pub(super) struct Stops {
 pub(super) struct Running {
     pub(super) stop: CancellationToken,
     pub(super) stops: Stops,
-    pub(super) inputs: mpsc::Sender<Input>,
+    pub(super) inputs: mpsc::Sender<Message>,
     pub(super) sessions: Sessions,
     pub(super) mutations: TaskTracker,
     pub(super) admin: Option<Supervised>,
@@ -63,7 +63,7 @@ impl Running {
         if !matches!(failure, Some(Failure::Decisions)) {
             // No new work. Waits for room in the queue at most as long as for the calls in flight.
             let quiet = async {
-                let _ = self.inputs.send(Input::Stopping).await;
+                let _ = self.inputs.send(Input::Stopping.into()).await;
                 self.mutations.close();
                 self.mutations.wait().await;
             };
@@ -105,7 +105,7 @@ mod tests {
         running: Running,
         decided: (oneshot::Sender<()>, oneshot::Receiver<()>),
         superseded: (mpsc::Sender<Superseded>, mpsc::Receiver<Superseded>),
-        _inputs: mpsc::Receiver<Input>,
+        _inputs: mpsc::Receiver<Message>,
         _dir: tempfile::TempDir,
     }
 

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
-use super::stopping;
+use super::{Message, stopping};
 use crate::io::{CloseReason, Input, Lane, SessionId};
 use crate::metrics::Metrics;
 use crate::outbox::{Outbox, Pushed};
@@ -77,7 +77,7 @@ impl Sessions {
         &self,
         cluster: &ClusterId,
         outbox: &Outbox,
-        inputs: &mpsc::Sender<Input>,
+        inputs: &mpsc::Sender<Message>,
     ) -> Result<(SessionId, CancellationToken), Status> {
         if self.flapping(cluster) {
             tokio::time::sleep(FLAP_WAIT).await;
@@ -103,7 +103,7 @@ impl Sessions {
             table.end(older, Status::aborted("session replaced"));
             table.note_replacement(cluster, Instant::now());
         }
-        place.send(Input::SessionOpened { session, cluster: cluster.clone() });
+        place.send(Input::SessionOpened { session, cluster: cluster.clone() }.into());
         drop(table);
         tracing::debug!(%cluster, session = session.0, replaced = older.is_some(), "session installed");
         Ok((session, ended))

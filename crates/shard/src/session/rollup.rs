@@ -1,42 +1,45 @@
 //! Roll-ups on their way through the gate: one at a time a session, the newest first.
 //!
 //! A roll-up replaces everything that its cluster said before, so one that still waits is worthless once a newer one
-//! is here. Of one that passed, only what differs from the one before goes on to the deciding thread.
+//! is here, unless it has a node report that the newer one leaves out as unchanged. Of one that passed, only what differs from the one before goes on to the deciding thread.
 
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bigfleet_net::log_limit::LogLimit;
-use bigfleet_proto::gate::rollup::Heading;
+use bigfleet_proto::gate::rollup::{Heading, Ingest, Update, carries_report};
 use bigfleet_types::ClusterId;
 use bytes::Bytes;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
-use super::DECODE_BUDGET_KIB;
-use crate::io::{Change, Ingest, Input, SessionId};
+use super::{DECODE_BUDGET_KIB, Message};
+use crate::control::Position;
 
 const SECURITY_LOG_PAUSE: Duration = Duration::from_secs(60);
 
-/// Room for one roll-up. Clones share it.
+/// Room for the newest roll-up, and for the newest with a node report. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Mailbox(Arc<Slot>);
 
 #[derive(Debug, Default)]
 struct Slot {
-    newest: Mutex<Option<Bytes>>,
+    waiting: Mutex<VecDeque<(Position, Bytes)>>,
     filled: Notify,
 }
 
 impl Mailbox {
     /// Puts a roll-up in, in place of one that waits.
-    pub(super) fn put(&self, rollup: Bytes) {
-        *self.0.newest.lock().unwrap_or_else(PoisonError::into_inner) = Some(rollup);
+    pub(super) fn put(&self, position: Position, rollup: Bytes) {
+        let mut waiting = self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        waiting.retain(|(_, older)| carries_report(older) && !carries_report(&rollup));
+        waiting.push_back((position, rollup));
         self.0.filled.notify_one();
     }
 
-    async fn take(&self) -> Bytes {
+    async fn take(&self) -> (Position, Bytes) {
         loop {
-            let waiting = self.0.newest.lock().unwrap_or_else(PoisonError::into_inner).take();
+            let waiting = self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
             match waiting {
                 Some(rollup) => return rollup,
                 None => self.0.filled.notified().await,
@@ -47,15 +50,14 @@ impl Mailbox {
     /// Takes roll-ups through the gate until nobody wants them any more.
     pub(super) async fn serve(
         self,
-        session: SessionId,
         cluster: ClusterId,
-        inputs: mpsc::Sender<Input>,
+        inputs: mpsc::Sender<Message>,
         budget: Arc<Semaphore>,
     ) {
         let mut security_log = LogLimit::every(SECURITY_LOG_PAUSE);
         let mut ingest = Ingest::default();
         loop {
-            let rollup = self.take().await;
+            let (position, rollup) = self.take().await;
             let heading = Heading::of(&rollup);
             let timestamp_unix_nanos = heading.map_or(0, |heading| heading.timestamp_unix_nanos);
             if let Some(Heading { cluster_id, .. }) = heading
@@ -68,8 +70,8 @@ impl Mailbox {
                     "a roll-up names another cluster than its session; it is refused"
                 );
             }
-            let rows = through_gate(&mut ingest, rollup, cluster.clone(), &budget).await;
-            if inputs.send(Input::Rollup { session, timestamp_unix_nanos, rows }).await.is_err() {
+            let update = through_gate(&mut ingest, rollup, cluster.clone(), &budget).await;
+            if inputs.send(Message::Rollup { position, timestamp_unix_nanos, update }).await.is_err() {
                 return;
             }
         }
@@ -82,12 +84,12 @@ async fn through_gate(
     message: Bytes,
     cluster: ClusterId,
     budget: &Arc<Semaphore>,
-) -> Result<Change, String> {
+) -> Result<Update, String> {
     let kib = (message.len() / 1024 + 1).min(DECODE_BUDGET_KIB);
     let share = budget.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;
     let mut before = std::mem::take(ingest);
     let compared = tokio::task::spawn_blocking(move || {
-        let rows = before.accept(&cluster, &message);
+        let rows = before.accept_update(&cluster, &message);
         drop((message, share));
         (before, rows)
     });
@@ -98,5 +100,32 @@ async fn through_gate(
         }
         // What came before is forgotten: the next roll-up goes on whole.
         Err(error) => Err(format!("the roll-up could not be checked: {error}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, NodeReport};
+    use prost::Message as _;
+
+    use super::*;
+
+    /// The timestamps of the roll-ups that wait after these were put in, each with a report or without.
+    fn waiting(reports: &[bool]) -> Vec<i64> {
+        let mailbox = Mailbox::default();
+        for (timestamp_unix_nanos, report) in (1..).zip(reports) {
+            let node_report = report.then(NodeReport::default);
+            let rollup = ClusterCapacityNeeds { timestamp_unix_nanos, node_report, ..Default::default() };
+            mailbox.put(Position::default(), rollup.encode_to_vec().into());
+        }
+        let waiting = mailbox.0.waiting.lock().unwrap();
+        waiting.iter().map(|(_, rollup)| Heading::of(rollup).unwrap().timestamp_unix_nanos).collect()
+    }
+
+    #[test]
+    fn a_waiting_report_is_replaced_only_by_a_newer_report() {
+        assert_eq!(waiting(&[false, false]), [2]);
+        assert_eq!(waiting(&[true, false, false]), [1, 3]);
+        assert_eq!(waiting(&[true, false, true]), [3]);
     }
 }

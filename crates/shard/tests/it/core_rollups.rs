@@ -108,7 +108,12 @@ impl Pair {
 
     fn say(&mut self, needs: Vec<CapacityNeed>) {
         let cluster_id = "a".to_owned();
-        let message = ClusterCapacityNeeds { cluster_id, timestamp_unix_nanos: 7, needs: needs.clone() };
+        let message = ClusterCapacityNeeds {
+            cluster_id,
+            timestamp_unix_nanos: 7,
+            needs: needs.clone(),
+            ..Default::default()
+        };
         self.sent = needs;
         let all = rollup::accept(&cluster("a"), &message).map(|accepted| Change::from(accepted.needs));
         let change = self.ingest.accept(&cluster("a"), &message.encode_to_vec());

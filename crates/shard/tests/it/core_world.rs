@@ -11,7 +11,7 @@ use bigfleet_shard::io::{
     AuditRecord, Blob, CallError, CallId, CloseReason, Input, Lane, Mutation, Output, Published, Reported,
     SessionId,
 };
-use bigfleet_shard::metrics::Metrics;
+use bigfleet_shard::metrics::{Metrics, PlacementMetrics};
 use bigfleet_types::chance::{Chance, Seeded};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos};
 use bytes::Bytes;
@@ -98,7 +98,8 @@ impl World {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         Self {
-            core: Control::new(config, Box::new(Seeded::new(7)), metrics),
+            core: Control::new(config, Box::new(Seeded::new(7)), metrics)
+                .with_placement_metrics(PlacementMetrics::register(&mut registry)),
             now,
             model,
             registry,

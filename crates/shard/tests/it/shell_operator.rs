@@ -161,7 +161,12 @@ impl Operator {
     pub(crate) async fn rollup_of(&mut self, cluster_id: &str, needs: Vec<CapacityNeed>) -> Acknowledgement {
         let timestamp_unix_nanos = self.next_timestamp;
         self.next_timestamp += 1;
-        let rollup = ClusterCapacityNeeds { cluster_id: cluster_id.into(), timestamp_unix_nanos, needs };
+        let rollup = ClusterCapacityNeeds {
+            cluster_id: cluster_id.into(),
+            timestamp_unix_nanos,
+            needs,
+            ..Default::default()
+        };
         self.say(Said::Rollup(rollup)).await;
         self.until("the answer to a roll-up", |heard| match heard {
             Heard::Ack(ack) if ack.rollup_timestamp_unix_nanos == timestamp_unix_nanos => Some(ack.clone()),

@@ -181,6 +181,7 @@ async fn drill31_oversized_rollup_ends_its_stream_and_keeps_the_demand() {
             cluster_id: "drill31".into(),
             timestamp_unix_nanos: 9,
             needs: vec![large],
+            ..Default::default()
         }))
         .await;
     let (code, message) = operator.end().await;
