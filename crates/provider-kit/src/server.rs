@@ -51,7 +51,7 @@ pub struct Timeouts {
     pub create: Duration,
     /// Configure and the node-ready check together; default 5 min.
     pub configure: Duration,
-    /// Drain; default 10 min.
+    /// Drain; default 10 min. A Drain always gets its grace period and then this limit or a minute, whichever is less.
     pub drain: Duration,
     /// Delete; default 5 min.
     pub delete: Duration,
@@ -80,6 +80,16 @@ impl Timeouts {
             Kind::Drain => self.drain,
             Kind::Delete => self.delete,
         }
+    }
+
+    /// The limit for one piece of work. A back end may use the whole grace period of a Drain, and failing the machine for
+    /// that would strand it.
+    fn limit(&self, kind: Kind, grace_seconds: i64) -> Duration {
+        if kind != Kind::Drain {
+            return self.of(kind);
+        }
+        let grace = Duration::from_secs(grace_seconds.try_into().unwrap_or(0));
+        self.drain.max(grace.saturating_add(self.drain.min(Duration::from_secs(60))))
     }
 }
 
@@ -381,5 +391,22 @@ impl Checks for BackendChecks<'_> {
 
     fn in_stock(&self, machine: &pb::Machine) -> Result<(), String> {
         self.0.in_stock(machine)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_drain_may_take_longer_than_its_grace() {
+        let seconds = |timeouts: Timeouts, kind, grace| timeouts.limit(kind, grace).as_secs();
+        assert_eq!(
+            [0, 600, 3600].map(|grace| seconds(Timeouts::default(), Kind::Drain, grace)),
+            [600, 660, 3660]
+        );
+        let short = Timeouts::all(Duration::from_secs(2));
+        assert_eq!([0, 30].map(|grace| seconds(short, Kind::Drain, grace)), [2, 32]);
+        assert_eq!(seconds(short, Kind::Delete, 30), 2);
     }
 }

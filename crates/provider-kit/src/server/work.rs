@@ -51,7 +51,7 @@ impl Provider {
     pub(super) async fn work(&self, work: Work, begin: Begin, cancel: CancellationToken) {
         let shared = &self.shared;
         shared.metrics.transition(work.kind, "started");
-        let limit = shared.options.timeouts.of(work.kind);
+        let limit = shared.options.timeouts.limit(work.kind, work.grace_seconds);
         let did = AssertUnwindSafe(perform(&*shared.backend, &work, begin)).catch_unwind();
         let mut did = std::pin::pin!(did.fuse());
         let performed = async {

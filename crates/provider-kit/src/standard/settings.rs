@@ -65,7 +65,7 @@ impl Settings {
   --admin-socket PATH        socket for `bigfleet provider repair` [admin.sock in --state]
   --use-fake-backend         pretend only
   --seed-count N             how many machines to pretend to have [32]
-  --transition-timeout TIME  how long any transition may take [5m, Drain 10m]
+  --transition-timeout TIME  how long any transition may take [5m, Drain 10m; always more than its grace]
   --log-level LEVEL          error, warn, info, debug or trace, on standard error [info]
   --reflection               tell the schema to whoever asks
   --strict-epoch             fence a shard by its newest epoch on any machine
