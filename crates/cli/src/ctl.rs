@@ -7,6 +7,7 @@ pub(crate) mod fleet;
 mod machines;
 mod needs;
 mod table;
+mod units;
 mod watch;
 
 use std::time::Duration;
@@ -53,12 +54,20 @@ pub(crate) fn command() -> Command {
         .subcommand(
             Command::new("needs")
                 .about("What became of every Need: why does this one have no machine?")
+                .after_help(
+                    "NEED is the pods that need another machine, or else the largest pod. DECIDED counts the machines \
+                     chosen for the Need, DELIVERED those of them that the provider has configured, PENDING the pods \
+                     that are not bound to a node. Once a cluster reports on a node, that node leaves both counts.\n\n\
+                     STATUS: unmet (see WHY), waiting (chosen machines are held up), coming (they are on their way), \
+                     pending (pods wait for the scheduler), satisfied, or replacement (a cheaper machine is sought \
+                     for pods that already run).",
+                )
                 .arg(cluster())
                 .arg(
                     Arg::new("unmet")
                         .long("unmet")
                         .action(ArgAction::SetTrue)
-                        .help("Only Needs that are not satisfied"),
+                        .help("Only Needs that are not satisfied, or have pods that get no machine"),
                 ),
         )
         .subcommand(Command::new("machines").about("The provider's machines").arg(cluster()).arg(filter(

@@ -111,6 +111,11 @@ pub(crate) fn requirements(view: &NeedView) -> String {
 /// Why a Need has no machine, or why the machines chosen for it are not coming, for people; empty when all is well.
 pub(crate) fn explain(view: &NeedView) -> String {
     use bigfleet_proto::v1alpha1::UnmetReason;
+    let mut problems = super::units::problems(view);
+    if !problems.is_empty() {
+        problems.extend((!view.note.is_empty()).then(|| view.note.clone()));
+        return problems.join("; ");
+    }
     if view.satisfied && view.note.is_empty() {
         return String::new();
     }

@@ -1,0 +1,66 @@
+//! The pods of a Need in words: their shapes, and why some get no machine.
+
+use bigfleet_proto::v1alpha1::unit_verdict::Reason;
+use bigfleet_proto::v1alpha1::{CapacityNeed, NeedView, Unit, UnitVerdict};
+
+use super::fleet::vector;
+
+/// What a Need requests: its units (`3 x cpu 5`), or else its largest pod.
+pub(super) fn shape(need: &CapacityNeed) -> String {
+    if need.units.is_empty() {
+        let pod = if need.min_unit.is_empty() { &need.aggregate_resources } else { &need.min_unit };
+        return vector(pod);
+    }
+    need.units.iter().map(|unit| pods(unit.count, unit)).collect::<Vec<_>>().join("; ")
+}
+
+fn pods(count: i64, unit: &Unit) -> String {
+    let requests = if unit.resources.is_empty() { "no requests".to_owned() } else { vector(&unit.resources) };
+    match unit.max_per_machine {
+        0 => format!("{count} x {requests}"),
+        most => format!("{count} x {requests} (at most {most} per machine)"),
+    }
+}
+
+/// Whether the Need asks for a cheaper machine for pods that already run.
+pub(super) fn is_replacement(view: &NeedView) -> bool {
+    view.need.as_ref().is_some_and(|need| need.max_effective_cost.is_some())
+}
+
+/// One sentence for each shape that gets no machine, and one for pods that no machine can help.
+pub(super) fn problems(view: &NeedView) -> Vec<String> {
+    let unserved = view.unit_verdicts.iter().filter(|verdict| verdict.unserved > 0);
+    let unserved = unserved.map(|verdict| {
+        format!("{}: {}", pods(verdict.unserved, &verdict.unit.clone().unwrap_or_default()), reason(verdict))
+    });
+    let blocked = view.need.iter().filter(|need| need.blocked_pods > 0).map(|need| {
+        let plural = if need.blocked_pods == 1 { "" } else { "s" };
+        let reason = if need.blocked_reason.is_empty() {
+            "the operator gives no reason"
+        } else {
+            &need.blocked_reason
+        };
+        format!("no machine can help {} pod{plural}: {reason}", need.blocked_pods)
+    });
+    unserved.chain(blocked).collect()
+}
+
+/// Why some pods of a unit get no machine; empty when all do.
+pub(super) fn reason(verdict: &UnitVerdict) -> String {
+    match verdict.reason() {
+        _ if verdict.unserved == 0 => "",
+        Reason::NoMatchingMachine => "no machine of this shard meets the requirements",
+        Reason::TooLarge if !verdict.largest.is_empty() => {
+            return format!(
+                "too large for every matching machine, which offer at most {}",
+                vector(&verdict.largest)
+            );
+        }
+        Reason::TooLarge => "no matching machine offers the requested resources",
+        Reason::OutOfCapacity => "every machine that would fit is in use and cannot be preempted",
+        Reason::NoDomain => "no single domain holds the whole gang",
+        Reason::TooExpensive => "no available machine is cheap enough",
+        Reason::Unspecified => "the shard gives no reason",
+    }
+    .to_owned()
+}
