@@ -1,4 +1,5 @@
-# What `bigfleet operator --daemonset-overhead=auto` needs beside operator.yaml: to list DaemonSets, which it does not watch.
+# The one right that `bigfleet operator --daemonset-overhead=auto` needs. operator.yaml includes it; apply this file only
+# beside a role that is cut down for --rollup-mode=aggregate.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -1,6 +1,6 @@
 # What `bigfleet operator` may do, and nothing else. Flags that need more say so:
-# --daemonset-overhead=auto needs operator-daemonset-overhead.yaml, --delete-node-on-release delete on nodes,
-# --force-delete-at-deadline delete on pods, --mint-bootstrap-tokens create and delete on secrets in kube-system.
+# --delete-node-on-release needs delete on nodes, --force-delete-at-deadline delete on pods,
+# --mint-bootstrap-tokens create and delete on secrets in kube-system.
 ---
 apiVersion: v1
 kind: Namespace
@@ -42,6 +42,20 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # What decides where a pod fits and whether it may move. --rollup-mode=aggregate does without these four rules, except
+  # that --daemonset-overhead=auto lists DaemonSets.
+  - apiGroups: [""]
+    resources: [namespaces, persistentvolumeclaims, persistentvolumes]
+    verbs: [list, watch]
+  - apiGroups: [apps]
+    resources: [daemonsets, replicasets, statefulsets]
+    verbs: [list, watch]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list, watch]
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses]
+    verbs: [list, watch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -68,6 +82,11 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update, patch]
+  # The state that survives a restart. It is created by server-side apply, so the name restricts `create` too.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [bigfleet-operator-state]
+    verbs: [get, create, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -2,10 +2,12 @@
 //!
 //! [`limited`] wraps a client: writes and lists take tokens from one bucket, in which the less important never use up
 //! the last part ([`Class`]), and every call but a watch ends in time. Watches cost nothing and are timed out only
-//! until they begin.
+//! until they begin. A throttled page of a list is requested again; every other throttled call fails with the server's
+//! `Retry-After` in its status.
 
 mod bucket;
 mod target;
+mod throttle;
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -23,6 +25,9 @@ use tower::Service;
 
 pub use bucket::Bucket;
 pub use target::{Class, Target};
+
+/// How often one page of a list is repeated, as in client-go. Giving up discards all earlier pages.
+const PAGE_RETRIES: u32 = 10;
 
 /// Calls to the API server by verb, resource and answer.
 pub type Calls = Family<OwnedLabels<3>, Counter>;
@@ -77,6 +82,20 @@ struct Limited {
 impl Limited {
     async fn call(self, request: Request<Body>) -> Result<Response<Body>, CallError> {
         let target = Target::of(&request);
+        if target.verb != "list" {
+            return self.attempt(&target, request).await;
+        }
+        let (head, _) = request.into_parts();
+        let page = || Request::from_parts(head.clone(), Body::empty());
+        for _ in 0..PAGE_RETRIES {
+            let response = self.attempt(&target, page()).await?;
+            let Some(delay) = throttle::retry_delay(&response) else { return Ok(response) };
+            tokio::time::sleep(delay).await;
+        }
+        self.attempt(&target, page()).await
+    }
+
+    async fn attempt(&self, target: &Target, request: Request<Body>) -> Result<Response<Body>, CallError> {
         if let Some(class) = target.class {
             self.bucket.take(class).await;
         }
@@ -86,7 +105,9 @@ impl Limited {
                 return Ok(response);
             }
             let (head, body) = response.into_parts();
-            Ok(Response::from_parts(head, Body::from(body.collect_bytes().await?)))
+            let body = body.collect_bytes().await?;
+            Ok(throttle::with_delay_in_body(&head, &body)
+                .unwrap_or_else(|| Response::from_parts(head, Body::from(body))))
         };
         let result = tokio::time::timeout(self.timeout, whole).await.unwrap_or_else(|_| {
             let (verb, resource) = (target.verb, target.resource.clone());

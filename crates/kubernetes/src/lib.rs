@@ -3,6 +3,7 @@
 pub mod client;
 pub mod connect;
 pub mod crd;
+mod events;
 pub mod lease;
 pub mod observe;
 pub mod operator;

@@ -10,8 +10,8 @@ use bigfleet_net::admin::{Addr, BuildInfo, Pages, Readiness, supervise};
 use bigfleet_net::clock::SystemClock;
 use bigfleet_net::metrics::{Buckets, histogram};
 use bigfleet_operator::io::{Render, Rendered};
-use bigfleet_operator::service;
 use bigfleet_operator::template::bootstrap::Bootstrap;
+use bigfleet_operator::{placement, service};
 use bigfleet_proto::v1alpha1::BootstrapRequest;
 use kube::Client;
 use prometheus_client::metrics::histogram::Histogram;
@@ -19,6 +19,7 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::client::{self, Limits};
 use crate::lease::{self, Elector, Leadership};
@@ -30,6 +31,10 @@ pub use statics::statics;
 const SESSION_END: Duration = Duration::from_secs(4);
 /// How long the metrics may take to end.
 const ADMIN_END: Duration = Duration::from_secs(2);
+/// How often an unready operator logs the reason.
+const LOG_UNREADY_EVERY: Duration = Duration::from_secs(10);
+/// The readiness reason until the first call after the election is answered.
+const NO_VERSION: &str = "not read yet: the API server's version";
 
 /// How the operator runs.
 #[derive(Debug, Clone)]
@@ -67,7 +72,7 @@ pub enum Error {
     WatchEnded,
 }
 
-/// Runs the operator until `stop`: waits for its lease, reads the cluster, speaks with the shard. `client` must not
+/// Runs the operator with plain roll-ups until `stop`: waits for its lease, reads the cluster, speaks with the shard. `client` must not
 /// retry by itself. `listening` is told where metrics are served, once they are. Ends within 10 s after `stop`.
 ///
 /// # Errors
@@ -78,12 +83,41 @@ pub async fn run(
     listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
     stop: CancellationToken,
 ) -> Result<(), Error> {
+    serve(client, options, None, listening, stop).await
+}
+
+/// Like [`run`], but roll-ups list the pods that need a machine and report on every node. Placement saves its state in
+/// a ConfigMap in the default namespace of `client`.
+///
+/// # Errors
+/// See [`Error`]; the cluster is left as it is.
+pub async fn run_with_placement(
+    client: Client,
+    options: Options,
+    placement: placement::Config,
+    listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
+    stop: CancellationToken,
+) -> Result<(), Error> {
+    serve(client, options, Some(placement), listening, stop).await
+}
+
+async fn serve(
+    client: Client,
+    options: Options,
+    placement: Option<placement::Config>,
+    listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
+    stop: CancellationToken,
+) -> Result<(), Error> {
     let clock = Arc::new(SystemClock::start());
     let mut registry = Registry::default();
     BuildInfo::this("operator").register(&mut registry);
     let calls = client::calls(&mut registry, "bigfleet_operator");
     let client = client::limited(client, options.limits, calls);
-    let readiness = Readiness::settable("the API server has not answered yet");
+    let readiness = Readiness::settable(match &options.lease {
+        Some(lease) => format!("not read yet: Lease {}/{}", lease.namespace, lease.name),
+        None => NO_VERSION.to_owned(),
+    });
+    let _logging = AbortOnDropHandle::new(tokio::spawn(log_while_unready(readiness.clone())));
     let running = Running::register(&mut registry, clock.clone());
     let rendering = histogram(
         &mut registry,
@@ -121,7 +155,7 @@ pub async fn run(
         }
     };
     let elector = options.lease.as_ref().map(|lease| Elector::new(client, lease.clone(), clock.clone()));
-    let leader = Leader { shell, running, readiness, halt, clock, rendering, stop: stop.clone() };
+    let leader = Leader { shell, running, readiness, halt, clock, rendering, placement, stop: stop.clone() };
     let result = leader.run(elector, options.service, options.bootstrap).await;
     let result = result.map_err(|end| match end {
         End::Error(error) => error,
@@ -139,6 +173,19 @@ pub async fn run(
     result
 }
 
+async fn log_while_unready(readiness: Readiness) {
+    let mut last_ready = Instant::now();
+    loop {
+        tokio::time::sleep(LOG_UNREADY_EVERY).await;
+        match readiness.reason() {
+            None => last_ready = Instant::now(),
+            Some(reason) => {
+                tracing::warn!(seconds = last_ready.elapsed().as_secs(), %reason, "the operator is not ready");
+            }
+        }
+    }
+}
+
 enum End {
     Error(Error),
     Lost,
@@ -151,6 +198,8 @@ struct Leader {
     halt: CancellationToken,
     clock: Arc<SystemClock>,
     rendering: Histogram,
+    /// `None` for plain roll-ups.
+    placement: Option<placement::Config>,
     stop: CancellationToken,
 }
 
@@ -170,7 +219,7 @@ impl Leader {
                 let Some(leadership) = elector.acquire(&self.stop, stand_by).await else {
                     return Ok(());
                 };
-                self.readiness.set_unready("reading the cluster");
+                self.readiness.set_unready(NO_VERSION);
                 Some(leadership)
             }
         };
@@ -209,13 +258,11 @@ impl Leader {
             rendering: self.rendering.clone(),
         });
         // A token of its own: the session ends in `Leader::run`, after writing has.
-        let handle = service::start(
-            options,
-            render,
-            Arc::clone(&self.shell),
-            self.clock.clone(),
-            &CancellationToken::new(),
-        )
+        let (shell, clock, stop) = (Arc::clone(&self.shell), self.clock.clone(), CancellationToken::new());
+        let handle = match self.placement.clone() {
+            Some(config) => service::start_with_placement(options, config, render, shell, clock, &stop),
+            None => service::start(options, render, shell, clock, &stop),
+        }
         .map_err(|error| End::Error(error.into()))?;
         self.running.set(handle);
         tokio::select! {

@@ -14,6 +14,7 @@ mod feed;
 mod metrics;
 mod notices;
 pub mod penalties;
+mod queue;
 pub mod request;
 pub mod requirements;
 pub mod service;

@@ -1,7 +1,8 @@
 //! A real Kubernetes as the operator uses it: watches become inputs, writes become API calls.
 //!
 //! * [`KubernetesShell::new`], then [`KubernetesShell::prime`], which reads nodes and read-backs, then
-//!   `bigfleet_operator::service::start`.
+//!   `bigfleet_operator::service::start` or `start_with_placement`. Placement saves its state in the client's default
+//!   namespace.
 //! * A watch that breaks is taken up where it was, or begins with a list that replaces what is known at its end, never
 //!   in between. A list that is refused (403, 404) is not an empty one.
 //! * An object that cannot be read costs one Event, one count and a log line a minute, and changes nothing else.
@@ -11,8 +12,10 @@ mod daemon_sets;
 mod events;
 pub(crate) mod follow;
 mod metrics;
+mod placement;
 mod pods;
 mod requests;
+mod sink;
 mod small;
 mod synced;
 mod unreadable;
@@ -21,21 +24,27 @@ mod write;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bigfleet_net::admin::Readiness;
 use bigfleet_operator::io::{Input, Write, WriteError};
+use bigfleet_operator::placement::Observation;
 use bigfleet_operator::service::{ClusterShell, Note};
 use bigfleet_types::Clock;
+use futures::future::BoxFuture;
 use kube::Client;
 use prometheus_client::registry::Registry;
 use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::crd::OPERATOR;
+use crate::events::Reporter;
 use events::Events;
 use metrics::Metrics;
+use sink::Sink;
 use synced::Synced;
 use unreadable::Unreadable;
 
@@ -61,6 +70,9 @@ pub struct KubernetesShell {
     /// What has been read of the small kinds, and their watches, until the operator takes them over.
     primed: Mutex<Option<small::Small>>,
     first: Mutex<Vec<Input>>,
+    /// The nodes among `first`, with the fields that only placement reads.
+    primed_nodes: Mutex<Vec<Observation>>,
+    writers: OnceLock<placement::Writers>,
     tasks: Mutex<Vec<AbortOnDropHandle<()>>>,
     pods: Mutex<BTreeMap<String, AbortOnDropHandle<()>>>,
 }
@@ -77,6 +89,9 @@ struct Inner {
     clock: Arc<dyn Clock>,
     options: Options,
     events: Events,
+    reporter: Reporter,
+    /// When a dropped Event on a pod was last logged.
+    dropped_event_logged: Mutex<Option<Instant>>,
     metrics: Metrics,
     synced: Synced,
     unreadable: Unreadable,
@@ -90,8 +105,17 @@ struct Inner {
     /// Cancelled when a watch's task has ended, which none should.
     ended: CancellationToken,
     /// Where inputs go; the newest reader has them.
-    sender: Mutex<Option<mpsc::Sender<Input>>>,
+    sender: Mutex<Option<Sink>>,
     version: watch::Sender<Option<String>>,
+}
+
+impl Inner {
+    fn check_leading(&self) -> Result<(), WriteError> {
+        if self.halt.is_cancelled() {
+            return Err(WriteError::Other("this process leads no longer".to_owned()));
+        }
+        Ok(())
+    }
 }
 
 /// Uids of objects that Events may be about, by name.
@@ -121,7 +145,9 @@ impl KubernetesShell {
         halt: CancellationToken,
     ) -> Self {
         let metrics = Metrics::register(registry);
-        let events = Events::start(client.clone(), options.own_pod.as_ref().map(|(_, name)| name.clone()));
+        let instance = options.own_pod.as_ref().map(|(_, name)| name.clone());
+        let reporter = Reporter { controller: OPERATOR, instance };
+        let events = Events::start(client.clone(), reporter.clone());
         let inner = Inner {
             synced: Synced::new(
                 metrics.cache_synced.clone(),
@@ -133,6 +159,8 @@ impl KubernetesShell {
             clock,
             options,
             events,
+            reporter,
+            dropped_event_logged: Mutex::default(),
             metrics,
             halt,
             uids: Mutex::default(),
@@ -146,6 +174,8 @@ impl KubernetesShell {
             inner: Arc::new(inner),
             primed: Mutex::default(),
             first: Mutex::default(),
+            primed_nodes: Mutex::default(),
+            writers: OnceLock::new(),
             tasks: Mutex::default(),
             pods: Mutex::default(),
         }
@@ -156,8 +186,12 @@ impl KubernetesShell {
     pub async fn prime(&self) {
         let version = first_version(&self.inner).await;
         let mut small = small::Small::new(&self.inner);
+        self.inner.synced.publish();
+        let primed = small.prime(&self.inner).await;
+        *lock(&self.primed_nodes) =
+            primed.iter().filter(|one| matches!(one, Observation::Node(..))).cloned().collect();
         let mut first = vec![Input::ServerVersion(version)];
-        first.extend(small.prime(&self.inner).await);
+        first.extend(primed.into_iter().filter_map(sink::plain));
         *lock(&self.first) = first;
         *lock(&self.primed) = Some(small);
     }
@@ -172,6 +206,32 @@ impl KubernetesShell {
     #[must_use]
     pub fn version(&self) -> watch::Receiver<Option<String>> {
         self.inner.version.subscribe()
+    }
+
+    /// The watches that both roll-up modes need. From now on the pods of draining nodes go to `sink` too.
+    fn watches(&self, sink: &Sink) -> Vec<BoxFuture<'static, ()>> {
+        *lock(&self.inner.sender) = Some(sink.clone());
+        let small = lock(&self.primed).take().unwrap_or_else(|| small::Small::new(&self.inner));
+        let inner = || Arc::clone(&self.inner);
+        let mut watches = small.follow(&self.inner, sink);
+        watches.push(Box::pin(requests::follow(inner(), sink.clone())));
+        if self.inner.options.daemon_sets {
+            watches.push(Box::pin(daemon_sets::follow(inner(), sink.clone())));
+        }
+        watches.push(Box::pin(follow_version(inner(), sink.clone())));
+        watches
+    }
+
+    /// Runs each watch as a task, in place of the earlier ones.
+    fn spawn(&self, watches: impl IntoIterator<Item = BoxFuture<'static, ()>>) {
+        let guarded = watches.into_iter().map(|watch| {
+            let guard = self.inner.ended.clone().drop_guard();
+            AbortOnDropHandle::new(tokio::spawn(async move {
+                watch.await;
+                drop(guard);
+            }))
+        });
+        *lock(&self.tasks) = guarded.collect();
     }
 }
 
@@ -196,7 +256,7 @@ async fn first_version(inner: &Inner) -> String {
 }
 
 /// Follows the version: a control plane is upgraded under a running operator.
-async fn follow_version(inner: Arc<Inner>, sender: mpsc::Sender<Input>) {
+async fn follow_version(inner: Arc<Inner>, sender: Sink) {
     loop {
         tokio::time::sleep(VERSION_EVERY).await;
         let Some(version) = ask_version(&inner).await else {
@@ -207,7 +267,7 @@ async fn follow_version(inner: Arc<Inner>, sender: mpsc::Sender<Input>) {
             *known = Some(version.clone());
             changed
         });
-        if changed && sender.send(Input::ServerVersion(version)).await.is_err() {
+        if changed && sender.send_input(Input::ServerVersion(version)).await.is_err() {
             return;
         }
     }
@@ -220,23 +280,8 @@ impl ClusterShell for KubernetesShell {
 
     fn inputs(&self) -> mpsc::Receiver<Input> {
         let (sender, reader) = mpsc::channel(INPUTS);
-        *lock(&self.inner.sender) = Some(sender.clone());
-        let small = lock(&self.primed).take().unwrap_or_else(|| small::Small::new(&self.inner));
-        let inner = || Arc::clone(&self.inner);
-        let mut watches = small.follow(&self.inner, &sender);
-        watches.push(Box::pin(requests::follow(inner(), sender.clone())));
-        if self.inner.options.daemon_sets {
-            watches.push(Box::pin(daemon_sets::follow(inner(), sender.clone())));
-        }
-        watches.push(Box::pin(follow_version(inner(), sender)));
-        let guarded = watches.into_iter().map(|watch| {
-            let guard = self.inner.ended.clone().drop_guard();
-            AbortOnDropHandle::new(tokio::spawn(async move {
-                watch.await;
-                drop(guard);
-            }))
-        });
-        *lock(&self.tasks) = guarded.collect();
+        *lock(&self.primed_nodes) = Vec::new();
+        self.spawn(self.watches(&Sink::Inputs(sender)));
         reader
     }
 
@@ -254,9 +299,7 @@ impl ClusterShell for KubernetesShell {
     }
 
     async fn write(&self, write: Write) -> Result<(), WriteError> {
-        if self.inner.halt.is_cancelled() {
-            return Err(WriteError::Other("this process leads no longer".to_owned()));
-        }
+        self.inner.check_leading()?;
         write::carry_out(&self.inner, write).await
     }
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 use bigfleet_kubernetes::client::Limits;
 use bigfleet_kubernetes::operator::{self, Options};
 use bigfleet_kubernetes::{connect, crd, lease, shell};
-use bigfleet_operator::service;
 use bigfleet_operator::template::Template;
 use bigfleet_operator::template::bootstrap::Bootstrap;
+use bigfleet_operator::{placement, service};
 use bigfleet_types::ClusterId;
 use tokio_util::sync::CancellationToken;
 
@@ -42,7 +42,7 @@ const FLAGS: &[Flag] = &[
         name: "namespace",
         kind: Kind::Text,
         default: Some(""),
-        help: "Where the operator's Lease is; without it the namespace of the pod or the kubeconfig",
+        help: "Where the operator's Lease and saved state are; without it the namespace of the pod or the kubeconfig",
     },
     Flag {
         name: "pod-name",
@@ -68,6 +68,42 @@ const FLAGS: &[Flag] = &[
         kind: Kind::Count(1),
         default: Some("16"),
         help: "How many requests are acknowledged at once",
+    },
+    Flag {
+        name: "rollup-mode",
+        kind: Kind::Choice(&["pods", "aggregate"]),
+        default: Some("pods"),
+        help: "pods: list the pods that need a machine and report on nodes; aggregate: send only sums of resources",
+    },
+    Flag {
+        name: "scheduler-timeout",
+        kind: Kind::PositiveDuration,
+        default: Some("30s"),
+        help: "How long pods may stay Unschedulable although a node seems to have room, before a machine is requested",
+    },
+    Flag {
+        name: "startup-taint-timeout",
+        kind: Kind::PositiveDuration,
+        default: Some("60s"),
+        help: "How long a new Ready node may keep an unknown taint before the taint counts as permanent",
+    },
+    Flag {
+        name: "node-failure-timeout",
+        kind: Kind::PositiveDuration,
+        default: Some("10m"),
+        help: "How long a node may be unready, deleted or missing before its machine is reported as failed",
+    },
+    Flag {
+        name: "drain-stall-timeout",
+        kind: Kind::PositiveDuration,
+        default: Some("2m"),
+        help: "How long a scale-down may make no progress before it is cancelled",
+    },
+    Flag {
+        name: "replace-after",
+        kind: Kind::PositiveDuration,
+        default: Some("60s"),
+        help: "How long a node's pods must be unchanged before a cheaper machine is requested for them",
     },
     Flag {
         name: "rollup-interval",
@@ -121,7 +157,7 @@ const FLAGS: &[Flag] = &[
         name: "daemonset-overhead",
         kind: Kind::Choice(&["off", "auto"]),
         default: Some("off"),
-        help: "auto: raise the demand by what DaemonSets take of the fleet's nodes",
+        help: "auto: in plain roll-ups, raise the demand by what DaemonSets take of the fleet's nodes",
     },
     Flag {
         name: "reconnect-initial-backoff",
@@ -192,6 +228,17 @@ fn service_options(values: &Values) -> Result<service::Options, Failure> {
     Ok(options)
 }
 
+/// Placement's timers; `None` for plain roll-ups.
+fn placement_config(values: &Values) -> Option<placement::Config> {
+    let mut config = placement::Config::default();
+    config.scheduler_timeout = values.duration("scheduler-timeout");
+    config.startup_taint_timeout = values.duration("startup-taint-timeout");
+    config.node_failure_timeout = values.duration("node-failure-timeout");
+    config.drain_stall_timeout = values.duration("drain-stall-timeout");
+    config.replace_after = values.duration("replace-after");
+    (values.text("rollup-mode") == "pods").then_some(config)
+}
+
 /// The budget at the API server.
 pub(super) fn limits(values: &Values) -> Result<Limits, Failure> {
     let count = |flag: &str| {
@@ -202,14 +249,8 @@ pub(super) fn limits(values: &Values) -> Result<Limits, Failure> {
 }
 
 /// The election, if there is to be one, and the pod that this runs in, if it is known. `name` is the Lease's name.
-pub(super) fn place(
-    values: &Values,
-    name: &str,
-    default_namespace: &str,
-) -> (Option<lease::Options>, Option<(String, String)>) {
-    let set = |flag: &str| Some(values.text(flag)).filter(|text| !text.is_empty());
-    let namespace = set("namespace").unwrap_or(default_namespace);
-    let pod = set("pod-name");
+fn place(values: &Values, name: &str, namespace: &str) -> (Option<lease::Options>, Option<(String, String)>) {
+    let pod = Some(values.text("pod-name")).filter(|text| !text.is_empty());
     let identity = lease::identity(pod.unwrap_or(name));
     let election = values.switch("leader-elect").then(|| lease::Options::new(namespace, name, identity));
     (election, pod.map(|pod| (namespace.to_owned(), pod.to_owned())))
@@ -228,7 +269,10 @@ pub(super) fn run(values: &Values) -> Outcome {
         bigfleet_net::channel::connect_lazy(&service.session.shard_addr, &service.session.channel)
             .map_err(|error| Failure::Usage(format!("--shard-addr: {error}")))?;
         let kubeconfig = values.path("kubeconfig");
-        let config = connect::config(kubeconfig.as_deref()).await?;
+        let mut config = connect::config(kubeconfig.as_deref()).await?;
+        if !values.text("namespace").is_empty() {
+            config.default_namespace = values.text("namespace").to_owned();
+        }
         let endpoint = Some(values.text("api-server-endpoint")).filter(|text| !text.is_empty());
         let statics = operator::statics(&config, endpoint);
         let cluster = service.core.cluster.clone();
@@ -249,7 +293,10 @@ pub(super) fn run(values: &Values) -> Outcome {
                 tracing::warn!("standard output is closed; the metrics address was not printed");
             }
         };
-        operator::run(client, options, listening, stop).await?;
+        match placement_config(values) {
+            Some(config) => operator::run_with_placement(client, options, config, listening, stop).await?,
+            None => operator::run(client, options, listening, stop).await?,
+        }
         Ok(())
     })
 }

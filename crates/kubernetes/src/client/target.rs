@@ -7,7 +7,7 @@ use http::{Method, Request};
 pub enum Class {
     /// Leases, cordons, evictions, and lists, without which nothing is known.
     Urgent,
-    /// UpcomingNodes.
+    /// UpcomingNodes, and Warnings on pending pods.
     UpcomingNode,
     /// CapacityRequests: their acknowledgement, and the pod controller's writes.
     Acknowledgement,
@@ -43,7 +43,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// Reads it off a request.
+    /// Reads it off a request. A [`Class`] among the request's extensions overrides the one that its path implies.
     #[must_use]
     pub fn of<B>(request: &Request<B>) -> Self {
         let parts: Vec<&str> = request.uri().path().split('/').filter(|part| !part.is_empty()).collect();
@@ -51,7 +51,7 @@ impl Target {
             ["api", _, rest @ ..] | ["apis", _, _, rest @ ..] => rest,
             _ => &[],
         };
-        // `/namespaces/NAME` alone is a namespace itself, which no program of ours touches.
+        // `/namespaces/NAME` alone is a namespace itself.
         let rest = match rest {
             ["namespaces", _, rest @ ..] if !rest.is_empty() => rest,
             rest => rest,
@@ -84,7 +84,7 @@ impl Target {
             (_, "events") => Some(Class::Event),
             _ => Some(Class::Urgent),
         };
-        Self { verb, resource, class }
+        Self { verb, resource, class: request.extensions().get::<Class>().copied().or(class) }
     }
 }
 

@@ -16,6 +16,9 @@ pub const IGNORE: &str = "bigfleet.lucy.sh/ignore";
 pub const INTERRUPTION_PENALTY: &str = "bigfleet.lucy.sh/interruption-penalty";
 /// Pod annotation: dollars that giving up the machine costs.
 pub const RECLAMATION_PENALTY: &str = "bigfleet.lucy.sh/reclamation-penalty";
+/// A label that no machine has. A CapacityRequest requires it when its pod's node affinity has no form in a request, so
+/// that plain roll-ups buy nothing for the pod. Placement reads the affinity from the pod instead.
+pub const NEEDS_PLACEMENT: &str = "bigfleet.lucy.sh/needs-placement";
 /// Label of Nodes and UpcomingNodes: the machine's id, if it is a legal label value.
 pub const MACHINE_ID: &str = "bigfleet.lucy.sh/machine-id";
 /// AvailableCapacity annotation: the key that the name is a hash of.

@@ -122,19 +122,19 @@ impl Elector {
     async fn attempt(&self, election: &mut Election) -> kube::Result<bool> {
         let name = &self.options.name;
         let began = self.clock.now();
-        let found = self.api.get_opt(name).await?;
+        let found = self.in_time(self.api.get_opt(name)).await?;
         let step = election.read(self.clock.now(), found.as_ref().map(record));
         let written = match (step, found) {
             (Step::Wait, _) => return Ok(false),
             (Step::Create, _) | (_, None) => {
                 let metadata = ObjectMeta { name: Some(name.clone()), ..ObjectMeta::default() };
                 let lease = Lease { metadata, spec: Some(self.spec(began, None, true)) };
-                self.api.create(&PostParams::default(), &lease).await
+                self.in_time(self.api.create(&PostParams::default(), &lease)).await
             }
             (Step::Renew | Step::Take, Some(mut lease)) => {
                 lease.spec = Some(self.spec(began, lease.spec.as_ref(), step == Step::Take));
                 // The resource version that was read goes along: whoever was quicker wins.
-                self.api.replace(name, &PostParams::default(), &lease).await
+                self.in_time(self.api.replace(name, &PostParams::default(), &lease)).await
             }
         };
         match written {
@@ -146,6 +146,14 @@ impl Elector {
             Err(kube::Error::Api(status)) if status.code == 409 && !election.leads(began) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Limits one request to half the renew deadline, so that a hung request leaves time for another attempt.
+    async fn in_time<T>(&self, request: impl Future<Output = kube::Result<T>>) -> kube::Result<T> {
+        let limit = self.options.renew_deadline / 2;
+        tokio::time::timeout(limit, request).await.unwrap_or_else(|_| {
+            Err(kube::Error::Service(format!("the API server has not answered within {limit:?}").into()))
+        })
     }
 
     async fn give_back(&self, election: &mut Election) {

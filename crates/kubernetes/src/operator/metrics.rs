@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bigfleet_net::metrics::gauge;
+use bigfleet_operator::placement;
 use bigfleet_operator::service::Handle;
 use bigfleet_types::Clock;
 use prometheus_client::collector::Collector;
@@ -55,11 +56,12 @@ impl Running {
 
 impl Collector for Running {
     fn encode(&self, encoder: DescriptorEncoder) -> fmt::Result {
-        let (counters, stats) = match &*self.lock() {
+        let (counters, stats, placement) = match &*self.lock() {
             None => return Ok(()),
-            Some(handle) => (handle.counters(), handle.session_stats()),
+            Some(handle) => (handle.counters(), handle.session_stats(), handle.placement_stats()),
         };
         let mut out = Out(encoder);
+        out.placement(&placement)?;
         out.gauge("session_up", "Whether a session with the shard is up", u64::from(stats.connected))?;
         out.seconds("session_age_seconds", "How long the session has been up", stats.age.as_secs_f64())?;
         let by = &stats.reconnects_by.into();
@@ -128,6 +130,23 @@ impl Collector for Running {
 struct Out<'a>(DescriptorEncoder<'a>);
 
 impl Out<'_> {
+    fn placement(&mut self, stats: &placement::Stats) -> fmt::Result {
+        let pairs = |values: &BTreeMap<&'static str, u64>| Vec::from_iter(values.clone());
+        let help = "Whether roll-ups list pods and report on nodes; 0 means plain roll-ups";
+        self.gauge("placement_active", help, u64::from(stats.active))?;
+        let help = "Unbound pods that have a CapacityRequest, by state";
+        self.gauges("pending_pods", help, "state", &pairs(&stats.pending_pods))?;
+        self.gauges("nodes", "The cluster's machines, by use", "use", &pairs(&stats.nodes))?;
+        let help = "Whether so many nodes are unready that none is replaced";
+        self.gauge("mass_node_failure", help, u64::from(stats.mass_failure))?;
+        self.family(
+            "reclaim_proposals",
+            "The shard's proposals to remove a node, by result",
+            "result",
+            &stats.proposals,
+        )
+    }
+
     fn counter(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
         let metric = ConstCounter::new(value);
         let (name, help) = full(name, help);

@@ -8,7 +8,6 @@ use bigfleet_net::metrics::Labels;
 use bigfleet_types::UnixNanos;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use tokio::sync::mpsc;
@@ -16,13 +15,12 @@ use tokio::sync::mpsc;
 use super::core::Notice;
 use crate::client::{Bucket, Class};
 use crate::crd::POD_CONTROLLER;
+use crate::events::{self, Reporter};
 
 /// Events a second in the long run, and at once after a pause.
 const RATE: (u32, u32) = (10, 100);
 const WAITING: usize = 256;
 const LOG_EVERY: Duration = Duration::from_secs(60);
-/// Bytes that the API server takes of a message.
-const MESSAGE: usize = 1024;
 
 /// Objects of which it is remembered what was said. Of one that is forgotten too early, everything is said again.
 const OBJECTS: usize = 10_000;
@@ -111,19 +109,11 @@ impl Notices {
 }
 
 async fn publish(client: Client, mut waiting: mpsc::Receiver<(Notice, ObjectReference)>) {
-    let reporter = Reporter { controller: POD_CONTROLLER.to_owned(), instance: None };
-    let recorder = Recorder::new(client, reporter);
+    let reporter = Reporter { controller: POD_CONTROLLER, instance: None };
     while let Some((notice, about)) = waiting.recv().await {
-        let mut message = notice.message;
-        message.truncate(message.floor_char_boundary(MESSAGE));
-        let event = Event {
-            type_: if notice.warning { EventType::Warning } else { EventType::Normal },
-            reason: notice.reason.to_owned(),
-            note: Some(message),
-            action: "Reconcile".to_owned(),
-            secondary: None,
-        };
-        if let Err(error) = recorder.publish(&event, &about).await {
+        let mut event = reporter.event(about, notice.warning, notice.reason, &notice.message);
+        event.action = Some("Reconcile".to_owned());
+        if let Err(error) = events::create(&client, &event, Class::Event).await {
             tracing::debug!(%error, reason = notice.reason, "an Event was not recorded");
         }
     }

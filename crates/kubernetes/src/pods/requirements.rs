@@ -2,14 +2,19 @@
 //!
 //! Affinity may offer alternatives, a CapacityRequest may not. Alternatives that differ in the values of one label are
 //! joined; otherwise the first is taken, which is narrower than the pod but never wrong. A condition is never dropped:
-//! that would buy machines which the pod cannot use.
+//! that would buy machines which the pod cannot use. Affinity that a request cannot hold (`Gt`, `Lt`, `matchFields` with
+//! `NotIn`, or more than the CRD's limits) is replaced by [`names::NEEDS_PLACEMENT`].
 
 use k8s_openapi::api::core::v1::{NodeSelectorTerm, Pod};
 
-use crate::crd::Requirement;
+use crate::crd::{Requirement, names};
 
 /// The label that every node has.
 const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type";
+/// The CRD's limit on a request's requirements.
+const MAX_REQUIREMENTS: usize = 128;
+/// The CRD's limit on a requirement's values.
+const MAX_VALUES: usize = 256;
 
 /// The conditions of a pod.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -26,9 +31,9 @@ pub enum Unsupported {
     /// It names its node: no new machine could ever help.
     #[error("required node affinity names the node by matchFields")]
     Pinned,
-    /// No alternative can be expressed.
+    /// Every alternative is empty, and so matches no node.
     #[error(
-        "spec.affinity.nodeAffinity: no alternative uses only In, NotIn, Exists and DoesNotExist on labels; the pod gets no CapacityRequest"
+        "spec.affinity.nodeAffinity: every nodeSelectorTerm is empty and matches no node, so the pod gets no CapacityRequest; add a condition or remove the affinity"
     )]
     Inexpressible,
 }
@@ -50,10 +55,17 @@ pub fn of(pod: &Pod) -> Result<Requirements, Unsupported> {
     };
     let selector = spec.node_selector.iter().flatten();
     found.all.extend(selector.map(|(key, value)| condition(key, "In", vec![value.clone()])));
+    if found.all.len() > MAX_REQUIREMENTS || found.all.iter().any(|one| one.values.len() > MAX_VALUES) {
+        found = needs_placement();
+    }
     if found.all.is_empty() {
         found.all.push(condition(INSTANCE_TYPE, "Exists", Vec::new()));
     }
     Ok(found)
+}
+
+fn needs_placement() -> Requirements {
+    Requirements { all: vec![condition(names::NEEDS_PLACEMENT, "Exists", Vec::new())], narrowed: false }
 }
 
 fn condition(key: &str, operator: &str, values: Vec<String>) -> Requirement {
@@ -67,8 +79,12 @@ fn alternatives(terms: &[NodeSelectorTerm]) -> Result<Requirements, Unsupported>
     };
     // A term without conditions matches no node.
     let terms: Vec<&NodeSelectorTerm> = terms.iter().filter(|term| !empty(term)).collect();
-    let pins = |term: &&NodeSelectorTerm| term.match_fields.as_ref().is_some_and(|fields| !fields.is_empty());
-    if !terms.is_empty() && terms.iter().all(pins) {
+    let pins =
+        |term: &&NodeSelectorTerm| term.match_fields.iter().flatten().any(|field| field.operator == "In");
+    if terms.is_empty() {
+        return Err(Unsupported::Inexpressible);
+    }
+    if terms.iter().all(pins) {
         return Err(Unsupported::Pinned);
     }
     let mut usable: Vec<Vec<Requirement>> = Vec::new();
@@ -80,7 +96,7 @@ fn alternatives(terms: &[NodeSelectorTerm]) -> Result<Requirements, Unsupported>
             None => dropped = true,
         }
     }
-    let Some((first, others)) = usable.split_first() else { return Err(Unsupported::Inexpressible) };
+    let Some((first, others)) = usable.split_first() else { return Ok(needs_placement()) };
     if others.is_empty() {
         return Ok(Requirements { all: first.clone(), narrowed: dropped });
     }

@@ -13,6 +13,7 @@ use bigfleet_types::UnixNanos;
 
 use super::core::{Action, Current, Decision, Outcome, Rules, decide};
 use super::facts::Facts;
+use super::queue::Queue;
 use super::store::Store;
 
 const FIRST_RETRY: Duration = Duration::from_millis(250);
@@ -139,9 +140,7 @@ pub struct Table {
     pods: Store<Key, Seen>,
     requests: Store<Key, Held>,
     nodes: Store<String, ()>,
-    queue: VecDeque<Key>,
-    queued: BTreeSet<Key>,
-    running: BTreeSet<Key>,
+    queue: Queue,
     later: BTreeSet<(UnixNanos, Key)>,
     failures: BTreeMap<Key, Backoff>,
     orphans: VecDeque<Orphan>,
@@ -162,9 +161,7 @@ impl Table {
             pods: Store::new(),
             requests: Store::new(),
             nodes,
-            queue: VecDeque::new(),
-            queued: BTreeSet::new(),
-            running: BTreeSet::new(),
+            queue: Queue::default(),
             later: BTreeSet::new(),
             failures: BTreeMap::new(),
             orphans: VecDeque::new(),
@@ -304,9 +301,8 @@ impl Table {
     }
 
     fn enqueue(&mut self, key: Key) {
-        if self.queued.insert(key.clone()) && !self.running.contains(&key) {
-            self.queue.push_back(key);
-        }
+        let unbound = matches!(self.pods.live.get(&key), Some(Seen::Readable(pod)) if pod.node.is_none() && !pod.finished);
+        self.queue.push(key, unbound);
     }
 
     /// When the next pod's time comes, if one waits for it.
@@ -326,10 +322,12 @@ impl Table {
             }
         }
         loop {
-            let key = self.queue.pop_front()?;
-            self.queued.remove(&key);
+            let key = self.queue.pop()?;
             let pod = match self.pods.live.get(&key) {
-                Some(Seen::Unreadable(_)) => continue,
+                Some(Seen::Unreadable(_)) => {
+                    self.queue.finish(&key);
+                    continue;
+                }
                 Some(Seen::Readable(pod)) => Arc::clone(pod),
                 None => {
                     let decision = Decision {
@@ -338,7 +336,6 @@ impl Table {
                         notices: Vec::new(),
                         again: None,
                     };
-                    self.running.insert(key.clone());
                     return Some(Job { key, pod: None, decision });
                 }
             };
@@ -362,7 +359,6 @@ impl Table {
                     self.ending.remove(&pod.namespace);
                 }
             }
-            self.running.insert(key.clone());
             return Some(Job { key, pod: Some(pod), decision });
         }
     }
@@ -370,10 +366,7 @@ impl Table {
     /// A job has ended. `chance` is any 64 random bits.
     pub fn done(&mut self, job: &Job, ended: Ended, now: UnixNanos, chance: u64) {
         let key = &job.key;
-        self.running.remove(key);
-        if self.queued.contains(key) {
-            self.queue.push_back(Arc::clone(key));
-        }
+        self.queue.finish(key);
         match ended {
             Ended::Done(answer) => {
                 self.failures.remove(key);

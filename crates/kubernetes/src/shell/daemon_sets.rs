@@ -10,10 +10,10 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::{Api, Resource as _};
-use tokio::sync::mpsc;
 
 use super::Inner;
 use super::convert::amounts;
+use super::sink::Sink;
 use crate::observe::constraints;
 use crate::pods::request;
 
@@ -31,7 +31,7 @@ const TELL: u32 = 12;
 type Known = BTreeMap<String, io::DaemonSet>;
 
 /// Lists them until nobody reads any more.
-pub(super) async fn follow(inner: Arc<Inner>, sender: mpsc::Sender<Input>) {
+pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
     let api: Api<DeserializeGuard<DaemonSet>> = Api::all_with(inner.client.clone(), &());
     let mut known = Known::new();
     let mut failures = 0_u32;
@@ -42,7 +42,7 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: mpsc::Sender<Input>) {
                 inner.synced.set(KIND, true);
                 let sets = all.values().cloned().collect();
                 known = all;
-                if sender.send(Input::DaemonSets(sets)).await.is_err() {
+                if sender.send_input(Input::DaemonSets(sets)).await.is_err() {
                     return;
                 }
             }

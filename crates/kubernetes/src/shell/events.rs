@@ -1,21 +1,27 @@
-//! Events for people: at most ten a second, dropped rather than late.
+//! Events about nodes, drains and unreadable objects: at most ten a second, dropped rather than late.
 
+use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_operator::service::Note;
 use k8s_openapi::api::core::v1::ObjectReference;
-use kube::runtime::events::{Event, EventType, Recorder, Reporter};
-use kube::{Api, Client};
+use k8s_openapi::api::events::v1::Event;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client, ResourceExt as _};
+use serde_json::json;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use crate::client::{Bucket, Class};
-use crate::crd::{CapacityRequest, GROUP, OPERATOR, VERSION};
+use crate::crd::CapacityRequest;
+use crate::events::{self, Reporter};
 
 const RATE: u32 = 10;
 const BURST: u32 = 100;
 const WAITING: usize = 256;
-/// Bytes that the API server takes of a message.
-const MESSAGE: usize = 1024;
+/// A repeat within this time raises the count of the earlier Event, as in client-go.
+const SERIES_WINDOW: Duration = Duration::from_secs(6 * 60);
 
 /// Where Events are sent.
 #[derive(Clone)]
@@ -25,10 +31,10 @@ pub(super) struct Events {
 }
 
 impl Events {
-    /// Publishes on a task of its own, which ends with the last clone. `instance` is the pod that we are.
-    pub(super) fn start(client: Client, instance: Option<String>) -> Self {
+    /// Publishes on a task of its own, which ends with the last clone.
+    pub(super) fn start(client: Client, reporter: Reporter) -> Self {
         let (queue, waiting) = mpsc::channel(WAITING);
-        tokio::spawn(publish(client, instance, waiting));
+        tokio::spawn(publish(client, reporter, waiting));
         Self { queue, bucket: Arc::new(Bucket::new(RATE, BURST)) }
     }
 
@@ -41,57 +47,47 @@ impl Events {
     }
 }
 
-async fn publish(
-    client: Client,
-    instance: Option<String>,
-    mut waiting: mpsc::Receiver<(Note, Option<String>)>,
-) {
-    let reporter = Reporter { controller: OPERATOR.to_owned(), instance };
-    let recorder = Recorder::new(client.clone(), reporter);
+/// An Event that later repeats are counted on.
+struct Series {
+    name: String,
+    count: i32,
+    last: Instant,
+}
+
+async fn publish(client: Client, reporter: Reporter, mut waiting: mpsc::Receiver<(Note, Option<String>)>) {
+    let mut recent = HashMap::<_, Series>::new();
     while let Some((note, uid)) = waiting.recv().await {
-        let reference = reference(&client, &note, uid).await;
-        let event = Event {
-            type_: if note.warning { EventType::Warning } else { EventType::Normal },
-            reason: note.reason.to_owned(),
-            note: Some(cut(&note.message)),
-            action: note.reason.to_owned(),
-            secondary: None,
-        };
-        if let Err(error) = recorder.publish(&event, &reference).await {
-            tracing::debug!(about = ?note.about, reason = note.reason, %error, "an Event was not recorded");
+        let about = reference(&client, &note, uid).await;
+        let key = (note.about.clone(), about.uid.clone(), note.reason, note.warning);
+        let event = reporter.event(about, note.warning, note.reason, &note.message);
+        recent.retain(|_, series| series.last.elapsed() < SERIES_WINDOW);
+        match record(&client, &event, recent.remove(&key)).await {
+            Ok(series) => drop(recent.insert(key, series)),
+            Err(error) => {
+                tracing::debug!(about = ?note.about, reason = note.reason, %error, "an Event was not recorded");
+            }
         }
     }
 }
 
-async fn reference(client: &Client, note: &Note, mut uid: Option<String>) -> ObjectReference {
-    let (kind, full) = &note.about;
-    let (namespace, name) = match full.split_once('/') {
-        Some((namespace, name)) => (Some(namespace.to_owned()), name.to_owned()),
-        None => (None, full.clone()),
+async fn record(client: &Client, event: &Event, earlier: Option<Series>) -> kube::Result<Series> {
+    let Some(Series { name, count, .. }) = earlier else {
+        events::create(client, event, Class::Event).await?;
+        return Ok(Series { name: event.name_any(), count: 1, last: Instant::now() });
     };
-    // `kubectl describe` finds Events by uid.
-    if let (None, "CapacityRequest", Some(namespace)) = (&uid, kind.as_str(), &namespace) {
-        let api: Api<CapacityRequest> = Api::namespaced(client.clone(), namespace);
-        uid = api.get_metadata(&name).await.ok().and_then(|object| object.metadata.uid);
-    }
-    let api_version = match kind.as_str() {
-        "Node" | "Pod" => "v1".to_owned(),
-        _ => format!("{GROUP}/{VERSION}"),
-    };
-    ObjectReference {
-        api_version: Some(api_version),
-        kind: Some(kind.clone()),
-        name: Some(name),
-        namespace,
-        uid,
-        ..ObjectReference::default()
-    }
+    let count = count.saturating_add(1);
+    let api: Api<Event> = Api::namespaced(client.clone(), &event.namespace().unwrap_or_default());
+    let patch = json!({ "series": { "count": count, "lastObservedTime": event.event_time } });
+    api.patch(&name, &PatchParams::default(), &Patch::Merge(patch)).await?;
+    Ok(Series { name, count, last: Instant::now() })
 }
 
-fn cut(message: &str) -> String {
-    let mut end = message.len().min(MESSAGE);
-    while !message.is_char_boundary(end) {
-        end -= 1;
+async fn reference(client: &Client, note: &Note, mut uid: Option<String>) -> ObjectReference {
+    let (kind, full) = &note.about;
+    let (namespace, name) = full.split_once('/').map_or((None, full.as_str()), |(ns, name)| (Some(ns), name));
+    if let (None, "CapacityRequest", Some(namespace)) = (&uid, kind.as_str(), namespace) {
+        let api: Api<CapacityRequest> = Api::namespaced(client.clone(), namespace);
+        uid = api.get_metadata(name).await.ok().and_then(|object| object.metadata.uid);
     }
-    message[..end].to_owned()
+    events::reference(kind, namespace, name, uid.as_deref())
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bigfleet_net::backoff::Backoff;
 use futures::StreamExt;
 use futures::stream::BoxStream;
-use kube::core::DeserializeGuard;
+use kube::core::{DeserializeGuard, Status};
 use kube::runtime::watcher;
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
@@ -17,6 +17,9 @@ use tokio::time::Instant;
 const PAUSES: (Duration, Duration) = (Duration::from_millis(800), Duration::from_secs(30));
 /// This long without a failure, and the pauses begin anew.
 const HEALTHY: Duration = Duration::from_secs(120);
+/// The server ends every watch after this many seconds, and it is resumed from its last version. The client library
+/// gives a watch up after 5 s more of silence, so a dead connection is noticed within 45 s, as in client-go.
+const WATCH_SECONDS: u32 = 40;
 /// How often a failure that lasts is told.
 const TELL: Duration = Duration::from_secs(30);
 
@@ -44,6 +47,8 @@ pub(crate) struct Follower<K> {
     told: Option<Instant>,
     pause: Option<Duration>,
     denied: bool,
+    /// The verb of the last failed request.
+    failed_verb: &'static str,
 }
 
 impl<K> Follower<K>
@@ -53,9 +58,21 @@ where
 {
     /// A watch of `kind` through `api`, with everything of it that `config` selects.
     pub(crate) fn new(kind: &'static str, api: Api<DeserializeGuard<K>>, config: watcher::Config) -> Self {
+        let config = config.timeout(WATCH_SECONDS);
         let stream = watcher(api.clone(), config.clone()).boxed();
         let backoff = Backoff::new(PAUSES.0, PAUSES.1);
-        Self { kind, api, config, stream, backoff, failed: None, told: None, pause: None, denied: false }
+        Self {
+            kind,
+            api,
+            config,
+            stream,
+            backoff,
+            failed: None,
+            told: None,
+            pause: None,
+            denied: false,
+            failed_verb: "list",
+        }
     }
 
     /// Waits for what happens next.
@@ -81,6 +98,11 @@ where
         }
     }
 
+    /// After [`Change::Denied`], the verb that was refused: `list` or `watch`.
+    pub(crate) fn denied_verb(&self) -> &'static str {
+        self.failed_verb
+    }
+
     /// Begins again, with a list.
     pub(crate) fn restart(&mut self) {
         self.stream = watcher(self.api.clone(), self.config.clone()).boxed();
@@ -93,8 +115,14 @@ where
             self.backoff.reset();
         }
         self.failed = Some(now);
-        self.pause = Some(self.backoff.next_delay_os());
-        let code = code(error);
+        let status = status(error);
+        let asked = status
+            .and_then(|status| status.details.as_ref())
+            .map_or(0, |details| details.retry_after_seconds);
+        self.pause = Some(self.backoff.next_delay_os().max(Duration::from_secs(asked.into()).min(PAUSES.1)));
+        self.failed_verb =
+            if matches!(error, watcher::Error::InitialListFailed(_)) { "list" } else { "watch" };
+        let code = status.map(|status| status.code);
         if self.told.is_none_or(|told| now.duration_since(told) >= TELL) {
             self.told = Some(now);
             tracing::warn!(kind = self.kind, code, %error, "the watch failed; what is known stays in force");
@@ -109,12 +137,12 @@ where
     }
 }
 
-fn code(error: &watcher::Error) -> Option<u16> {
+fn status(error: &watcher::Error) -> Option<&Status> {
     match error {
-        watcher::Error::WatchError(status) => Some(status.code),
+        watcher::Error::WatchError(status) => Some(status),
         watcher::Error::InitialListFailed(kube::Error::Api(status))
         | watcher::Error::WatchStartFailed(kube::Error::Api(status))
-        | watcher::Error::WatchFailed(kube::Error::Api(status)) => Some(status.code),
+        | watcher::Error::WatchFailed(kube::Error::Api(status)) => Some(status),
         _ => None,
     }
 }

@@ -20,6 +20,7 @@ pub(super) struct Metrics {
     pub(super) acknowledge_seconds: Histogram,
     rollup_seconds: Histogram,
     rollup_phase_seconds: Family<OwnedPhase, Histogram, Buckets>,
+    pub(super) pod_events: Family<Labels<1>, Counter>,
     pub(super) inflight: Gauge,
 }
 
@@ -71,6 +72,11 @@ impl Metrics {
                 "How long the write took that acknowledges a request",
                 Buckets::B,
             ),
+            pod_events: counters(
+                registry,
+                "bigfleet_operator_pod_events",
+                "Events on pending pods, by outcome: recorded, dropped, or obsolete because the namespace is ending",
+            ),
             inflight: gauge(
                 registry,
                 "bigfleet_operator_dispatch_inflight",
@@ -88,6 +94,9 @@ impl Metrics {
             drop(metrics.upcoming_writes.get_or_create(&[("op", op), ("outcome", "success")]));
         }
         drop(metrics.upcoming_writes.get_or_create(&UNCHANGED));
+        for outcome in ["recorded", "dropped", "obsolete"] {
+            drop(metrics.pod_events.get_or_create(&[("outcome", outcome)]));
+        }
         metrics
     }
 

@@ -10,10 +10,10 @@ use k8s_openapi::api::core::v1;
 use kube::core::DeserializeGuard;
 use kube::runtime::watcher::{Config, Event};
 use kube::{Api, Resource};
-use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use super::follow::{Change, Follower, Listing};
+use super::sink::Sink;
 use super::unreadable::full_name;
 use super::{Inner, convert, lock};
 
@@ -60,7 +60,7 @@ impl Drop for Known<'_> {
 }
 
 /// Follows the pods of one node until nobody reads any more.
-pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: mpsc::Sender<Input>) {
+pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: Sink) {
     let api: Api<DeserializeGuard<v1::Pod>> = Api::all_with(inner.client.clone(), &());
     let config = Config::default().fields(&format!("spec.nodeName={node}"));
     let mut follower = Follower::new("Pod", api, config);
@@ -113,7 +113,7 @@ pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: mpsc::Sender
             }
         }
         for input in inputs {
-            if sender.send(input).await.is_err() {
+            if sender.send_input(input).await.is_err() {
                 return;
             }
         }

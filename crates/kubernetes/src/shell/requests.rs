@@ -3,36 +3,42 @@
 use std::sync::Arc;
 
 use bigfleet_operator::io::Input;
+use bigfleet_operator::placement::Observation;
 use kube::Api;
 use kube::runtime::watcher::{Config, Event};
-use tokio::sync::mpsc;
 
 use super::Inner;
 use super::follow::{Change, Follower};
-use crate::crd::{CapacityRequest, convert};
+use super::sink::Sink;
+use crate::crd::CapacityRequest;
+use crate::observe;
 
 const KIND: &str = "CapacityRequest";
 
 /// Follows the requests until nobody reads any more.
-pub(super) async fn follow(inner: Arc<Inner>, sender: mpsc::Sender<Input>) {
+pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
     let api = Api::all(inner.client.clone());
     let mut follower: Follower<CapacityRequest> = Follower::new(KIND, api, Config::default());
     loop {
         let input = match follower.next().await {
             Change::Denied => {
                 inner.synced.set(KIND, false);
-                Some(Input::Unsynced)
+                Some(Observation::Input(Input::Unsynced))
             }
-            Change::Event(Event::Init) => Some(Input::Listing),
+            Change::Event(Event::Init) => Some(Observation::Input(Input::Listing)),
             Change::Event(Event::InitDone) => {
+                // Queued before the kind counts as listed, so that `Observation::Synced` follows it.
+                if sender.send_input(Input::Synced).await.is_err() {
+                    return;
+                }
                 inner.synced.set(KIND, true);
-                Some(Input::Synced)
+                None
             }
             Change::Event(Event::Apply(object) | Event::InitApply(object)) => read(&inner, object.0),
             Change::Event(Event::Delete(object)) => {
                 let meta = kube::Resource::meta(&object);
                 inner.unreadable.forget(KIND, meta);
-                meta.uid.as_deref().map(|uid| Input::RequestGone(uid.into()))
+                meta.uid.as_deref().map(|uid| Observation::Input(Input::RequestGone(uid.into())))
             }
         };
         if let Some(input) = input
@@ -47,22 +53,22 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: mpsc::Sender<Input>) {
 fn read(
     inner: &Inner,
     object: Result<CapacityRequest, kube::core::error_boundary::InvalidObject>,
-) -> Option<Input> {
+) -> Option<Observation> {
     let object = match object {
         Ok(object) => object,
         Err(invalid) => {
             inner.unreadable.report(KIND, &invalid.metadata, &invalid.error);
-            return invalid.metadata.uid.as_deref().map(|uid| Input::RequestUnreadable(uid.into()));
+            return invalid
+                .metadata
+                .uid
+                .as_deref()
+                .map(|uid| Observation::Input(Input::RequestUnreadable(uid.into())));
         }
     };
-    match convert::capacity_request(&object) {
-        Ok(request) => {
-            inner.unreadable.forget(KIND, &object.metadata);
-            Some(Input::Request(Arc::new(request)))
-        }
-        Err(error) => {
-            inner.unreadable.report(KIND, &object.metadata, &error.to_string());
-            None
-        }
+    let request = observe::request(&object);
+    match request {
+        Some(_) => inner.unreadable.forget(KIND, &object.metadata),
+        None => inner.unreadable.report(KIND, &object.metadata, "metadata.uid is missing"),
     }
+    request
 }

@@ -6,6 +6,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use bigfleet_operator::io::Input;
+use bigfleet_operator::placement::Observation;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1;
@@ -13,11 +14,12 @@ use kube::core::DeserializeGuard;
 use kube::runtime::watcher::{Config, Event};
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
-use tokio::sync::mpsc;
 
 use super::follow::{Change, Follower, Listing};
-use super::{Inner, convert, lock, write};
+use super::sink::Sink;
+use super::{Inner, lock, write};
 use crate::crd::{AvailableCapacity, OPERATOR, UpcomingNode, convert as crds, names};
+use crate::observe;
 
 /// The small kinds.
 pub(super) struct Small {
@@ -27,7 +29,7 @@ pub(super) struct Small {
 }
 
 /// Reads an object: the input that it makes, and the one that its end will make.
-type Read<K> = fn(&Inner, &K) -> Result<(Input, Input), String>;
+type Read<K> = fn(&Inner, &K) -> Result<(Observation, Input), String>;
 
 struct Tracked<K> {
     kind: &'static str,
@@ -54,7 +56,7 @@ impl Small {
     }
 
     /// Reads each kind once.
-    pub(super) async fn prime(&mut self, inner: &Inner) -> Vec<Input> {
+    pub(super) async fn prime(&mut self, inner: &Inner) -> Vec<Observation> {
         let (mut inputs, upcoming, available) =
             futures::join!(self.nodes.prime(inner), self.upcoming.prime(inner), self.available.prime(inner));
         inputs.extend(upcoming);
@@ -63,11 +65,7 @@ impl Small {
     }
 
     /// Follows each kind until nobody reads any more.
-    pub(super) fn follow(
-        self,
-        inner: &Arc<Inner>,
-        sender: &mpsc::Sender<Input>,
-    ) -> Vec<BoxFuture<'static, ()>> {
+    pub(super) fn follow(self, inner: &Arc<Inner>, sender: &Sink) -> Vec<BoxFuture<'static, ()>> {
         vec![
             self.nodes.follow(Arc::clone(inner), sender.clone()).boxed(),
             self.upcoming.follow(Arc::clone(inner), sender.clone()).boxed(),
@@ -93,26 +91,31 @@ where
         Self { kind, follower, read, forget, known: BTreeMap::new(), listing: Listing::default() }
     }
 
-    async fn prime(&mut self, inner: &Inner) -> Vec<Input> {
+    async fn prime(&mut self, inner: &Inner) -> Vec<Observation> {
         let mut inputs = Vec::new();
         while !self.step(inner, &mut inputs).await {}
+        inner.synced.set(self.kind, true);
         inputs
     }
 
-    async fn follow(mut self, inner: Arc<Inner>, sender: mpsc::Sender<Input>) {
+    async fn follow(mut self, inner: Arc<Inner>, sender: Sink) {
         let mut inputs = Vec::new();
         loop {
-            self.step(&inner, &mut inputs).await;
+            let listed = self.step(&inner, &mut inputs).await;
             for input in inputs.drain(..) {
                 if sender.send(input).await.is_err() {
                     return;
                 }
             }
+            // Only now, so that `Observation::Synced` follows the deletions that the list has revealed.
+            if listed {
+                inner.synced.set(self.kind, true);
+            }
         }
     }
 
     /// Takes one change; whether it completes a list.
-    async fn step(&mut self, inner: &Inner, inputs: &mut Vec<Input>) -> bool {
+    async fn step(&mut self, inner: &Inner, inputs: &mut Vec<Observation>) -> bool {
         match self.follower.next().await {
             Change::Denied => inner.synced.set(self.kind, false),
             Change::Event(Event::Init) => self.listing.begin(),
@@ -131,14 +134,13 @@ where
                 for name in gone {
                     inputs.extend(self.gone(inner, &name));
                 }
-                inner.synced.set(self.kind, true);
                 return true;
             }
         }
         false
     }
 
-    fn apply(&mut self, inner: &Inner, object: &DeserializeGuard<K>) -> Option<Input> {
+    fn apply(&mut self, inner: &Inner, object: &DeserializeGuard<K>) -> Option<Observation> {
         let name = object.meta().name.clone().unwrap_or_default();
         self.listing.names(&name);
         let error = match &object.0 {
@@ -157,20 +159,20 @@ where
         None
     }
 
-    fn gone(&mut self, inner: &Inner, name: &str) -> Option<Input> {
+    fn gone(&mut self, inner: &Inner, name: &str) -> Option<Observation> {
         (self.forget)(inner, name);
-        self.known.remove(name)
+        self.known.remove(name).map(Observation::Input)
     }
 }
 
-fn node(inner: &Inner, object: &v1::Node) -> Result<(Input, Input), String> {
-    let node = convert::node(object);
-    lock(&inner.uids).nodes.insert(node.name.clone(), node.uid.to_string());
-    let gone = Input::NodeGone(node.name.clone());
-    Ok((Input::Node(Arc::new(node)), gone))
+fn node(inner: &Inner, object: &v1::Node) -> Result<(Observation, Input), String> {
+    let node = observe::node(object).ok_or("metadata.name is missing")?;
+    let name = object.metadata.name.clone().unwrap_or_default();
+    lock(&inner.uids).nodes.insert(name.clone(), object.metadata.uid.clone().unwrap_or_default());
+    Ok((node, Input::NodeGone(name)))
 }
 
-fn upcoming_node(inner: &Inner, object: &UpcomingNode) -> Result<(Input, Input), String> {
+fn upcoming_node(inner: &Inner, object: &UpcomingNode) -> Result<(Observation, Input), String> {
     let node = crds::read_upcoming_node(object).map_err(|error| error.to_string())?;
     let name = object.metadata.name.clone().unwrap_or_default();
     let machine = node.machine.clone().ok_or("it names no machine")?;
@@ -181,11 +183,11 @@ fn upcoming_node(inner: &Inner, object: &UpcomingNode) -> Result<(Input, Input),
         ));
     }
     lock(&inner.upcoming).insert(name, write::Stored::of(object));
-    Ok((Input::UpcomingNode(Box::new(node)), Input::UpcomingNodeGone(machine)))
+    Ok((Observation::Input(Input::UpcomingNode(Box::new(node))), Input::UpcomingNodeGone(machine)))
 }
 
-fn available_capacity(_: &Inner, object: &AvailableCapacity) -> Result<(Input, Input), String> {
+fn available_capacity(_: &Inner, object: &AvailableCapacity) -> Result<(Observation, Input), String> {
     let hint = crds::read_available_capacity(object).map_err(|error| error.to_string())?;
     let gone = Input::AvailableCapacityGone(hint.key.clone());
-    Ok((Input::AvailableCapacity(Box::new(hint)), gone))
+    Ok((Observation::Input(Input::AvailableCapacity(Box::new(hint))), gone))
 }

@@ -1,22 +1,40 @@
-//! Which kinds have been read, for the gauge and the readiness probe.
+//! Tracks which kinds have been listed, for the gauge and the readiness probe.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
 use bigfleet_net::admin::Readiness;
 use bigfleet_net::metrics::Labels;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-
-use super::lock;
+use tokio::sync::watch;
 
 /// Kinds that must always be read before the operator is ready.
-pub(super) const KINDS: [&str; 4] = ["CapacityRequest", "Node", "UpcomingNode", "AvailableCapacity"];
+const KINDS: [&str; 4] = ["CapacityRequest", "Node", "UpcomingNode", "AvailableCapacity"];
 
 pub(super) struct Synced {
-    state: Mutex<BTreeMap<&'static str, bool>>,
+    state: watch::Sender<State>,
     gauge: Family<Labels<1>, Gauge>,
     readiness: Readiness,
+}
+
+pub(super) struct State {
+    /// Whether each required kind is listed and still readable.
+    kinds: BTreeMap<&'static str, bool>,
+    /// Why placement keeps the operator unready.
+    placement: Option<String>,
+}
+
+impl State {
+    pub(super) fn is_listed(&self, kind: &str) -> bool {
+        self.kinds.get(kind) == Some(&true)
+    }
+
+    fn unready_reason(&self) -> Option<String> {
+        let missing: Vec<&str> =
+            self.kinds.iter().filter(|(_, synced)| !**synced).map(|(kind, _)| *kind).collect();
+        let missing = (!missing.is_empty()).then(|| format!("not read yet: {}", missing.join(", ")));
+        missing.into_iter().chain(self.placement.clone()).reduce(|first, second| format!("{first}; {second}"))
+    }
 }
 
 impl Synced {
@@ -30,20 +48,44 @@ impl Synced {
         for kind in kinds() {
             gauge.get_or_create(&[("kind", kind)]).set(0);
         }
-        Self { state: Mutex::new(kinds().map(|kind| (kind, false)).collect()), gauge, readiness }
+        let state = State { kinds: kinds().map(|kind| (kind, false)).collect(), placement: None };
+        Self { state: watch::Sender::new(state), gauge, readiness }
     }
 
-    /// A kind has been read from beginning to end, or cannot be read any more.
+    /// A required kind has been read from beginning to end, or cannot be read any more.
     pub(super) fn set(&self, kind: &'static str, synced: bool) {
+        self.set_gauge(kind, synced);
+        self.update(|state| state.kinds.insert(kind, synced) != Some(synced));
+    }
+
+    /// Exports the state of a kind without making it required.
+    pub(super) fn set_gauge(&self, kind: &'static str, synced: bool) {
         self.gauge.get_or_create(&[("kind", kind)]).set(i64::from(synced));
-        let mut state = lock(&self.state);
-        state.insert(kind, synced);
-        let missing: Vec<&str> =
-            state.iter().filter(|(_, synced)| !**synced).map(|(kind, _)| *kind).collect();
-        if missing.is_empty() {
-            self.readiness.set_ready();
-        } else {
-            self.readiness.set_unready(format!("not read yet: {}", missing.join(", ")));
-        }
+    }
+
+    /// Sets or clears the reason for which placement keeps the operator unready.
+    pub(super) fn set_placement(&self, reason: Option<String>) {
+        self.update(|state| std::mem::replace(&mut state.placement, reason) != state.placement);
+    }
+
+    /// Makes the readiness probe name the kinds that are missing.
+    pub(super) fn publish(&self) {
+        self.update(|_| false);
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<State> {
+        self.state.subscribe()
+    }
+
+    /// Readiness is set under the state's lock, so that concurrent updates cannot publish out of order.
+    fn update(&self, change: impl FnOnce(&mut State) -> bool) {
+        self.state.send_if_modified(|state| {
+            let changed = change(state);
+            match state.unready_reason() {
+                None => self.readiness.set_ready(),
+                Some(reason) => self.readiness.set_unready(reason),
+            }
+            changed
+        });
     }
 }

@@ -101,7 +101,7 @@ async fn dispatch(inner: &Inner, write: Write) -> Result<(), WriteError> {
 
 /// A patch that names the uid changes no other node of the name: a uid never changes, so that the server calls the patch
 /// invalid then.
-async fn patch_node(inner: &Inner, name: &str, patch: Value) -> Result<(), WriteError> {
+pub(super) async fn patch_node(inner: &Inner, name: &str, patch: Value) -> Result<(), WriteError> {
     let api: Api<Node> = Api::all(inner.client.clone());
     match api.patch(name, &merge(), &Patch::Merge(patch)).await {
         Err(kube::Error::Api(status)) if status.code == 422 && status.message.contains("metadata.uid") => {
@@ -132,7 +132,18 @@ async fn evict(
             ..DeleteOptions::default()
         }),
     };
-    done(api.create_subresource::<_, Value>("eviction", name, &PostParams::default(), &body).await)
+    match api.create_subresource::<_, Value>("eviction", name, &PostParams::default(), &body).await {
+        // Other conflicts, such as one on a disruption budget's status, leave the pod running.
+        Err(kube::Error::Api(status)) if status.code == 409 && names_uid_precondition(&status.message) => {
+            Err(WriteError::Gone)
+        }
+        result => done(result),
+    }
+}
+
+/// The API server's registry and its storage layer word this differently, and neither sets a cause.
+fn names_uid_precondition(message: &str) -> bool {
+    message.contains("UID in the precondition") || message.contains("UID in precondition")
 }
 
 async fn put_upcoming(inner: &Inner, node: &io::UpcomingNode) -> Result<(), WriteError> {
@@ -216,16 +227,19 @@ fn missing_kind(result: Result<(), WriteError>) -> Result<(), WriteError> {
 }
 
 fn done<T>(result: kube::Result<T>) -> Result<(), WriteError> {
-    let status = match result {
-        Ok(_) => return Ok(()),
-        Err(kube::Error::Api(status)) => status,
+    match result {
+        Ok(_) => Ok(()),
         // The object was written; only the answer could not be read.
         Err(error @ kube::Error::SerdeError(_)) => {
             tracing::warn!(%error, "the answer to a write cannot be read");
-            return Ok(());
+            Ok(())
         }
-        Err(error) => return Err(WriteError::Other(error.to_string())),
-    };
+        Err(error) => Err(write_error(error)),
+    }
+}
+
+pub(super) fn write_error(error: kube::Error) -> WriteError {
+    let kube::Error::Api(status) = error else { return WriteError::Other(error.to_string()) };
     let mut message = status.message.clone();
     let details = status.details.as_ref();
     // A refused eviction names its budget here.
@@ -236,13 +250,13 @@ fn done<T>(result: kube::Result<T>) -> Result<(), WriteError> {
     }
     let seconds = details.map_or(0, |details| details.retry_after_seconds);
     let retry_after = (seconds > 0).then(|| Duration::from_secs(seconds.into()));
-    Err(match status.code {
+    match status.code {
         404 => WriteError::Gone,
         409 => WriteError::Conflict,
         429 => WriteError::TooMany { retry_after, message },
         503 | 504 if retry_after.is_some() => WriteError::TooMany { retry_after, message },
         code => WriteError::Other(format!("{code}: {message}")),
-    })
+    }
 }
 
 /// The label of a phase in metrics.

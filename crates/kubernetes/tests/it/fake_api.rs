@@ -24,14 +24,25 @@ pub(crate) struct Call {
     pub(crate) body: Value,
 }
 
+/// What the server does instead of serving a call.
+#[derive(Clone)]
+pub(crate) enum Answer {
+    /// This code and JSON body.
+    Json(u16, Value),
+    /// A 429 as API Priority and Fairness sends it: plain text, and these seconds in `Retry-After`.
+    Throttle(u32),
+    /// No response at all.
+    Hang,
+}
+
 #[derive(Default)]
 struct Inner {
     /// By resource, then by path below the API's prefix.
     objects: BTreeMap<String, BTreeMap<String, Value>>,
     watches: BTreeMap<String, Vec<UnboundedSender<String>>>,
     version: u64,
-    /// Verb, part of the path, the answer, and for how many calls.
-    answers: VecDeque<(String, String, (u16, Value), usize)>,
+    /// Verb, part of the path and query, the answer, and for how many calls.
+    answers: VecDeque<(String, String, Answer, usize)>,
     calls: Vec<Call>,
 }
 
@@ -81,7 +92,24 @@ impl Fake {
 
     /// Answers the next `times` calls of `verb` whose path contains `part` with this status.
     pub(crate) fn answer(&self, verb: &str, part: &str, code: u16, body: Value, times: usize) {
-        self.lock().answers.push_back((verb.to_owned(), part.to_owned(), (code, body), times));
+        self.script(verb, part, Answer::Json(code, body), times);
+    }
+
+    /// The same, with any kind of answer.
+    pub(crate) fn script(&self, verb: &str, part: &str, answer: Answer, times: usize) {
+        self.lock().answers.push_back((verb.to_owned(), part.to_owned(), answer, times));
+    }
+
+    /// Waits on the paused clock until [`Self::calls`] has `count` calls, and gives them.
+    pub(crate) async fn called(&self, verb: &str, part: &str, count: usize) -> Vec<Call> {
+        for _ in 0..60_000 {
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+            let calls = self.calls(verb, part);
+            if calls.len() >= count {
+                return calls;
+            }
+        }
+        panic!("fewer than {count} calls of {verb} {part} in ten minutes");
     }
 
     pub(crate) fn forget_answers(&self) {
@@ -96,6 +124,17 @@ impl Fake {
 }
 
 impl Inner {
+    /// Records a call and takes the answer that is scripted for it.
+    fn record(&mut self, call: Call, query: &str) -> Option<Answer> {
+        let (verb, url) = (call.verb.clone(), format!("{}?{query}", call.path));
+        self.calls.push(call);
+        let mut answers = self.answers.iter_mut();
+        let (_, _, answer, times) =
+            answers.find(|(v, part, _, n)| *v == verb && url.contains(part.as_str()) && *n > 0)?;
+        *times -= 1;
+        Some(answer.clone())
+    }
+
     fn put(&mut self, path: &str, mut object: Value, tell: bool) -> Value {
         self.version += 1;
         let resource = resource(path).0;
@@ -169,14 +208,19 @@ async fn serve(State(fake): State<Fake>, request: Request<Body>) -> Response {
         Method::GET if !named && full != "version" => "list",
         ref other => other.as_str(),
     };
-    let mut inner = fake.lock();
-    inner.calls.push(Call { verb: verb.to_owned(), path: path.clone(), body: body.clone() });
-    let scripted =
-        inner.answers.iter_mut().find(|(v, part, _, n)| v == verb && path.contains(part.as_str()) && *n > 0);
-    if let Some((_, _, (code, answer), times)) = scripted {
-        *times -= 1;
-        return reply(*code, answer);
+    let call = Call { verb: verb.to_owned(), path: path.clone(), body: body.clone() };
+    let scripted = fake.lock().record(call, &query);
+    match scripted {
+        Some(Answer::Json(code, answer)) => return reply(code, &answer),
+        Some(Answer::Throttle(seconds)) => {
+            let text = "Too many requests, please try again later.\n";
+            return (StatusCode::TOO_MANY_REQUESTS, [("retry-after", seconds.to_string())], text)
+                .into_response();
+        }
+        Some(Answer::Hang) => return std::future::pending().await,
+        None => {}
     }
+    let mut inner = fake.lock();
     let selects = |object: &Value| {
         let node = object["spec"]["nodeName"].as_str().unwrap_or_default();
         !query.contains("fieldSelector")
@@ -201,19 +245,15 @@ async fn serve(State(fake): State<Fake>, request: Request<Body>) -> Response {
             Body::from_stream(lines).into_response()
         }
         "list" => {
-            let items: Vec<Value> = inner
-                .objects
-                .get(&resource)
-                .into_iter()
-                .flatten()
-                .map(|(_, o)| o.clone())
-                .filter(selects)
-                .collect();
-            reply(
-                200,
-                &json!({ "kind": "List", "apiVersion": "v1", "items": items,
-                "metadata": { "resourceVersion": inner.version.to_string() } }),
-            )
+            let number =
+                |key: &str| query.split('&').find_map(|pair| pair.strip_prefix(key)?.parse::<usize>().ok());
+            let (from, limit) = (number("continue=").unwrap_or(0), number("limit=").unwrap_or(usize::MAX));
+            let all = inner.objects.get(&resource).into_iter().flatten().map(|(_, object)| object);
+            let mut rest = all.filter(|object| selects(object)).skip(from);
+            let items: Vec<&Value> = rest.by_ref().take(limit).collect();
+            let next = rest.next().map(|_| (from + items.len()).to_string());
+            let metadata = json!({ "resourceVersion": inner.version.to_string(), "continue": next });
+            reply(200, &json!({ "kind": "List", "apiVersion": "v1", "items": items, "metadata": metadata }))
         }
         _ => inner.write(
             verb,
@@ -245,7 +285,10 @@ impl Inner {
         let another = |object: &Value| !precondition.is_null() && *precondition != object["metadata"]["uid"];
         match (verb, known) {
             ("GET", Some(object)) => reply(200, &object),
-            ("POST", Some(object)) if subresource && another(&object) => refuse(409, "Conflict"),
+            ("POST", Some(object)) if subresource && another(&object) => {
+                let message = "the UID in the precondition (a) does not match the UID in record (b)";
+                reply(409, &status(409, "Conflict", message))
+            }
             ("POST", Some(_)) if subresource => {
                 self.remove(base, true);
                 reply(201, &json!({ "kind": "Status", "apiVersion": "v1", "status": "Success" }))

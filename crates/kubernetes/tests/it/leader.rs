@@ -29,7 +29,7 @@ impl Clock for Paused {
     }
 }
 
-fn elector(fake: &Fake, identity: &str) -> Elector {
+pub(crate) fn elector(fake: &Fake, identity: &str) -> Elector {
     Elector::new(fake.client(), Options::new("sys", "op", identity), Arc::new(Paused(Instant::now())))
 }
 
@@ -153,7 +153,7 @@ async fn a_call_without_an_answer_ends_in_time_and_is_counted() {
     );
 }
 
-fn options() -> operator::Options {
+pub(crate) fn options() -> operator::Options {
     let cluster = ClusterId::parse("c1").unwrap();
     let statics = Statics::default();
     operator::Options {

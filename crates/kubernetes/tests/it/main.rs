@@ -2,10 +2,14 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
+mod client_faults;
 mod crd_manifest;
 mod crd_objects;
 mod fake_api;
 mod leader;
+mod observe;
+mod placement_effects;
+mod placement_watch;
 mod pods_examples;
 mod pods_kit;
 mod pods_life;

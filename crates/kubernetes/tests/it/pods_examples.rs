@@ -182,12 +182,27 @@ fn ex31_of_other_alternatives_the_first_is_taken() {
 }
 
 #[test]
-fn ex32_a_comparison_has_no_form() {
-    let decision = decided(affinity(json!([term(&[("cpu-generation", "Gt", &["4"])])])), &Rules::default());
-    assert_eq!((&decision.action, decision.outcome), (&Action::Nothing, Outcome::PodExcluded));
-    assert_eq!(decision.notices.len(), 1);
-    assert!(decision.notices[0].warning);
-    assert_eq!(decision.notices[0].reason, "UnsupportedNodeAffinity");
+fn affinity_that_a_request_cannot_hold_requires_a_label_that_no_machine_has() {
+    let by_name = |operator: &str| json!({ "matchFields": [{ "key": "metadata.name", "operator": operator, "values": ["n1"] }] });
+    let many: Vec<String> = (0..257).map(|n| format!("type-{n}")).collect();
+    let many: Vec<&str> = many.iter().map(String::as_str).collect();
+    for terms in [
+        json!([term(&[("cpu-generation", "Gt", &["4"])])]),
+        json!([term(&[("cpu-generation", "Lt", &["4"]), ("zone", "In", &["a"])])]),
+        json!([by_name("NotIn")]),
+        json!([by_name("In"), by_name("NotIn")]),
+        json!([term(&[("type", "In", &many)])]),
+    ] {
+        assert_eq!(decided(affinity(terms.clone()), &Rules::default()).notices, [], "{terms}");
+        assert_eq!(requirements(affinity(terms.clone())), ["bigfleet.lucy.sh/needs-placement Exists"], "{terms}");
+    }
+    let pinned = decided(affinity(json!([by_name("In")])), &Rules::default());
+    assert_eq!((pinned.action, pinned.outcome), (Action::Nothing, Outcome::PodExcluded));
+}
+
+#[test]
+fn a_pod_without_requests_gets_a_request_without_resources() {
+    assert_eq!(resources(containers(json!({}), json!([]))), json!({}));
 }
 
 #[test]

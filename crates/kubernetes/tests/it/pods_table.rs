@@ -139,7 +139,7 @@ fn drill18_a_list_replaces_at_its_end() {
     // A list of CapacityRequests that misses one makes it again.
     table.on(Event::Listing(Kind::CapacityRequest));
     table.on(Event::Listed(Kind::CapacityRequest));
-    assert_eq!(settle(&mut table, NOW), [Outcome::PodGone, Outcome::Created]);
+    assert_eq!(settle(&mut table, NOW), [Outcome::Created, Outcome::PodGone]);
 }
 
 #[test]
@@ -318,4 +318,27 @@ fn a_namespace_that_ends_is_left_alone() {
     assert!(later.since(NOW) <= Duration::from_secs(30));
     let asked = jobs(&mut table, later);
     assert!(!asked.is_empty() && asked.iter().all(|job| matches!(job.decision.action, Action::Apply(_))));
+}
+
+#[test]
+fn unbound_pods_go_ahead_of_a_backlog_of_bound_ones() {
+    let mut table = empty();
+    for name in ["a", "b", "c"] {
+        table.on(named(name, json!({ "spec": { "nodeName": "n1" } })));
+    }
+    table.on(named("pending", json!({})));
+    // A StatefulSet's pod is replaced under the name of one that is already queued.
+    table.on(named("c", json!({ "metadata": { "uid": "uid-c2" } })));
+    let order: Vec<String> = jobs(&mut table, NOW).iter().map(|job| job.key.1.clone()).collect();
+    assert_eq!(order, ["pending", "c", "a", "b"]);
+    assert_eq!(table.waiting(), 0);
+}
+
+#[test]
+fn a_gated_pod_gets_its_request_as_soon_as_it_is_ungated() {
+    let mut table = empty();
+    table.on(named("a", json!({ "spec": { "schedulingGates": [{ "name": "kueue" }] } })));
+    assert_eq!(settle(&mut table, NOW), [Outcome::PodExcluded]);
+    table.on(named("a", json!({})));
+    assert_eq!(settle(&mut table, NOW), [Outcome::Created]);
 }

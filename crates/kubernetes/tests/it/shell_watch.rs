@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bigfleet_kubernetes::client::{Calls, Limits, limited};
 use bigfleet_kubernetes::shell::{KubernetesShell, Options};
 use bigfleet_net::admin::Readiness;
 use bigfleet_net::clock::SystemClock;
@@ -28,13 +29,21 @@ pub(crate) fn shell(fake: &Fake) -> Shell {
 
 /// The same, with DaemonSets or without.
 pub(crate) fn shell_with(fake: &Fake, daemon_sets: bool) -> Shell {
+    shell_over(fake.client(), daemon_sets)
+}
+
+/// A shell behind the rate limit, time-out and retries that the operator gives it.
+pub(crate) fn limited_shell(fake: &Fake) -> Shell {
+    shell_over(limited(fake.client(), Limits::default(), Calls::default()), false)
+}
+
+fn shell_over(client: kube::Client, daemon_sets: bool) -> Shell {
     let options = Options { own_pod: Some(("sys".to_owned(), "operator".to_owned())), daemon_sets };
     let mut registry = Registry::default();
     let readiness = Readiness::settable("starting");
     let halt = CancellationToken::new();
     let clock = Arc::new(SystemClock::start());
-    let shell =
-        KubernetesShell::new(fake.client(), options, clock, &mut registry, readiness.clone(), halt.clone());
+    let shell = KubernetesShell::new(client, options, clock, &mut registry, readiness.clone(), halt.clone());
     Shell { shell, registry, readiness, halt }
 }
 
@@ -110,9 +119,7 @@ async fn began(fake: &Fake, expected: &[&str]) -> (Shell, Receiver<Input>) {
 
 /// Waits until the watch of a resource is up, so that what is told to it is not lost.
 async fn watching(fake: &Fake, resource: &str, times: usize) {
-    while fake.calls("watch", resource).len() < times {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    fake.called("watch", resource, times).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,98 @@
+//! The shell's side of placement: watches of everything that affects scheduling, and placement's writes.
+//!
+//! No such watch starts until all their rights are granted. An operator that lacks one therefore costs the API server
+//! no more than one with plain roll-ups, and cannot flap between the two modes.
+
+mod kinds;
+mod node_patch;
+mod pod_events;
+mod progress;
+mod rights;
+mod saved_state;
+mod watch;
+
+use std::sync::Arc;
+
+use bigfleet_operator::io::WriteError;
+use bigfleet_operator::placement::{Effect, Observation};
+use bigfleet_operator::service::PlacementShell;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet, StatefulSet};
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::api::storage::v1::StorageClass;
+use tokio::sync::mpsc;
+
+use self::kinds::Watched;
+use self::pod_events::PodEvents;
+use self::progress::{Progress, Stage};
+use self::saved_state::StateWriter;
+use super::sink::Sink;
+use super::{INPUTS, Inner, KubernetesShell, lock};
+
+/// The tasks that carry out queued effects. Dropping this ends them.
+pub(super) struct Writers {
+    pod_events: PodEvents,
+    state: StateWriter,
+}
+
+impl PlacementShell for KubernetesShell {
+    fn observations(&self) -> mpsc::Receiver<Observation> {
+        let (sender, reader) = mpsc::channel(INPUTS);
+        let sink = Sink::Observations(sender);
+        let inner = &self.inner;
+        let progress = Progress::new(inner);
+        let mut watches = self.watches(&sink);
+        watches.extend([
+            follow::<Pod>(inner, &progress, &sink),
+            follow::<DaemonSet>(inner, &progress, &sink),
+            follow::<ReplicaSet>(inner, &progress, &sink),
+            follow::<StatefulSet>(inner, &progress, &sink),
+            follow::<PodDisruptionBudget>(inner, &progress, &sink),
+            follow::<PersistentVolumeClaim>(inner, &progress, &sink),
+            follow::<PersistentVolume>(inner, &progress, &sink),
+            follow::<StorageClass>(inner, &progress, &sink),
+            follow::<Namespace>(inner, &progress, &sink),
+        ]);
+        watches.push(progress.report(Arc::clone(inner), sink.clone()).map(drop).boxed());
+
+        // The primed nodes go first: a newer version of one must follow it, and so must `Synced`.
+        let nodes = std::mem::take(&mut *lock(&self.primed_nodes));
+        let replay = async move {
+            for node in nodes {
+                if sink.send(node).await.is_err() {
+                    return;
+                }
+            }
+        };
+        let replay = replay.boxed().shared();
+        self.spawn(watches.into_iter().map(|watch| replay.clone().then(|()| watch).boxed()));
+        reader
+    }
+
+    async fn apply(&self, effect: Effect) -> Result<(), WriteError> {
+        let inner = &self.inner;
+        inner.check_leading()?;
+        let writers = || {
+            self.writers.get_or_init(|| Writers {
+                pod_events: PodEvents::start(inner),
+                state: StateWriter::start(inner),
+            })
+        };
+        match effect {
+            Effect::PodEvent(event) => writers().pod_events.enqueue(inner, &event),
+            Effect::PatchNode(patch) => node_patch::apply(inner, &patch).await,
+            Effect::SaveState(text) => {
+                writers().state.save(text);
+                Ok(())
+            }
+            other => Err(WriteError::Other(format!("the Kubernetes shell does not support {other:?}"))),
+        }
+    }
+}
+
+fn follow<K: Watched>(inner: &Arc<Inner>, progress: &Progress, sink: &Sink) -> BoxFuture<'static, ()> {
+    progress.set(inner, K::KIND, Stage::Checking);
+    watch::follow::<K>(Arc::clone(inner), progress.clone(), sink.clone()).map(drop).boxed()
+}

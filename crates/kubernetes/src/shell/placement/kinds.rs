@@ -1,0 +1,80 @@
+//! The kinds that only placement watches: how each is identified and converted.
+
+use std::fmt::Debug;
+use std::hash::Hash;
+
+use bigfleet_operator::io::Uid;
+use bigfleet_operator::placement::Observation;
+use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet, StatefulSet};
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::api::storage::v1::StorageClass;
+use kube::api::ObjectMeta;
+use serde::de::DeserializeOwned;
+
+use crate::observe::{self, namespaced_name};
+
+/// A kind that placement watches in all namespaces.
+pub(super) trait Watched:
+    k8s_openapi::Resource
+    + kube::Resource<DynamicType = ()>
+    + Clone
+    + Debug
+    + DeserializeOwned
+    + Send
+    + Sync
+    + 'static
+{
+    /// Identifies an object to placement. It is all that the shell keeps of the object.
+    type Key: Hash + Eq + Send + Sync;
+
+    fn key(meta: &ObjectMeta) -> Option<Self::Key>;
+
+    fn observe(&self) -> Option<Observation>;
+
+    fn gone(key: Self::Key) -> Observation;
+}
+
+macro_rules! watched {
+    ($kind:ty, $key:ty, $key_of:path, $observe:path, $gone:expr) => {
+        impl Watched for $kind {
+            type Key = $key;
+
+            fn key(meta: &ObjectMeta) -> Option<Self::Key> {
+                $key_of(meta)
+            }
+
+            fn observe(&self) -> Option<Observation> {
+                $observe(self)
+            }
+
+            fn gone(key: Self::Key) -> Observation {
+                $gone(key)
+            }
+        }
+    };
+}
+
+type NamespacedName = (String, String);
+
+watched!(Pod, Uid, uid, observe::pod, Observation::PodGone);
+watched!(DaemonSet, Uid, uid, observe::daemon_set, |key| Observation::DaemonSet(key, None));
+watched!(ReplicaSet, Uid, uid, observe::replica_set, |key| Observation::Controller(key, None));
+watched!(StatefulSet, Uid, uid, observe::stateful_set, |key| Observation::Controller(key, None));
+watched!(PodDisruptionBudget, NamespacedName, namespaced_name, observe::budget, |key| Observation::Budget(
+    key, None
+));
+watched!(PersistentVolumeClaim, NamespacedName, namespaced_name, observe::claim, |key| Observation::Claim(
+    key, None
+));
+watched!(PersistentVolume, String, name, observe::volume, |key| Observation::Volume(key, None));
+watched!(StorageClass, String, name, observe::storage_class, |key| Observation::StorageClass(key, None));
+watched!(Namespace, String, name, observe::namespace, |key| Observation::Namespace(key, None));
+
+fn uid(meta: &ObjectMeta) -> Option<Uid> {
+    meta.uid.as_deref().map(Uid::from)
+}
+
+fn name(meta: &ObjectMeta) -> Option<String> {
+    meta.name.clone()
+}

@@ -1,0 +1,51 @@
+//! Sets a node's annotations and its scale-down candidate taint.
+
+use bigfleet_operator::io::WriteError;
+use bigfleet_operator::placement::{CANDIDATE_TAINT, NodePatch};
+use k8s_openapi::api::core::v1::{Node, Taint};
+use kube::Api;
+use serde_json::json;
+
+use crate::shell::Inner;
+use crate::shell::write::{patch_node, write_error};
+
+/// Kubelets and controllers update nodes often, so a conflict is routine.
+const ATTEMPTS: u32 = 5;
+
+pub(super) async fn apply(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
+    for _ in 1..ATTEMPTS {
+        match attempt(inner, patch).await {
+            Err(WriteError::Conflict) => inner.check_leading()?,
+            result => return result,
+        }
+    }
+    attempt(inner, patch).await
+}
+
+async fn attempt(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
+    let mut body = json!({ "metadata": { "uid": &*patch.uid } });
+    if !patch.annotations.is_empty() {
+        body["metadata"]["annotations"] = json!(patch.annotations);
+    }
+    if let Some(wanted) = patch.candidate {
+        let node = Api::<Node>::all(inner.client.clone()).get(&patch.node).await.map_err(write_error)?;
+        if node.metadata.uid.as_deref() != Some(&patch.uid) {
+            return Err(WriteError::Gone);
+        }
+        let mut taints = node.spec.and_then(|spec| spec.taints).unwrap_or_default();
+        if taints.iter().any(|taint| taint.key == CANDIDATE_TAINT) != wanted {
+            taints.retain(|taint| taint.key != CANDIDATE_TAINT);
+            taints.extend(wanted.then(|| Taint {
+                key: CANDIDATE_TAINT.to_owned(),
+                effect: "PreferNoSchedule".to_owned(),
+                ..Taint::default()
+            }));
+            // A patch replaces the whole list. The version keeps it from undoing someone else's change.
+            body["metadata"]["resourceVersion"] = json!(node.metadata.resource_version);
+            body["spec"] = json!({ "taints": taints });
+        } else if patch.annotations.is_empty() {
+            return Ok(());
+        }
+    }
+    patch_node(inner, &patch.node, body).await
+}

@@ -1,0 +1,139 @@
+//! Combines the states of all watches into `Synced` and `Forbidden` observations, and into readiness.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use bigfleet_operator::placement::Observation;
+use k8s_openapi::api::core::v1::Node;
+use tokio::sync::watch;
+
+use super::{rights, saved_state};
+use crate::shell::Inner;
+use crate::shell::sink::{Closed, Sink};
+
+/// How far the watch of one kind is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// Its rights are not known yet.
+    Checking,
+    /// These rights are missing.
+    Forbidden(String),
+    /// Its rights are granted, and its list is not complete.
+    Listing,
+    /// Every object has been queued for the operator.
+    Listed,
+}
+
+/// The stage of each kind. Clones share it.
+#[derive(Clone)]
+pub(super) struct Progress(watch::Sender<BTreeMap<&'static str, Stage>>);
+
+/// The last thing that the operator was told.
+#[derive(PartialEq, Eq)]
+enum Reported {
+    Nothing,
+    Forbidden(String),
+    Synced,
+}
+
+impl Progress {
+    /// Keeps the operator unready until [`Self::report`] runs.
+    pub(super) fn new(inner: &Inner) -> Self {
+        inner.synced.set_placement(Some("the watches for placement have not started".to_owned()));
+        Self(watch::Sender::default())
+    }
+
+    pub(super) fn set(&self, inner: &Inner, kind: &'static str, stage: Stage) {
+        self.0.send_if_modified(|stages| {
+            let changed = stages.get(kind) != Some(&stage);
+            if changed {
+                inner.synced.set_gauge(kind, stage == Stage::Listed);
+                stages.insert(kind, stage);
+            }
+            changed
+        });
+    }
+
+    /// Returns once no kind lacks a right.
+    pub(super) async fn all_granted(&self) {
+        let granted = |stage: &Stage| matches!(stage, Stage::Listing | Stage::Listed);
+        // `self` is a sender, so the channel cannot close.
+        let _ = self.0.subscribe().wait_for(|stages| stages.values().all(granted)).await;
+    }
+
+    /// Tells the operator about every change between synced and forbidden, until it stops reading.
+    pub(super) async fn report(self, inner: Arc<Inner>, sink: Sink) -> Result<Infallible, Closed> {
+        let (mut stages, mut required) = (self.0.subscribe(), inner.synced.subscribe());
+        let mut reported = Reported::Nothing;
+        let mut has_synced = false;
+        let mut state_is_read = false;
+        loop {
+            let (nodes, requests) = {
+                let required = required.borrow_and_update();
+                (required.is_listed("Node"), required.is_listed("CapacityRequest"))
+            };
+            let (mut missing, unlisted) = summarize(&stages.borrow_and_update());
+            if has_synced && !nodes {
+                missing.push(rights::describe::<Node>(&["list", "watch"]));
+            }
+            if !missing.is_empty() {
+                let text = forbidden_text(&missing);
+                if !matches!(&reported, Reported::Forbidden(earlier) if *earlier == text) {
+                    let effect = if has_synced { "no roll-up is sent" } else { "plain roll-ups are sent" };
+                    tracing::warn!("{text}; until then {effect}");
+                    sink.send(Observation::Forbidden(text.clone())).await?;
+                    reported = Reported::Forbidden(text);
+                }
+            } else if unlisted.is_empty() && nodes && requests && reported != Reported::Synced {
+                if !std::mem::replace(&mut state_is_read, true) {
+                    inner.synced.set_placement(
+                        (reported == Reported::Nothing).then(|| saved_state::waiting_reason(&inner)),
+                    );
+                    if let Some(text) = saved_state::load(&inner).await {
+                        sink.send(Observation::SavedState(text)).await?;
+                    }
+                    // A right may have been revoked during the read.
+                    continue;
+                }
+                sink.send(Observation::Synced).await?;
+                tracing::info!("every kind that placement needs is listed");
+                (reported, has_synced) = (Reported::Synced, true);
+            }
+            inner.synced.set_placement(match &reported {
+                Reported::Nothing if unlisted.is_empty() => {
+                    Some("placement needs Nodes and CapacityRequests".to_owned())
+                }
+                Reported::Nothing => Some(format!("not read yet for placement: {}", unlisted.join(", "))),
+                Reported::Forbidden(text) if has_synced => Some(text.clone()),
+                // Plain roll-ups are working.
+                Reported::Forbidden(_) | Reported::Synced => None,
+            });
+            // This task holds both senders, so neither channel closes.
+            tokio::select! {
+                _ = stages.changed() => {}
+                _ = required.changed() => {}
+            }
+        }
+    }
+}
+
+/// The missing rights and the kinds that are not listed. No right is named until every kind has been checked, so that
+/// the first message is complete.
+fn summarize(stages: &BTreeMap<&'static str, Stage>) -> (Vec<String>, Vec<&'static str>) {
+    let checked = !stages.values().any(|stage| *stage == Stage::Checking);
+    let missing = stages.values().filter_map(|stage| match stage {
+        Stage::Forbidden(rights) if checked => Some(rights.clone()),
+        _ => None,
+    });
+    // No list starts before all checks have passed, so the unchecked kinds are the ones being waited for.
+    let waits = |stage: &Stage| if checked { *stage != Stage::Listed } else { *stage == Stage::Checking };
+    (missing.collect(), stages.iter().filter(|(_, stage)| waits(stage)).map(|(kind, _)| *kind).collect())
+}
+
+fn forbidden_text(missing: &[String]) -> String {
+    format!(
+        "the operator's service account may not {}; grant that with `kubectl apply -f deploy/rbac/operator.yaml`",
+        missing.join(", ")
+    )
+}

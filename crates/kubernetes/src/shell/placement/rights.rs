@@ -1,0 +1,61 @@
+//! Checks that a kind may be listed and watched, by trying both.
+
+use std::time::Duration;
+
+use kube::Api;
+use kube::api::{ListParams, WatchParams};
+
+use super::kinds::Watched;
+use super::progress::{Progress, Stage};
+use crate::shell::Inner;
+
+/// The pause before a failed check is repeated for the first time.
+const FIRST_RETRY: Duration = Duration::from_secs(1);
+/// The pause between later checks.
+pub(super) const RETRY: Duration = Duration::from_secs(10);
+
+/// Returns once both rights are granted. Until then `progress` names the missing ones.
+pub(super) async fn wait_until_granted<K: Watched>(inner: &Inner, progress: &Progress) {
+    let mut pause = FIRST_RETRY;
+    let mut refused_before = false;
+    loop {
+        match forbidden_verbs::<K>(inner).await {
+            Ok(verbs) if verbs.is_empty() => return progress.set(inner, K::KIND, Stage::Listing),
+            Ok(verbs) if refused_before => {
+                progress.set(inner, K::KIND, Stage::Forbidden(describe::<K>(&verbs)));
+                pause = RETRY;
+            }
+            // An API server that has just started refuses requests until it has loaded its roles. One refusal is
+            // therefore no reason to fall back to plain roll-ups, which can evict pods.
+            Ok(_) => (refused_before, pause) = (true, FIRST_RETRY),
+            Err(error) => {
+                tracing::warn!(kind = K::KIND, %error, "cannot check the right to list and watch; retrying");
+                pause = (pause * 2).min(RETRY);
+            }
+        }
+        tokio::time::sleep(pause).await;
+    }
+}
+
+async fn forbidden_verbs<K: Watched>(inner: &Inner) -> kube::Result<Vec<&'static str>> {
+    let api: Api<K> = Api::all(inner.client.clone());
+    let listed = unless_forbidden(api.list_metadata(&ListParams::default().limit(1)).await)?;
+    // From the list's version, the server has no existing objects to send.
+    let version = listed.as_ref().and_then(|list| list.metadata.resource_version.as_deref()).unwrap_or("0");
+    let watched = unless_forbidden(api.watch_metadata(&WatchParams::default().timeout(1), version).await)?;
+    let verbs = [("list", listed.is_none()), ("watch", watched.is_none())];
+    Ok(verbs.into_iter().filter(|(_, forbidden)| *forbidden).map(|(verb, _)| verb).collect())
+}
+
+fn unless_forbidden<T>(result: kube::Result<T>) -> kube::Result<Option<T>> {
+    match result {
+        Err(kube::Error::Api(status)) if status.code == 403 => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// Rights as `kubectl auth can-i` spells them, such as `list and watch daemonsets.apps`.
+pub(super) fn describe<K: k8s_openapi::Resource>(verbs: &[&str]) -> String {
+    let dot = if K::GROUP.is_empty() { "" } else { "." };
+    format!("{} {}{dot}{}", verbs.join(" and "), K::URL_PATH_SEGMENT, K::GROUP)
+}

@@ -1,0 +1,101 @@
+//! The watch of one kind. It keeps only keys, which it needs to find the deletions that a gap in the watch has hidden.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use bigfleet_operator::placement::Observation;
+use kube::core::DeserializeGuard;
+use kube::runtime::watcher::{Config, Event};
+use kube::{Api, Resource as _};
+
+use super::kinds::Watched;
+use super::progress::{Progress, Stage};
+use super::rights;
+use crate::shell::Inner;
+use crate::shell::follow::{Change, Follower};
+use crate::shell::sink::{Closed, Sink};
+
+/// The objects that placement has been told of.
+struct Known<K: Watched> {
+    /// For each object, the number of the list during or after which it was last seen.
+    seen_in: HashMap<K::Key, u32>,
+    list: u32,
+}
+
+/// Follows the kind until the operator stops reading.
+pub(super) async fn follow<K: Watched>(
+    inner: Arc<Inner>,
+    progress: Progress,
+    sink: Sink,
+) -> Result<Infallible, Closed> {
+    let mut known = Known::<K> { seen_in: HashMap::new(), list: 0 };
+    loop {
+        rights::wait_until_granted::<K>(&inner, &progress).await;
+        progress.all_granted().await;
+        let mut follower = Follower::<K>::new(K::KIND, Api::all(inner.client.clone()), Config::default());
+        while let Change::Event(event) = follower.next().await {
+            let listed = matches!(event, Event::InitDone);
+            for observation in known.update(&inner, event) {
+                sink.send(observation).await?;
+            }
+            if listed {
+                progress.set(&inner, K::KIND, Stage::Listed);
+            }
+        }
+        progress.set(&inner, K::KIND, Stage::Forbidden(rights::describe::<K>(&[follower.denied_verb()])));
+        // The check may pass although the watch is refused, for example when the kind is no longer served.
+        tokio::time::sleep(rights::RETRY).await;
+    }
+}
+
+impl<K: Watched> Known<K> {
+    fn update(&mut self, inner: &Inner, event: Event<DeserializeGuard<K>>) -> Vec<Observation> {
+        match event {
+            Event::Init => {
+                self.list = self.list.wrapping_add(1);
+                Vec::new()
+            }
+            Event::InitApply(object) | Event::Apply(object) => Vec::from_iter(self.apply(inner, &object)),
+            Event::Delete(object) => {
+                inner.unreadable.forget(K::KIND, object.meta());
+                Vec::from_iter(K::key(object.meta()).and_then(|key| self.remove(&key)))
+            }
+            Event::InitDone => {
+                let list = self.list;
+                self.seen_in.extract_if(|_, seen_in| *seen_in != list).map(|(key, _)| K::gone(key)).collect()
+            }
+        }
+    }
+
+    fn apply(&mut self, inner: &Inner, object: &DeserializeGuard<K>) -> Option<Observation> {
+        let meta = object.meta();
+        let key = K::key(meta)?;
+        let mut observation = match &object.0 {
+            Ok(readable) => {
+                inner.unreadable.forget(K::KIND, meta);
+                readable.observe()
+            }
+            // The last readable version stays in force.
+            Err(invalid) => {
+                inner.unreadable.report(K::KIND, meta, &invalid.error);
+                None
+            }
+        };
+        match &mut observation {
+            Some(Observation::PodGone(_)) => return self.remove(&key),
+            Some(Observation::Pod(pod)) => {
+                let own = inner.options.own_pod.as_ref();
+                pod.operator_itself = own
+                    .is_some_and(|(namespace, name)| *namespace == pod.spec.namespace && **name == *pod.name);
+            }
+            _ => {}
+        }
+        self.seen_in.insert(key, self.list);
+        observation
+    }
+
+    fn remove(&mut self, key: &K::Key) -> Option<Observation> {
+        self.seen_in.remove_entry(key).map(|(key, _)| K::gone(key))
+    }
+}

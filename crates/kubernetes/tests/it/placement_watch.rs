@@ -1,0 +1,233 @@
+//! The shell's watches for placement, against the API server in this process. Time is tokio's paused clock.
+
+use std::time::Duration;
+
+use bigfleet_operator::io::Input;
+use bigfleet_operator::placement::Observation;
+use bigfleet_operator::service::{ClusterShell as _, PlacementShell as _};
+use serde_json::{Value, json};
+use tokio::sync::mpsc::Receiver;
+use tokio::time::timeout;
+
+use crate::fake_api::{Answer, Fake, status};
+use crate::shell_watch::{Shell, limited_shell, metrics, put_node, request};
+
+const STATE: &str = "namespaces/default/configmaps/bigfleet-operator-state";
+const APPLY: &str = "; grant that with `kubectl apply -f deploy/rbac/operator.yaml`";
+
+fn word(observation: &Observation) -> String {
+    let state = |present: bool| if present { "" } else { " gone" };
+    match observation {
+        Observation::Input(Input::Synced) => "requests synced".to_owned(),
+        Observation::Input(Input::PodsListed(node)) => format!("pods listed {node}"),
+        Observation::Request(request, pod) => format!("request {} of {pod:?}", request.name),
+        Observation::Node(node, _) => format!("node {}", node.name),
+        Observation::Pod(pod) => {
+            format!("pod {}{}", pod.name, if pod.operator_itself { " (self)" } else { "" })
+        }
+        Observation::PodGone(uid) => format!("pod {uid} gone"),
+        Observation::DaemonSet(uid, set) => format!("daemon set {uid}{}", state(set.is_some())),
+        Observation::Controller(uid, requests) => format!("controller {uid}{}", state(requests.is_some())),
+        Observation::Budget((_, name), budget) => format!("budget {name}{}", state(budget.is_some())),
+        Observation::Claim((_, name), claim) => format!("claim {name}{}", state(claim.is_some())),
+        Observation::Volume(name, volume) => format!("volume {name}{}", state(volume.is_some())),
+        Observation::StorageClass(name, class) => format!("class {name}{}", state(class.is_some())),
+        Observation::Namespace(name, labels) => format!("namespace {name}{}", state(labels.is_some())),
+        Observation::SavedState(text) => format!("state {text}"),
+        Observation::Synced => "synced".to_owned(),
+        Observation::Forbidden(text) => format!("forbidden: {text}"),
+        other => format!("{other:?}"),
+    }
+}
+
+async fn next(observations: &mut Receiver<Observation>) -> String {
+    word(&timeout(Duration::from_secs(300), observations.recv()).await.expect("nothing came").unwrap())
+}
+
+/// Everything up to and including the next `Synced` or `Forbidden`.
+async fn until_verdict(observations: &mut Receiver<Observation>) -> Vec<String> {
+    let mut all = Vec::new();
+    while !all.last().is_some_and(|last: &String| last == "synced" || last.starts_with("forbidden")) {
+        all.push(next(observations).await);
+    }
+    all
+}
+
+async fn start(fake: &Fake) -> (Shell, Receiver<Observation>) {
+    let shell = limited_shell(fake);
+    shell.shell.prime().await;
+    shell.shell.first_inputs();
+    let observations = shell.shell.observations();
+    (shell, observations)
+}
+
+fn put(fake: &Fake, path: &str, mut object: Value, tell: bool) {
+    let parts: Vec<&str> = path.split('/').collect();
+    object["metadata"]["uid"] = json!(parts.last());
+    if parts.len() == 4 {
+        object["metadata"]["namespace"] = json!(parts[1]);
+    }
+    fake.put(path, object, tell);
+}
+
+fn pod(phase: &str) -> Value {
+    json!({ "spec": { "containers": [] }, "status": { "phase": phase } })
+}
+
+/// One object of each kind that only placement watches: its path and its word.
+fn put_one_of_each(fake: &Fake) -> Vec<(&'static str, &'static str)> {
+    let workload = json!({ "spec": { "selector": {}, "template": { "spec": { "containers": [] } } } });
+    let all = [
+        ("namespaces/a/pods/p", "pod p", pod("Running")),
+        ("namespaces/a/daemonsets/ds", "daemon set ds", workload.clone()),
+        ("namespaces/a/replicasets/rs", "controller rs", workload.clone()),
+        ("namespaces/a/statefulsets/ss", "controller ss", workload),
+        ("namespaces/a/poddisruptionbudgets/b", "budget b", json!({})),
+        ("namespaces/a/persistentvolumeclaims/c", "claim c", json!({})),
+        ("persistentvolumes/v", "volume v", json!({})),
+        ("storageclasses/sc", "class sc", json!({ "provisioner": "x" })),
+        ("namespaces/a", "namespace a", json!({})),
+    ];
+    let put_one = |(path, word, object)| {
+        put(fake, path, object, false);
+        (path, word)
+    };
+    all.into_iter().map(put_one).collect()
+}
+
+fn forbid(fake: &Fake, verb: &str, resource: &str, times: usize) {
+    fake.answer(verb, resource, 403, status(403, "Forbidden", "forbidden"), times);
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_object_and_the_saved_state_come_before_synced() {
+    let fake = Fake::default();
+    let kinds = put_one_of_each(&fake);
+    put_node(&fake, "n1", false);
+    put(&fake, "namespaces/sys/pods/operator", pod("Running"), false);
+    put(&fake, "namespaces/a/pods/done", pod("Succeeded"), false);
+    put(&fake, STATE, json!({ "data": { "placement": "learned" } }), false);
+    let (path, mut owned) = request("r");
+    owned["metadata"]["ownerReferences"] =
+        json!([{ "apiVersion": "v1", "kind": "Pod", "name": "p", "uid": "p" }]);
+    fake.put(&path, owned, false);
+    fake.script("list", "capacityrequests", Answer::Throttle(5), 1);
+
+    let (shell, mut observations) = start(&fake).await;
+    let mut seen = until_verdict(&mut observations).await;
+    assert_eq!(seen[0], "node n1");
+    let mut expected: Vec<&str> = kinds.iter().map(|(_, word)| *word).collect();
+    expected.extend(["node n1", "pod operator (self)", "state learned", "request r of Some(\"p\")"]);
+    expected.extend(["Input(Listing)", "requests synced", "synced"]);
+    seen.sort_unstable();
+    expected.sort_unstable();
+    assert_eq!(seen, expected);
+    shell.readiness.wait_ready().await;
+    assert!(metrics(&shell.registry).contains("cache_synced{kind=\"PodDisruptionBudget\"} 1"));
+    shell.shell.watch_pods("n1");
+    assert_eq!(next(&mut observations).await, "pods listed n1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_relist_finds_the_deletions_that_a_gap_has_hidden() {
+    let fake = Fake::default();
+    let kinds = put_one_of_each(&fake);
+    let (_shell, mut observations) = start(&fake).await;
+    until_verdict(&mut observations).await;
+    for (path, word) in kinds {
+        let resource = path.rsplit('/').nth(1).unwrap();
+        // The first watch is the check of the right.
+        fake.called("watch", resource, 2).await;
+        fake.remove(path, false);
+        fake.expire(resource);
+        assert_eq!(next(&mut observations).await, format!("{word} gone"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pod_is_gone_once_when_it_finishes_and_kept_while_it_is_unreadable() {
+    let fake = Fake::default();
+    put(&fake, "namespaces/a/pods/p", pod("Running"), false);
+    put(&fake, "namespaces/a/pods/q", pod("Running"), false);
+    let (_shell, mut observations) = start(&fake).await;
+    until_verdict(&mut observations).await;
+    fake.called("watch", "pods", 2).await;
+    put(&fake, "namespaces/a/pods/p", pod("Failed"), true);
+    fake.remove("namespaces/a/pods/p", true);
+    put(&fake, "namespaces/a/pods/q", json!({ "spec": { "containers": "none" } }), true);
+    fake.expire("pods");
+    fake.called("watch", "pods", 3).await;
+    fake.remove("namespaces/a/pods/q", true);
+    assert_eq!([next(&mut observations).await, next(&mut observations).await], ["pod p gone", "pod q gone"]);
+    assert!(observations.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_operator_is_unready_until_every_kind_is_listed() {
+    let fake = Fake::default();
+    fake.script("list", "persistentvolumes?&limit=500", Answer::Hang, 1);
+    let (shell, mut observations) = start(&fake).await;
+    assert!(timeout(Duration::from_secs(20), until_verdict(&mut observations)).await.is_err());
+    assert_eq!(shell.readiness.reason().as_deref(), Some("not read yet for placement: PersistentVolume"));
+    assert_eq!(until_verdict(&mut observations).await, ["synced"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn missing_rights_are_named_and_placement_starts_once_they_are_granted() {
+    let fake = Fake::default();
+    put(&fake, "namespaces/a/pods/p", pod("Running"), false);
+    forbid(&fake, "watch", "daemonsets", usize::MAX);
+    forbid(&fake, "list", "persistentvolumes", usize::MAX);
+    forbid(&fake, "watch", "persistentvolumes", usize::MAX);
+    let (shell, mut observations) = start(&fake).await;
+    let missing = "watch daemonsets.apps, list and watch persistentvolumes";
+    let forbidden = format!("forbidden: the operator's service account may not {missing}{APPLY}");
+    assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", &forbidden]);
+    shell.readiness.wait_ready().await;
+    assert!(timeout(Duration::from_secs(600), observations.recv()).await.is_err(), "it is said once");
+    assert_eq!(fake.calls("list", "pods").len(), 1, "pods are checked, but not listed in vain");
+
+    fake.forget_answers();
+    let mut seen = until_verdict(&mut observations).await;
+    // The checks pass one after the other, which may shorten the list of missing rights.
+    while seen.last().unwrap() != "synced" {
+        seen = until_verdict(&mut observations).await;
+    }
+    assert_eq!(seen, ["pod p", "synced"]);
+    assert!(shell.readiness.is_ready());
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_refusal_at_start_up_does_not_select_plain_roll_ups() {
+    let fake = Fake::default();
+    forbid(&fake, "list", "storageclasses", 1);
+    let (_shell, mut observations) = start(&fake).await;
+    assert_eq!(until_verdict(&mut observations).await.last().unwrap(), "synced");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_revoked_right_makes_the_operator_unready_until_the_kind_is_listed_again() {
+    let fake = Fake::default();
+    put(&fake, "namespaces/a/pods/p", pod("Running"), false);
+    let (shell, mut observations) = start(&fake).await;
+    until_verdict(&mut observations).await;
+    fake.called("watch", "pods", 2).await;
+    forbid(&fake, "watch", "pods", usize::MAX);
+    fake.end_watches("pods");
+    let text = format!("the operator's service account may not watch pods{APPLY}");
+    assert_eq!(next(&mut observations).await, format!("forbidden: {text}"));
+    assert!(timeout(Duration::from_secs(600), observations.recv()).await.is_err(), "it does not flap");
+    assert_eq!(shell.readiness.reason().as_deref(), Some(text.as_str()));
+    fake.remove("namespaces/a/pods/p", false);
+    fake.forget_answers();
+    assert_eq!(until_verdict(&mut observations).await, ["pod p gone", "synced"]);
+    shell.readiness.wait_ready().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_saved_state_that_cannot_be_read_does_not_stop_placement() {
+    let fake = Fake::default();
+    forbid(&fake, "GET", "configmaps", usize::MAX);
+    let (_shell, mut observations) = start(&fake).await;
+    assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", "synced"]);
+}
