@@ -16,6 +16,7 @@ mod time;
 
 pub mod chance;
 pub mod duration;
+pub mod placement;
 
 pub use id::{ClusterId, Fingerprint, Group, IdError, MachineId, ShardId};
 pub use machine::{Attribution, CapacityType, Host, Labels, Machine};

@@ -1,0 +1,119 @@
+//! Demand in whole pods, and what a cluster reports about its nodes.
+//!
+//! Exactly one side counts the room on each machine: the engine until the machine appears in its cluster's
+//! [`NodeReport`], the cluster's operator afterwards.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::{MachineId, NanoDollars, PenaltyBucket, Resources};
+
+/// The most units that one row may have.
+pub const MAX_UNITS: usize = 64;
+
+/// Pods of one shape that need another machine.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Unit {
+    /// The requests of one pod. A pod takes one `pods` slot unless this names `pods`.
+    pub resources: Resources,
+    /// How many pods; at least 1.
+    pub count: u64,
+    /// How many of them may share a machine; 0 for no limit.
+    pub max_per_machine: u32,
+}
+
+impl Unit {
+    /// `count` pods that each request `resources`.
+    #[must_use]
+    pub fn new(resources: Resources, count: u64, max_per_machine: u32) -> Self {
+        Self { resources, count, max_per_machine }
+    }
+}
+
+/// The extension of a [`crate::Need`] that acquires machines for its units only, never for its aggregate.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct UnitDemand {
+    /// At most [`MAX_UNITS`]; two may have the same resources. Empty when every pod has a node.
+    pub units: Vec<Unit>,
+    /// What DaemonSets request on every new machine.
+    pub overhead: Resources,
+    /// Per hour. Marks a replacement row: it accepts only machines up to this effective cost, is served last, never
+    /// preempts and is never a shortfall.
+    pub max_effective_cost: Option<NanoDollars>,
+}
+
+/// How a machine's node is used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum NodeUse {
+    /// No pod apart from DaemonSet and mirror pods.
+    Empty,
+    /// Its pods may be evicted and fit on other nodes.
+    Movable,
+    /// Cordoned by the operator and empty.
+    Drained,
+    /// Unready, deleted or never joined for too long.
+    Failed,
+    /// Everything else.
+    Busy,
+}
+
+impl NodeUse {
+    /// The name in files, logs and metrics.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Empty => "empty",
+            Self::Movable => "movable",
+            Self::Drained => "drained",
+            Self::Failed => "failed",
+            Self::Busy => "busy",
+        }
+    }
+}
+
+/// What an operator reports about one machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct NodeUsage {
+    /// How its node is used.
+    pub node_use: NodeUse,
+    /// The highest priority of its pods; `i32::MIN` without pods.
+    pub priority: i32,
+    /// The highest interruption penalty of its pods.
+    pub interruption: PenaltyBucket,
+    /// The highest reclamation penalty of its pods.
+    pub reclamation: PenaltyBucket,
+}
+
+impl NodeUsage {
+    /// A node without pods; set the other fields for one that has some.
+    #[must_use]
+    pub fn new(node_use: NodeUse) -> Self {
+        Self { node_use, priority: i32::MIN, interruption: PenaltyBucket::ZERO, reclamation: PenaltyBucket::ZERO }
+    }
+}
+
+/// What a node of one instance type really offers in one cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct TypeAllocatable {
+    /// The Node's `status.allocatable`.
+    pub allocatable: Resources,
+    /// What DaemonSets request on this type, in addition to [`UnitDemand::overhead`].
+    pub overhead: Resources,
+    /// By how much `allocatable` is below what the provider declares.
+    pub reserved: Resources,
+}
+
+/// All that a cluster reports about its machines.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct NodeReport {
+    /// Every machine that has finished joining.
+    pub nodes: BTreeMap<MachineId, NodeUsage>,
+    /// By instance type.
+    pub types: BTreeMap<Arc<str>, TypeAllocatable>,
+}
