@@ -7,6 +7,7 @@
 mod canonical;
 mod forms;
 mod shape;
+mod split;
 
 use std::cmp::Reverse;
 use std::hash::{Hash, Hasher};
@@ -18,9 +19,12 @@ use hashbrown::HashMap;
 
 use crate::io::{CapacityRequest, Uid};
 
+pub(crate) use canonical::requirements;
 pub use canonical::{Skip, SkipReason, gang_group, kinds_group};
 use forms::Forms;
 use shape::{Shape, Total};
+use split::Split;
+pub(crate) use split::pods_group;
 
 /// What one request changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,6 +63,8 @@ pub struct Raise {
 pub struct Aggregate {
     requests: HashMap<Uid, Contribution>,
     rows: ShapesByRow,
+    /// The part of `rows` that pods own. Empty without placement.
+    owned: ShapesByRow,
     forms: Forms,
 }
 
@@ -69,6 +75,7 @@ type ShapesByRow = HashMap<Arc<RowKey>, HashMap<Arc<Shape>, u64>>;
 struct Contribution {
     row: Arc<RowKey>,
     shape: Arc<Shape>,
+    owned: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -77,13 +84,10 @@ struct RowKey {
     group: Group,
 }
 
-impl RowKey {
-    /// What orders rows: everything, so that no two rows tie.
-    fn order(&self) -> impl Ord + '_ {
-        let p = &self.profile;
-        let buckets = (p.interruption(), p.reclamation());
-        (Reverse(p.priority()), p.requirements(), p.spread(), buckets, &self.group)
-    }
+/// What orders rows: everything, so that no two rows tie.
+fn order<'a>(profile: &'a Profile, group: &'a Group) -> impl Ord + 'a {
+    let buckets = (profile.interruption(), profile.reclamation());
+    (Reverse(profile.priority()), profile.requirements(), profile.spread(), buckets, group)
 }
 
 impl PartialEq for RowKey {
@@ -102,7 +106,12 @@ impl Hash for RowKey {
 impl Aggregate {
     /// Takes a request that appeared or changed; what it contributed before is taken back.
     pub fn apply(&mut self, request: &CapacityRequest) -> Change {
-        let (new, saturated) = match self.read(request) {
+        self.apply_owned(request, false)
+    }
+
+    /// [`Self::apply`] for a request that a pod may own.
+    pub(crate) fn apply_owned(&mut self, request: &CapacityRequest, owned: bool) -> Change {
+        let (new, saturated) = match self.read(request, owned) {
             Ok(read) => read,
             Err(skip) => {
                 let changed = self.remove(&request.uid);
@@ -124,18 +133,19 @@ impl Aggregate {
         Change { changed, grew, saturated, skip: None }
     }
 
-    fn read(&mut self, request: &CapacityRequest) -> Result<(Contribution, bool), Skip> {
+    fn read(&mut self, request: &CapacityRequest, owned: bool) -> Result<(Contribution, bool), Skip> {
         if request.deleting {
             return Err(Skip { reason: SkipReason::Deleted, detail: "it is being deleted".to_owned() });
         }
         let (shape, saturated) = self.forms.shape(&request.resources)?;
         let row = self.forms.row(request, &shape, &self.rows)?;
-        Ok((Contribution { row, shape }, saturated))
+        Ok((Contribution { row, shape, owned }, saturated))
     }
 
     fn add(&mut self, uid: Uid, new: Contribution) {
-        let shapes = self.rows.entry_ref(&new.row).or_default();
-        *shapes.entry_ref(&new.shape).or_default() += 1;
+        for rows in [&mut self.rows].into_iter().chain(new.owned.then_some(&mut self.owned)) {
+            *rows.entry_ref(&new.row).or_default().entry_ref(&new.shape).or_default() += 1;
+        }
         self.requests.insert(uid, new);
         self.forms.sweep(&self.rows);
     }
@@ -151,10 +161,11 @@ impl Aggregate {
 
     /// Takes back what a request contributed; `false` when that was nothing.
     pub fn remove(&mut self, uid: &str) -> bool {
-        let Some(Contribution { row, shape }) = self.requests.remove(uid) else {
+        let Some(Contribution { row, shape, owned }) = self.requests.remove(uid) else {
             return false;
         };
-        if let Some(shapes) = self.rows.get_mut(&row) {
+        for rows in [&mut self.rows].into_iter().chain(owned.then_some(&mut self.owned)) {
+            let Some(shapes) = rows.get_mut(&row) else { continue };
             if let Some(count) = shapes.get_mut(&shape) {
                 *count -= 1;
                 if *count == 0 {
@@ -162,7 +173,7 @@ impl Aggregate {
                 }
             }
             if shapes.is_empty() {
-                self.rows.remove(&row);
+                rows.remove(&row);
             }
         }
         true
@@ -205,7 +216,7 @@ impl Aggregate {
     #[must_use]
     pub fn raised_rows(&self, raise: Raise) -> Rows {
         let mut keys: Vec<_> = self.rows.iter().collect();
-        keys.sort_unstable_by(|(a, _), (b, _)| a.order().cmp(&b.order()));
+        keys.sort_unstable_by(|(a, _), (b, _)| order(&a.profile, &a.group).cmp(&order(&b.profile, &b.group)));
         let mut saturated = 0;
         let mut needs = Vec::with_capacity(keys.len());
         for (key, shapes) in keys {
@@ -218,18 +229,27 @@ impl Aggregate {
             if total.is_empty() {
                 continue;
             }
-            let profile = &key.profile;
-            needs.push(CapacityNeed {
-                requirements: profile.requirements().iter().map(Into::into).collect(),
-                aggregate_resources: total.sums(),
-                priority: profile.priority(),
-                spread: profile.spread().iter().map(Into::into).collect(),
-                interruption_penalty_bucket: PenaltyBucket::from(profile.interruption()).into(),
-                reclamation_penalty_bucket: PenaltyBucket::from(profile.reclamation()).into(),
-                min_unit: total.maxima(),
-                group: key.group.as_str().to_owned(),
-            });
+            needs.push(message(&key.profile, &key.group, &total));
         }
         Rows { needs, saturated }
+    }
+
+    /// Starts the rows of a roll-up with placement.
+    pub(crate) fn split(&self, raise: Raise) -> Split<'_> {
+        Split::new(self, raise)
+    }
+}
+
+fn message(profile: &Profile, group: &Group, total: &Total<'_>) -> CapacityNeed {
+    CapacityNeed {
+        requirements: profile.requirements().iter().map(Into::into).collect(),
+        aggregate_resources: total.sums(),
+        priority: profile.priority(),
+        spread: profile.spread().iter().map(Into::into).collect(),
+        interruption_penalty_bucket: PenaltyBucket::from(profile.interruption()).into(),
+        reclamation_penalty_bucket: PenaltyBucket::from(profile.reclamation()).into(),
+        min_unit: total.maxima(),
+        group: group.as_str().to_owned(),
+        ..CapacityNeed::default()
     }
 }

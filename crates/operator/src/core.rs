@@ -17,6 +17,7 @@ pub mod names;
 mod nodes;
 mod overhead;
 pub mod phase;
+mod placement;
 mod reclaim;
 mod retry;
 mod reversal;
@@ -32,6 +33,7 @@ use bigfleet_types::chance::Seeded;
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 pub use annotations::Order;
+pub(crate) use annotations::{ours as is_our_cordon, parse_time, print_time};
 pub use counters::Counters;
 use counters::bump;
 use demand::{Demand, Session};
@@ -39,6 +41,7 @@ use drain::Drain;
 use hints::Hint;
 use machines::Machine;
 use nodes::Nodes;
+pub(crate) use nodes::is_protected as is_control_plane;
 use overhead::Overhead;
 use reclaim::PendingAck;
 use writes::Writes;
@@ -131,6 +134,8 @@ pub struct Core {
     /// The first of two resyncs that ask for a large sweep.
     large_sweep: Option<UnixNanos>,
     housekeeping: UnixNanos,
+    /// `None`: roll-ups are plain aggregates.
+    placement: Option<placement::State>,
 }
 
 /// What is to be done, in order.
@@ -185,6 +190,7 @@ impl Core {
             called_off: BTreeSet::new(),
             large_sweep: None,
             housekeeping: UnixNanos(i64::MIN),
+            placement: None,
         }
     }
 
@@ -192,7 +198,7 @@ impl Core {
     pub fn handle(&mut self, now: UnixNanos, input: Input) {
         let now = self.advance(now);
         match input {
-            Input::Request(request) => self.on_request(now, &request),
+            Input::Request(request) => self.on_request(now, &request, false),
             Input::RequestUnreadable(uid) => self.on_request_unreadable(&uid),
             Input::RequestGone(uid) => self.on_request_gone(&uid),
             Input::Listing => self.on_listing(),
@@ -240,6 +246,7 @@ impl Core {
 
     fn on_node_gone(&mut self, name: &str) {
         self.nodes_changed |= self.nodes.remove(name).is_some();
+        self.with_placement(|placement| placement.node_gone(name));
         self.uncordoned.remove(name);
         self.leaving.remove(name);
         if let Some(drain) = self.drains.get_mut(name) {
@@ -252,6 +259,7 @@ impl Core {
     pub fn poll_rollup(&mut self, now: UnixNanos) -> bool {
         let now = self.advance(now);
         let before = self.counters.rollups;
+        self.poll_placement(now);
         self.rollup_if_due(now);
         self.counters.rollups > before
     }
@@ -259,21 +267,23 @@ impl Core {
     /// Does what is due.
     pub fn poll(&mut self, now: UnixNanos) {
         let now = self.advance(now);
+        self.poll_placement(now);
         self.rollup_if_due(now);
         if std::mem::take(&mut self.nodes_changed) {
             self.resolve_all(now);
         }
         self.poll_drains(now);
+        self.sync_proposals();
         self.poll_bootstraps(now);
+        if self.session.is_some() && self.housekeeping <= now {
+            self.housekeeping = now.after(HOUSEKEEPING);
+            self.housekeep(now);
+        }
+        while let Some((key, write)) = self.may_write().then(|| self.writes.next(now)).flatten() {
+            let id = self.outputs.write(write);
+            self.writes.started(id, key);
+        }
         if self.session.is_some() {
-            if self.housekeeping <= now {
-                self.housekeeping = now.after(HOUSEKEEPING);
-                self.housekeep(now);
-            }
-            while let Some((key, write)) = self.writes.next(now) {
-                let id = self.outputs.write(write);
-                self.writes.started(id, key);
-            }
             while let Some((uid, write)) = self.demand.acks.next(now, self.config.ack_concurrency) {
                 let id = self.outputs.write(write);
                 self.demand.acks.writing(id, uid);
@@ -290,13 +300,14 @@ impl Core {
     /// when something is due.
     #[must_use]
     pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
-        let mut wakes = [None; 7];
+        let mut wakes = [None; 8];
         wakes[0] = self.next_drain_wake();
         wakes[1] = self.nodes_changed.then_some(now);
+        wakes[3] = self.writes.next_wake().filter(|_| self.may_write());
         wakes[6] = self.turns.next_wake();
+        wakes[7] = self.next_placement_wake(now);
         if let Some(session) = &self.session {
             wakes[2] = self.demand_is_known().then(|| session.cadence.next_wake());
-            wakes[3] = self.writes.next_wake();
             wakes[4] = self.demand.acks.next_wake(self.config.ack_concurrency);
             wakes[5] = Some(self.housekeeping);
         }
@@ -314,6 +325,11 @@ impl Core {
         &self.counters
     }
 
+    /// A cancelled proposal must be uncordoned even while the shard is away.
+    fn may_write(&self) -> bool {
+        self.session.is_some() || self.placement.is_some()
+    }
+
     fn advance(&mut self, now: UnixNanos) -> UnixNanos {
         self.now = self.now.max(now);
         self.now
@@ -322,7 +338,7 @@ impl Core {
     fn on_connected(&mut self, now: UnixNanos) {
         self.on_disconnected(now);
         self.sessions += 1;
-        self.session = Some(Session::new(now, self.config.rollup_interval));
+        self.session = Some(Session::new(now, self.config.rollup_interval, self.placement.is_some()));
         self.housekeeping = now.after(HOUSEKEEPING);
     }
 
@@ -338,6 +354,7 @@ impl Core {
         self.writes.clear();
         self.demand.acks.disconnected();
         self.forget_frames();
+        self.end_proposals();
     }
 
     fn on_frame(&mut self, now: UnixNanos, frame: ShardMessage) {
@@ -347,9 +364,13 @@ impl Core {
         match frame.payload {
             Some(Payload::Ack(ack)) => self.on_ack(now, &ack),
             Some(Payload::BootstrapRequest(request)) => self.on_bootstrap_request(now, request),
+            Some(Payload::ReclaimInstruction(instruction)) if instruction.proposal => {
+                self.on_proposal(now, instruction)
+            }
             Some(Payload::ReclaimInstruction(instruction)) => self.on_reclaim(now, instruction),
             Some(Payload::NodeStateUpdate(update)) => self.on_node_state(now, update),
             Some(Payload::AvailableCapacity(update)) => self.on_hint(now, update),
+            Some(Payload::PlacementUpdate(update)) => self.on_placement_update(now, update),
             None => bump(&mut self.counters.frames_ignored, "unknown_payload"),
         }
     }
@@ -360,8 +381,10 @@ impl Core {
                 tracing::debug!(term = ack.coordinator_term, epoch = ack.shard_epoch, "the shard answered");
                 if let Some(session) = &mut self.session {
                     session.epoch = ack.shard_epoch;
+                    session.placement = ack.placement;
                     session.cadence.hello(now);
                 }
+                self.on_shard_placement(ack.placement);
             }
             "rollup" => self.on_rollup_acked(now, ack),
             "rollup_rejected" => self.on_rollup_rejected(ack),

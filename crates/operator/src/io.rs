@@ -116,7 +116,7 @@ pub struct CoLocation {
 }
 
 /// A label selector.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct LabelSelector {
     /// Exact labels.
     pub match_labels: BTreeMap<String, String>,
@@ -182,7 +182,7 @@ pub struct DaemonSet {
 }
 
 /// Conditions on a node that must all hold.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct NodeTerm {
     /// On its labels.
     pub labels: Vec<NodeCondition>,
@@ -191,7 +191,7 @@ pub struct NodeTerm {
 }
 
 /// One condition on a node.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct NodeCondition {
     /// The label or field.
     pub key: String,
@@ -202,7 +202,7 @@ pub struct NodeCondition {
 }
 
 /// A toleration; an empty text stands for what is unset.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Toleration {
     /// The taint's key.
     pub key: String,

@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::core::{Config, Core, Counters};
 use crate::io::{Input, Render, Write, WriteError};
+use crate::placement::{self, Effect, Observation};
 use crate::session;
 
 /// An Event that people may read on an object.
@@ -67,6 +68,20 @@ pub trait ClusterShell: Send + Sync + 'static {
     }
 }
 
+/// A cluster that also shows its pods and what constrains them.
+pub trait PlacementShell: ClusterShell {
+    /// Used instead of [`ClusterShell::inputs`]. Every input travels through it, also those of
+    /// [`ClusterShell::watch_pods`]. A later call ends the earlier watch.
+    fn observations(&self) -> mpsc::Receiver<Observation>;
+
+    /// Carries out one effect. Only [`Effect::PatchNode`] may wait for the API server; the others must only be queued,
+    /// because they are applied in order.
+    ///
+    /// # Errors
+    /// What the API server answered.
+    fn apply(&self, effect: Effect) -> impl Future<Output = Result<(), WriteError>> + Send;
+}
+
 /// How an operator runs.
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -103,6 +118,7 @@ pub enum StartError {
 pub struct Handle {
     session: session::Handle,
     counters: watch::Receiver<Counters>,
+    placement: watch::Receiver<placement::Stats>,
     stop: CancellationToken,
     tasks: Vec<tokio::task::JoinHandle<()>>,
 }
@@ -118,6 +134,12 @@ impl Handle {
     #[must_use]
     pub fn counters(&self) -> Counters {
         self.counters.borrow().clone()
+    }
+
+    /// The gauges and counters of placement; all zero without it.
+    #[must_use]
+    pub fn placement_stats(&self) -> placement::Stats {
+        self.placement.borrow().clone()
     }
 
     /// Ends the session and the core, and waits for them. Writes that have begun run on.
@@ -148,13 +170,48 @@ pub fn start<S: ClusterShell>(
     clock: Arc<dyn Clock>,
     stop: &CancellationToken,
 ) -> Result<Handle, StartError> {
+    let core = Core::new(options.core.clone(), render);
+    launch(options, core, shell, clock, stop, (S::inputs, mpsc::unbounded_channel().0))
+}
+
+/// [`start`] with placement: roll-ups carry units and node reports, if the shard understands them.
+///
+/// # Errors
+/// When the options cannot be used; nothing runs then.
+pub fn start_with_placement<S: PlacementShell>(
+    options: Options,
+    config: placement::Config,
+    render: Arc<dyn Render>,
+    shell: Arc<S>,
+    clock: Arc<dyn Clock>,
+    stop: &CancellationToken,
+) -> Result<Handle, StartError> {
+    let mut core = Core::new(options.core.clone(), render);
+    core.enable_placement(config);
+    // The core limits the rate of effects.
+    let (effects, queue) = mpsc::unbounded_channel();
+    let handle = launch(options, core, Arc::clone(&shell), clock, stop, (S::observations, effects))?;
+    // Ends with the core, which drops the sender.
+    tokio::spawn(run::apply_effects(shell, queue));
+    Ok(handle)
+}
+
+fn launch<S: ClusterShell, I: Into<Observation> + Send + 'static>(
+    options: Options,
+    core: Core,
+    shell: Arc<S>,
+    clock: Arc<dyn Clock>,
+    stop: &CancellationToken,
+    (watch_cluster, effects): (run::Watch<S, I>, mpsc::UnboundedSender<Effect>),
+) -> Result<Handle, StartError> {
     let stop = stop.child_token();
     let (session, events, session_task) = session::start(options.session, stop.clone())?;
     let (publish, counters) = watch::channel(Counters::default());
     let ack_concurrency = options.core.ack_concurrency;
-    let core = Core::new(options.core, render);
-    let runner = run::Runner::new(core, session.clone(), shell, clock, publish)
+    let (stats, placement) = watch::channel(placement::Stats::default());
+    let outlets = run::Outlets { counters: publish, stats, effects };
+    let runner = run::Runner::new(core, session.clone(), shell, clock, outlets)
         .with_concurrency(ack_concurrency, options.write_concurrency);
-    let task = tokio::spawn(runner.run(events, stop.clone()));
-    Ok(Handle { session, counters, stop, tasks: vec![session_task, task] })
+    let task = tokio::spawn(runner.run(watch_cluster, events, stop.clone()));
+    Ok(Handle { session, counters, placement, stop, tasks: vec![session_task, task] })
 }

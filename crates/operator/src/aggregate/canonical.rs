@@ -124,7 +124,8 @@ struct Terms<'a> {
     absent: bool,
 }
 
-fn requirements(terms: &[(String, String, Vec<String>)]) -> Result<Vec<Requirement>, Skip> {
+/// The canonical requirements of terms given as key, operator and values.
+pub(crate) fn requirements(terms: &[(String, String, Vec<String>)]) -> Result<Vec<Requirement>, Skip> {
     let mut keys: BTreeMap<&str, Terms> = BTreeMap::new();
     for (i, (key, operator, values)) in terms.iter().enumerate() {
         let field = format!("spec.requirements[{i}]");

@@ -22,6 +22,19 @@ pub(super) fn unasked(machine: &MachineId) -> String {
     format!("{UNASKED}{machine}")
 }
 
+/// The prefix of an instruction that is a proposal.
+const PROPOSAL: &str = "proposal/";
+
+/// What stands for the instruction of a proposal.
+pub(super) fn proposal(instruction: &str) -> String {
+    format!("{PROPOSAL}{instruction}")
+}
+
+/// Whether a node was cordoned for a proposal.
+pub(super) fn is_proposal(node: &Node) -> bool {
+    node.annotations.get(INSTRUCTION).is_some_and(|instruction| instruction.starts_with(PROPOSAL))
+}
+
 /// What a node's drain follows, by its annotations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order {
@@ -54,7 +67,7 @@ pub(super) fn keys() -> Vec<String> {
 pub(super) fn of_drain(instruction: &str, deadline: UnixNanos, cordons: bool) -> BTreeMap<String, String> {
     let mut all = BTreeMap::from([
         (INSTRUCTION.to_owned(), instruction.to_owned()),
-        (DEADLINE.to_owned(), print(deadline)),
+        (DEADLINE.to_owned(), print_time(deadline)),
     ]);
     if cordons {
         all.insert(CORDONED_BY.to_owned(), US.to_owned());
@@ -63,18 +76,24 @@ pub(super) fn of_drain(instruction: &str, deadline: UnixNanos, cordons: bool) ->
 }
 
 /// Whether the node's cordon is ours.
-pub(super) fn ours(node: &Node) -> bool {
+pub(crate) fn ours(node: &Node) -> bool {
     node.unschedulable && node.annotations.get(CORDONED_BY).is_some_and(|by| by == US)
 }
 
 /// The instruction and deadline that a node carries; `None` when there are none that can be read.
 pub(super) fn drain(node: &Node) -> Option<(&str, UnixNanos)> {
-    let deadline: jiff::Timestamp = node.annotations.get(DEADLINE)?.parse().ok()?;
-    let nanos = i64::try_from(deadline.as_nanosecond()).ok()?;
+    let deadline = parse_time(node.annotations.get(DEADLINE)?)?;
     let instruction = node.annotations.get(INSTRUCTION).map_or("", String::as_str);
-    Some((instruction, UnixNanos(nanos)))
+    Some((instruction, deadline))
 }
 
-fn print(at: UnixNanos) -> String {
+/// Reads a time in RFC 3339.
+pub(crate) fn parse_time(text: &str) -> Option<UnixNanos> {
+    let time: jiff::Timestamp = text.parse().ok()?;
+    i64::try_from(time.as_nanosecond()).ok().map(UnixNanos)
+}
+
+/// A time in RFC 3339.
+pub(crate) fn print_time(at: UnixNanos) -> String {
     jiff::Timestamp::from_nanosecond(i128::from(at.0)).map_or_else(|_| String::new(), |at| at.to_string())
 }

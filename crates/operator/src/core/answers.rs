@@ -18,6 +18,7 @@ impl Core {
             self.counters.acknowledged += u64::from(acknowledged);
             return;
         }
+        let connected = self.may_write();
         let Some(answered) = self.writes.done(id, result, now, connected, &mut self.chance) else {
             return;
         };

@@ -11,6 +11,8 @@ const BURST: u32 = 5;
 const REFILL: Duration = Duration::from_secs(1);
 /// A shard that does not answer the hello gets its first roll-up this long after it.
 const HELLO_PATIENCE: Duration = Duration::from_secs(1);
+/// The same with placement, where a slow shard must not be mistaken for one that needs plain roll-ups.
+const PLACEMENT_HELLO_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why a roll-up is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,8 +38,8 @@ pub(super) struct Cadence {
 }
 
 impl Cadence {
-    pub(super) fn new(connected: UnixNanos, interval: Duration) -> Self {
-        let first = connected.after(HELLO_PATIENCE);
+    pub(super) fn new(connected: UnixNanos, interval: Duration, placement: bool) -> Self {
+        let first = connected.after(if placement { PLACEMENT_HELLO_TIMEOUT } else { HELLO_PATIENCE });
         Self { interval, first: Some(first), tick: connected, growth: None, full_at: connected }
     }
 

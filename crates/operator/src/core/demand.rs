@@ -15,6 +15,7 @@ use super::cadence::{Cadence, Due};
 use super::counters::bump;
 use crate::aggregate::{Aggregate, Skip, SkipReason};
 use crate::io::{CapacityRequest, Output, Uid};
+use crate::placement::Placement;
 
 /// This many roll-ups in a row without an answer: the shard is deaf.
 const MISSED: u32 = 6;
@@ -68,6 +69,10 @@ pub(super) struct Session {
     pub(super) resynced: bool,
     /// The epoch of the shard's process, once it said it.
     pub(super) epoch: i64,
+    /// Whether the shard understands placement.
+    pub(super) placement: bool,
+    /// The version of the node report that the shard has confirmed.
+    confirmed_report: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -76,31 +81,36 @@ struct Sent {
     /// The last event that it has seen.
     counted: u64,
     written: bool,
+    /// The version of the node report that goes with it.
+    report: Option<u64>,
 }
 
 impl Session {
-    pub(super) fn new(now: UnixNanos, interval: Duration) -> Self {
+    pub(super) fn new(now: UnixNanos, interval: Duration, placement: bool) -> Self {
         Self {
             since: now,
-            cadence: Cadence::new(now, interval),
+            cadence: Cadence::new(now, interval, placement),
             sent: VecDeque::new(),
             answers: false,
             missed: 0,
             dropped: false,
             resynced: false,
             epoch: 0,
+            placement: false,
+            confirmed_report: None,
         }
     }
 }
 
 impl Core {
-    pub(super) fn on_request(&mut self, now: UnixNanos, request: &Arc<CapacityRequest>) {
+    /// `owned`: a pod owns the request, and placement is enabled.
+    pub(super) fn on_request(&mut self, now: UnixNanos, request: &Arc<CapacityRequest>, owned: bool) {
         self.demand.events += 1;
         let target = match &mut self.demand.listing {
             Some(listing) => &mut listing.aggregate,
             None => &mut self.demand.aggregate,
         };
-        let change = target.apply(request);
+        let change = target.apply_owned(request, owned);
         if change.saturated && change.changed {
             self.counters.amounts_saturated += 1;
             tracing::warn!(name = request.name, "an amount is larger than can be stated and was cut");
@@ -128,7 +138,8 @@ impl Core {
             None if change.skip.is_some() => demand.acks.forget(&request.uid),
             None => {
                 demand.acks.want(request, demand.events, change.changed);
-                if change.grew {
+                // With placement, a pod needs an early roll-up only if it becomes a unit.
+                if change.grew && !(owned && self.active_placement().is_some()) {
                     self.grew(now);
                 }
             }
@@ -160,6 +171,7 @@ impl Core {
     }
 
     pub(super) fn on_request_gone(&mut self, uid: &Uid) {
+        self.with_placement(|placement| placement.request_gone(uid));
         let demand = &mut self.demand;
         demand.events += 1;
         match &mut demand.listing {
@@ -189,6 +201,9 @@ impl Core {
             let fresh = &demand.aggregate;
             demand.acks.retain(|uid| fresh.contains(uid));
             demand.skipped.retain(|uid, _| listing.skipped.contains(uid));
+            if let Some(placement) = &mut self.placement {
+                placement.model.retain_requests(|uid| fresh.contains(uid) || listing.skipped.contains(uid));
+            }
             for request in Listing::open(listing.open) {
                 demand.events += 1;
                 demand.acks.want(&request, demand.events, true);
@@ -202,7 +217,9 @@ impl Core {
 
     /// Whether what a roll-up would say is all that there is to say.
     pub(super) fn demand_is_known(&self) -> bool {
-        self.demand.synced && (self.overhead.known || !self.config.daemonset_overhead)
+        self.demand.synced
+            && self.placement_is_known()
+            && (self.overhead.known || !self.config.daemonset_overhead)
     }
 
     pub(super) fn grew(&mut self, now: UnixNanos) {
@@ -238,7 +255,13 @@ impl Core {
     }
 
     fn send_rollup(&mut self, now: UnixNanos) {
-        let rows = self.demand.aggregate.raised_rows(self.overhead.raise);
+        let (aggregate, raise, placement) =
+            (&self.demand.aggregate, self.overhead.raise, self.active_placement());
+        let rows = placement
+            .map_or_else(|| aggregate.raised_rows(raise), |placement| placement.rows(aggregate, raise));
+        let report = placement.map(Placement::report_version);
+        let is_confirmed = self.session.as_ref().is_some_and(|session| session.confirmed_report == report);
+        let node_report = placement.filter(|_| !is_confirmed).map(Placement::node_report);
         if rows.saturated > 0 {
             self.counters.amounts_saturated += rows.saturated;
             tracing::warn!(sums = rows.saturated, "sums are larger than can be stated and were cut");
@@ -248,6 +271,8 @@ impl Core {
             cluster_id: self.config.cluster.to_string(),
             timestamp_unix_nanos: timestamp,
             needs: rows.needs,
+            placement: report.is_some(),
+            node_report,
         };
         let (bytes, needs, most) = (rollup.encoded_len(), rollup.needs.len(), self.config.max_rollup_bytes);
         self.counters.rollup_bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
@@ -270,7 +295,7 @@ impl Core {
             if session.sent.len() == REMEMBERED {
                 session.sent.pop_front();
             }
-            session.sent.push_back(Sent { timestamp, counted: self.demand.events, written: false });
+            session.sent.push_back(Sent { timestamp, counted: self.demand.events, written: false, report });
         }
         self.counters.rollups += 1;
         self.outputs.push(Output::Rollup(Box::new(rollup)));
@@ -303,6 +328,7 @@ impl Core {
             );
             return;
         }
+        session.confirmed_report = confirmed.report;
         self.counters.rollup_confirmed_unix_nanos = now.0;
         self.demand.acks.confirm(confirmed.counted, now);
     }

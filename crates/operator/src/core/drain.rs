@@ -1,6 +1,6 @@
 //! Emptying one node: a state machine that knows its pods and its deadline.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,10 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 use super::retry;
 use crate::io::{Pod, Uid, Write, WriteError, WriteId};
+use crate::placement::DrainState;
 
+/// The deadline of a proposal.
+pub(super) const NO_DEADLINE: UnixNanos = UnixNanos(i64::MAX);
 /// Other failures than a refusal wait this long.
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 /// A pod blocked for longer is worth an event.
@@ -92,6 +95,8 @@ pub(super) struct Drain {
     /// Whether [`Drain::pods`] are all there are.
     listed: bool,
     pods: BTreeMap<Uid, Evictee>,
+    /// The pods that a proposal may evict so far.
+    permitted: BTreeSet<Uid>,
 }
 
 #[derive(Debug)]
@@ -138,11 +143,31 @@ impl Drain {
             watched: false,
             listed: false,
             pods,
+            permitted: BTreeSet::new(),
         }
     }
 
     pub(super) fn is_active(&self) -> bool {
         self.outcome.is_none()
+    }
+
+    /// Whether the operator may still refuse it. A preemption ends that by setting a deadline.
+    pub(super) fn is_proposal(&self) -> bool {
+        self.deadline == NO_DEADLINE
+    }
+
+    /// `None` unless it is a proposal.
+    pub(super) fn proposal_state(&self) -> Option<DrainState> {
+        self.is_proposal().then_some(match (&self.outcome, self.cordon) {
+            (Some(_), _) => DrainState::Empty,
+            (None, Cordon::Done) => DrainState::Evicting,
+            (None, _) => DrainState::Cordoning,
+        })
+    }
+
+    /// Lets a proposal evict these pods.
+    pub(super) fn permit(&mut self, pods: &[Uid]) {
+        self.permitted.extend(pods.iter().cloned());
     }
 
     pub(super) fn pod(&mut self, now: UnixNanos, pod: &Arc<Pod>) {
@@ -211,10 +236,16 @@ impl Drain {
                 evictee.message = "terminating".to_owned();
                 "accepted"
             }
-            Err(WriteError::Gone | WriteError::Conflict) => {
+            Err(WriteError::Gone) => {
                 let uid = uid.clone();
                 self.pods.remove(&uid);
                 return Some(Some("gone"));
+            }
+            // The API server gave up updating a disruption budget. The pod is still there.
+            Err(WriteError::Conflict) => {
+                evictee.ask = Ask::Due(now.after(retry::after_refusal(chance)));
+                evictee.message = "the eviction conflicted with another update".to_owned();
+                "conflict"
             }
             Err(WriteError::TooMany { retry_after, message }) => {
                 let pause = retry_after.unwrap_or_else(|| retry::after_refusal(chance));
@@ -285,9 +316,12 @@ impl Drain {
 
     fn evictions(&mut self, now: UnixNanos, steps: &mut Vec<Step>) {
         let operator_too = self.only_operator_left();
-        let left = self.deadline.since(now);
+        let (left, is_proposal) = (self.deadline.since(now), self.is_proposal());
         for (uid, evictee) in &mut self.pods {
             let pod = &evictee.pod;
+            if is_proposal && !self.permitted.contains(uid) {
+                continue;
+            }
             if !counts(pod) || pod.deleting || (pod.operator_itself && !operator_too) {
                 continue;
             }
@@ -352,14 +386,16 @@ impl Drain {
         };
         let evict = evict && self.may_evict();
         let operator_too = self.only_operator_left();
-        let asks = self.pods.values().filter_map(|e| match e.ask {
+        let permitted =
+            self.pods.values().filter(|e| !self.is_proposal() || self.permitted.contains(&e.pod.uid));
+        let asks = permitted.filter_map(|e| match e.ask {
             Ask::Due(at) if evict && counts(&e.pod) && !e.pod.deleting => {
                 (operator_too || !e.pod.operator_itself).then_some(at)
             }
             _ => None,
         });
         let watch = (self.may_evict() && !self.watched).then_some(UnixNanos(i64::MIN));
-        asks.chain(cordon).chain(watch).chain([self.deadline]).min()
+        asks.chain(cordon).chain(watch).chain((!self.is_proposal()).then_some(self.deadline)).min()
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::NodeStateUpdate;
-use bigfleet_types::{MachineId, MachineState, Quantity, UnixNanos, keys};
+use bigfleet_types::{MachineId, MachineState, NanoDollars, Probability, Quantity, UnixNanos, keys};
 
 use super::Core;
 use super::counters::bump;
@@ -48,6 +48,8 @@ pub(super) struct Frame {
     resources: BTreeMap<String, String>,
     taints: Vec<(String, String, String)>,
     last_error: String,
+    /// Price per hour and interruption probability; `None` when either is not a valid number.
+    pub(super) cost: Option<(NanoDollars, Probability)>,
 }
 
 impl Core {
@@ -83,14 +85,22 @@ impl Core {
         last_error.truncate(last_error.floor_char_boundary(ERROR_BYTES));
         let taints = update.taints.into_iter().map(|taint| (taint.key, taint.value, taint.effect)).collect();
         let resources = update.resources.unwrap_or_default().resources;
-        let frame = Frame { state, labels: update.labels, resources, taints, last_error };
+        let cost = NanoDollars::from_dollars(update.price_per_hour)
+            .zip(Probability::new(update.interruption_probability));
+        let frame = Frame { state, labels: update.labels, resources, taints, last_error, cost };
         let before = machine.frame.as_ref().map(|(frame, _)| frame.state);
         machine.frame = Some((frame, verdict));
+        self.machines_changed();
         self.resolve(&id);
         match (state, verdict) {
             (_, Verdict::Release) => self.release(&id),
-            // The binding that was drained is over, and a new one begins.
-            (MachineState::Configuring, _) => self.forget_drain(&id),
+            // A new binding begins. A Node that the old one left behind is uncordoned once the machine is Configured.
+            (MachineState::Configuring, _) => {
+                self.call_off(&id);
+                if before != Some(MachineState::Configuring) {
+                    self.with_placement(|placement| placement.restart_machine(&id));
+                }
+            }
             (MachineState::Draining, _) => self.drain_unasked(now, &id),
             // The provider refused.
             (MachineState::Configured, _) if before == Some(MachineState::Draining) => self.call_off(&id),
@@ -200,6 +210,7 @@ impl Core {
             self.owners.remove(&old);
         }
         machine.node.clone_from(&node);
+        self.machines_changed();
         if let Some(node) = node {
             self.leaving.remove(&node);
             self.owners.insert(node, id.clone());
@@ -263,6 +274,7 @@ impl Core {
     }
 
     fn forget_machine(&mut self, id: &MachineId) {
+        self.machines_changed();
         if let Some(node) = self.machines.remove(id).and_then(|machine| machine.node)
             && self.owners.get(&node) == Some(id)
         {
@@ -299,6 +311,7 @@ impl Core {
             machine.node_name = object.node.clone().unwrap_or_default();
         }
         machine.stored = Some(object);
+        self.machines_changed();
         self.nodes_changed = true;
     }
 
@@ -353,6 +366,7 @@ impl Core {
         for id in stale {
             tracing::info!(machine = %id, "the shard does not name this machine any more");
             self.forget_drain(&id);
+            self.machines_changed();
             self.writes.want(now, Key::Machine(id.clone()), Write::DeleteUpcomingNode { machine: id });
         }
     }

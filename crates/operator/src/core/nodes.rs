@@ -10,6 +10,8 @@ use crate::io::Node;
 
 /// Nodes with this label are never drained.
 const PROTECTED: &str = "node-role.kubernetes.io/control-plane";
+/// The provider id schemes whose host references are always a suffix of the id.
+const CLOUDS: [&str; 3] = ["aws://", "azure://", "gce://"];
 
 /// The cluster's nodes, indexed by what ties them to machines.
 #[derive(Debug, Default)]
@@ -42,7 +44,7 @@ impl Nodes {
             self.by_label.entry(machine.to_owned()).or_default().insert(node.name.clone());
         }
         for id in provider_ids(&node) {
-            self.by_provider_id.entry(id.to_owned()).or_default().insert(node.name.clone());
+            self.by_provider_id.entry(id).or_default().insert(node.name.clone());
         }
         if annotations::ours(&node) {
             self.cordoned.insert(node.name.clone());
@@ -66,7 +68,7 @@ impl Nodes {
             forget(&mut self.by_label, machine);
         }
         for id in provider_ids(&node) {
-            forget(&mut self.by_provider_id, id);
+            forget(&mut self.by_provider_id, &id);
         }
         self.cordoned.remove(name);
         Some(node)
@@ -86,23 +88,36 @@ impl Nodes {
         self.cordoned.iter().filter_map(|name| self.by_name.get(name))
     }
 
-    /// The Node of a machine, by the first of: the machine-id label, the name that the shard knows, the provider id
-    /// (whole or its last segment), a name equal to the machine's id. A node labelled for another machine is never it.
-    pub(super) fn resolve(&self, machine: &MachineId, node_name: &str, provider_id: &str) -> Resolution {
+    /// The Node of a machine, by the first of: the machine-id label; the name that the shard knows; a provider id that
+    /// ends in the host reference; a name equal to the machine's id; the last segment of a libvirt or Proxmox reference.
+    /// A node labelled for another machine is never it.
+    pub(super) fn resolve(&self, machine: &MachineId, node_name: &str, host: &str) -> Resolution {
         let id = machine.as_str();
-        let unclaimed = |name: &&String| {
-            self.by_name.get(*name).is_some_and(|node| label(node).is_none_or(|other| other == id))
+        let node = |name: &String| self.by_name.get(name);
+        let unclaimed =
+            |name: &&String| node(name).is_some_and(|node| label(node).is_none_or(|other| other == id));
+        let named = |name: &str| self.by_name.get_key_value(name).map(|(name, _)| name).into_iter();
+        let ending_in = |suffix: &str| self.by_provider_id.get(suffix).into_iter().flatten();
+        let host = host.trim_start_matches('/');
+        // Azure's ids differ in case between its APIs, and are indexed in lower case.
+        let host = if host.to_ascii_lowercase().contains("subscriptions/") {
+            &host.to_ascii_lowercase()
+        } else {
+            host
         };
-        let labelled = self.by_label.get(id).into_iter().flatten();
-        let named = self.by_name.get_key_value(node_name).map(|(name, _)| name);
-        let provided =
-            self.by_provider_id.get(provider_id).filter(|_| !provider_id.is_empty()).into_iter().flatten();
-        let same = self.by_name.get_key_value(id).map(|(name, _)| name);
-        let levels: [Vec<&String>; 4] = [
-            labelled.collect(),
-            named.into_iter().filter(unclaimed).collect(),
-            provided.filter(unclaimed).collect(),
-            same.into_iter().filter(unclaimed).collect(),
+        // `rack/domain` and `node/vmid` begin with a part that the Node's provider id lacks. In the large clouds that
+        // part tells instances of the same name apart, so it must match there.
+        let last = host.rsplit_once('/').map_or("", |(_, last)| last);
+        let is_local = |name: &&String| {
+            node(name).is_some_and(|node| !CLOUDS.iter().any(|scheme| node.provider_id.starts_with(scheme)))
+        };
+        let by_last: BTreeSet<&String> = ending_in(last).chain(named(last)).filter(is_local).collect();
+        let levels: [Vec<&String>; 5] = [
+            self.by_label.get(id).into_iter().flatten().collect(),
+            named(node_name).filter(unclaimed).collect(),
+            ending_in(host).filter(unclaimed).collect(),
+            named(id).filter(unclaimed).collect(),
+            by_last.into_iter().filter(unclaimed).collect(),
         ];
         match levels.iter().find(|names| !names.is_empty()).map(Vec::as_slice) {
             None => Resolution::None,
@@ -118,13 +133,18 @@ pub(super) fn label(node: &Node) -> Option<&str> {
 }
 
 /// Whether the node must never be drained.
-pub(super) fn is_protected(node: &Node) -> bool {
+pub(crate) fn is_protected(node: &Node) -> bool {
     node.labels.contains_key(PROTECTED)
 }
 
-/// The whole provider id and its last segment.
-fn provider_ids(node: &Node) -> BTreeSet<&str> {
-    let whole = node.provider_id.as_str();
-    let last = whole.rsplit('/').next().unwrap_or(whole);
-    [whole, last].into_iter().filter(|id| !id.is_empty()).collect()
+/// The whole provider id and each of its suffixes that begins at a segment.
+fn provider_ids(node: &Node) -> BTreeSet<String> {
+    let id = &node.provider_id;
+    let id = if id.starts_with("azure://") { &id.to_ascii_lowercase() } else { id };
+    let suffixes = id.match_indices('/').map(|(at, _)| &id[at + 1..]);
+    suffixes
+        .chain([id.as_str()])
+        .filter(|id| !id.is_empty() && !id.starts_with('/'))
+        .map(str::to_owned)
+        .collect()
 }

@@ -7,7 +7,8 @@ use bigfleet_types::UnixNanos;
 
 use super::{Core, nodes};
 use crate::aggregate::Raise;
-use crate::io::{Amounts, DaemonSet, Node, NodeCondition, NodeTerm, Toleration};
+use crate::io::{Amounts, DaemonSet, Node};
+use crate::placement::matching::{Taint, admits, meets_any};
 
 /// Taints that the DaemonSet controller makes its pods tolerate.
 const TOLERATED: [&str; 6] = [
@@ -90,58 +91,21 @@ fn step(before: u8, taken: i128, offered: i128) -> u8 {
 
 /// Whether the DaemonSet controller puts a pod of the set on the node.
 fn runs_on(set: &DaemonSet, node: &Node) -> bool {
-    let tolerated = |(key, value, effect): &(String, String, String)| {
-        TOLERATED.contains(&key.as_str())
-            || (set.host_network && key == NETWORK)
-            || !matches!(effect.as_str(), "NoSchedule" | "NoExecute")
-            || set.tolerations.iter().any(|one| tolerates(one, key, value, effect))
+    let tolerated = |taint: &Taint| {
+        TOLERATED.contains(&taint.0.as_str())
+            || (set.host_network && taint.0 == NETWORK)
+            || admits(taint, &set.tolerations)
     };
     set.node.as_ref().is_none_or(|name| *name == node.name)
         && set.selector.iter().all(|(key, value)| node.labels.get(key) == Some(value))
-        && set.terms.as_ref().is_none_or(|terms| terms.iter().any(|term| meets(term, node)))
+        && set.terms.as_ref().is_none_or(|terms| meets_any(terms, node))
         && node.taints.iter().all(tolerated)
-}
-
-fn tolerates(toleration: &Toleration, key: &str, value: &str, effect: &str) -> bool {
-    let any_value = toleration.operator == "Exists";
-    // Without a key, Exists means every taint.
-    let of_key = toleration.key == key || (toleration.key.is_empty() && any_value);
-    let of_effect = toleration.effect.is_empty() || toleration.effect == effect;
-    of_key && of_effect && (any_value || toleration.value == value)
-}
-
-/// A term without conditions matches nothing.
-fn meets(term: &NodeTerm, node: &Node) -> bool {
-    let fields = |one: &NodeCondition| {
-        let name = Some(node.name.as_str()).filter(|_| one.key == "metadata.name");
-        holds(one, name)
-    };
-    let empty = term.labels.is_empty() && term.fields.is_empty();
-    !empty
-        && term.labels.iter().all(|one| holds(one, node.labels.get(&one.key).map(String::as_str)))
-        && term.fields.iter().all(fields)
-}
-
-fn holds(condition: &NodeCondition, value: Option<&str>) -> bool {
-    let among = || value.is_some_and(|value| condition.values.iter().any(|one| one == value));
-    let numbers = || {
-        let bound = condition.values.first()?.parse::<i64>().ok()?;
-        Some((value?.parse::<i64>().ok()?, bound))
-    };
-    match condition.operator.as_str() {
-        "In" => among(),
-        "NotIn" => !among(),
-        "Exists" => value.is_some(),
-        "DoesNotExist" => value.is_none(),
-        "Gt" => numbers().is_some_and(|(value, bound)| value > bound),
-        "Lt" => numbers().is_some_and(|(value, bound)| value < bound),
-        _ => false,
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::io::{NodeCondition, NodeTerm, Toleration};
 
     #[test]
     fn a_share_is_rounded_up_to_whole_percents_and_falls_with_slack() {

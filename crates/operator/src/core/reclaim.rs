@@ -1,6 +1,7 @@
 //! Reclaim: instructions to drains, their acknowledgement, and drains that go on after a restart.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::operator_message::Payload;
@@ -10,7 +11,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use super::Core;
 use super::annotations;
 use super::counters::bump;
-use super::drain::{Cordon, Drain, Notice, Outcome, Step};
+use super::drain::{Cordon, Drain, NO_DEADLINE, Notice, Outcome, Step};
 use super::nodes::{self, Resolution};
 use super::writes::Key;
 use crate::io::{Output, Write};
@@ -22,6 +23,8 @@ const MAX_GRACE: Duration = Duration::from_secs(24 * 3600);
 const ACK_WITHIN: Duration = Duration::from_secs(5);
 /// A cordon waits this long for an uncordon of the same node that is under way.
 const UNCORDON_WAIT: Duration = Duration::from_millis(100);
+/// The deadline in the annotation of a proposal, which has none. An older operator uncordons after it.
+const PROPOSAL_ANNOTATION: Duration = Duration::from_secs(600);
 /// Drains that evict at the same time.
 const PARALLEL: usize = 64;
 
@@ -79,6 +82,32 @@ impl Core {
         self.pending_acks.push(PendingAck { instruction: id, nodes, due: now.after(ACK_WITHIN) });
     }
 
+    /// Cordons the accepted nodes of a proposal. Placement decides which of their pods are evicted, and when.
+    pub(super) fn begin_proposal(
+        &mut self,
+        now: UnixNanos,
+        instruction: String,
+        accepted: Vec<(Arc<str>, MachineId)>,
+    ) {
+        for (node, machine) in &accepted {
+            if self.drains.get(&**node).is_some_and(Drain::is_proposal) {
+                continue;
+            }
+            let message =
+                "the node is not needed; its pods are moved with their full grace period".to_owned();
+            let notice = Notice { reason: "BigFleetReclaim", message };
+            let order = annotations::proposal(&instruction);
+            self.begin_drain(
+                now,
+                node,
+                machine,
+                Begin { order, ordered: true, deadline: NO_DEADLINE, notice },
+            );
+        }
+        let nodes = accepted.iter().map(|(node, _)| node.to_string()).collect();
+        self.pending_acks.push(PendingAck { instruction, nodes, due: now.after(ACK_WITHIN) });
+    }
+
     /// The Node that an entry of an instruction means, and its machine.
     fn target(&self, entry: &str) -> Result<(String, MachineId), &'static str> {
         let by_machine = MachineId::parse(entry).ok().and_then(|id| {
@@ -115,7 +144,7 @@ impl Core {
     /// Starts a drain, or tightens one that is under way: the earlier deadline stays.
     fn begin_drain(&mut self, now: UnixNanos, node: &str, machine: &MachineId, begin: Begin) {
         let Begin { order, ordered, deadline, notice } = begin;
-        self.called_off.remove(machine);
+        self.keep_cordon(machine);
         let epoch = self.shard_epoch();
         let ordered_in = ordered.then_some(self.sessions);
         if let Some(drain) = self.drains.get_mut(node) {
@@ -143,7 +172,7 @@ impl Core {
 
     /// The shard drains a machine. Its node either carries a drain of before our restart, or the instruction was lost.
     pub(super) fn drain_unasked(&mut self, now: UnixNanos, id: &MachineId) {
-        self.called_off.remove(id);
+        self.keep_cordon(id);
         let name = self.machines.get(id).and_then(|machine| machine.node.clone());
         let Some(node) = name.and_then(|name| self.nodes.get(&name)).cloned() else {
             return;
@@ -183,9 +212,17 @@ impl Core {
         }
     }
 
+    /// Nothing asks for the machine's cordon to be taken back any more.
+    fn keep_cordon(&mut self, id: &MachineId) {
+        self.called_off.remove(id);
+        if let Some(placement) = &mut self.placement {
+            placement.cancelled.remove(id);
+        }
+    }
+
     /// The binding that a drain was to end is over.
     pub(super) fn forget_drain(&mut self, id: &MachineId) {
-        self.called_off.remove(id);
+        self.keep_cordon(id);
         let of_machine: Vec<String> = self
             .drains
             .values()
@@ -223,7 +260,10 @@ impl Core {
         let mut active: Vec<_> =
             self.drains.values().filter(|d| d.is_active()).map(|d| (d.deadline, &d.node)).collect();
         active.sort_unstable();
-        active.into_iter().take(PARALLEL).map(|(_, node)| node.clone()).collect()
+        // Placement paces the evictions of proposals.
+        let allowed =
+            active.into_iter().enumerate().filter(|(at, (end, _))| *at < PARALLEL || *end == NO_DEADLINE);
+        allowed.map(|(_, (_, node))| node.clone()).collect()
     }
 
     fn drain_step(&mut self, now: UnixNanos, node: &str, step: Step) {
@@ -243,8 +283,10 @@ impl Core {
                     drain.cordon = Cordon::Gone;
                     return;
                 };
+                let deadline =
+                    if drain.is_proposal() { now.after(PROPOSAL_ANNOTATION) } else { drain.deadline };
                 let cordons = !known.unschedulable || annotations::ours(known);
-                let annotations = annotations::of_drain(&drain.instruction, drain.deadline, cordons);
+                let annotations = annotations::of_drain(&drain.instruction, deadline, cordons);
                 let id = self.outputs.write(Write::Cordon {
                     node: node.to_owned(),
                     uid: known.uid.clone(),

@@ -7,6 +7,8 @@
 //!   does not mark the end of its replay may repeat a state for no reason, so from it this means nothing;
 //! * in the replay of a later process than the one that ordered the drain: the order died with that process, whose calls
 //!   are fenced from now on, and a shard that still wants the machine orders anew;
+//! * while its node has the cordon of a proposal that has ended;
+//! * after a new binding, whose Node the old one left behind;
 //! * long after the drain's deadline, whoever ordered it.
 
 use std::collections::BTreeSet;
@@ -82,9 +84,18 @@ impl Core {
         self.nodes.cordoned().filter(|node| !self.uncordoned.contains(&node.name)).filter_map(|node| {
             let machine = self.owners.get(&node.name)?;
             let (_, deadline) = annotations::drain(node)?;
-            let off = self.called_off.contains(machine);
+            let proposal = annotations::is_proposal(node);
+            if proposal && self.drains.contains_key(&node.name) {
+                return None;
+            }
+            let off = proposal || self.called_off.contains(machine);
             let after = if off { UnixNanos(i64::MIN) } else { deadline.after(REVERSAL) };
-            self.is_configured(machine).then(|| (after, node.name.clone(), machine.clone()))
+            // The shard calls Drain for a proposal only after the node was reported empty, so it need not be asked.
+            let never_drained = self.placement.as_ref().filter(|_| proposal).is_some_and(|placement| {
+                placement.cancelled.contains(machine) || placement.model.has_pods(&node.name)
+            });
+            (self.is_configured(machine) || (never_drained && self.session.is_none()))
+                .then(|| (after, node.name.clone(), machine.clone()))
         })
     }
 }

@@ -8,15 +8,52 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{ClusterShell, Note};
+use super::{ClusterShell, Note, PlacementShell};
 use crate::core::{Core, Counters};
 use crate::io::{Input, Output, Write, WriteError, WriteId};
+use crate::placement::{Effect, Observation, Stats};
 use crate::session;
 
 /// How many inputs one round takes before outputs are carried out.
 const BATCH: usize = 512;
 /// The longest sleep: a clock of tests may jump while this task sleeps.
 const LONGEST_SLEEP: Duration = Duration::from_secs(1);
+
+/// Starts the watches of a shell.
+pub(super) type Watch<S, I> = fn(&S) -> mpsc::Receiver<I>;
+
+/// Where the core's counters and effects go.
+pub(super) struct Outlets {
+    pub(super) counters: watch::Sender<Counters>,
+    pub(super) stats: watch::Sender<Stats>,
+    pub(super) effects: mpsc::UnboundedSender<Effect>,
+}
+
+/// Applies effects in order until the sender is gone. Node patches run beside the queue, because they wait.
+pub(super) async fn apply_effects<S: PlacementShell>(
+    shell: Arc<S>,
+    mut effects: mpsc::UnboundedReceiver<Effect>,
+) {
+    while let Some(effect) = effects.recv().await {
+        let (waits, shell) = (matches!(effect, Effect::PatchNode(_)), Arc::clone(&shell));
+        let apply = async move {
+            match shell.apply(effect).await {
+                Ok(()) | Err(WriteError::Gone | WriteError::Conflict) => {}
+                Err(WriteError::TooMany { message, .. } | WriteError::Other(message)) => {
+                    tracing::warn!(
+                        error = message,
+                        "a node patch, an Event or the saved state was not written"
+                    );
+                }
+            }
+        };
+        if waits {
+            tokio::spawn(apply);
+        } else {
+            apply.await;
+        }
+    }
+}
 
 pub(super) struct Runner<S> {
     core: Core,
@@ -25,7 +62,7 @@ pub(super) struct Runner<S> {
     session_number: u64,
     shell: Arc<S>,
     clock: Arc<dyn Clock>,
-    counters: watch::Sender<Counters>,
+    outlets: Outlets,
     acknowledgements: Arc<Semaphore>,
     writes: Arc<Semaphore>,
     done: mpsc::UnboundedSender<(WriteId, Result<(), WriteError>)>,
@@ -38,7 +75,7 @@ impl<S: ClusterShell> Runner<S> {
         session: session::Handle,
         shell: Arc<S>,
         clock: Arc<dyn Clock>,
-        counters: watch::Sender<Counters>,
+        outlets: Outlets,
     ) -> Self {
         // As many answers as writes under way, which the core bounds.
         let (done, answers) = mpsc::unbounded_channel();
@@ -48,7 +85,7 @@ impl<S: ClusterShell> Runner<S> {
             session_number: 0,
             shell,
             clock,
-            counters,
+            outlets,
             acknowledgements: Arc::new(Semaphore::new(1)),
             writes: Arc::new(Semaphore::new(1)),
             done,
@@ -63,11 +100,16 @@ impl<S: ClusterShell> Runner<S> {
         self
     }
 
-    pub(super) async fn run(mut self, mut events: mpsc::Receiver<session::Event>, stop: CancellationToken) {
+    pub(super) async fn run<I: Into<Observation>>(
+        mut self,
+        watch: Watch<S, I>,
+        mut events: mpsc::Receiver<session::Event>,
+        stop: CancellationToken,
+    ) {
         for input in self.shell.first_inputs() {
             self.core.handle(self.clock.now(), input);
         }
-        let mut inputs = self.shell.inputs();
+        let mut inputs = watch(&self.shell);
         loop {
             let now = self.clock.now();
             let sleep = match self.core.next_wake(now) {
@@ -76,7 +118,7 @@ impl<S: ClusterShell> Runner<S> {
             };
             tokio::select! {
                 input = inputs.recv() => match input {
-                    Some(input) => self.core.handle(self.clock.now(), input),
+                    Some(input) => self.core.observe(self.clock.now(), input.into()),
                     None => {
                         tracing::error!("the cluster's watch has ended, so the operator ends");
                         stop.cancel();
@@ -103,16 +145,17 @@ impl<S: ClusterShell> Runner<S> {
             }
             let counters = self.core.counters().clone();
             let unchanged = counters.upcoming_unchanged;
-            let before = self.counters.send_replace(counters).upcoming_unchanged;
+            self.outlets.stats.send_replace(self.core.placement_stats());
+            let before = self.outlets.counters.send_replace(counters).upcoming_unchanged;
             if unchanged > before {
                 self.shell.upcoming_unchanged(unchanged - before);
             }
         }
     }
 
-    fn take_what_waits(
+    fn take_what_waits<I: Into<Observation>>(
         &mut self,
-        inputs: &mut mpsc::Receiver<Input>,
+        inputs: &mut mpsc::Receiver<I>,
         events: &mut mpsc::Receiver<session::Event>,
     ) {
         for _ in 0..BATCH {
@@ -122,7 +165,7 @@ impl<S: ClusterShell> Runner<S> {
                 any = true;
             }
             if let Ok(input) = inputs.try_recv() {
-                self.core.handle(self.clock.now(), input);
+                self.core.observe(self.clock.now(), input.into());
                 any = true;
             }
             if let Ok((write, result)) = self.answers.try_recv() {
@@ -167,6 +210,10 @@ impl<S: ClusterShell> Runner<S> {
                 }
                 Output::DropSession { reason } => self.session.drop_session(self.session_number, &reason),
             }
+        }
+        for effect in self.core.drain_effects() {
+            // The receiver lives as long as this sender.
+            let _ = self.outlets.effects.send(effect);
         }
         queueing
     }

@@ -338,6 +338,7 @@ fn sums_saturate_at_what_a_shard_takes() {
         cluster_id: "c".to_owned(),
         timestamp_unix_nanos: 1,
         needs: rows.needs,
+        ..Default::default()
     };
     let accepted = bigfleet_proto::gate::rollup::accept(&cluster, &message).expect("a shard takes it");
     assert_eq!(accepted.needs[0].aggregate.get("memory"), 1 << 62);

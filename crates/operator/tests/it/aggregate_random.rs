@@ -109,7 +109,8 @@ fn read(aggregate: &Aggregate) -> BTreeMap<Key, Totals> {
 
 fn bytes(aggregate: &Aggregate) -> Vec<u8> {
     let needs = aggregate.rows().needs;
-    ClusterCapacityNeeds { cluster_id: "c".to_owned(), timestamp_unix_nanos: 7, needs }.encode_to_vec()
+    ClusterCapacityNeeds { cluster_id: "c".to_owned(), timestamp_unix_nanos: 7, needs, ..Default::default() }
+        .encode_to_vec()
 }
 
 proptest! {

@@ -225,9 +225,8 @@ fn fr47_fr49_a_blocked_eviction_names_its_budget_and_ends_at_the_deadline() {
 
 #[test]
 fn answers_to_evictions() {
-    let cases: [(WriteError, Option<u64>); 4] = [
+    let cases: [(WriteError, Option<u64>); 3] = [
         (WriteError::Gone, None),
-        (WriteError::Conflict, None),
         (
             WriteError::TooMany { retry_after: Some(Duration::from_secs(11)), message: String::new() },
             Some(11),

@@ -55,7 +55,12 @@ impl Client {
 }
 
 fn rollup(at: i64) -> ClusterCapacityNeeds {
-    ClusterCapacityNeeds { cluster_id: "c1".to_owned(), timestamp_unix_nanos: at, needs: Vec::new() }
+    ClusterCapacityNeeds {
+        cluster_id: "c1".to_owned(),
+        timestamp_unix_nanos: at,
+        needs: Vec::new(),
+        ..Default::default()
+    }
 }
 
 fn ack(n: i32) -> OperatorMessage {

@@ -124,6 +124,7 @@ async fn reclaim(peer: &Peer, id: &str, machines: &[&str], seconds: i64) {
         grace_period_seconds: seconds,
         preemptor_priority: 0,
         machine_ids: machines,
+        ..Default::default()
     }))
     .await;
 }

@@ -1,0 +1,269 @@
+//! Connects placement to the rest of the core: observations, machines, proposals and the choice of roll-up.
+
+use std::collections::BTreeSet;
+
+use bigfleet_proto::v1alpha1::{PlacementUpdate, ReclaimInstruction};
+use bigfleet_types::{MachineId, MachineState, UnixNanos};
+
+use super::Core;
+use super::counters::bump;
+use super::drain::Drain;
+use super::phase::Verdict;
+use crate::io::{Input, Phase};
+use crate::placement::{Binding, Command, Config, Effect, MachineView, Observation, Placement, Stats};
+
+/// Whether the objects that placement reads are known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Watches {
+    Listing,
+    Synced,
+    /// They never could be read, so roll-ups are plain.
+    Forbidden,
+    /// They could be read before, so the model is stale and no roll-up is sent.
+    Lost,
+}
+
+/// Placement, and whether it is in use.
+#[derive(Debug)]
+pub(super) struct State {
+    pub(super) model: Placement,
+    watches: Watches,
+    /// Whether the last shard that answered lacked the extension.
+    plain_shard: bool,
+    /// Whether the model's machines must be read again.
+    machines_changed: bool,
+    /// Machines whose proposal was cancelled before the shard could have called Drain: safe to uncordon without it.
+    pub(super) cancelled: BTreeSet<MachineId>,
+}
+
+impl State {
+    fn plans(&self) -> bool {
+        self.watches == Watches::Synced && !self.plain_shard
+    }
+}
+
+impl Core {
+    /// Makes the core send units and node reports to shards that understand them. Call it before the first input; from
+    /// then on, no roll-up is sent before [`Observation::Synced`] or [`Observation::Forbidden`].
+    pub fn enable_placement(&mut self, config: Config) {
+        self.placement = Some(State {
+            model: Placement::new(config),
+            watches: Watches::Listing,
+            plain_shard: false,
+            machines_changed: true,
+            cancelled: BTreeSet::new(),
+        });
+    }
+
+    /// Takes one change of the cluster. Without [`Core::enable_placement`], only what is also an [`Input`] counts.
+    pub fn observe(&mut self, now: UnixNanos, observation: Observation) {
+        let now = self.advance(now);
+        if let Observation::Input(input) = observation {
+            return self.handle(now, input);
+        }
+        match &observation {
+            Observation::Request(request, pod) => {
+                self.on_request(now, request, pod.is_some() && self.placement.is_some())
+            }
+            Observation::Node(node, _) => self.handle(now, Input::Node(node.clone())),
+            Observation::Synced => self.on_watches(now, None),
+            Observation::Forbidden(missing) => self.on_watches(now, Some(missing)),
+            _ => {}
+        }
+        if let Some(placement) = &mut self.placement {
+            placement.model.observe(now, observation);
+        }
+    }
+
+    /// The writes of placement that are to be done, in order.
+    pub fn drain_effects(&mut self) -> Vec<Effect> {
+        self.placement.as_mut().map(|placement| placement.model.drain_effects()).unwrap_or_default()
+    }
+
+    /// The gauges and counters of placement, as of its last plan.
+    #[must_use]
+    pub fn placement_stats(&self) -> Stats {
+        let stats =
+            self.placement.as_ref().map(|placement| placement.model.stats().clone()).unwrap_or_default();
+        Stats { active: self.active_placement().is_some(), ..stats }
+    }
+
+    fn on_watches(&mut self, now: UnixNanos, missing: Option<&str>) {
+        let Some(placement) = &mut self.placement else { return };
+        let before = placement.watches;
+        placement.watches = match (before, missing) {
+            (_, None) => Watches::Synced,
+            (Watches::Listing | Watches::Forbidden, Some(_)) => Watches::Forbidden,
+            (Watches::Synced | Watches::Lost, Some(_)) => Watches::Lost,
+        };
+        match placement.watches {
+            unchanged if unchanged == before => {}
+            Watches::Forbidden => tracing::warn!(
+                missing,
+                "roll-ups are plain aggregates until the right is granted: pods may stay Pending, and scale-down does not \
+                 look at pods"
+            ),
+            Watches::Lost => {
+                tracing::error!(
+                    missing,
+                    "no roll-up is sent until the right is granted again; the shard keeps the last one"
+                );
+                self.end_proposals();
+            }
+            Watches::Listing | Watches::Synced => self.grew(now),
+        }
+    }
+
+    /// The shard has said whether it understands placement.
+    pub(super) fn on_shard_placement(&mut self, understood: bool) {
+        let Some(placement) = &mut self.placement else { return };
+        if !understood && !placement.plain_shard {
+            tracing::warn!(
+                "the shard does not support placement, so roll-ups are plain aggregates: pods may stay Pending, and \
+                 scale-down does not look at pods; upgrade the shard"
+            );
+        }
+        placement.plain_shard = !understood;
+    }
+
+    /// The model, if this session's roll-ups carry units and node reports.
+    pub(super) fn active_placement(&self) -> Option<&Placement> {
+        let placement = self.placement.as_ref().filter(|placement| placement.plans())?;
+        self.session.as_ref().is_some_and(|session| session.placement).then_some(&placement.model)
+    }
+
+    /// Whether placement lets a roll-up be sent.
+    pub(super) fn placement_is_known(&self) -> bool {
+        self.placement.as_ref().is_none_or(|placement| match placement.watches {
+            _ if placement.plain_shard => true,
+            Watches::Forbidden => true,
+            Watches::Synced => placement.model.has_planned(),
+            Watches::Listing | Watches::Lost => false,
+        })
+    }
+
+    pub(super) fn with_placement(&mut self, change: impl FnOnce(&mut Placement)) {
+        if let Some(placement) = &mut self.placement {
+            change(&mut placement.model);
+        }
+    }
+
+    pub(super) fn machines_changed(&mut self) {
+        if let Some(placement) = &mut self.placement {
+            placement.machines_changed = true;
+        }
+    }
+
+    pub(super) fn on_placement_update(&mut self, now: UnixNanos, update: PlacementUpdate) {
+        match &mut self.placement {
+            Some(placement) => placement.model.update(now, update),
+            None => bump(&mut self.counters.frames_ignored, "unknown_payload"),
+        }
+    }
+
+    pub(super) fn on_proposal(&mut self, now: UnixNanos, proposal: ReclaimInstruction) {
+        if self.active_placement().is_none() || !self.demand.synced {
+            return self.begin_proposal(now, proposal.instruction_id, Vec::new());
+        }
+        let machines = proposal.machine_ids.iter().filter_map(|id| MachineId::parse(id).ok()).collect();
+        self.with_placement(|placement| placement.propose(proposal.instruction_id, machines));
+    }
+
+    /// Stops all evictions for proposals. A node that was reported drained stays cordoned until the shard says what
+    /// became of its machine.
+    pub(super) fn end_proposals(&mut self) {
+        let Some(placement) = &mut self.placement else { return };
+        let unfinished = placement.model.disconnected();
+        let proposed =
+            self.drains.values().filter(|drain| drain.is_proposal()).map(|drain| drain.machine.clone());
+        for machine in proposed.collect::<Vec<_>>() {
+            self.forget_drain(&machine);
+        }
+        unfinished.into_iter().for_each(|machine| self.cancel_proposal(machine));
+    }
+
+    fn cancel_proposal(&mut self, machine: MachineId) {
+        self.call_off(&machine);
+        if let Some(placement) = &mut self.placement {
+            placement.cancelled.insert(machine);
+        }
+    }
+
+    pub(super) fn next_placement_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
+        let placement =
+            self.placement.as_ref().filter(|placement| placement.plans() && self.demand.synced)?;
+        let next = placement.model.next_plan();
+        Some(if placement.machines_changed {
+            next.min(placement.model.earliest_plan().max(now))
+        } else {
+            next
+        })
+    }
+
+    /// Plans if that is due, and carries out what the plan asks for.
+    pub(super) fn poll_placement(&mut self, now: UnixNanos) {
+        self.sync_proposals();
+        if self.next_placement_wake(now).is_none_or(|at| now < at) {
+            return;
+        }
+        if std::mem::take(&mut self.nodes_changed) {
+            self.resolve_all(now);
+        }
+        let Some(mut placement) = self.placement.take() else { return };
+        if std::mem::take(&mut placement.machines_changed) {
+            placement.model.sync_machines(now, self.machine_views());
+        }
+        let urgent = placement.model.plan(now);
+        let commands = placement.model.drain_commands();
+        self.placement = Some(placement);
+        commands.into_iter().for_each(|command| self.carry_out(now, command));
+        if let Some(session) = self.session.as_mut().filter(|_| urgent) {
+            session.cadence.grew(now);
+        }
+    }
+
+    /// Tells placement how far the drains of its proposals are.
+    pub(super) fn sync_proposals(&mut self) {
+        if let Some(placement) = &mut self.placement {
+            placement.model.sync_drains(|node| self.drains.get(node).and_then(Drain::proposal_state));
+        }
+    }
+
+    fn carry_out(&mut self, now: UnixNanos, command: Command) {
+        match command {
+            Command::Answer { instruction, accepted } => self.begin_proposal(now, instruction, accepted),
+            Command::Evict { node, pods } => {
+                self.drains.get_mut(&*node).into_iter().for_each(|drain| drain.permit(&pods))
+            }
+            Command::Cancel { node, machine, reason } => {
+                tracing::warn!(%node, reason, "a scale-down is cancelled");
+                let message =
+                    format!("the scale-down is cancelled and the node is kept for an hour: {reason}");
+                self.event(("Node", &node), true, "BigFleetScaleDownCancelled", message);
+                self.cancel_proposal(machine.clone());
+                self.settle(now, &machine);
+            }
+        }
+    }
+
+    fn machine_views(&self) -> impl Iterator<Item = MachineView<'_>> {
+        self.machines.iter().filter_map(|(id, machine)| {
+            let object = self.upcoming(id)?;
+            let binding = match (&machine.frame, object.phase) {
+                (Some((frame, Verdict::Put(_))), _) => match frame.state {
+                    MachineState::Configuring => Binding::Configuring,
+                    MachineState::Configured => Binding::Configured,
+                    MachineState::Draining => Binding::Draining,
+                    _ => return None,
+                },
+                // Until the shard's replay arrives, the stored object is the last word.
+                (None, Phase::Registered) => Binding::Configuring,
+                (None, Phase::Ready) => Binding::Configured,
+                (None, Phase::Draining | Phase::Drained) => Binding::Draining,
+                _ => return None,
+            };
+            let cost = machine.frame.as_ref().and_then(|(frame, _)| frame.cost);
+            Some(MachineView { id, binding, node: machine.node.as_deref(), object, cost })
+        })
+    }
+}

@@ -1,0 +1,282 @@
+//! Placement: which pods need another machine, and which nodes may be removed. It binds no pod.
+//!
+//! The watches keep a model of the cluster current (`cluster`). A *plan* runs shortly after each change:
+//!
+//! 1. `machines` decides which machines have joined. From then on their room is counted here and not by the shard.
+//! 2. `assign` gives pending pods the free room of existing nodes, in a simulation (`trial`).
+//! 3. `scale_up` lists the remaining Unschedulable pods as units; `attempts` stops buying when that does not help.
+//! 4. `scale_down` finds nodes whose pods fit elsewhere, `replacement` asks for cheaper machines, and `evacuation`
+//!    supervises the evictions once the shard has proposed a node.
+//! 5. `report` and `notices` tell the shard and the pods' owners.
+//!
+//! The units and the node report of a roll-up always come from the same plan.
+
+mod admission;
+mod alternatives;
+mod assign;
+mod attempts;
+mod choices;
+mod cluster;
+mod evacuation;
+mod instance_types;
+mod io;
+mod listing;
+mod machines;
+pub(crate) mod matching;
+mod node_marks;
+mod notices;
+mod objects;
+mod pending;
+mod plan;
+mod protection;
+mod removal;
+mod replacement;
+mod report;
+mod requests;
+mod rollup;
+mod saved;
+mod scale_down;
+mod scale_up;
+mod supply;
+mod templates;
+mod topology;
+mod trial;
+mod volumes;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_proto::v1alpha1::PlacementUpdate;
+use bigfleet_types::{MachineId, UnixNanos};
+
+use self::cluster::Cluster;
+pub(crate) use self::evacuation::DrainState;
+use self::instance_types::InstanceTypes;
+pub use self::io::{CANDIDATE_TAINT, Config, Effect, NodePatch, Observation, PodEvent, Stats};
+use self::machines::Machines;
+pub(crate) use self::machines::{Binding, MachineView};
+pub use self::objects::{
+    Budget, Claim, HostPort, Labels, NodeStatus, Owner, Pod, PodSpec, PodTerm, Spread, StorageClass, Volume,
+};
+use self::pending::Pending;
+pub(crate) use self::removal::Command;
+use self::removal::Removal;
+use self::report::Report;
+use self::saved::Saved;
+use self::supply::Supply;
+use crate::io::Uid;
+
+/// The least time between two plans.
+const MIN_GAP: Duration = Duration::from_millis(250);
+/// The gap grows by this much for each pending pod, which bounds the share of time that planning takes.
+const GAP_PER_POD: Duration = Duration::from_micros(20);
+
+/// The model of one cluster and the last plan.
+#[derive(Debug, Default)]
+pub(crate) struct Placement {
+    config: Config,
+    cluster: Cluster,
+    machines: Machines,
+    types: InstanceTypes,
+    supply: Supply,
+    pending: Pending,
+    removal: Removal,
+    report: Report,
+    saved: Saved,
+    effects: Vec<Effect>,
+    stats: Stats,
+    last_plan: Option<UnixNanos>,
+    next_tick: UnixNanos,
+    /// Whether anything changed since the last plan.
+    dirty: bool,
+    /// Whether a DaemonSet changed since the last plan.
+    overhead_changed: bool,
+}
+
+impl Placement {
+    pub(crate) fn new(config: Config) -> Self {
+        Self { config, ..Self::default() }
+    }
+
+    /// Takes a change of the cluster. What is not about its objects is the caller's business.
+    pub(crate) fn observe(&mut self, now: UnixNanos, observation: Observation) {
+        let cluster = &mut self.cluster;
+        let changed = match observation {
+            Observation::Request(request, Some(pod)) if !request.deleting => {
+                cluster.requests.put(&request, &pod) && self.touch_pod(&pod)
+            }
+            Observation::Request(request, _) => return self.request_gone(&request.uid),
+            Observation::Node(node, status) => cluster.put_node(now, node, status),
+            Observation::Pod(pod) => cluster.put_pod(now, pod),
+            Observation::PodGone(uid) => cluster.remove_pod(now, &uid).is_some(),
+            Observation::DaemonSet(uid, spec) => {
+                let changed = set(&mut cluster.daemon_sets, uid, spec);
+                self.overhead_changed |= changed;
+                changed
+            }
+            Observation::Controller(uid, requests) => set(&mut cluster.controllers, uid, requests),
+            Observation::Budget((namespace, name), budget) => {
+                let changed = set(cluster.budgets.entry(namespace.clone()).or_default(), name, budget);
+                if cluster.budgets.get(&namespace).is_some_and(BTreeMap::is_empty) {
+                    cluster.budgets.remove(&namespace);
+                }
+                changed
+            }
+            Observation::Claim(name, claim) => set(&mut cluster.storage.claims, name, claim),
+            Observation::Volume(name, mut volume) => {
+                volume
+                    .iter_mut()
+                    .flat_map(|volume| &mut volume.node_terms)
+                    .for_each(|terms| volumes::normalise(terms));
+                set(&mut cluster.storage.volumes, name, volume)
+            }
+            Observation::StorageClass(name, mut class) => {
+                class
+                    .iter_mut()
+                    .flat_map(|class| &mut class.node_terms)
+                    .for_each(|terms| volumes::normalise(terms));
+                set(&mut cluster.storage.classes, name, class)
+            }
+            Observation::Namespace(name, labels) => set(&mut cluster.namespaces, name, labels),
+            Observation::SavedState(text) => return self.restore(&text),
+            Observation::Input(_) | Observation::Synced | Observation::Forbidden(_) => false,
+        };
+        if changed {
+            self.invalidate();
+        }
+    }
+
+    fn invalidate(&mut self) {
+        self.dirty = true;
+        self.removal.invalidate();
+    }
+
+    /// Marks the node of a pod as changed; `false` when the pod is not known.
+    fn touch_pod(&mut self, uid: &str) -> bool {
+        let Some(pod) = self.cluster.pods.get(uid) else { return false };
+        self.cluster.changed_nodes.extend(pod.pod.node.clone());
+        true
+    }
+
+    fn restore(&mut self, text: &str) {
+        match Saved::parse(text) {
+            Ok(saved) if self.last_plan.is_none() => {
+                self.types = saved.instance_types.clone();
+                self.pending.attempts.restore(saved.workloads.clone());
+                self.saved = saved;
+            }
+            Ok(_) => {}
+            Err(error) => tracing::warn!(
+                %error,
+                "the operator's state ConfigMap cannot be read and will be replaced; instance types are learned again"
+            ),
+        }
+    }
+
+    pub(crate) fn request_gone(&mut self, request: &str) {
+        if self.cluster.requests.remove(request).is_some_and(|pod| self.touch_pod(&pod)) {
+            self.invalidate();
+        }
+    }
+
+    /// After a new list of the requests: forgets those that it lacked.
+    pub(crate) fn retain_requests(&mut self, exists: impl Fn(&Uid) -> bool) {
+        let gone: Vec<Uid> = self.cluster.requests.uids().filter(|uid| !exists(uid)).cloned().collect();
+        gone.iter().for_each(|uid| self.request_gone(uid));
+    }
+
+    pub(crate) fn node_gone(&mut self, name: &str) {
+        self.cluster.remove_node(name);
+        self.invalidate();
+    }
+
+    /// Takes all machines that are bound to the cluster.
+    pub(crate) fn sync_machines<'a>(&mut self, now: UnixNanos, views: impl Iterator<Item = MachineView<'a>>) {
+        self.machines.sync(now, &self.config, views);
+        if !self.machines.changed.is_empty() {
+            self.invalidate();
+        }
+    }
+
+    /// A machine starts a new binding.
+    pub(crate) fn restart_machine(&mut self, id: &MachineId) {
+        self.machines.forget(id);
+        // At once, because no roll-up may describe the new binding with the entry of the old one.
+        self.report.set(id, None, None);
+        self.invalidate();
+    }
+
+    pub(crate) fn update(&mut self, now: UnixNanos, update: PlacementUpdate) {
+        self.supply.update(now, update);
+        self.dirty = true;
+    }
+
+    /// The shard proposes to reclaim these machines. The next plan answers with [`Command::Answer`].
+    pub(crate) fn propose(&mut self, instruction: String, machines: Vec<MachineId>) {
+        self.removal.proposals.push((instruction, machines));
+        self.dirty = true;
+    }
+
+    /// Takes the state of each proposed node's drain; `None` when the core has ended it.
+    pub(crate) fn sync_drains(&mut self, state: impl Fn(&str) -> Option<DrainState>) {
+        if self.removal.sync_drains(state, &mut self.machines) {
+            self.invalidate();
+        }
+    }
+
+    /// Proposals and verdicts end with their session. Gives the machines whose nodes were not yet reported drained.
+    pub(crate) fn disconnected(&mut self) -> Vec<MachineId> {
+        self.supply.disconnected();
+        self.invalidate();
+        self.removal.disconnected(&mut self.machines, &mut self.report)
+    }
+
+    /// Whether a node has pods that have to go before it can.
+    pub(crate) fn has_pods(&self, node: &str) -> bool {
+        self.cluster.nodes.get(node).is_some_and(|node| self.cluster.workload_pods(node).next().is_some())
+    }
+
+    pub(crate) fn has_planned(&self) -> bool {
+        self.last_plan.is_some()
+    }
+
+    /// When the next plan may run.
+    pub(crate) fn earliest_plan(&self) -> UnixNanos {
+        let pods = u32::try_from(self.cluster.pending.len()).unwrap_or(u32::MAX);
+        self.last_plan
+            .map_or(UnixNanos(i64::MIN), |last| last.after(MIN_GAP.max(GAP_PER_POD.saturating_mul(pods))))
+    }
+
+    /// When the next plan is due.
+    pub(crate) fn next_plan(&self) -> UnixNanos {
+        let Some(last) = self.last_plan else { return UnixNanos(i64::MIN) };
+        let timers = [self.pending.next_wake(last), self.removal.next_wake(last), self.dirty.then_some(last)];
+        timers.into_iter().flatten().fold(self.next_tick, Ord::min).max(self.earliest_plan())
+    }
+
+    pub(crate) fn drain_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.effects)
+    }
+
+    pub(crate) fn drain_commands(&mut self) -> Vec<Command> {
+        std::mem::take(&mut self.removal.commands)
+    }
+
+    pub(crate) fn stats(&self) -> &Stats {
+        &self.stats
+    }
+}
+
+/// By node.
+type ByNode<T> = BTreeMap<Arc<str>, T>;
+
+/// Stores or removes a value; `true` when that changed the map.
+fn set<K: Ord, V: PartialEq>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> bool {
+    let changed = map.get(&key) != value.as_ref();
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
+    changed
+}

@@ -1,0 +1,51 @@
+//! Batches pods that become Unschedulable together, so that machines are chosen for all of them at once.
+
+use std::time::Duration;
+
+use bigfleet_types::UnixNanos;
+use hashbrown::HashMap;
+
+use super::cluster::Cluster;
+use crate::io::Uid;
+
+/// A batch closes when no pod has joined it for this long.
+const QUIET: Duration = Duration::from_secs(1);
+/// A batch closes at the latest this long after its first pod.
+const LONGEST: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Default)]
+pub(super) struct Admission {
+    /// Unschedulable pods with a CapacityRequest, and whether their batch has closed.
+    pods: HashMap<Uid, bool>,
+    /// When the first and the last pod joined the open batch.
+    batch: Option<(UnixNanos, UnixNanos)>,
+    started: bool,
+}
+
+impl Admission {
+    pub(super) fn update(&mut self, now: UnixNanos, cluster: &Cluster) {
+        self.pods.retain(|uid, _| cluster.pending.contains(uid));
+        // Pods that waited before this process started may have machines coming: they are listed at once.
+        let admitted = !std::mem::replace(&mut self.started, true);
+        for pod in cluster.pending_pods().map(|pod| &pod.pod) {
+            if pod.unschedulable && !self.pods.contains_key(&pod.uid) && cluster.requests.of(pod).is_some() {
+                self.pods.insert(pod.uid.clone(), admitted);
+                self.batch = Some((self.batch.map_or(now, |(first, _)| first), now));
+            }
+        }
+        if self.closes().is_some_and(|at| at <= now) {
+            self.batch = None;
+            self.pods.values_mut().for_each(|admitted| *admitted = true);
+        }
+    }
+
+    /// Whether a pod may be listed.
+    pub(super) fn admits(&self, pod: &str) -> bool {
+        self.pods.get(pod) == Some(&true)
+    }
+
+    /// When the open batch closes.
+    pub(super) fn closes(&self) -> Option<UnixNanos> {
+        self.batch.map(|(first, last)| first.after(LONGEST).min(last.after(QUIET)))
+    }
+}

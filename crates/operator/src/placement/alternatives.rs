@@ -1,0 +1,209 @@
+//! Translates a pod's node selector, node affinity, volumes and tolerations into conditions on machines.
+//!
+//! A row can only say "all of these hold", so a pod with several choices gets several alternatives, tried in order.
+
+use bigfleet_proto::gate::rollup::MAX_VALUES;
+use bigfleet_types::keys;
+
+use super::cluster::Cluster;
+use super::instance_types::{Facts, InstanceTypes, KUBELET_LABELS};
+use super::matching::{self, holds};
+use super::objects::{Labels, PodSpec};
+use super::supply::Supply;
+use crate::io::{NodeCondition, NodeTerm};
+
+/// Conditions on a machine that must all hold.
+pub(super) type Conditions = Vec<NodeCondition>;
+
+/// The most alternatives that are tried for one pod.
+const MAX_ALTERNATIVES: usize = 32;
+const REGION: &str = "topology.kubernetes.io/region";
+/// The values of the OS and architecture labels other than `linux` and `amd64`.
+const OTHER_SYSTEMS: [&str; 3] = ["darwin", "freebsd", "windows"];
+const OTHER_ARCHITECTURES: [&str; 7] = ["386", "arm", "arm64", "loong64", "ppc64le", "riscv64", "s390x"];
+
+/// A condition with at most as many values as a row may have.
+pub(super) fn condition<V: ToString>(
+    key: &str,
+    operator: &str,
+    values: impl IntoIterator<Item = V>,
+) -> NodeCondition {
+    let values = values.into_iter().take(MAX_VALUES).map(|value| value.to_string()).collect();
+    NodeCondition { key: key.to_owned(), operator: operator.to_owned(), values }
+}
+
+/// Whether the conditions accept a value of one label.
+pub(super) fn accept(conditions: &[NodeCondition], key: &str, value: &str) -> bool {
+    conditions.iter().filter(|one| one.key == key).all(|one| holds(one, Some(value)))
+}
+
+/// The labels whose value the conditions fix.
+pub(super) fn fixed_labels(conditions: &[NodeCondition]) -> Labels {
+    let fixed = conditions.iter().filter(|one| one.operator == "In" && one.values.len() == 1);
+    fixed.map(|one| (one.key.clone(), one.values[0].clone())).collect()
+}
+
+/// The label keys whose values in the fleet must be known before a pod can be listed.
+pub(super) fn needed_keys(spec: &PodSpec) -> impl Iterator<Item = &String> {
+    let conditions = spec.node_terms.iter().flatten().flat_map(|term| &term.labels);
+    let numeric = conditions.filter(|one| is_numeric(one)).map(|one| &one.key);
+    let spread = spec.spread.iter().map(|spread| &spread.topology_key);
+    let anti_affinity = spec.anti_affinity.iter().map(|term| &term.topology_key);
+    numeric.chain(spread).chain(anti_affinity).filter(|key| *key != keys::HOSTNAME)
+}
+
+fn is_numeric(condition: &NodeCondition) -> bool {
+    matches!(condition.operator.as_str(), "Gt" | "Lt")
+}
+
+/// What the translation reads.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Translator<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) types: &'a InstanceTypes,
+    pub(super) supply: &'a Supply,
+}
+
+impl Translator<'_> {
+    /// The alternatives of a pod, at least one. `volumes` are the node terms of its claims.
+    ///
+    /// # Errors
+    /// Why no new machine can meet its constraints, and what to do, for the pod's owner.
+    pub(super) fn alternatives(
+        &self,
+        spec: &PodSpec,
+        volumes: &[&[NodeTerm]],
+    ) -> Result<Vec<Conditions>, String> {
+        let selector = spec.node_selector.iter().map(|(key, value)| condition(key, "In", [value]));
+        let mut written: Vec<Conditions> = vec![selector.collect()];
+        for terms in spec.node_terms.as_deref().into_iter().chain(volumes.iter().copied()) {
+            let pins = |term: &NodeTerm| term.fields.iter().any(|field| field.operator == "In");
+            let usable = terms.iter().filter(|term| !pins(term) && term.labels.len() + term.fields.len() > 0);
+            let both =
+                usable.flat_map(|term| written.iter().map(|known| [&known[..], &term.labels].concat()));
+            written = both.take(MAX_ALTERNATIVES).collect();
+        }
+        let mut problem =
+            "its node affinity or volume names specific nodes, or none; make room there or relax it"
+                .to_owned();
+        let mut alternatives = Vec::new();
+        for conditions in &written {
+            for translated in
+                [Some(self.by_provider_labels(conditions, spec)), self.by_node_labels(conditions, spec)]
+            {
+                match translated {
+                    Some(Ok(conditions)) if !alternatives.contains(&conditions) => {
+                        alternatives.push(conditions)
+                    }
+                    Some(Err(why)) => problem = why,
+                    _ => {}
+                }
+            }
+        }
+        if alternatives.is_empty() { Err(problem) } else { Ok(alternatives) }
+    }
+
+    /// The conditions for machines whose provider declares the labels.
+    fn by_provider_labels(&self, written: &[NodeCondition], spec: &PodSpec) -> Result<Conditions, String> {
+        let mut conditions = Vec::new();
+        for one in written {
+            self.translate(one, &mut conditions)?;
+        }
+        let contradicts = |facts: &Facts| {
+            written
+                .iter()
+                .any(|one| facts.node_labels.get(&one.key).is_some_and(|value| !holds(one, Some(value))))
+        };
+        let rejecting =
+            self.types_where(|facts| contradicts(facts) || !matching::tolerates(spec, &facts.taints));
+        if !rejecting.is_empty() {
+            conditions.push(condition(keys::INSTANCE_TYPE, "NotIn", rejecting));
+        }
+        Ok(conditions)
+    }
+
+    /// The conditions for machines that get some of the labels only as nodes; `None` when no node has shown any.
+    fn by_node_labels(
+        &self,
+        written: &[NodeCondition],
+        spec: &PodSpec,
+    ) -> Option<Result<Conditions, String>> {
+        let has = |facts: &Facts, one: &NodeCondition| {
+            holds(one, facts.node_labels.get(&one.key).map(String::as_str))
+        };
+        // A cluster's nodes share their region, so any node answers for it.
+        let is_our_region = |one: &NodeCondition| {
+            one.key == REGION && self.cluster.all_nodes().any(|(node, _)| holds(one, node.label(REGION)))
+        };
+        let (learned, rest): (Conditions, Conditions) = written.iter().cloned().partition(|one| {
+            let needs_label =
+                !holds(one, None) && !usual_value(&one.key).is_some_and(|usual| holds(one, Some(usual)));
+            needs_label && (is_our_region(one) || self.types.types.values().any(|facts| has(facts, one)))
+        });
+        if learned.is_empty() {
+            return None;
+        }
+        let having = self.types_where(|facts| learned.iter().all(|one| has(facts, one)));
+        // A label that every known type has probably comes from the bootstrap template, so untried types may have it too.
+        let everywhere = having.len() == self.types.types.len();
+        Some(self.by_provider_labels(&rest, spec).map(|mut conditions| {
+            if !everywhere {
+                conditions.push(condition(keys::INSTANCE_TYPE, "In", having));
+            }
+            conditions
+        }))
+    }
+
+    fn types_where(&self, test: impl Fn(&Facts) -> bool) -> Vec<&String> {
+        self.types.types.iter().filter(|(_, facts)| test(facts)).map(|(name, _)| name).collect()
+    }
+
+    fn translate(&self, one: &NodeCondition, out: &mut Conditions) -> Result<(), String> {
+        if let Some(usual) = usual_value(&one.key) {
+            let key = one.key.trim_start_matches("beta.");
+            let others = if usual == "linux" { &OTHER_SYSTEMS[..] } else { &OTHER_ARCHITECTURES[..] };
+            // A machine that does not declare the label is taken to have the usual value.
+            let with_usual = holds(one, Some(usual));
+            let values: Vec<_> =
+                others.iter().filter(|value| holds(one, Some(value)) != with_usual).collect();
+            match (with_usual, values.is_empty()) {
+                (true, true) => {}
+                (true, false) => out.push(condition(key, "NotIn", values)),
+                (false, false) => out.push(condition(key, "In", values)),
+                (false, true) => out.push(one.clone()),
+            }
+        } else if one.key == keys::HOSTNAME || one.key == keys::MACHINE_ID {
+            let exists =
+                |name: &String| self.cluster.all_nodes().any(|(node, _)| node.label(&one.key) == Some(name));
+            match one.operator.as_str() {
+                "In" if one.values.iter().all(exists) => {
+                    return Err(format!(
+                        "it or its volume is tied to the node {}; make room there or relax the constraint",
+                        one.values.join(", ")
+                    ));
+                }
+                "NotIn" | "Exists" => {}
+                _ => out.push(one.clone()),
+            }
+        } else if is_numeric(one) {
+            let known = self.supply.values(&one.key).unwrap_or_default().iter();
+            let values: Vec<_> = known.filter(|value| holds(one, Some(value))).collect();
+            if values.is_empty() {
+                return Err(format!(
+                    "no machine in the fleet has the label {} {} {}; relax the node affinity or add such machines",
+                    one.key,
+                    one.operator,
+                    one.values.join(", ")
+                ));
+            }
+            out.push(condition(&one.key, "In", values));
+        } else {
+            out.push(one.clone());
+        }
+        Ok(())
+    }
+}
+
+fn usual_value(key: &str) -> Option<&'static str> {
+    KUBELET_LABELS.iter().find(|(known, _)| *known == key).map(|(_, usual)| *usual)
+}

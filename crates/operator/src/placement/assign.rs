@@ -1,0 +1,117 @@
+//! Assigns pending pods, in memory, to the room that existing nodes have.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::UnixNanos;
+
+use super::attempts::Attempts;
+use super::cluster::{Cluster, NodeState, PodState};
+use super::listing::UnitKey;
+use super::machines::Machines;
+use super::trial::{Search, Site, Trial};
+
+/// A pod that no scheduler has looked at for this long keeps no node.
+const UNATTENDED_AFTER: Duration = Duration::from_secs(600);
+
+/// What a plan found for one pending pod.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// It has no room, and cannot be listed yet.
+    Waiting,
+    /// It has room on this node.
+    Assigned(Arc<str>),
+    /// It is in a unit.
+    Listed {
+        key: Arc<UnitKey>,
+        /// The number of its row in the listing.
+        row: usize,
+        /// How many pods were listed under the key before it.
+        position: u64,
+        /// Whether the fleet is known to be short of machines for it in every choice.
+        short: bool,
+    },
+    /// No machine is requested for it: the cause and the remedy.
+    Blocked(Arc<str>),
+}
+
+/// Pending pods with their outcomes, highest priority first, then largest first.
+pub(super) type Outcomes<'a> = Vec<(&'a PodState, Outcome)>;
+
+/// What decides which nodes a pod may be assigned to.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Scope<'a> {
+    pub(super) now: UnixNanos,
+    pub(super) machines: &'a Machines,
+    pub(super) attempts: &'a Attempts,
+}
+
+impl<'a> Scope<'a> {
+    /// Accepts the nodes that count for a pod. The shard counts the room of joining nodes.
+    pub(super) fn usable(self, pod: &PodState) -> impl Fn(&NodeState) -> bool + use<'a> {
+        let attempt = self.attempts.get(pod.workload()).filter(|_| pod.pod.unschedulable);
+        let rejected_at = attempt.and_then(|attempt| attempt.rejected_at);
+        move |node| node.schedulable_since > rejected_at && !self.machines.is_joining(&node.name)
+    }
+}
+
+/// Whether two pods can share one search.
+pub(super) fn are_alike(one: &PodState, other: &PodState) -> bool {
+    (one.template.id, one.pod.unschedulable, one.workload())
+        == (other.template.id, other.pod.unschedulable, other.workload())
+}
+
+/// Orders pods largest first, with replicas next to each other.
+pub(super) fn by_size(pod: &PodState) -> impl Ord + use<'_> {
+    let spec = &pod.pod.spec;
+    let size = (spec.requests.len() > 2, spec.requests.get("cpu"), spec.requests.get("memory"));
+    (Reverse(size), &spec.namespace, pod.workload(), pod.pod.unschedulable, &pod.pod.name)
+}
+
+/// Assigns every pending pod that has room; the others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
+pub(super) fn run<'a>(trial: &mut Trial<'a>, scope: Scope<'_>) -> Outcomes<'a> {
+    let cluster = trial.cluster;
+    let mut outcomes: Outcomes<'a> = cluster.pending_pods().map(|pod| (pod, Outcome::Waiting)).collect();
+    outcomes.sort_by_cached_key(|(pod, _)| (Reverse(pod.pod.spec.priority), by_size(pod)));
+    for (pod, outcome) in &mut outcomes {
+        if let Some(node) = nominated(cluster, pod, scope) {
+            trial.put(&pod.pod.spec, &pod.template.size, Site::Node(node), false);
+            *outcome = Outcome::Assigned(node.name.clone());
+        }
+    }
+    outcomes.retain(|(pod, _)| !pod.template.is_per_node());
+    for replicas in outcomes.chunk_by_mut(|a, b| are_alike(a.0, b.0)) {
+        assign_replicas(trial, scope, replicas);
+    }
+    outcomes
+}
+
+/// The node that the scheduler or the DaemonSet controller has chosen for a pod.
+fn nominated<'a>(cluster: &'a Cluster, pod: &PodState, scope: Scope<'_>) -> Option<&'a NodeState> {
+    let (node, _) = cluster.node(pod.pod.nominated.as_deref()?)?;
+    let victims_leave = || cluster.pods_on(node).any(|other| other.is_leaving(scope.now));
+    (pod.template.is_per_node() || scope.usable(pod)(node) || victims_leave()).then_some(node)
+}
+
+fn assign_replicas<'a>(trial: &mut Trial<'a>, scope: Scope<'_>, replicas: &mut [(&'a PodState, Outcome)]) {
+    let first = replicas[0].0;
+    let usable = scope.usable(first);
+    let mut search =
+        Search::new(trial, &first.template, first.template.size.clone(), false).map_err(Arc::from);
+    let mut full = false;
+    for (pod, outcome) in replicas.iter_mut().filter(|(_, outcome)| *outcome == Outcome::Waiting) {
+        match &mut search {
+            Err(why) => *outcome = Outcome::Blocked(Arc::clone(why)),
+            Ok(_) if !pod.pod.unschedulable && scope.now.since(pod.since) > UNATTENDED_AFTER => {
+                let why = "no scheduler has tried to place it; check spec.schedulerName and that the scheduler runs";
+                *outcome = Outcome::Blocked(why.into());
+            }
+            Ok(_) if full => {}
+            Ok(search) => match search.place(trial, &usable) {
+                Some(node) => *outcome = Outcome::Assigned(node.name.clone()),
+                None => full = true,
+            },
+        }
+    }
+}

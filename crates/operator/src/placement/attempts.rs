@@ -1,0 +1,129 @@
+//! Limits purchases for workloads that new nodes do not help. The scheduler knows constraints that placement does not.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_types::{MachineId, UnixNanos};
+use serde::{Deserialize, Serialize};
+
+use crate::io::Uid;
+
+/// Buying stops after this many rounds without a binding.
+const ROUNDS: u32 = 2;
+const FIRST_BACKOFF: Duration = Duration::from_secs(300);
+const MAX_BACKOFF: Duration = Duration::from_secs(3600);
+
+/// The rounds of purchases that did not help a workload. Survives restarts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Failures {
+    pub(super) rounds: u32,
+    retry_unix_nanos: i64,
+}
+
+/// One workload with pending pods.
+#[derive(Debug, Default)]
+pub(super) struct Attempt {
+    pub(super) failures: Failures,
+    /// Since when its Unschedulable pods have had room without any being bound, and when the scheduler last had a reason.
+    pub(super) waiting: Option<(UnixNanos, UnixNanos)>,
+    /// When the scheduler was found to reject that room. Only nodes that are newer count for these pods.
+    pub(super) rejected_at: Option<UnixNanos>,
+    /// The machines of the current round.
+    coming: BTreeSet<MachineId>,
+    /// Machines of rounds that have already failed.
+    counted: BTreeSet<MachineId>,
+    /// Whether a machine of the current round has joined.
+    delivered: bool,
+    last_pending: Option<UnixNanos>,
+}
+
+impl Attempt {
+    /// How many of its pods may be listed.
+    pub(super) fn allowance(&self, now: UnixNanos) -> u64 {
+        match self.failures {
+            Failures { rounds: ..ROUNDS, .. } => u64::MAX,
+            Failures { retry_unix_nanos, .. } => u64::from(now.0 >= retry_unix_nanos),
+        }
+    }
+
+    pub(super) fn expect(&mut self, machines: impl Iterator<Item = MachineId>) {
+        self.coming.extend(machines.filter(|machine| !self.counted.contains(machine)));
+    }
+
+    /// A machine has joined, or has failed to. `useless`: it holds no pod, though this workload still needs room.
+    pub(super) fn machine_settled(&mut self, now: UnixNanos, machine: &MachineId, useless: bool) {
+        self.counted.remove(machine);
+        if self.coming.remove(machine) {
+            self.delivered = true;
+            if useless {
+                self.fail_round(now);
+            }
+        }
+    }
+
+    /// The scheduler does not use the room that its pods seem to have.
+    pub(super) fn reject(&mut self, now: UnixNanos) {
+        self.waiting = None;
+        self.rejected_at = Some(now);
+        if self.delivered {
+            self.fail_round(now);
+        }
+    }
+
+    /// One of its pods was bound.
+    pub(super) fn bound(&mut self) {
+        self.failures = Failures::default();
+        self.waiting = None;
+        self.delivered = false;
+    }
+
+    fn fail_round(&mut self, now: UnixNanos) {
+        self.delivered = false;
+        self.counted.append(&mut self.coming);
+        let rounds = self.failures.rounds.saturating_add(1);
+        let backoff = FIRST_BACKOFF.saturating_mul(2u32.saturating_pow(rounds.saturating_sub(ROUNDS)));
+        self.failures = Failures { rounds, retry_unix_nanos: now.after(backoff.min(MAX_BACKOFF)).0 };
+    }
+}
+
+/// By workload.
+#[derive(Debug, Default)]
+pub(super) struct Attempts(BTreeMap<Uid, Attempt>);
+
+impl Attempts {
+    pub(super) fn get(&self, workload: &str) -> Option<&Attempt> {
+        self.0.get(workload)
+    }
+
+    pub(super) fn get_mut(&mut self, workload: &str) -> Option<&mut Attempt> {
+        self.0.get_mut(workload)
+    }
+
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (&Uid, &mut Attempt)> {
+        self.0.iter_mut()
+    }
+
+    /// Keeps the workloads that have pending pods. Failures are kept longer, because a controller may recreate its pods.
+    pub(super) fn track<'a>(&mut self, now: UnixNanos, pending: impl Iterator<Item = &'a Uid>) {
+        for workload in pending {
+            self.0.entry(workload.clone()).or_default().last_pending = Some(now);
+        }
+        self.0.retain(|_, attempt| {
+            let idle = now.since(*attempt.last_pending.get_or_insert(now));
+            idle.is_zero() || (attempt.failures.rounds > 0 && idle < MAX_BACKOFF)
+        });
+    }
+
+    /// The failures to save, of at most `limit` workloads.
+    pub(super) fn failures(&self, limit: usize) -> BTreeMap<String, Failures> {
+        let failed = self.0.iter().filter(|(_, attempt)| attempt.failures.rounds > 0).take(limit);
+        failed.map(|(workload, attempt)| (workload.to_string(), attempt.failures)).collect()
+    }
+
+    pub(super) fn restore(&mut self, saved: BTreeMap<String, Failures>) {
+        for (workload, failures) in saved {
+            self.0.entry(workload.into()).or_default().failures = failures;
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! The cluster as placement sees it. Free room per node is updated with each pod, so no event costs a pass over
+//! all pods.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{Resources, UnixNanos};
+use hashbrown::HashMap;
+
+use super::objects::{Budget, Labels, NodeStatus, Pod, PodSpec};
+use super::requests::Requests;
+use super::templates::{PODS, Template, Templates};
+use super::volumes::Storage;
+use crate::io::{Node, Uid};
+
+/// The room of a terminating pod counts as free when its grace period ends within this time: waiting is faster than
+/// a new machine.
+const ENDS_SOON: Duration = Duration::from_secs(60);
+/// A pod that is still there this long after its grace period is stuck, and occupies its room again.
+const STUCK_AFTER: Duration = Duration::from_secs(30);
+/// The resources by which nodes with room are indexed.
+pub(super) const INDEXED: [&str; 2] = ["cpu", "memory"];
+
+/// A pod and its template.
+#[derive(Debug)]
+pub(super) struct PodState {
+    pub(super) pod: Pod,
+    pub(super) template: Arc<Template>,
+    /// When this process first saw it ready to be scheduled.
+    pub(super) since: UnixNanos,
+    /// Whether its requests are part of its node's `used`.
+    occupies: bool,
+}
+
+impl PodState {
+    /// What its replicas have in common: the uid of its controller, or its own.
+    pub(super) fn workload(&self) -> &Uid {
+        self.pod.spec.owner.as_ref().map_or(&self.pod.uid, |owner| &owner.uid)
+    }
+
+    /// `namespace/name`.
+    pub(super) fn display(&self) -> String {
+        format!("{}/{}", self.pod.spec.namespace, self.pod.name)
+    }
+
+    /// Whether it is terminating and can still be expected to go.
+    pub(super) fn is_leaving(&self, now: UnixNanos) -> bool {
+        self.pod.deletion.is_some_and(|end| now < end.after(STUCK_AFTER))
+    }
+
+    fn should_occupy(&self, now: UnixNanos) -> bool {
+        !(self.is_leaving(now) && self.pod.deletion.is_some_and(|end| end <= now.after(ENDS_SOON)))
+    }
+}
+
+/// A node and its pods.
+#[derive(Debug, Default)]
+pub(super) struct NodeState {
+    pub(super) name: Arc<str>,
+    /// `None` while only pods name it.
+    pub(super) object: Option<Arc<Node>>,
+    pub(super) status: NodeStatus,
+    pub(super) pods: BTreeSet<Uid>,
+    pub(super) used: Resources,
+    pub(super) free: Resources,
+    /// Since when it has accepted pods; `None` while it does not.
+    pub(super) schedulable_since: Option<UnixNanos>,
+    /// When a pod last came or went.
+    pub(super) pods_changed: UnixNanos,
+}
+
+impl NodeState {
+    pub(super) fn label(&self, key: &str) -> Option<&str> {
+        self.object.as_ref()?.labels.get(key).map(String::as_str)
+    }
+}
+
+/// Everything that the watches have delivered.
+#[derive(Debug, Default)]
+pub(super) struct Cluster {
+    pub(super) pods: HashMap<Uid, PodState>,
+    pub(super) templates: Templates,
+    pub(super) nodes: BTreeMap<Arc<str>, NodeState>,
+    /// Schedulable nodes with a free `pods` slot, by their free amount of each of [`INDEXED`].
+    pub(super) room: [BTreeSet<(i64, Arc<str>)>; 2],
+    /// Unbound pods that are neither gated nor being deleted.
+    pub(super) pending: BTreeSet<Uid>,
+    terminating: BTreeSet<Uid>,
+    pub(super) requests: Requests,
+    pub(super) storage: Storage,
+    pub(super) daemon_sets: BTreeMap<Uid, Arc<PodSpec>>,
+    /// The requests of pod templates, by the controller's uid.
+    pub(super) controllers: BTreeMap<Uid, Resources>,
+    /// By namespace, then name.
+    pub(super) budgets: BTreeMap<String, BTreeMap<String, Budget>>,
+    pub(super) namespaces: BTreeMap<String, Labels>,
+    /// Nodes that changed since the last plan.
+    pub(super) changed_nodes: BTreeSet<Arc<str>>,
+    /// Workloads of which a pod was bound since the last plan.
+    pub(super) bound_workloads: BTreeSet<Uid>,
+    /// When the scheduler last bound a pod that it had marked Unschedulable.
+    pub(super) last_retry_bound: Option<UnixNanos>,
+}
+
+impl Cluster {
+    /// Takes a pod; `false` when nothing of interest changed.
+    pub(super) fn put_pod(&mut self, now: UnixNanos, mut pod: Pod) -> bool {
+        if self.pods.get(&pod.uid).is_some_and(|known| known.pod == pod) {
+            return false;
+        }
+        // Before the old one is released, so that the template keeps its id.
+        let template = self.templates.acquire(&pod.spec);
+        pod.spec = template.spec.clone();
+        let before = self.remove_pod(now, &pod.uid);
+        let since = before.as_ref().filter(|before| !before.pod.gated).map_or(now, |before| before.since);
+        let mut state = PodState { pod, template, since, occupies: false };
+        let uid = state.pod.uid.clone();
+        match state.pod.node.take() {
+            Some(name) => {
+                if let Some(before) = before.filter(|before| before.pod.node.is_none()) {
+                    self.bound_workloads.insert(state.workload().clone());
+                    if before.pod.unschedulable {
+                        self.last_retry_bound = Some(now);
+                    }
+                }
+                let name = self.edit_node(&name, |node| {
+                    node.pods.insert(uid.clone());
+                    node.pods_changed = now;
+                });
+                state.pod.node = Some(name);
+                if state.pod.deletion.is_some() {
+                    self.terminating.insert(uid.clone());
+                }
+                let occupies = state.should_occupy(now);
+                self.occupy(&mut state, occupies);
+            }
+            None if state.pod.gated || state.pod.deletion.is_some() => {}
+            None => {
+                self.pending.insert(uid.clone());
+            }
+        }
+        self.pods.insert(uid, state);
+        true
+    }
+
+    pub(super) fn remove_pod(&mut self, now: UnixNanos, uid: &str) -> Option<PodState> {
+        let mut state = self.pods.remove(uid)?;
+        self.pending.remove(uid);
+        self.terminating.remove(uid);
+        self.occupy(&mut state, false);
+        if let Some(name) = &state.pod.node {
+            self.edit_node(name, |node| {
+                node.pods.remove(uid);
+                node.pods_changed = now;
+            });
+        }
+        self.templates.release(&state.template);
+        Some(state)
+    }
+
+    /// Frees the room of terminating pods that end soon, and takes it back from those that are stuck.
+    pub(super) fn update_terminating(&mut self, now: UnixNanos) {
+        let differs =
+            |uid: &&Uid| self.pods.get(*uid).is_some_and(|pod| pod.occupies != pod.should_occupy(now));
+        for uid in self.terminating.iter().filter(differs).cloned().collect::<Vec<_>>() {
+            if let Some(mut state) = self.pods.remove(&uid) {
+                let occupies = !state.occupies;
+                self.occupy(&mut state, occupies);
+                self.pods.insert(uid, state);
+            }
+        }
+    }
+
+    fn occupy(&mut self, state: &mut PodState, occupies: bool) {
+        let Some(name) = state.pod.node.as_ref().filter(|_| state.occupies != occupies) else { return };
+        state.occupies = occupies;
+        let size = &state.template.size;
+        self.edit_node(name, |node| {
+            node.used = if occupies { node.used.add(size) } else { node.used.saturating_sub(size) };
+        });
+        self.templates.count(&state.template, name, state.pod.deletion.is_none(), occupies);
+    }
+
+    /// Takes a node; `false` when nothing of interest changed.
+    pub(super) fn put_node(&mut self, now: UnixNanos, object: Arc<Node>, status: NodeStatus) -> bool {
+        let known = self.nodes.get(object.name.as_str());
+        if known.is_some_and(|known| known.object.as_ref() == Some(&object) && known.status == status) {
+            return false;
+        }
+        let schedulable = object.ready && !object.unschedulable && !status.deleting;
+        self.edit_node(&object.name.clone(), |node| {
+            node.schedulable_since = schedulable.then(|| node.schedulable_since.unwrap_or(now));
+            node.object = Some(object);
+            node.status = status;
+        });
+        true
+    }
+
+    pub(super) fn remove_node(&mut self, name: &str) {
+        self.edit_node(name, |node| {
+            node.object = None;
+            node.schedulable_since = None;
+        });
+    }
+
+    /// A node has finished joining: it is new to every pod that was rejected before.
+    pub(super) fn renew_node(&mut self, now: UnixNanos, name: &str) {
+        self.edit_node(name, |node| node.schedulable_since = node.schedulable_since.and(Some(now)));
+    }
+
+    /// Changes a node and keeps the indexes current. Gives its shared name.
+    fn edit_node(&mut self, name: &str, edit: impl FnOnce(&mut NodeState)) -> Arc<str> {
+        let name = self.nodes.get(name).map_or_else(|| Arc::from(name), |node| node.name.clone());
+        let new = || NodeState { name: name.clone(), ..NodeState::default() };
+        let node = self.nodes.entry(name.clone()).or_insert_with(new);
+        for (index, resource) in self.room.iter_mut().zip(INDEXED) {
+            index.remove(&(node.free.get(resource), name.clone()));
+        }
+        edit(node);
+        node.free = node.status.allocatable.saturating_sub(&node.used);
+        if node.schedulable_since.is_some() && node.free.get(PODS) > 0 {
+            for (index, resource) in self.room.iter_mut().zip(INDEXED) {
+                index.insert((node.free.get(resource), name.clone()));
+            }
+        }
+        if node.object.is_none() && node.pods.is_empty() {
+            self.nodes.remove(&name);
+        }
+        self.changed_nodes.insert(name.clone());
+        name
+    }
+
+    /// A node whose object exists.
+    pub(super) fn node(&self, name: &str) -> Option<(&NodeState, &Arc<Node>)> {
+        let node = self.nodes.get(name)?;
+        Some((node, node.object.as_ref()?))
+    }
+
+    /// All nodes whose object exists.
+    pub(super) fn all_nodes(&self) -> impl Iterator<Item = (&NodeState, &Arc<Node>)> {
+        self.nodes.values().filter_map(|node| Some((node, node.object.as_ref()?)))
+    }
+
+    /// All pods of a node.
+    pub(super) fn pods_on<'a>(&'a self, node: &'a NodeState) -> impl Iterator<Item = &'a PodState> {
+        node.pods.iter().filter_map(|uid| self.pods.get(uid))
+    }
+
+    /// The pods that have to go before a node can: all but DaemonSet and mirror pods.
+    pub(super) fn workload_pods<'a>(&'a self, node: &'a NodeState) -> impl Iterator<Item = &'a PodState> {
+        self.pods_on(node).filter(|pod| !pod.template.is_per_node())
+    }
+
+    pub(super) fn pending_pods(&self) -> impl Iterator<Item = &PodState> {
+        self.pending.iter().filter_map(|uid| self.pods.get(uid))
+    }
+
+    /// What a pod's replacement takes: after an in-place resize, its template may request more than it does.
+    pub(super) fn replacement_size(&self, pod: &PodState) -> Resources {
+        let size = &pod.template.size;
+        self.controllers.get(pod.workload()).map_or_else(|| size.clone(), |requests| size.max(requests))
+    }
+}

@@ -1,0 +1,125 @@
+//! Supervises the scale-down of one node. Pods are evicted one workload at a time, largest first, and the next ones
+//! only after the replacements are bound, so that a wrong prediction costs one pod a short wait.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bigfleet_types::{MachineId, UnixNanos};
+
+use super::assign::{Outcome, Outcomes};
+use super::cluster::{Cluster, NodeState};
+use super::scale_down::pods_to_move;
+use crate::io::Uid;
+
+/// The time that a controller gets to create the replacement of an evicted pod.
+const SETTLE: Duration = Duration::from_secs(2);
+
+/// How far the core is with cordoning and listing the node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DrainState {
+    Cordoning,
+    Evicting,
+    /// A list made after the cordon shows no pod that has to go.
+    Empty,
+}
+
+/// What is to be done for an evacuation now.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Wait,
+    Evict(Vec<Uid>),
+    /// With the reason.
+    Cancel(String),
+}
+
+#[derive(Debug)]
+pub(super) struct Evacuation {
+    pub(super) machine: MachineId,
+    pub(super) state: DrainState,
+    /// Whether the node may be given back.
+    pub(super) finished: bool,
+    /// The workloads of which a pod may be evicted already.
+    pub(super) workloads: BTreeSet<Uid>,
+    permitted: BTreeSet<Uid>,
+    /// The pods on the node, and how many of them are not terminating, at the last progress.
+    counts: (usize, usize),
+    progress: UnixNanos,
+}
+
+impl Evacuation {
+    pub(super) fn new(now: UnixNanos, machine: MachineId) -> Self {
+        let (workloads, permitted) = Default::default();
+        Self {
+            machine,
+            state: DrainState::Cordoning,
+            finished: false,
+            workloads,
+            permitted,
+            counts: (0, 0),
+            progress: now,
+        }
+    }
+
+    /// When the wait for a controller ends.
+    pub(super) fn settles(&self) -> UnixNanos {
+        self.progress.after(SETTLE)
+    }
+
+    /// The next step, given that the node's remaining pods may be evicted and have room.
+    pub(super) fn step(
+        &mut self,
+        now: UnixNanos,
+        stall_timeout: Duration,
+        (cluster, node): (&Cluster, &NodeState),
+        outcomes: &Outcomes<'_>,
+    ) -> Step {
+        let running = || cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
+        let counts = (cluster.workload_pods(node).count(), running().count());
+        if std::mem::replace(&mut self.counts, counts) != counts {
+            self.progress = now;
+        }
+        let replacements = || outcomes.iter().filter(|(pod, _)| self.workloads.contains(pod.workload()));
+        if let Some((pod, _)) = replacements().find(|(_, outcome)| !matches!(outcome, Outcome::Assigned(_))) {
+            return Step::Cancel(format!("pod {} found no room on another node", pod.display()));
+        }
+        let unbound =
+            replacements().next().map(|(pod, _)| format!("pod {} was not scheduled", pod.display()));
+        let refused = running().find(|pod| self.permitted.contains(&pod.pod.uid));
+        let refused = refused.map(|pod| format!("the eviction of pod {} was refused", pod.display()));
+        let leaving = || cluster.workload_pods(node).filter(|pod| pod.is_leaving(now));
+        if now.since(self.progress) >= stall_timeout {
+            // A pod may take its whole grace period.
+            let idle = leaving().next().is_none().then(|| "the node could not be emptied".to_owned());
+            if let Some(reason) = unbound.clone().or(refused.clone()).or(idle) {
+                return Step::Cancel(format!("{reason} within {}s", stall_timeout.as_secs()));
+            }
+        }
+        let settling = counts != (0, 0) || !self.workloads.is_empty();
+        if unbound.is_some() || refused.is_some() || (settling && now < self.settles()) {
+            return Step::Wait;
+        }
+        // Somebody may have uncordoned it, and evicted pods would then come back.
+        if node.object.as_ref().is_none_or(|object| !object.unschedulable) {
+            return Step::Wait;
+        }
+        self.finished = self.state == DrainState::Empty && counts.0 == 0;
+        let pods = pods_to_move(cluster, node);
+        // A terminating pod in this list has no replacement yet, and smaller pods must not take its room.
+        if self.state != DrainState::Evicting || pods.iter().any(|pod| pod.pod.deletion.is_some()) {
+            return Step::Wait;
+        }
+        let Some(replicas) = pods.chunk_by(|a, b| a.template.id == b.template.id).next() else {
+            return Step::Wait;
+        };
+        // One pod goes first, to show that the scheduler accepts this workload elsewhere.
+        let is_first = self.workloads.insert(replicas[0].workload().clone());
+        let wave: Vec<Uid> = replicas
+            .iter()
+            .take(if is_first { 1 } else { usize::MAX })
+            .map(|pod| pod.pod.uid.clone())
+            .collect();
+        self.permitted.extend(wave.iter().cloned());
+        self.progress = now;
+        Step::Evict(wave)
+    }
+}

@@ -1,0 +1,199 @@
+//! What nodes of each instance type turned out to be. Providers declare neither taints, nor the labels that a kubelet
+//! adds, nor what it reserves.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_proto::gate::MAX_TEXT_BYTES;
+use bigfleet_proto::v1alpha1::TypeAllocatable;
+use bigfleet_types::{ResourceName, Resources, UnixNanos, keys};
+use serde::{Deserialize, Serialize};
+
+use super::cluster::{Cluster, INDEXED, NodeState};
+use super::matching::{self, Taint};
+use super::objects::{Labels, PodSpec};
+use super::supply::parse;
+use super::templates::with_slot;
+use crate::io::Node;
+
+/// Facts that no node confirms are forgotten after this time.
+const EXPIRY: Duration = Duration::from_secs(24 * 3600);
+/// A confirmation is recorded at most this often, because each one is a write to the cluster.
+const CONFIRM_EVERY: Duration = Duration::from_secs(3600);
+/// Taints that an agent removes once a new node is usable; a trailing `/` matches every key of that prefix.
+const STARTUP_TAINTS: [&str; 10] = [
+    "node.kubernetes.io/not-ready",
+    "node.kubernetes.io/unreachable",
+    "node.kubernetes.io/network-unavailable",
+    "node.cloudprovider.kubernetes.io/uninitialized",
+    "node.cilium.io/agent-not-ready",
+    "ebs.csi.aws.com/agent-not-ready",
+    "efs.csi.aws.com/agent-not-ready",
+    "cni.istio.io/not-ready",
+    "startup-taint.cluster-autoscaler.kubernetes.io/",
+    "ignore-taint.cluster-autoscaler.kubernetes.io/",
+];
+/// The labels that every kubelet sets, with their usual values.
+pub(super) const KUBELET_LABELS: [(&str, &str); 4] = [
+    ("kubernetes.io/os", "linux"),
+    ("beta.kubernetes.io/os", "linux"),
+    ("kubernetes.io/arch", "amd64"),
+    ("beta.kubernetes.io/arch", "amd64"),
+];
+
+/// One instance type, as its latest node showed it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Facts {
+    allocatable: BTreeMap<String, String>,
+    /// By how much that is below what the provider declares.
+    reserved: BTreeMap<String, String>,
+    /// What its static pods request.
+    static_pods: BTreeMap<String, String>,
+    declared_labels: Labels,
+    /// The labels that the node has and the provider does not declare.
+    pub(super) node_labels: Labels,
+    pub(super) taints: Vec<Taint>,
+    confirmed_unix_nanos: i64,
+}
+
+impl Facts {
+    fn sample_node(&self) -> Node {
+        let labels = self.declared_labels.iter().chain(&self.node_labels);
+        let labels = labels.map(|(key, value)| (key.clone(), value.clone())).collect();
+        Node { labels, taints: self.taints.clone(), ..Node::default() }
+    }
+}
+
+/// A healthy node and what its provider declares.
+pub(super) struct Sample<'a> {
+    pub(super) node: &'a NodeState,
+    pub(super) object: &'a Node,
+    pub(super) labels: &'a Labels,
+    pub(super) resources: &'a Resources,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct InstanceTypes {
+    pub(super) types: BTreeMap<String, Facts>,
+    /// Keys of taints that were seen to disappear from a new node.
+    startup_taints: BTreeSet<String>,
+}
+
+impl InstanceTypes {
+    /// Whether a new node with this taint is still starting.
+    pub(super) fn is_startup_taint(&self, key: &str) -> bool {
+        let is_key = |known: &&str| if known.ends_with('/') { key.starts_with(known) } else { *known == key };
+        STARTUP_TAINTS.iter().any(is_key) || self.startup_taints.contains(key)
+    }
+
+    /// Whether a taint says something about a type, and not about the state of one node.
+    pub(super) fn is_type_taint(&self, taint: &Taint) -> bool {
+        matching::is_enforced(taint)
+            && !taint.0.starts_with("node.kubernetes.io/")
+            && !self.is_startup_taint(&taint.0)
+    }
+
+    /// A taint disappeared from a new node: it excludes no type, and later nodes are waited for.
+    pub(super) fn learn_startup_taint(&mut self, key: &str) {
+        if self.startup_taints.insert(key.to_owned()) {
+            tracing::info!(
+                taint = key,
+                "a taint disappeared from a new node; it now counts as a start-up taint"
+            );
+        }
+        self.types.values_mut().for_each(|facts| facts.taints.retain(|taint| taint.0 != key));
+    }
+
+    /// Records a node that has just joined.
+    pub(super) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
+        let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
+        let mut facts = label_facts(sample, |_| true);
+        facts.taints =
+            sample.object.taints.iter().filter(|taint| self.is_type_taint(taint)).cloned().collect();
+        facts.confirmed_unix_nanos = self.types.get(name).map_or(now.0, |known| known.confirmed_unix_nanos);
+        self.types.insert(name.clone(), facts);
+        self.confirm(now, cluster, sample);
+    }
+
+    /// Updates a type from its newest node. Taints and custom labels of an older node may have been set by hand,
+    /// so none is added.
+    pub(super) fn confirm(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
+        let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
+        let standard = || label_facts(sample, |key| key.starts_with("topology.") || is_kubelet_label(key));
+        let facts = self.types.entry(name.clone()).or_insert_with(standard);
+        let allocatable = &sample.node.status.allocatable;
+        let missing = |name| (ResourceName::new(name), sample.resources.get(name) - allocatable.get(name));
+        let mirrors = cluster.pods_on(sample.node).filter(|pod| pod.pod.spec.mirror);
+        facts.allocatable = allocatable.to_strings();
+        facts.reserved = Resources::from_amounts(INDEXED.map(missing)).to_strings();
+        facts.static_pods =
+            mirrors.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size)).to_strings();
+        facts.taints.retain(|taint| sample.object.taints.contains(taint));
+        if now.since(UnixNanos(facts.confirmed_unix_nanos)) >= CONFIRM_EVERY {
+            facts.confirmed_unix_nanos = now.0;
+        }
+    }
+
+    pub(super) fn expire(&mut self, now: UnixNanos) {
+        self.types.retain(|_, facts| now.since(UnixNanos(facts.confirmed_unix_nanos)) < EXPIRY);
+    }
+
+    /// What DaemonSets request on a new node with these labels, whatever its type. DaemonSets that select a known
+    /// type are reported with that type instead.
+    pub(super) fn overhead(&self, cluster: &Cluster, labels: Labels) -> Resources {
+        let (plain, labelled) = (plain_node(Labels::new()), plain_node(labels));
+        let of_known_type =
+            |set: &PodSpec| self.types.values().any(|facts| matching::allows(set, &facts.sample_node()));
+        daemon_sets(cluster, |set| {
+            matching::allows(set, &plain) || (matching::allows(set, &labelled) && !of_known_type(set))
+        })
+    }
+
+    /// The types for the node report.
+    pub(super) fn report(&self, cluster: &Cluster) -> Vec<TypeAllocatable> {
+        let plain = plain_node(Labels::new());
+        let report = |(name, facts): (&String, &Facts)| {
+            let node = facts.sample_node();
+            let sets =
+                daemon_sets(cluster, |set| matching::allows(set, &node) && !matching::allows(set, &plain));
+            // Facts come from a ConfigMap too, and a malformed one must not get the roll-up refused.
+            Some(TypeAllocatable {
+                instance_type: name.clone(),
+                allocatable: parse(&facts.allocatable).filter(|all| !all.is_empty())?.to_strings(),
+                overhead: sets.add(&parse(&facts.static_pods)?).to_strings(),
+                reserved: parse(&facts.reserved)?.to_strings(),
+            })
+        };
+        self.types
+            .iter()
+            .filter(|(name, _)| (1..=MAX_TEXT_BYTES).contains(&name.len()))
+            .filter_map(report)
+            .collect()
+    }
+}
+
+fn is_kubelet_label(key: &str) -> bool {
+    KUBELET_LABELS.iter().any(|(known, _)| *known == key)
+}
+
+fn label_facts(sample: &Sample<'_>, wanted: impl Fn(&str) -> bool) -> Facts {
+    let per_node = |key: &str| [keys::HOSTNAME, keys::MACHINE_ID].contains(&key) || key.ends_with("/zone");
+    let mut node_labels = sample.object.labels.clone();
+    node_labels.retain(|key, _| wanted(key) && !per_node(key) && !sample.labels.contains_key(key));
+    Facts { declared_labels: sample.labels.clone(), node_labels, ..Facts::default() }
+}
+
+/// An untainted node with the kubelet's labels and these.
+fn plain_node(mut labels: Labels) -> Node {
+    for (key, value) in KUBELET_LABELS {
+        labels.entry(key.to_owned()).or_insert_with(|| value.to_owned());
+    }
+    Node { labels, ..Node::default() }
+}
+
+fn daemon_sets(cluster: &Cluster, runs: impl Fn(&PodSpec) -> bool) -> Resources {
+    let sets = cluster.daemon_sets.values().filter(|set| runs(set));
+    sets.fold(Resources::EMPTY, |sum, set| sum.add(&with_slot(&set.requests)))
+}

@@ -1,0 +1,144 @@
+//! What goes into placement and what comes out of it, in addition to [`crate::io`].
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::Resources;
+
+use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, StorageClass, Volume};
+use crate::io::{CapacityRequest, Input, Node, Uid};
+
+/// A change in the cluster. A `None` value means that the object is gone.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum Observation {
+    /// An ordinary input. It travels in the same queue so that its order among observations is kept.
+    Input(Input),
+    /// Replaces [`Input::Request`]: the request, and the uid of the pod that owns it.
+    Request(Arc<CapacityRequest>, Option<Uid>),
+    /// Replaces [`Input::Node`]. A deleted node is still [`Input::NodeGone`].
+    Node(Arc<Node>, NodeStatus),
+    /// A pod of any namespace, bound or not, appeared or changed.
+    Pod(Pod),
+    /// A pod is gone or has finished.
+    PodGone(Uid),
+    /// A DaemonSet by uid: its pod template.
+    DaemonSet(Uid, Option<Arc<PodSpec>>),
+    /// A ReplicaSet or StatefulSet by uid: the requests of its pod template.
+    Controller(Uid, Option<Resources>),
+    /// A PodDisruptionBudget by namespace and name.
+    Budget((String, String), Option<Budget>),
+    /// A PersistentVolumeClaim by namespace and name.
+    Claim((String, String), Option<Claim>),
+    /// A PersistentVolume by name.
+    Volume(String, Option<Volume>),
+    /// A StorageClass by name.
+    StorageClass(String, Option<StorageClass>),
+    /// A Namespace by name: its labels.
+    Namespace(String, Option<Labels>),
+    /// The text of the last [`Effect::SaveState`] of an earlier process. Sent before the first [`Self::Synced`].
+    SavedState(String),
+    /// Every kind above has been listed. No roll-up is sent before this or [`Self::Forbidden`].
+    Synced,
+    /// A kind cannot be read; the text names the missing right. Before the first [`Self::Synced`], the operator sends
+    /// plain roll-ups. After it, the operator sends none until the next one, because plain roll-ups could evict pods.
+    Forbidden(String),
+}
+
+impl From<Input> for Observation {
+    fn from(input: Input) -> Self {
+        Self::Input(input)
+    }
+}
+
+/// A write that needs no answer. A node patch is repeated until the node shows it; a shell retries the others.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Effect {
+    /// Record an Event on a pod.
+    PodEvent(PodEvent),
+    /// Change a node.
+    PatchNode(NodePatch),
+    /// Store this text, to be given back as [`Observation::SavedState`] after a restart. At most 512 KiB.
+    SaveState(String),
+}
+
+/// An Event on a pod.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct PodEvent {
+    /// The pod's uid.
+    pub uid: Uid,
+    /// The pod's namespace.
+    pub namespace: String,
+    /// The pod's name.
+    pub name: String,
+    /// `true` for Warning.
+    pub warning: bool,
+    /// CamelCase reason.
+    pub reason: &'static str,
+    /// For people.
+    pub message: String,
+}
+
+/// The key of the `PreferNoSchedule` taint that keeps evicted pods off nodes that are to be removed next.
+pub const CANDIDATE_TAINT: &str = "bigfleet.lucy.sh/scale-down-candidate";
+
+/// A change to one node; what it does not name stays.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct NodePatch {
+    /// The node's name.
+    pub node: String,
+    /// Its uid: another node of the same name is left alone.
+    pub uid: Uid,
+    /// Annotations to set.
+    pub annotations: BTreeMap<String, String>,
+    /// Whether to add or remove [`CANDIDATE_TAINT`].
+    pub candidate: Option<bool>,
+}
+
+/// The timers of placement; [`Config::default`] has the defaults.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Config {
+    /// How long pods may stay Unschedulable although a node seems to have room, before a machine is requested.
+    pub scheduler_timeout: Duration,
+    /// How long a Ready node may keep an unknown taint before the taint counts as permanent.
+    pub startup_taint_timeout: Duration,
+    /// How long a node may be unready, deleted or missing before its machine is reported as failed.
+    pub node_failure_timeout: Duration,
+    /// How long a scale-down may make no progress before it is cancelled.
+    pub drain_stall_timeout: Duration,
+    /// How long a node's pods must be unchanged before a cheaper machine is requested for them.
+    pub replace_after: Duration,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            scheduler_timeout: Duration::from_secs(30),
+            startup_taint_timeout: Duration::from_secs(60),
+            node_failure_timeout: Duration::from_secs(600),
+            drain_stall_timeout: Duration::from_secs(120),
+            replace_after: Duration::from_secs(60),
+        }
+    }
+}
+
+/// Gauges and counters of placement; a shell exports them.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Stats {
+    /// Gauge: whether roll-ups carry units and node reports.
+    pub active: bool,
+    /// Gauge: unbound pods with a CapacityRequest, by state: `waiting`, `assigned`, `listed`, `unserved`, `blocked`.
+    pub pending_pods: BTreeMap<&'static str, u64>,
+    /// Gauge: the cluster's machines by use, and `joining`.
+    pub nodes: BTreeMap<&'static str, u64>,
+    /// Gauge: whether so many nodes are unready that none is replaced.
+    pub mass_failure: bool,
+    /// Counter: reclaim proposals by result: `accepted`, `refused`, `cancelled`.
+    pub proposals: BTreeMap<&'static str, u64>,
+}

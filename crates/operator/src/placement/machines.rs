@@ -1,0 +1,295 @@
+//! The cluster's machines: whether each has finished joining, and whether its node is healthy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_types::{
+    EffectiveCost, MachineId, NanoDollars, PenaltyBucket, Probability, Resources, UnixNanos, is_extended,
+    keys,
+};
+use hashbrown::HashMap;
+
+use super::Config;
+use super::cluster::{Cluster, NodeState};
+use super::instance_types::{InstanceTypes, Sample};
+use super::matching::is_enforced;
+use super::objects::Labels;
+use super::supply::parse;
+use crate::io::{Node, UpcomingNode};
+
+/// How far a machine's binding to this cluster is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Binding {
+    Configuring,
+    Configured,
+    Draining,
+}
+
+/// What the operator's core knows of a bound machine.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct MachineView<'a> {
+    pub(crate) id: &'a MachineId,
+    pub(crate) binding: Binding,
+    pub(crate) node: Option<&'a str>,
+    pub(crate) object: &'a UpcomingNode,
+    /// Per hour; `None` until the shard has said it.
+    pub(crate) cost: Option<(NanoDollars, Probability)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Health {
+    /// Not reported yet: the shard still counts its room.
+    Joining,
+    Healthy,
+    /// Its node has been unready or missing since then.
+    Unready(UnixNanos),
+    /// It has had no Ready node since it was configured, then.
+    NeverJoined(UnixNanos),
+}
+
+#[derive(Debug)]
+pub(super) struct Machine {
+    pub(super) binding: Binding,
+    pub(super) node: Option<Arc<str>>,
+    pub(super) health: Health,
+    /// When this process first saw it bound.
+    pub(super) bound_at: UnixNanos,
+    configured_at: Option<UnixNanos>,
+    /// When this process saw it join.
+    joined_at: Option<UnixNanos>,
+    labels: Labels,
+    resources: Resources,
+    cost: Option<(NanoDollars, Probability)>,
+    /// The keys of the unknown taints that its node had while it was new.
+    early_taints: BTreeSet<String>,
+}
+
+impl Machine {
+    /// Per hour, for pods with this interruption penalty; `None` when it is unknown or infinite.
+    pub(super) fn effective_cost(&self, penalty: PenaltyBucket) -> Option<NanoDollars> {
+        let (price, probability) = self.cost?;
+        let cost = EffectiveCost::new(price, probability, penalty);
+        i64::try_from(cost.half_nano / 2).ok().filter(|_| !cost.infinite).map(NanoDollars::from_nano)
+    }
+
+    fn sample<'a>(&'a self, cluster: &'a Cluster) -> Option<Sample<'a>> {
+        let (node, object) = cluster.node(self.node.as_deref()?)?;
+        Some(Sample { node, object, labels: &self.labels, resources: &self.resources })
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Machines {
+    pub(super) all: BTreeMap<MachineId, Machine>,
+    by_node: HashMap<Arc<str>, MachineId>,
+    /// Those that are not healthy: time alone can change their state.
+    pub(super) unsettled: BTreeSet<MachineId>,
+    /// Those whose entry in the node report must be computed again.
+    pub(super) changed: BTreeSet<MachineId>,
+}
+
+impl Machines {
+    /// Takes all bound machines.
+    pub(super) fn sync<'a>(
+        &mut self,
+        now: UnixNanos,
+        config: &Config,
+        views: impl Iterator<Item = MachineView<'a>>,
+    ) {
+        let mut before = std::mem::take(&mut self.all);
+        for view in views {
+            let known = before.remove(view.id);
+            let is_new = known.is_none();
+            let mut machine = known.unwrap_or_else(|| first_sight(now, config, &view));
+            if is_new || (machine.binding, machine.node.as_deref()) != (view.binding, view.node) {
+                self.unlink(view.id, &machine);
+                machine.binding = view.binding;
+                machine.node = view.node.map(Arc::from);
+                self.by_node.extend(machine.node.clone().map(|node| (node, view.id.clone())));
+            }
+            if machine.labels != view.object.labels || is_new {
+                machine.labels.clone_from(&view.object.labels);
+                machine.resources = parse(&view.object.resources).unwrap_or_default();
+            }
+            if view.binding != Binding::Configuring {
+                machine.configured_at.get_or_insert(now);
+            }
+            machine.cost = view.cost.or(machine.cost);
+            self.all.insert(view.id.clone(), machine);
+        }
+        for (id, machine) in before {
+            self.unlink(&id, &machine);
+            self.unsettled.remove(&id);
+        }
+    }
+
+    /// Forgets a machine whose binding has ended, so that its next one starts as joining.
+    pub(super) fn forget(&mut self, id: &MachineId) {
+        if let Some(machine) = self.all.remove(id) {
+            self.unlink(id, &machine);
+            self.unsettled.remove(id);
+        }
+    }
+
+    fn unlink(&mut self, id: &MachineId, machine: &Machine) {
+        self.changed.insert(id.clone());
+        if let Some(node) = machine.node.as_ref().filter(|node| self.by_node.get(*node) == Some(id)) {
+            self.by_node.remove(node);
+        }
+    }
+
+    pub(super) fn of_node(&self, node: &str) -> Option<(&MachineId, &Machine)> {
+        self.all.get_key_value(self.by_node.get(node)?)
+    }
+
+    /// Marks the machine of a node as changed.
+    pub(super) fn touch(&mut self, node: &str) {
+        self.changed.extend(self.by_node.get(node).cloned());
+    }
+
+    pub(super) fn is_joining(&self, node: &str) -> bool {
+        self.of_node(node).is_some_and(|(_, machine)| machine.health == Health::Joining)
+    }
+
+    /// Whether so many nodes are unready that the cause is probably not in the machines: over 20 %, and more than two.
+    pub(super) fn is_mass_failure(&self) -> bool {
+        let unsettled = self.unsettled.iter().filter_map(|id| self.all.get(id));
+        let unready = unsettled
+            .filter(|m| matches!(m.health, Health::Unready(_)) && m.binding != Binding::Draining)
+            .count();
+        unready > 2 && unready * 5 > self.all.len()
+    }
+
+    /// Updates the health of changed and unsettled machines. Gives those that have stopped joining.
+    pub(super) fn update_health(
+        &mut self,
+        now: UnixNanos,
+        config: &Config,
+        cluster: &Cluster,
+        types: &mut InstanceTypes,
+    ) -> Vec<MachineId> {
+        self.changed.extend(self.unsettled.iter().cloned());
+        let mut settled = Vec::new();
+        for id in &self.changed {
+            let Some(machine) = self.all.get_mut(id) else { continue };
+            let node = machine.node.as_deref().and_then(|name| cluster.node(name));
+            let is_new = machine.joined_at.is_some_and(|at| now.since(at) < config.node_failure_timeout);
+            if let Some((_, object)) = node.filter(|_| is_new || machine.health == Health::Joining) {
+                learn_taints(machine, object, types);
+            }
+            let ready = node.filter(|(_, object)| object.ready);
+            let waited = machine.configured_at.filter(|at| now.since(*at) >= config.node_failure_timeout);
+            let before = machine.health;
+            machine.health = match (before, ready, waited) {
+                (Health::Joining, Some((node, object)), None) => {
+                    let starting = Starting { now, config, cluster, types, node, object };
+                    if starting.is_over(&machine.resources) { Health::Healthy } else { Health::Joining }
+                }
+                (_, Some(_), _) => Health::Healthy,
+                (Health::Joining, None, Some(since)) => Health::NeverJoined(since),
+                (Health::Healthy, None, _) => Health::Unready(
+                    node.and_then(|(node, _)| node.status.ready_changed).map_or(now, |at| at.min(now)),
+                ),
+                (unchanged, None, _) => unchanged,
+            };
+            if before == Health::Joining && machine.health != before {
+                machine.joined_at = Some(now);
+                settled.push(id.clone());
+                if let Some(sample) = machine.sample(cluster).filter(|_| ready.is_some()) {
+                    types.joined(now, cluster, &sample);
+                }
+            }
+            match machine.health {
+                Health::Healthy => self.unsettled.remove(id),
+                _ => self.unsettled.insert(id.clone()),
+            };
+        }
+        settled
+    }
+
+    /// Updates each instance type from its newest healthy node.
+    pub(super) fn confirm_types(&self, now: UnixNanos, cluster: &Cluster, types: &mut InstanceTypes) {
+        let mut newest: BTreeMap<&str, &Machine> = BTreeMap::new();
+        for machine in self.all.values().filter(|machine| machine.health == Health::Healthy) {
+            let Some(name) = machine.labels.get(keys::INSTANCE_TYPE) else { continue };
+            let known = newest.entry(name).or_insert(machine);
+            if machine.joined_at > known.joined_at {
+                *known = machine;
+            }
+        }
+        for sample in newest.values().filter_map(|machine| machine.sample(cluster)) {
+            types.confirm(now, cluster, &sample);
+        }
+        types.expire(now);
+    }
+}
+
+fn first_sight(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Machine {
+    // After a restart, a machine that was bound long ago is not joining, whatever became of its node.
+    let is_old =
+        view.object.provisioning_start.is_some_and(|at| now.since(at) >= config.node_failure_timeout);
+    Machine {
+        binding: view.binding,
+        node: None,
+        health: if is_old && view.binding != Binding::Configuring {
+            Health::Healthy
+        } else {
+            Health::Joining
+        },
+        bound_at: view.object.provisioning_start.unwrap_or(now),
+        configured_at: None,
+        joined_at: None,
+        labels: Labels::new(),
+        resources: Resources::EMPTY,
+        cost: None,
+        early_taints: BTreeSet::new(),
+    }
+}
+
+fn learn_taints(machine: &mut Machine, node: &Node, types: &mut InstanceTypes) {
+    let present = node.taints.iter().filter(|taint| types.is_type_taint(taint)).map(|taint| taint.0.clone());
+    let present: BTreeSet<String> = present.collect();
+    for key in machine.early_taints.difference(&present) {
+        types.learn_startup_taint(key);
+    }
+    // A taint that is added after joining is somebody's decision about this one node.
+    machine.early_taints =
+        if machine.health == Health::Joining { present } else { &machine.early_taints & &present };
+}
+
+/// A Ready node of a joining machine.
+struct Starting<'a> {
+    now: UnixNanos,
+    config: &'a Config,
+    cluster: &'a Cluster,
+    types: &'a InstanceTypes,
+    node: &'a NodeState,
+    object: &'a Node,
+}
+
+impl Starting<'_> {
+    /// Whether the node is as it will stay. Reporting it earlier would get another machine bought for its pods.
+    fn is_over(&self, declared: &Resources) -> bool {
+        let taints = || self.object.taints.iter().filter(|taint| is_enforced(taint));
+        if taints().any(|taint| self.types.is_startup_taint(&taint.0)) || self.awaits_device_plugin(declared)
+        {
+            return false;
+        }
+        // A reused node still has our cordon, which goes once the machine is Configured.
+        if crate::core::is_our_cordon(self.object) {
+            return false;
+        }
+        let ready_for = self.node.status.ready_changed.map(|at| self.now.since(at));
+        let in_use = self.cluster.workload_pods(self.node).next().is_some();
+        (taints().next().is_none() && !self.object.unschedulable)
+            || in_use
+            || ready_for.is_none_or(|time| time >= self.config.startup_taint_timeout)
+    }
+
+    fn awaits_device_plugin(&self, declared: &Resources) -> bool {
+        let names = declared.iter().map(|(name, _)| name.as_str());
+        let mut missing =
+            names.filter(|name| is_extended(name) && self.node.status.allocatable.get(name) == 0);
+        missing.any(|name| self.cluster.pending_pods().any(|pod| pod.pod.spec.requests.get(name) > 0))
+    }
+}

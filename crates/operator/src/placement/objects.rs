@@ -1,0 +1,190 @@
+//! The Kubernetes objects that placement reads, reduced to the fields that affect scheduling.
+//!
+//! Every struct is non-exhaustive: start from `Default::default()` and set fields.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_types::{PenaltyBucket, Resources, UnixNanos};
+
+use crate::io::{LabelSelector, NodeTerm, Toleration, Uid};
+
+/// Labels by key.
+pub type Labels = BTreeMap<String, String>;
+
+/// A pod that has not finished.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Pod {
+    /// Its uid.
+    pub uid: Uid,
+    /// Its name.
+    pub name: Arc<str>,
+    /// What it has in common with its replicas.
+    pub spec: Arc<PodSpec>,
+    /// The node that it is bound to.
+    pub node: Option<Arc<str>>,
+    /// `status.nominatedNodeName`; for an unbound DaemonSet pod, the node that it was created for.
+    pub nominated: Option<Arc<str>>,
+    /// Whether its `PodScheduled` condition is false with the reason `Unschedulable`.
+    pub unschedulable: bool,
+    /// Whether scheduling gates hold it back.
+    pub gated: bool,
+    /// `metadata.deletionTimestamp`: when its grace period ends.
+    pub deletion: Option<UnixNanos>,
+    /// Whether it runs this operator.
+    pub operator_itself: bool,
+}
+
+/// The scheduling constraints of a pod. Replicas have equal ones.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+#[non_exhaustive]
+pub struct PodSpec {
+    /// Its namespace.
+    pub namespace: String,
+    /// Its labels.
+    pub labels: Labels,
+    /// Its controller.
+    pub owner: Option<Owner>,
+    /// Whether it mirrors a static pod.
+    pub mirror: bool,
+    /// Its effective requests as the scheduler computes them, without the `pods` slot.
+    pub requests: Resources,
+    /// Its priority.
+    pub priority: i32,
+    /// From its annotation, if it has a valid one.
+    pub interruption: Option<PenaltyBucket>,
+    /// From its annotation, if it has a valid one.
+    pub reclamation: Option<PenaltyBucket>,
+    /// `Some(false)` for `karpenter.sh/do-not-disrupt: "true"` or `cluster-autoscaler.kubernetes.io/safe-to-evict:
+    /// "false"`; else `Some(true)` for `safe-to-evict: "true"`.
+    pub safe_to_evict: Option<bool>,
+    /// `spec.nodeSelector`.
+    pub node_selector: Labels,
+    /// Required node affinity, of which one term must hold; `None` without any.
+    pub node_terms: Option<Vec<NodeTerm>>,
+    /// Its tolerations.
+    pub tolerations: Vec<Toleration>,
+    /// The host ports of its containers and sidecars.
+    pub host_ports: Vec<HostPort>,
+    /// Required pod affinity.
+    pub affinity: Vec<PodTerm>,
+    /// Required pod anti-affinity.
+    pub anti_affinity: Vec<PodTerm>,
+    /// Topology spread constraints with `DoNotSchedule`.
+    pub spread: Vec<Spread>,
+    /// The names of its PersistentVolumeClaims, including those of generic ephemeral volumes.
+    pub claims: Vec<String>,
+    /// Whether it has a DRA resource claim.
+    pub resource_claims: bool,
+}
+
+/// The controller of a pod.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+#[non_exhaustive]
+pub struct Owner {
+    /// Its uid.
+    pub uid: Uid,
+    /// Its kind, such as `ReplicaSet`, `Job` or `DaemonSet`.
+    pub kind: String,
+}
+
+/// A port that a pod opens on its node.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+#[non_exhaustive]
+pub struct HostPort {
+    /// The port number.
+    pub port: i32,
+    /// `TCP`, `UDP` or `SCTP`.
+    pub protocol: String,
+    /// The address; empty for all addresses.
+    pub ip: String,
+}
+
+/// A required pod affinity or anti-affinity term.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+#[non_exhaustive]
+pub struct PodTerm {
+    /// The node label that defines the domains.
+    pub topology_key: String,
+    /// Which pods it is about; `None` matches no pod.
+    pub selector: Option<LabelSelector>,
+    /// Their namespaces. Holds the pod's own namespace when the term has neither names nor a selector.
+    pub namespaces: Vec<String>,
+    /// Further namespaces, by label.
+    pub namespace_selector: Option<LabelSelector>,
+}
+
+/// An enforced topology spread constraint.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+#[non_exhaustive]
+pub struct Spread {
+    /// The node label that defines the domains.
+    pub topology_key: String,
+    /// The largest allowed difference between a domain and the least populated one.
+    pub max_skew: u32,
+    /// Which pods count, with `matchLabelKeys` merged in; `None` matches no pod.
+    pub selector: Option<LabelSelector>,
+    /// With fewer domains than this, the minimum is zero. 0 when unset.
+    pub min_domains: u32,
+    /// `nodeAffinityPolicy: Ignore`.
+    pub ignore_node_affinity: bool,
+    /// `nodeTaintsPolicy: Honor`.
+    pub honor_taints: bool,
+}
+
+/// What [`crate::io::Node`] lacks.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct NodeStatus {
+    /// All of `status.allocatable`.
+    pub allocatable: Resources,
+    /// `metadata.creationTimestamp`.
+    pub created: UnixNanos,
+    /// When its Ready condition last changed; `None` without that condition.
+    pub ready_changed: Option<UnixNanos>,
+    /// Whether the Node object is being deleted.
+    pub deleting: bool,
+}
+
+/// A PodDisruptionBudget.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Budget {
+    /// Which pods of its namespace it covers; `None` covers none.
+    pub selector: Option<LabelSelector>,
+    /// `status.disruptionsAllowed`; 0 while the status is of an older generation.
+    pub disruptions_allowed: u32,
+}
+
+/// A PersistentVolumeClaim.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Claim {
+    /// `spec.volumeName`, once set.
+    pub volume: Option<String>,
+    /// `spec.storageClassName`, unless unset or empty.
+    pub storage_class: Option<String>,
+    /// Whether it is being deleted.
+    pub deleting: bool,
+}
+
+/// A PersistentVolume.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Volume {
+    /// Its required node affinity, or its zone label as a term; `None` when every node can mount it.
+    pub node_terms: Option<Vec<NodeTerm>>,
+}
+
+/// A StorageClass.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct StorageClass {
+    /// `volumeBindingMode: WaitForFirstConsumer`.
+    pub waits_for_consumer: bool,
+    /// False for `kubernetes.io/no-provisioner`.
+    pub provisions: bool,
+    /// `allowedTopologies` as terms of `In` conditions; `None` without any.
+    pub node_terms: Option<Vec<NodeTerm>>,
+}

@@ -1,0 +1,235 @@
+//! The scale-up half of a plan: from pending pods to assignments, units and Events.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{MachineId, Resources, UnixNanos};
+use hashbrown::HashSet;
+
+use super::admission::Admission;
+use super::alternatives::Translator;
+use super::assign::{self, Outcome, Outcomes, Scope};
+use super::attempts::Attempts;
+use super::cluster::Cluster;
+use super::listing::Listing;
+use super::machines::Machines;
+use super::notices::{self, Notices};
+use super::report::Importance;
+use super::scale_up::{self, Inputs, Listed};
+use super::supply::Supply;
+use super::trial::Trial;
+use super::{ByNode, Config};
+use crate::io::Uid;
+
+/// A busy scheduler or terminating pods extend the scheduler timeout to at most this many times its length.
+const MAX_EXTENSION: u32 = 10;
+/// During a mass failure, at most this fraction of the machines is on order at once, as with reclaims.
+const MASS_FAILURE_DIVISOR: usize = 20;
+
+/// A pending pod with a CapacityRequest, as a roll-up shows it.
+#[derive(Debug)]
+pub(super) struct Request {
+    pub(super) uid: Uid,
+    /// The number of its row in the listing, if it is listed.
+    pub(super) row: Option<usize>,
+    /// Why no machine is requested for it.
+    pub(super) blocked: Option<Arc<str>>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Pending {
+    pub(super) attempts: Attempts,
+    admission: Admission,
+    pub(super) notices: Notices,
+    // The results of the last plan:
+    pub(super) listing: Listing,
+    pub(super) requests: Vec<Request>,
+    pub(super) assigned: ByNode<Importance>,
+}
+
+impl Pending {
+    pub(super) fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
+        let events = self.notices.behind.then(|| now.after(Duration::from_secs(1)));
+        self.admission.closes().into_iter().chain(events).min()
+    }
+
+    /// Assigns and lists the pending pods. `settled` are the machines that have just stopped joining.
+    pub(super) fn plan<'a>(
+        &mut self,
+        now: UnixNanos,
+        trial: &mut Trial<'a>,
+        (translator, machines): (Translator<'a>, &Machines),
+        settled: &[MachineId],
+        moving: BTreeSet<&Uid>,
+    ) -> (Outcomes<'a>, Listed) {
+        let cluster = trial.cluster;
+        self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
+        self.admission.update(now, cluster);
+        let mut outcomes = assign::run(trial, Scope { now, machines, attempts: &self.attempts });
+        self.judge_machines(now, trial, machines, settled, &outcomes);
+        let inputs = Inputs {
+            translator,
+            scope: Scope { now, machines, attempts: &self.attempts },
+            admission: &self.admission,
+            moving,
+            budget: machines.is_mass_failure().then(|| mass_failure_budget(cluster, machines)),
+        };
+        let listed = scale_up::run(trial, inputs, &mut outcomes);
+        self.expect_machines(translator.supply, &outcomes);
+        (outcomes, listed)
+    }
+
+    /// Tells each workload whether the machines that came for it were of any use.
+    fn judge_machines(
+        &mut self,
+        now: UnixNanos,
+        trial: &Trial<'_>,
+        machines: &Machines,
+        settled: &[MachineId],
+        outcomes: &Outcomes<'_>,
+    ) {
+        if settled.is_empty() {
+            return;
+        }
+        let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting);
+        let without_room: HashSet<&Uid> = waiting.map(|(pod, _)| pod.workload()).collect();
+        let assigned: HashSet<&str> = assigned_nodes(outcomes).map(|node| &**node).collect();
+        for id in settled {
+            let node =
+                machines.all.get(id).and_then(|machine| trial.cluster.nodes.get(machine.node.as_ref()?));
+            let used = node.is_some_and(|node| {
+                assigned.contains(&*node.name) || trial.cluster.workload_pods(node).next().is_some()
+            });
+            for (workload, attempt) in self.attempts.iter_mut() {
+                attempt.machine_settled(now, id, !used && without_room.contains(workload));
+            }
+        }
+    }
+
+    fn expect_machines(&mut self, supply: &Supply, outcomes: &Outcomes<'_>) {
+        let mut seen = HashSet::new();
+        for (pod, outcome) in outcomes {
+            if let Outcome::Listed { key, .. } = outcome
+                && seen.insert((pod.workload(), key))
+                && let (Some(verdict), Some(attempt)) =
+                    (supply.verdict(key), self.attempts.get_mut(pod.workload()))
+            {
+                attempt.expect(
+                    verdict.machines.iter().filter_map(|coming| MachineId::parse(&coming.machine_id).ok()),
+                );
+            }
+        }
+    }
+
+    /// Finds the workloads whose Unschedulable pods have had room for too long; `true` when there is one.
+    pub(super) fn detect_rejections(
+        &mut self,
+        now: UnixNanos,
+        config: &Config,
+        cluster: &Cluster,
+        outcomes: &Outcomes<'_>,
+        moving: &BTreeSet<&Uid>,
+    ) -> bool {
+        let mut leaving: BTreeMap<&str, bool> = BTreeMap::new();
+        // By workload: whether it waits for terminating pods.
+        let (mut with_room, mut expecting) = (BTreeMap::new(), HashSet::new());
+        for (pod, outcome) in outcomes {
+            match outcome {
+                Outcome::Assigned(name) if pod.pod.unschedulable => {
+                    let pods = || cluster.nodes.get(name).into_iter().flat_map(|node| cluster.pods_on(node));
+                    let leaves =
+                        leaving.entry(name).or_insert_with(|| pods().any(|other| other.is_leaving(now)));
+                    *with_room.entry(pod.workload()).or_insert(false) |= *leaves;
+                }
+                // Its assigned pods may depend on the machines that are coming, as under a spread.
+                Outcome::Listed { short: false, .. } => drop(expecting.insert(pod.workload())),
+                _ => {}
+            }
+        }
+        let mut any = false;
+        for (workload, attempt) in self.attempts.iter_mut() {
+            let waits = with_room
+                .get(workload)
+                .filter(|_| !expecting.contains(workload) && !moving.contains(workload));
+            let Some(for_terminating) = waits else {
+                attempt.waiting = None;
+                continue;
+            };
+            let (since, excused) = attempt.waiting.get_or_insert((now, now));
+            *excused = if *for_terminating {
+                now
+            } else {
+                cluster.last_retry_bound.map_or(*excused, |at| at.max(*excused))
+            };
+            let timeout = config.scheduler_timeout;
+            if now.since(*excused) >= timeout || now.since(*since) >= timeout.saturating_mul(MAX_EXTENSION) {
+                tracing::info!(%workload, "the scheduler does not use the room that these pods seem to have");
+                attempt.reject(now);
+                any = true;
+            }
+        }
+        any
+    }
+
+    /// Keeps what a roll-up needs of the outcomes; gives the nodes whose assigned pods changed.
+    pub(super) fn record(
+        &mut self,
+        now: UnixNanos,
+        cluster: &Cluster,
+        outcomes: &Outcomes<'_>,
+    ) -> Vec<Arc<str>> {
+        let mut assigned = ByNode::new();
+        self.requests.clear();
+        for (pod, outcome) in outcomes {
+            let (mut row, mut blocked) = (None, None);
+            match outcome {
+                Outcome::Assigned(node) => {
+                    let highest = assigned.entry(node.clone()).or_insert(Importance::NONE);
+                    *highest = highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod));
+                }
+                Outcome::Listed { row: number, .. } => row = Some(*number),
+                Outcome::Blocked(why) => blocked = notices::is_lasting(now, pod).then(|| why.clone()),
+                Outcome::Waiting => {}
+            }
+            self.requests.extend(cluster.requests.of(&pod.pod).map(|uid| Request {
+                uid: uid.clone(),
+                row,
+                blocked,
+            }));
+        }
+        let before = std::mem::replace(&mut self.assigned, assigned);
+        let names = before.keys().chain(self.assigned.keys());
+        names.filter(|name| before.get(*name) != self.assigned.get(*name)).cloned().collect()
+    }
+}
+
+fn assigned_nodes<'a>(outcomes: &'a Outcomes<'_>) -> impl Iterator<Item = &'a Arc<str>> {
+    outcomes
+        .iter()
+        .filter_map(|(_, outcome)| if let Outcome::Assigned(node) = outcome { Some(node) } else { None })
+}
+
+/// The room of 5 % of the machines, or of one.
+fn mass_failure_budget(cluster: &Cluster, machines: &Machines) -> Resources {
+    let nodes = machines.all.values().filter_map(|machine| cluster.nodes.get(machine.node.as_ref()?));
+    let largest = nodes.fold(Resources::EMPTY, |largest, node| largest.max(&node.status.allocatable));
+    largest.scale(i64::try_from(machines.all.len() / MASS_FAILURE_DIVISOR).unwrap_or(i64::MAX).max(1))
+}
+
+/// How many pending pods with a CapacityRequest are in each state.
+pub(super) fn counts(cluster: &Cluster, outcomes: &Outcomes<'_>) -> BTreeMap<&'static str, u64> {
+    let mut counts =
+        BTreeMap::from(["waiting", "assigned", "listed", "unserved", "blocked"].map(|state| (state, 0)));
+    for (_, outcome) in outcomes.iter().filter(|(pod, _)| cluster.requests.of(&pod.pod).is_some()) {
+        let state = match outcome {
+            Outcome::Waiting => "waiting",
+            Outcome::Assigned(_) => "assigned",
+            Outcome::Listed { short: false, .. } => "listed",
+            Outcome::Listed { short: true, .. } => "unserved",
+            Outcome::Blocked(_) => "blocked",
+        };
+        *counts.entry(state).or_default() += 1;
+    }
+    counts
+}

@@ -1,0 +1,162 @@
+//! Asks for one machine that holds a node's pods at half its effective cost or less, one node at a time. Once that
+//! machine has joined, the ordinary scale-down moves the pods.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{Group, MachineId, NanoDollars, Resources, UnixNanos, keys};
+
+use super::alternatives::{Conditions, Translator, condition};
+use super::choices::{exclusion_conditions, profile};
+use super::cluster::{NodeState, PodState};
+use super::listing::{Row, UnitKey};
+use super::matching::{holds, selects};
+use super::scale_down::{View, pods_to_move};
+use super::supply::Supply;
+use super::trial::{Search, Trial};
+
+/// The group of the replacement row.
+const GROUP: &str = "replacement";
+/// How long the answer "no such machine" is believed.
+const UNAVAILABLE_FOR: Duration = Duration::from_secs(600);
+const MAX_REMEMBERED: usize = 1024;
+/// A request without a machine is withdrawn after this time.
+const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+
+/// A request for the replacement of one node.
+#[derive(Debug, Clone)]
+pub(super) struct Request {
+    pub(super) node: Arc<str>,
+    pub(super) row: Row,
+    /// All pods of the node as one unit, so that they get one machine.
+    pub(super) key: Arc<UnitKey>,
+    /// The machine that the shard has chosen.
+    pub(super) machine: Option<MachineId>,
+    answered: UnixNanos,
+}
+
+impl Request {
+    /// Whether the lack of a machine for this request implies the same for `other`.
+    fn is_easier_than(&self, other: &Self) -> bool {
+        self.key.fingerprint == other.key.fingerprint
+            && other.key.resources.covers(&self.key.resources)
+            && other.row.max_effective_cost <= self.row.max_effective_cost
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Replacement {
+    pub(super) current: Option<Request>,
+    /// Requests that got no machine, oldest first.
+    unavailable: VecDeque<Request>,
+}
+
+impl Replacement {
+    /// Reads the verdict on the current request; `true` when the request ended without a machine.
+    pub(super) fn read_verdict(&mut self, now: UnixNanos, supply: &Supply) -> bool {
+        let Some(request) = &mut self.current else { return false };
+        let verdict = supply.verdict(&request.key);
+        if let Some(coming) = verdict.and_then(|verdict| verdict.machines.first()) {
+            request.machine = MachineId::parse(&coming.machine_id).ok();
+            request.answered = now;
+        }
+        let ended = verdict.is_some_and(|verdict| verdict.unserved > 0)
+            || now.since(request.answered) >= ANSWER_WITHIN;
+        if ended {
+            request.answered = now;
+            self.unavailable.extend(self.current.take());
+        }
+        ended
+    }
+
+    /// Requests a replacement for the first of these nodes that may have one.
+    pub(super) fn start<'a>(
+        &mut self,
+        trial: &mut Trial<'a>,
+        view: View<'a>,
+        translator: Translator<'a>,
+        nodes: impl Iterator<Item = &'a NodeState>,
+    ) {
+        let excess = self.unavailable.len().saturating_sub(MAX_REMEMBERED);
+        self.unavailable.drain(..excess);
+        self.unavailable.retain(|request| view.now.since(request.answered) < UNAVAILABLE_FOR);
+        let mut requests = nodes.filter_map(|node| {
+            trial.vacated.insert(&node.name);
+            let request = request(trial, view, translator, node);
+            trial.vacated.remove(&*node.name);
+            request
+        });
+        self.current =
+            requests.find(|request| !self.unavailable.iter().any(|known| known.is_easier_than(request)));
+    }
+}
+
+/// `None` when the node is free of charge, or when its pods could not follow to any new machine.
+fn request<'a>(
+    trial: &Trial<'a>,
+    view: View<'a>,
+    translator: Translator<'a>,
+    node: &'a NodeState,
+) -> Option<Request> {
+    let penalties = view.penalties(node);
+    let cost = view.cost(&node.name, penalties.interruption).filter(|cost| cost.nano() > 0)?;
+    let pods = pods_to_move(view.cluster, node);
+    let mut conditions = Conditions::new();
+    for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {
+        for condition in pod_conditions(trial, translator, node, replicas[0], &pods)? {
+            if !conditions.contains(&condition) {
+                conditions.push(condition);
+            }
+        }
+    }
+    let size = pods.iter().fold(Resources::EMPTY, |sum, pod| sum.add(&view.cluster.replacement_size(pod)));
+    let priority = pods.iter().map(|pod| pod.pod.spec.priority).max()?;
+    let row = Row {
+        overhead: translator.types.overhead(view.cluster, super::alternatives::fixed_labels(&conditions)),
+        profile: profile(conditions, None, priority, penalties).ok()?,
+        group: Group::new(GROUP),
+        max_effective_cost: Some(NanoDollars::from_nano(cost.nano() / 2)),
+    };
+    let key = Arc::new(row.unit(&size, 0));
+    Some(Request { node: node.name.clone(), row, key, machine: None, answered: view.now })
+}
+
+/// What one pod requires of the new machine. It stays in its domains, so that affinity and spread still hold.
+fn pod_conditions<'a>(
+    trial: &Trial<'a>,
+    translator: Translator<'a>,
+    node: &NodeState,
+    pod: &'a PodState,
+    neighbours: &[&PodState],
+) -> Option<Conditions> {
+    let spec = &pod.pod.spec;
+    let search = Search::new(trial, &pod.template, Resources::EMPTY, true).ok()?;
+    // The emptied node remains a domain without pods, which caps every other node at the skew.
+    let overflows = spec.spread.iter().filter(|spread| spread.topology_key == keys::HOSTNAME).any(|spread| {
+        let counted =
+            neighbours.iter().filter(|other| selects(spread.selector.as_ref(), &other.pod.spec.labels));
+        counted.count() > spread.max_skew as usize
+    });
+    let mut required = search.topology.required.iter();
+    if overflows
+        || required.any(|(key, domains)| {
+            *key == keys::HOSTNAME || !node.label(key).is_some_and(|d| domains.contains(d))
+        })
+    {
+        return None;
+    }
+    let mut alternatives = translator.alternatives(spec, search.volumes()).ok()?;
+    // The alternative that the present machine meets is known to exist in the fleet.
+    let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
+    let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));
+    conditions.extend(exclusion_conditions(&search.topology));
+    let terms = spec.affinity.iter().chain(&spec.anti_affinity).map(|term| &term.topology_key);
+    for key in terms
+        .chain(spec.spread.iter().map(|spread| &spread.topology_key))
+        .filter(|key| *key != keys::HOSTNAME)
+    {
+        conditions.extend(node.label(key).map(|domain| condition(key, "In", [domain])));
+    }
+    Some(conditions)
+}

@@ -1,0 +1,302 @@
+//! Finds the nodes whose pods fit elsewhere. Each such node reserves its destinations, so that all can go.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
+
+use super::assign::by_size;
+use super::cluster::{Cluster, NodeState, PodState};
+use super::machines::{Binding, Health, Machines};
+use super::protection;
+use super::requests::Penalties;
+use super::trial::{Search, Trial};
+
+/// The most new candidates that one scan checks.
+const CHECKS_PER_SCAN: usize = 100;
+/// The most nodes that are offered at once; each scan checks all of them again.
+const MAX_OFFERED: usize = 200;
+/// The most empty nodes that are tried as the cheaper destination of one candidate.
+const CHEAPER_TRIES: usize = 3;
+/// How long a node is kept after its scale-down failed.
+pub(super) const KEEP_AFTER_FAILURE: Duration = Duration::from_secs(3600);
+
+/// What a scan reads.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct View<'a> {
+    pub(super) now: UnixNanos,
+    pub(super) cluster: &'a Cluster,
+    pub(super) machines: &'a Machines,
+    /// Nodes to which a pending pod is assigned.
+    pub(super) assigned: &'a BTreeSet<Arc<str>>,
+    /// Machines' nodes that are reported empty.
+    pub(super) empty: &'a BTreeSet<Arc<str>>,
+}
+
+impl View<'_> {
+    /// The highest penalties of a node's pods.
+    pub(super) fn penalties(&self, node: &NodeState) -> Penalties {
+        let pods = self.cluster.workload_pods(node);
+        pods.fold(Penalties::NONE, |highest, pod| highest.max(self.cluster.requests.penalties(&pod.pod)))
+    }
+
+    /// Per hour; `None` for a node that is no machine of ours.
+    pub(super) fn cost(&self, node: &str, penalty: PenaltyBucket) -> Option<NanoDollars> {
+        self.machines.of_node(node)?.1.effective_cost(penalty)
+    }
+
+    /// Whether a node is a machine of ours that is only paid for: moving pods there would save nothing.
+    fn is_unused(&self, node: &NodeState) -> bool {
+        self.machines.of_node(&node.name).is_some()
+            && !self.assigned.contains(&node.name)
+            && self.cluster.workload_pods(node).next().is_none()
+    }
+}
+
+/// Why a node is not offered.
+#[derive(Debug)]
+pub(super) enum Kept {
+    /// Its pods may be evicted, and this one fits on no other node.
+    NoRoom(String),
+    Other(String),
+}
+
+impl Kept {
+    pub(super) fn reason(self) -> String {
+        match self {
+            Self::NoRoom(pod) => format!("pod {pod} fits on no other node"),
+            Self::Other(reason) => reason,
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct ScaleDown {
+    /// The movable nodes, in the order in which they reserved their destinations.
+    order: Vec<Arc<str>>,
+    pub(super) offered: BTreeSet<Arc<str>>,
+    pub(super) reserved: BTreeSet<Arc<str>>,
+    /// Why each node that was checked stays.
+    pub(super) reasons: BTreeMap<Arc<str>, String>,
+    /// Until when nodes stay after a failure, for as long as their annotation does not say so.
+    pub(super) kept_until: BTreeMap<Arc<str>, UnixNanos>,
+    /// The candidates that the current pass over all nodes has not reached.
+    queue: VecDeque<Arc<str>>,
+    /// Nodes whose entry in the report may have changed.
+    pub(super) changed: BTreeSet<Arc<str>>,
+}
+
+impl ScaleDown {
+    /// Whether the current pass over all nodes has candidates left.
+    pub(super) fn is_mid_pass(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
+    /// Starts a scan: destinations are reserved from scratch.
+    pub(super) fn begin(&mut self) {
+        self.changed.append(&mut self.reserved);
+    }
+
+    /// Checks the offered nodes again, those in `first` before the others. Nodes in `skip` are being emptied.
+    pub(super) fn recheck<'a>(
+        &mut self,
+        trial: &mut Trial<'a>,
+        view: View<'a>,
+        first: &BTreeSet<&str>,
+        skip: &BTreeSet<&str>,
+    ) {
+        let mut order = std::mem::take(&mut self.order);
+        order.sort_by_key(|name| !first.contains(&**name));
+        for name in order {
+            if skip.contains(&*name) {
+                self.offered.remove(&name);
+            } else {
+                self.consider(trial, view, &name);
+            }
+        }
+    }
+
+    /// Checks the next candidates. Gives those that stay only for lack of room.
+    pub(super) fn scan<'a>(&mut self, trial: &mut Trial<'a>, view: View<'a>) -> Vec<Arc<str>> {
+        if self.queue.is_empty() {
+            self.reasons.retain(|name, _| view.cluster.nodes.contains_key(name));
+            self.queue = candidates(view);
+        }
+        let batch: Vec<_> = self.queue.drain(..CHECKS_PER_SCAN.min(self.queue.len())).collect();
+        let mut without_room = Vec::new();
+        for name in batch {
+            let is_new = !self.offered.contains(&name) && !trial.vacated.contains(&*name);
+            if is_new && self.order.len() < MAX_OFFERED && self.consider(trial, view, &name) {
+                without_room.push(name);
+            }
+        }
+        without_room
+    }
+
+    /// Offers a node if it can go. Says whether it stays only for lack of room.
+    pub(super) fn consider<'a>(&mut self, trial: &mut Trial<'a>, view: View<'a>, name: &Arc<str>) -> bool {
+        let result = self.check(trial, view, name);
+        let no_room = matches!(result, Err(Kept::NoRoom(_)));
+        let changed = match result {
+            Ok(()) => {
+                self.order.push(name.clone());
+                self.reasons.remove(name);
+                self.offered.insert(name.clone())
+            }
+            Err(kept) => {
+                let reason = kept.reason();
+                self.offered.remove(name)
+                    | (self.reasons.insert(name.clone(), reason.clone()) != Some(reason))
+            }
+        };
+        if changed {
+            self.changed.insert(name.clone());
+        }
+        no_room
+    }
+
+    fn check<'a>(&mut self, trial: &mut Trial<'a>, view: View<'a>, name: &Arc<str>) -> Result<(), Kept> {
+        let keep = |reason: &str| Err(Kept::Other(reason.to_owned()));
+        let Some((node, object)) = view.cluster.node(name).filter(|(node, _)| is_candidate(view, node))
+        else {
+            return keep(IN_USE);
+        };
+        if self.reserved.contains(name) {
+            return keep(RESERVED);
+        }
+        let until = protection::kept_until(object).max(self.kept_until.get(name).copied());
+        if until.is_some_and(|until| view.now < until) {
+            return keep("its last scale-down failed, so it is kept for an hour");
+        }
+        let protected = protection::of_node(object).or_else(|| protection::of_pods(view.cluster, node));
+        if let Some(reason) = protected.or_else(|| protection::of_budgets(view.cluster, node)) {
+            return Err(Kept::Other(reason));
+        }
+        self.relocate(trial, view, node, false)
+    }
+
+    /// Places a node's pods on other nodes and reserves those. `any_node`: also on nodes that could go themselves.
+    ///
+    /// # Errors
+    /// A pod has no destination; the trial is unchanged then.
+    pub(super) fn relocate<'a>(
+        &mut self,
+        trial: &mut Trial<'a>,
+        view: View<'a>,
+        node: &'a NodeState,
+        any_node: bool,
+    ) -> Result<(), Kept> {
+        let stays = |other: &NodeState| {
+            self.reserved.contains(&other.name)
+                || !(self.offered.contains(&other.name) || view.is_unused(other))
+        };
+        let mut result = move_pods(trial, view, node, stays);
+        if result.is_err() {
+            for cheaper in cheaper_empty_nodes(view, node) {
+                result = result.or_else(|_| {
+                    move_pods(trial, view, node, |other| other.name == *cheaper || stays(other))
+                });
+            }
+        }
+        if any_node {
+            result = result.or_else(|_| move_pods(trial, view, node, |_| true));
+        }
+        for destination in result? {
+            self.changed.insert(destination.clone());
+            self.reserved.insert(destination);
+        }
+        Ok(())
+    }
+
+    /// Keeps a node for an hour.
+    pub(super) fn keep(&mut self, now: UnixNanos, node: &Arc<str>, reason: String) {
+        self.kept_until.insert(node.clone(), now.after(KEEP_AFTER_FAILURE));
+        self.offered.remove(node);
+        self.order.retain(|name| name != node);
+        self.reasons.insert(node.clone(), reason);
+        self.changed.insert(node.clone());
+    }
+}
+
+/// The reason of a node that has not been checked, or is no candidate.
+pub(super) const IN_USE: &str = "it has pods";
+pub(super) const RESERVED: &str = "it is the destination for the pods of another node";
+
+fn is_candidate(view: View<'_>, node: &NodeState) -> bool {
+    let machine = view.machines.of_node(&node.name);
+    machine.is_some_and(|(_, machine)| {
+        (machine.binding, machine.health) == (Binding::Configured, Health::Healthy)
+    }) && !view.assigned.contains(&node.name)
+        && view.cluster.workload_pods(node).next().is_some()
+}
+
+/// Lowest reclamation penalty first, then the most expensive, then the least used.
+fn candidates(view: View<'_>) -> VecDeque<Arc<str>> {
+    let mut nodes: Vec<&NodeState> =
+        view.cluster.nodes.values().filter(|node| is_candidate(view, node)).collect();
+    nodes.sort_by_cached_key(|node| {
+        let penalties = view.penalties(node);
+        let used = (node.used.get("cpu"), node.used.get("memory"));
+        (penalties.reclamation, Reverse(view.cost(&node.name, penalties.interruption)), used)
+    });
+    nodes.into_iter().map(|node| node.name.clone()).collect()
+}
+
+/// The empty nodes that would run a node's pods for half its effective cost or less, cheapest first.
+fn cheaper_empty_nodes<'a>(view: View<'a>, node: &NodeState) -> Vec<&'a Arc<str>> {
+    let penalty = view.penalties(node).interruption;
+    let Some(cost) = view.cost(&node.name, penalty).filter(|cost| cost.nano() > 0) else { return Vec::new() };
+    let empty = view.empty.iter().filter_map(|name| Some((view.cost(name, penalty)?, name)));
+    let mut cheaper: Vec<_> = empty.filter(|(other, _)| other.nano() <= cost.nano() / 2).collect();
+    cheaper.sort_unstable();
+    // The cheapest are usually the smallest, so those that hold all the pods come first.
+    let needed = view.cluster.workload_pods(node).map(|pod| view.cluster.replacement_size(pod));
+    let needed = needed.reduce(|sum, size| sum.add(&size)).unwrap_or_default();
+    cheaper.sort_by_key(|(_, name)| {
+        !view.cluster.nodes.get(*name).is_some_and(|other| other.free.covers(&needed))
+    });
+    cheaper.into_iter().take(CHEAPER_TRIES).map(|(_, name)| name).collect()
+}
+
+/// The pods of a node that will need room elsewhere, in the order of their eviction. A StatefulSet recreates a
+/// terminating pod only once it is gone; other controllers already have.
+pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec<&'a PodState> {
+    let pods = cluster.workload_pods(node);
+    let mut pods: Vec<_> =
+        pods.filter(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet")).collect();
+    pods.sort_by_cached_key(|pod| (pod.pod.operator_itself, by_size(pod)));
+    pods
+}
+
+/// Gives the destinations.
+fn move_pods<'a>(
+    trial: &mut Trial<'a>,
+    view: View<'a>,
+    node: &'a NodeState,
+    accepts: impl Fn(&NodeState) -> bool,
+) -> Result<BTreeSet<Arc<str>>, Kept> {
+    let (checkpoint, newly_vacated) = (trial.checkpoint(), trial.vacated.insert(&node.name));
+    let usable = |other: &NodeState| !view.machines.is_joining(&other.name) && accepts(other);
+    let mut destinations = BTreeSet::new();
+    let pods = pods_to_move(view.cluster, node);
+    let result = pods.chunk_by(|a, b| a.template.id == b.template.id).try_for_each(|replicas| {
+        let first = replicas[0];
+        let search = Search::new(trial, &first.template, view.cluster.replacement_size(first), true);
+        let mut search =
+            search.map_err(|why| Kept::Other(format!("pod {} cannot move: {why}", first.display())))?;
+        for pod in replicas {
+            let destination = search.place(trial, &usable).ok_or_else(|| Kept::NoRoom(pod.display()))?;
+            destinations.insert(destination.name.clone());
+        }
+        Ok(())
+    });
+    if result.is_err() {
+        trial.roll_back(checkpoint);
+        if newly_vacated {
+            trial.vacated.remove(&*node.name);
+        }
+    }
+    result.map(|()| destinations)
+}

@@ -1,0 +1,208 @@
+//! Lists the pods that have no room as units, each in the first of its choices that the fleet can serve.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use bigfleet_types::placement::MAX_UNITS;
+use bigfleet_types::{Resources, is_extended};
+use hashbrown::{HashMap, HashSet};
+
+use super::admission::Admission;
+use super::alternatives::{Translator, needed_keys};
+use super::assign::{Outcome, Outcomes, Scope, are_alike};
+use super::choices::{Choice, Choices, exclusion};
+use super::cluster::{INDEXED, PodState};
+use super::listing::{Listing, UnitKey};
+use super::trial::{Search, Site, Trial};
+use crate::io::Uid;
+
+/// When there are many shapes, amounts are rounded up to this many significant bits: by at most 6.25 %.
+const SIGNIFICANT_BITS: u32 = 5;
+/// The most resource names in one unit.
+const MAX_RESOURCES: usize = 32;
+
+const NOT_HELPED: &str = "the machines that were added for it did not get it scheduled, so BigFleet now tries one \
+                          machine at a time, every 5 to 60 minutes; see its FailedScheduling events, and check that new \
+                          nodes join";
+const MASS_FAILURE: &str =
+    "over 20 % of the nodes are unready, so machines are added slowly; find out why those nodes are unready";
+
+/// What listing reads.
+#[derive(Debug)]
+pub(super) struct Inputs<'a, 's> {
+    pub(super) translator: Translator<'a>,
+    pub(super) scope: Scope<'s>,
+    pub(super) admission: &'s Admission,
+    /// Workloads whose pods are being moved: they get their old node back, not a new one.
+    pub(super) moving: BTreeSet<&'s Uid>,
+    /// During a mass failure, the most that may be listed.
+    pub(super) budget: Option<Resources>,
+}
+
+/// What listing found.
+#[derive(Debug, Default)]
+pub(super) struct Listed {
+    pub(super) listing: Listing,
+    /// The label keys whose values the listed pods depend on.
+    pub(super) label_keys: BTreeSet<String>,
+    /// Units that pods passed over for another choice.
+    pub(super) avoided: HashSet<Arc<UnitKey>>,
+}
+
+struct Lister<'a, 's> {
+    inputs: Inputs<'a, 's>,
+    listed: Listed,
+    shapes: Shapes,
+    /// How many pods of each workload are listed.
+    per_workload: BTreeMap<&'a Uid, u64>,
+    budget_used: bool,
+}
+
+/// Turns the waiting pods into listed, assigned or blocked ones.
+pub(super) fn run<'a>(trial: &mut Trial<'a>, inputs: Inputs<'a, '_>, outcomes: &mut Outcomes<'a>) -> Listed {
+    let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
+    let shapes = Shapes::of(waiting);
+    let mut lister = Lister {
+        inputs,
+        listed: Listed::default(),
+        shapes,
+        per_workload: BTreeMap::new(),
+        budget_used: false,
+    };
+    let penalties = |pod: &PodState| trial.cluster.requests.penalties(&pod.pod);
+    let runs: Vec<_> =
+        outcomes.chunk_by_mut(|a, b| are_alike(a.0, b.0) && penalties(a.0) == penalties(b.0)).collect();
+    for replicas in runs {
+        lister.list_replicas(trial, replicas);
+    }
+    lister.listed
+}
+
+impl<'a> Lister<'a, '_> {
+    fn list_replicas(&mut self, trial: &mut Trial<'a>, replicas: &mut [(&'a PodState, Outcome)]) {
+        let (first, admission) = (replicas[0].0, self.inputs.admission);
+        let is_due = |(pod, outcome): &(&PodState, Outcome)| {
+            *outcome == Outcome::Waiting && admission.admits(&pod.pod.uid)
+        };
+        if !replicas.iter().any(is_due) || self.inputs.moving.contains(first.workload()) {
+            return;
+        }
+        let (spec, translator) = (&*first.pod.spec, self.inputs.translator);
+        self.listed.label_keys.extend(needed_keys(spec).cloned());
+        if needed_keys(spec).any(|key| translator.supply.values(key).is_none()) {
+            return;
+        }
+        let Ok(mut search) = Search::new(trial, &first.template, first.template.size.clone(), false) else {
+            return;
+        };
+        let penalties = trial.cluster.requests.penalties(&first.pod);
+        let mut choices = if spec.requests.len() > MAX_RESOURCES {
+            Err(format!("it requests more than {MAX_RESOURCES} kinds of resources; request fewer"))
+        } else {
+            Choices::new(
+                translator,
+                spec,
+                (&search.topology, search.volumes()),
+                penalties,
+                self.shapes.of_pod(first),
+            )
+        };
+        let (usable, exclusion) = (self.inputs.scope.usable(first), exclusion(spec));
+        for (pod, outcome) in replicas.iter_mut().filter(|replica| is_due(replica)) {
+            // A pod listed in one domain can raise the spread's minimum, and so open existing room in another.
+            if let Some(node) = (!spec.spread.is_empty()).then(|| search.place(trial, &usable)).flatten() {
+                *outcome = Outcome::Assigned(node.name.clone());
+                continue;
+            }
+            let choices =
+                choices.as_mut().map_err(|why| why.clone()).and_then(|all| all.next(&search.topology));
+            *outcome = match choices.and_then(|choices| self.list(pod, &choices, exclusion)) {
+                Ok((outcome, site)) => {
+                    site.into_iter().for_each(|site| search.put(trial, site));
+                    outcome
+                }
+                Err(why) => Outcome::Blocked(why.into()),
+            };
+        }
+    }
+
+    /// Lists one pod. Gives where it is expected to run, unless the fleet is short of machines for it.
+    fn list(
+        &mut self,
+        pod: &'a PodState,
+        choices: &[Rc<Choice>],
+        exclusion: u64,
+    ) -> Result<(Outcome, Option<Site<'a>>), String> {
+        let Scope { now, attempts, .. } = self.inputs.scope;
+        let (listing, supply) = (&mut self.listed.listing, self.inputs.translator.supply);
+        let options = || choices.iter().flat_map(|choice| choice.units.iter().map(move |key| (choice, key)));
+        let servable =
+            options().position(|(_, key)| supply.limit(key).is_none_or(|limit| listing.count(key) < limit));
+        // A pod that cannot be served stays listed under its own shape, so that it is served once the fleet has room.
+        let fallback = choices.first().map_or(0, |choice| choice.units.len() - 1);
+        let (choice, key) = options().nth(servable.unwrap_or(fallback)).ok_or_else(String::new)?;
+
+        let listed = self.per_workload.entry(pod.workload()).or_default();
+        if attempts.get(pod.workload()).is_some_and(|attempt| *listed >= attempt.allowance(now)) {
+            return Err(NOT_HELPED.to_owned());
+        }
+        if let (Some(budget), Some(_)) = (&mut self.inputs.budget, servable) {
+            // The first pod always passes, so that there is progress even if every Node was deleted.
+            if std::mem::replace(&mut self.budget_used, true)
+                && INDEXED.iter().any(|name| budget.get(name) < key.resources.get(name))
+            {
+                return Err(MASS_FAILURE.to_owned());
+            }
+            *budget = budget.saturating_sub(&key.resources);
+        }
+        *listed += 1;
+        self.listed.avoided.extend(options().take(servable.unwrap_or(0)).map(|(_, key)| key.clone()));
+        let position = listing.count(key);
+        let row = listing.add(&choice.row, key, exclusion);
+        let outcome = Outcome::Listed { key: key.clone(), row, position, short: servable.is_none() };
+        Ok((outcome, servable.map(|_| Site::Planned(choice.labels.clone()))))
+    }
+}
+
+/// Merges shapes upward where separate units would be wrong or too many.
+struct Shapes {
+    /// The largest requests among pods that limit each other per machine: only one unit can express that limit.
+    exclusive: HashMap<u64, Resources>,
+    round: bool,
+}
+
+impl Shapes {
+    fn of<'a>(pods: impl Iterator<Item = &'a PodState>) -> Self {
+        let (mut exclusive, mut distinct, mut templates) = (HashMap::new(), HashSet::new(), HashSet::new());
+        for spec in pods.filter(|pod| templates.insert(pod.template.id)).map(|pod| &pod.pod.spec) {
+            distinct.insert(&spec.requests);
+            let largest: &mut Resources = exclusive.entry(exclusion(spec)).or_default();
+            *largest = Resources::max(largest, &common(&spec.requests));
+        }
+        exclusive.remove(&0);
+        Self { exclusive, round: distinct.len() > MAX_UNITS }
+    }
+
+    /// The shapes under which a pod may be listed: the merged one, then its own.
+    fn of_pod(&self, pod: &PodState) -> Vec<Resources> {
+        let own = &pod.pod.spec.requests;
+        let merged =
+            self.exclusive.get(&exclusion(&pod.pod.spec)).map_or_else(|| own.clone(), |max| own.max(max));
+        let merged = if self.round { merged.max(&rounded(&common(&merged))) } else { merged };
+        if merged == *own { vec![merged] } else { vec![merged, own.clone()] }
+    }
+}
+
+/// The requests without devices, which must never be asked for on behalf of another pod.
+fn common(requests: &Resources) -> Resources {
+    let common = requests.iter().filter(|(name, _)| !is_extended(name.as_str()));
+    Resources::from_amounts(common.map(|(name, amount)| (name.clone(), amount)))
+}
+
+fn rounded(requests: &Resources) -> Resources {
+    Resources::from_amounts(requests.iter().map(|(name, amount)| {
+        let step = 1_i64 << (amount.ilog2() + 1).saturating_sub(SIGNIFICANT_BITS);
+        (name.clone(), amount.saturating_add(step - 1) / step * step)
+    }))
+}

@@ -1,0 +1,228 @@
+//! The constraints that other pods put on one pod: host ports, affinity, anti-affinity and topology spread.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::cluster::Cluster;
+use super::matching::{selects, selects_node, tolerates};
+use super::objects::{HostPort, PodSpec, PodTerm, Spread};
+use super::trial::{Occupant, Site, Trial};
+use crate::io::Node;
+
+/// The topology constraints of one pod spec, evaluated against a [`Trial`] and kept current by [`Topology::add`].
+#[derive(Debug)]
+pub(super) struct Topology<'a> {
+    spec: &'a PodSpec,
+    /// Nodes on which one of its host ports is taken.
+    port_conflicts: BTreeSet<&'a str>,
+    /// By topology key, the domains that anti-affinity excludes.
+    pub(super) excluded: BTreeMap<&'a str, BTreeSet<String>>,
+    /// The anti-affinity terms that match the pod itself.
+    pub(super) self_excluding: Vec<&'a PodTerm>,
+    /// By topology key, the domains that hold a pod matching all affinity terms.
+    pub(super) required: BTreeMap<&'a str, BTreeSet<String>>,
+    /// Whether it matches all its own affinity terms, and so may start a group anywhere.
+    pub(super) self_affine: bool,
+    pub(super) spread: Vec<SpreadCounts<'a>>,
+}
+
+/// The matching pods per domain of one spread constraint.
+#[derive(Debug)]
+pub(super) struct SpreadCounts<'a> {
+    pub(super) constraint: &'a Spread,
+    counts: BTreeMap<String, u32>,
+    /// How many domains have each count, so that the minimum needs no pass over all domains.
+    histogram: BTreeMap<u32, u32>,
+    pub(super) counts_itself: bool,
+}
+
+impl SpreadCounts<'_> {
+    pub(super) fn count(&self, domain: &str) -> u32 {
+        self.counts.get(domain).copied().unwrap_or(0)
+    }
+
+    /// The most matching pods that a domain may hold; `None` while there is no domain at all.
+    pub(super) fn limit(&self) -> Option<u32> {
+        let too_few = self.counts.len() < self.constraint.min_domains as usize;
+        let min = if too_few { 0 } else { *self.histogram.keys().next()? };
+        Some(min.saturating_add(self.constraint.max_skew))
+    }
+
+    pub(super) fn allows(&self, domain: &str) -> bool {
+        self.limit().is_none_or(|limit| self.count(domain) + u32::from(self.counts_itself) <= limit)
+    }
+
+    fn add(&mut self, domain: &str, pods: u32) {
+        let before = self.counts.get(domain).copied();
+        if before.is_some() && pods == 0 {
+            return;
+        }
+        if let Some(before) = before
+            && let Some(domains) = self.histogram.remove(&before).filter(|domains| *domains > 1)
+        {
+            self.histogram.insert(before, domains - 1);
+        }
+        let after = before.unwrap_or(0) + pods;
+        self.counts.insert(domain.to_owned(), after);
+        *self.histogram.entry(after).or_default() += 1;
+    }
+}
+
+impl<'a> Topology<'a> {
+    pub(super) fn new(trial: &Trial<'a>, spec: &'a PodSpec) -> Self {
+        let cluster = trial.cluster;
+        let matches_itself = |term: &&PodTerm| matches(cluster, term, spec);
+        let mut topology = Self {
+            spec,
+            port_conflicts: BTreeSet::new(),
+            excluded: BTreeMap::new(),
+            self_excluding: spec.anti_affinity.iter().filter(matches_itself).collect(),
+            required: spec.affinity.iter().map(|term| (&*term.topology_key, BTreeSet::new())).collect(),
+            self_affine: !spec.affinity.is_empty() && spec.affinity.iter().all(|term| matches_itself(&term)),
+            spread: spec.spread.iter().map(|constraint| spread_counts(trial, spec, constraint)).collect(),
+        };
+        topology.read_exclusions(trial);
+        topology.read_affinity(trial);
+        topology
+    }
+
+    fn read_exclusions(&mut self, trial: &Trial<'a>) {
+        let (cluster, spec) = (trial.cluster, self.spec);
+        let repels = |other: &PodSpec| {
+            ports_conflict(spec, other) || other.anti_affinity.iter().any(|term| matches(cluster, term, spec))
+        };
+        for other in trial.exclusive_occupants(repels).filter(|other| !other.vacated) {
+            if let (Site::Node(node), true) = (&other.site, ports_conflict(spec, other.spec)) {
+                self.port_conflicts.insert(&node.name);
+            }
+            for term in other.spec.anti_affinity.iter().filter(|term| matches(cluster, term, spec)) {
+                self.exclude(term, &other.site);
+            }
+        }
+        for term in &spec.anti_affinity {
+            for other in term_occupants(trial, term).filter(|other| !other.vacated) {
+                self.exclude(term, &other.site);
+            }
+        }
+    }
+
+    fn read_affinity(&mut self, trial: &Trial<'a>) {
+        let Some((first, rest)) = self.spec.affinity.split_first() else { return };
+        for other in term_occupants(trial, first) {
+            // A pod that is about to move is no anchor for another workload, because its destination is the
+            // scheduler's choice. A group that moves has to stay in its domain, because it moves pod by pod.
+            let anchors = self.self_affine || !(other.vacated || other.moved);
+            if anchors && rest.iter().all(|term| matches(trial.cluster, term, other.spec)) {
+                self.require(&other.site);
+            }
+        }
+    }
+
+    fn exclude(&mut self, term: &'a PodTerm, site: &Site<'_>) {
+        if let Some(domain) = site.label(&term.topology_key) {
+            self.excluded.entry(&term.topology_key).or_default().insert(domain.to_owned());
+        }
+    }
+
+    fn require(&mut self, site: &Site<'_>) {
+        for (key, domains) in &mut self.required {
+            domains.extend(site.label(key).map(str::to_owned));
+        }
+    }
+
+    /// Whether the pod is the first of a group that must share a domain.
+    pub(super) fn starts_group(&self) -> bool {
+        self.self_affine && self.required.values().all(BTreeSet::is_empty)
+    }
+
+    /// Whether a host port or anti-affinity keeps the pod off a node. More pods never change that back.
+    pub(super) fn excludes(&self, node: &Node) -> bool {
+        let in_excluded = |(key, domains): (&&str, &BTreeSet<String>)| {
+            node.labels.get(*key).is_some_and(|domain| domains.contains(domain))
+        };
+        self.port_conflicts.contains(node.name.as_str()) || self.excluded.iter().any(in_excluded)
+    }
+
+    /// Whether affinity and spread allow the pod on a node now.
+    pub(super) fn allows(&self, node: &Node) -> bool {
+        let anywhere = self.starts_group();
+        let near = |(key, domains): (&&str, &BTreeSet<String>)| {
+            node.labels.get(*key).is_some_and(|domain| anywhere || domains.contains(domain))
+        };
+        let balanced = |spread: &SpreadCounts<'_>| {
+            node.labels.get(&spread.constraint.topology_key).is_some_and(|domain| spread.allows(domain))
+        };
+        self.required.iter().all(near) && self.spread.iter().all(balanced)
+    }
+
+    /// Counts one more pod of this spec.
+    pub(super) fn add(&mut self, site: &Site<'a>) {
+        if let (Site::Node(node), false) = (site, self.spec.host_ports.is_empty()) {
+            self.port_conflicts.insert(&node.name);
+        }
+        for term in self.self_excluding.clone() {
+            self.exclude(term, site);
+        }
+        if self.self_affine {
+            self.require(site);
+        }
+        for spread in &mut self.spread {
+            if let Some(domain) = site.label(&spread.constraint.topology_key) {
+                spread.add(domain, u32::from(spread.counts_itself));
+            }
+        }
+    }
+}
+
+fn spread_counts<'a>(trial: &Trial<'a>, spec: &'a PodSpec, constraint: &'a Spread) -> SpreadCounts<'a> {
+    let selected = |other: &PodSpec| selects(constraint.selector.as_ref(), &other.labels);
+    // As in the scheduler, cordoned and unready nodes are domains too.
+    let eligible = |node: &Node| {
+        spec.spread.iter().all(|any| node.labels.contains_key(&any.topology_key))
+            && (constraint.ignore_node_affinity || selects_node(spec, node))
+            && (!constraint.honor_taints || tolerates(spec, &node.taints))
+    };
+    let (counts, histogram) = Default::default();
+    let mut spread = SpreadCounts { constraint, counts, histogram, counts_itself: selected(spec) };
+    let key = &constraint.topology_key;
+    for (_, node) in trial.cluster.all_nodes().filter(|(_, node)| eligible(node)) {
+        node.labels.get(key).into_iter().for_each(|domain| spread.add(domain, 0));
+    }
+    for other in trial.occupants(|namespace| namespace == spec.namespace, selected) {
+        let counted = match &other.site {
+            Site::Node(node) => !other.vacated && node.object.as_deref().is_some_and(eligible),
+            Site::Planned(_) => true,
+        };
+        if let Some(domain) = other.site.label(key).filter(|_| counted) {
+            spread.add(domain, other.live);
+        }
+    }
+    spread
+}
+
+fn term_occupants<'a, 't>(
+    trial: &'t Trial<'a>,
+    term: &'t PodTerm,
+) -> impl Iterator<Item = Occupant<'a>> + 't {
+    trial.occupants(
+        |namespace| covers(trial.cluster, term, namespace),
+        |other| selects(term.selector.as_ref(), &other.labels),
+    )
+}
+
+fn covers(cluster: &Cluster, term: &PodTerm, namespace: &str) -> bool {
+    term.namespaces.iter().any(|name| name == namespace)
+        || term.namespace_selector.as_ref().is_some_and(|selector| {
+            selects(Some(selector), cluster.namespaces.get(namespace).unwrap_or(&BTreeMap::new()))
+        })
+}
+
+fn matches(cluster: &Cluster, term: &PodTerm, pod: &PodSpec) -> bool {
+    covers(cluster, term, &pod.namespace) && selects(term.selector.as_ref(), &pod.labels)
+}
+
+fn ports_conflict(one: &PodSpec, other: &PodSpec) -> bool {
+    let conflict = |a: &HostPort, b: &HostPort| {
+        (a.port, &a.protocol) == (b.port, &b.protocol) && (a.ip == b.ip || a.ip.is_empty() || b.ip.is_empty())
+    };
+    one.host_ports.iter().any(|a| other.host_ports.iter().any(|b| conflict(a, b)))
+}

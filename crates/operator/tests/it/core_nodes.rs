@@ -1,0 +1,99 @@
+//! Finding the Node of a machine, and what happens to it in a drain and in the next binding.
+
+use std::sync::Arc;
+
+use bigfleet_operator::io::{Input, Node, Write, WriteError};
+use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
+use bigfleet_proto::v1alpha1::{MachineState, NodeStateUpdate, ReclaimInstruction};
+
+use crate::core_kit::{Rig, node, pod, state_update};
+
+/// The node that the operator finds for a host reference, among nodes given as name and provider id.
+fn resolved(host: &str, nodes: &[(&str, &str)]) -> Option<String> {
+    let mut rig = Rig::running();
+    for (name, provider_id) in nodes {
+        let node =
+            Node { name: (*name).to_owned(), provider_id: (*provider_id).to_owned(), ..Node::default() };
+        rig.input(Input::Node(Arc::new(node)));
+    }
+    let update = state_update("pool/slot-1", MachineState::Configured);
+    rig.frame(Down::NodeStateUpdate(NodeStateUpdate { provider_id: host.to_owned(), ..update }));
+    rig.take_writes().into_iter().find_map(|write| match write {
+        Write::PutUpcomingNode(object) => object.node,
+        _ => None,
+    })
+}
+
+#[test]
+fn nodes_are_found_by_the_host_references_of_public_providers() {
+    let azure = "/subscriptions/s/resourceGroups/FLEET/providers/Microsoft.Compute/virtualMachines/vm-1";
+    for (host, ours, other) in [
+        ("i-0abc", "aws:///eu-west-1a/i-0abc", "aws:///eu-west-1a/i-0abcd"),
+        ("europe-west1-b/vm-1", "gce://project/europe-west1-b/vm-1", "gce://project/europe-west1-c/vm-1"),
+        (azure, &format!("azure://{}", azure.replace("FLEET", "fleet")), &format!("azure://{azure}0")),
+        ("4711", "hcloud://4711", "hcloud://14711"),
+        ("rack1/domain-1", "libvirt://rack1/domain-1", "libvirt://rack2/domain-1"),
+        ("pve-1/12345", "proxmox://region/12345", "proxmox://region/12346"),
+    ] {
+        assert_eq!(resolved(host, &[("other", other), ("ours", ours)]).as_deref(), Some("ours"), "{host}");
+    }
+    assert_eq!(resolved("rack1/domain-1", &[("domain-1", "")]).as_deref(), Some("domain-1"));
+}
+
+#[test]
+fn an_instance_of_the_same_name_in_another_zone_is_not_the_node() {
+    assert_eq!(resolved("europe-west1-b/vm-1", &[("vm-1", "gce://project/europe-west1-c/vm-1")]), None);
+}
+
+fn draining() -> Rig {
+    let mut rig = Rig::running();
+    rig.pods = Some(vec![Arc::new(pod("a", "n-1"))]);
+    rig.input(Input::Node(Arc::new(node("n-1", "m-1"))));
+    rig.state("m-1", MachineState::Configured);
+    rig
+}
+
+fn reclaim() -> Down {
+    let machine_ids = vec!["m-1".to_owned()];
+    Down::ReclaimInstruction(ReclaimInstruction {
+        machine_ids,
+        grace_period_seconds: 600,
+        ..Default::default()
+    })
+}
+
+#[test]
+fn an_eviction_that_conflicts_is_retried_and_the_drain_stays_open() {
+    let mut rig = draining();
+    rig.answer = Box::new(|write| {
+        Some(if matches!(write, Write::Evict { .. }) { Err(WriteError::Conflict) } else { Ok(()) })
+    });
+    rig.frame(reclaim());
+    rig.seconds(60);
+    assert!(rig.take_writes().iter().filter(|write| matches!(write, Write::Evict { .. })).count() > 2);
+    assert_eq!(rig.core.counters().drains_active, 1);
+}
+
+#[test]
+fn a_node_that_was_left_behind_is_uncordoned_as_soon_as_its_machine_is_configured_again() {
+    let mut rig = draining();
+    rig.frame(reclaim());
+    let cordon = rig.take_writes().into_iter().find_map(|write| match write {
+        Write::Cordon { annotations, .. } => Some(annotations),
+        _ => None,
+    });
+    rig.input(Input::Node(Arc::new(Node {
+        unschedulable: true,
+        annotations: cordon.unwrap(),
+        ..node("n-1", "m-1")
+    })));
+    let uncordons =
+        |rig: &mut Rig| rig.take_writes().iter().any(|write| matches!(write, Write::Uncordon { .. }));
+    for state in [MachineState::Draining, MachineState::Idle, MachineState::Configuring] {
+        rig.state("m-1", state);
+        rig.seconds(5);
+        assert!(!uncordons(&mut rig), "{state:?}");
+    }
+    rig.state("m-1", MachineState::Configured);
+    assert!(uncordons(&mut rig));
+}

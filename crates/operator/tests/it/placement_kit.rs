@@ -1,0 +1,124 @@
+//! A core with placement under test. Closed loops with a scheduler and a shard are in `bigfleet-cluster-sim`.
+
+use std::sync::Arc;
+
+use bigfleet_operator::io::{Input, Node};
+use bigfleet_operator::placement::{Config, Effect, NodeStatus, Observation, Owner, Pod, PodSpec};
+use bigfleet_proto::gate::rollup;
+use bigfleet_proto::v1alpha1::node_usage::Use;
+use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
+use bigfleet_proto::v1alpha1::{
+    Acknowledgement, CapacityNeed, ClusterCapacityNeeds, MachineState, NodeReport, NodeStateUpdate,
+};
+use bigfleet_types::{ClusterId, Resources, Rounding, keys};
+
+use crate::core_kit::{CLUSTER, Rig, node, request, state_update, strings};
+
+pub(crate) fn resources(pairs: &[(&str, &str)]) -> Resources {
+    Resources::parse(pairs.iter().copied(), Rounding::Up).unwrap()
+}
+
+/// The spec of the replicas of a ReplicaSet.
+pub(crate) fn spec(workload: &str, cpu: &str) -> PodSpec {
+    let mut owner = Owner::default();
+    (owner.uid, owner.kind) = (workload.into(), "ReplicaSet".to_owned());
+    let mut spec = PodSpec::default();
+    (spec.namespace, spec.labels) = ("ns".to_owned(), strings(&[("app", workload)]));
+    (spec.owner, spec.requests) = (Some(owner), resources(&[("cpu", cpu)]));
+    spec
+}
+
+impl Rig {
+    /// Placement is enabled, and nothing is synced or connected.
+    pub(crate) fn with_placement() -> Self {
+        let mut rig = Self::new();
+        rig.core.enable_placement(Config::default());
+        rig
+    }
+
+    /// Synced, and connected to a shard with placement.
+    pub(crate) fn placing() -> Self {
+        let mut rig = Self::with_placement();
+        rig.input(Input::Synced);
+        rig.observe(Observation::Synced);
+        rig.connect_placing();
+        rig
+    }
+
+    pub(crate) fn connect_placing(&mut self) {
+        self.input(Input::Connected);
+        self.frame(Down::Ack(Acknowledgement {
+            echo: "hello".to_owned(),
+            placement: true,
+            ..Default::default()
+        }));
+        self.ack("resync");
+    }
+
+    pub(crate) fn observe(&mut self, observation: Observation) {
+        self.core.observe(self.now, observation);
+        self.seconds(0);
+    }
+
+    /// A pod with its request: bound to `node`, or Unschedulable.
+    pub(crate) fn add_pod(&mut self, name: &str, spec: &PodSpec, node: Option<&str>) {
+        let mut pod = Pod::default();
+        (pod.uid, pod.name, pod.spec) = (name.into(), name.into(), Arc::new(spec.clone()));
+        (pod.node, pod.unschedulable) = (node.map(Arc::from), node.is_none());
+        let mut request = request(&format!("request-{name}"), &[]);
+        (request.resources, request.acknowledged) = (spec.requests.to_strings(), true);
+        self.core.observe(self.now, Observation::Pod(pod));
+        self.observe(Observation::Request(Arc::new(request), Some(name.into())));
+        if let Some(node) = node {
+            self.pods.get_or_insert_default().push(Arc::new(crate::core_kit::pod(name, node)));
+        }
+    }
+
+    /// A Configured machine `m-N` with the Ready 8-CPU node `n-N`.
+    pub(crate) fn add_machine(&mut self, number: u32) {
+        let update = NodeStateUpdate {
+            labels: strings(&[(keys::INSTANCE_TYPE, "m")]),
+            price_per_hour: 0.4,
+            ..state_update(&format!("m-{number}"), MachineState::Configured)
+        };
+        self.put_node(number, |_| {});
+        self.frame(Down::NodeStateUpdate(update));
+    }
+
+    pub(crate) fn put_node(&mut self, number: u32, change: impl FnOnce(&mut Node)) {
+        let mut node = node(&format!("n-{number}"), &format!("m-{number}"));
+        change(&mut node);
+        let mut status = NodeStatus::default();
+        (status.allocatable, status.ready_changed) =
+            (resources(&[("cpu", "8"), ("pods", "110")]), Some(self.now));
+        self.observe(Observation::Node(Arc::new(node), status));
+    }
+
+    /// The newest roll-up, which the shard's gate must accept.
+    pub(crate) fn rollup(&self) -> &ClusterCapacityNeeds {
+        let newest = &self.rollups.last().expect("a roll-up").1;
+        rollup::accept(&ClusterId::trusted(CLUSTER), newest).unwrap();
+        newest
+    }
+
+    pub(crate) fn rows_with_units(&self) -> Vec<&CapacityNeed> {
+        self.rollup().needs.iter().filter(|need| !need.units.is_empty()).collect()
+    }
+
+    pub(crate) fn report(&self) -> &NodeReport {
+        self.rollups.iter().rev().find_map(|(_, rollup)| rollup.node_report.as_ref()).expect("a node report")
+    }
+
+    /// The use of each reported machine, by id.
+    pub(crate) fn uses(&self) -> Vec<Use> {
+        self.report().nodes.iter().map(|node| node.r#use()).collect()
+    }
+
+    /// The newest saved state among the effects since the last call.
+    pub(crate) fn saved_state(&mut self) -> Option<String> {
+        self.core.drain_effects().into_iter().rev().find_map(|effect| match effect {
+            Effect::SaveState(text) => Some(text),
+            _ => None,
+        })
+    }
+}

@@ -1,0 +1,114 @@
+//! Which kind of roll-up is sent, and when it carries the node report.
+
+use bigfleet_operator::io::Input;
+use bigfleet_operator::placement::Observation;
+use bigfleet_proto::v1alpha1::node_usage::Use;
+
+use crate::core_kit::{Rig, cpu};
+use crate::placement_kit::spec;
+
+#[test]
+fn nothing_is_sent_before_pods_are_listed() {
+    let mut rig = Rig::with_placement();
+    rig.input(Input::Synced);
+    rig.connect_placing();
+    rig.seconds(120);
+    assert!(rig.rollups.is_empty());
+    rig.observe(Observation::Synced);
+    assert!(rig.rollup().placement);
+}
+
+#[test]
+fn a_slow_hello_does_not_cause_a_plain_rollup() {
+    let mut rig = Rig::with_placement();
+    rig.input(Input::Synced);
+    rig.observe(Observation::Synced);
+    rig.input(Input::Connected);
+    rig.seconds(30);
+    assert!(rig.rollups.is_empty());
+}
+
+#[test]
+fn a_shard_without_the_extension_gets_the_plain_aggregate() {
+    let mut rig = Rig::with_placement();
+    rig.add_pod("a", &spec("web", "1"), None);
+    rig.input(cpu("without-pod", "2"));
+    rig.input(Input::Synced);
+    rig.observe(Observation::Synced);
+    rig.connect();
+    let rollup = rig.rollup();
+    assert!(!rollup.placement && rollup.node_report.is_none());
+    let [need] = &rollup.needs[..] else { panic!("{rollup:?}") };
+    assert_eq!((need.by_units, &*need.aggregate_resources["cpu"], &*need.group), (false, "3", ""));
+}
+
+#[test]
+fn a_right_that_was_never_granted_gives_plain_rollups_and_a_lost_one_gives_none() {
+    let mut rig = Rig::with_placement();
+    rig.input(Input::Synced);
+    rig.observe(Observation::Forbidden("list pods".to_owned()));
+    rig.connect_placing();
+    assert!(!rig.rollup().placement);
+    rig.observe(Observation::Synced);
+    rig.seconds(1);
+    assert!(rig.rollup().placement);
+
+    rig.observe(Observation::Forbidden("list pods".to_owned()));
+    rig.rollups.clear();
+    rig.seconds(60);
+    assert!(rig.rollups.is_empty());
+}
+
+#[test]
+fn the_node_report_is_repeated_until_it_is_confirmed_and_again_in_a_new_session() {
+    let mut rig = Rig::placing();
+    rig.add_machine(1);
+    rig.seconds(25);
+    assert_eq!(rig.uses(), [Use::Empty]);
+    assert!(rig.rollup().node_report.is_some());
+    rig.confirm();
+    rig.seconds(10);
+    assert!(rig.rollup().placement && rig.rollup().node_report.is_none());
+
+    rig.input(Input::Disconnected);
+    rig.connect_placing();
+    assert_eq!(rig.rollup().node_report.as_ref().unwrap().nodes.len(), 1);
+}
+
+#[test]
+fn instance_type_facts_survive_a_restart_and_expire_after_a_day() {
+    let mut rig = Rig::placing();
+    rig.add_machine(1);
+    rig.seconds(10);
+    let saved = rig.saved_state().unwrap();
+    rig.seconds(600);
+    assert_eq!(rig.saved_state(), None, "an unchanged state is not written again");
+
+    let mut next = Rig::with_placement();
+    next.observe(Observation::SavedState(saved));
+    next.input(Input::Synced);
+    next.observe(Observation::Synced);
+    next.connect_placing();
+    assert_eq!(next.report().types[0].allocatable["cpu"], "8");
+    next.seconds(25 * 3600);
+    assert_eq!(next.report().types, []);
+}
+
+#[test]
+fn a_malformed_saved_state_does_not_get_the_rollup_refused() {
+    let type_with = |cpu: &str| {
+        format!(r#"{{"allocatable":{{"cpu":"{cpu}"}},"confirmedUnixNanos":1700000000000000000}}"#)
+    };
+    let state = |name: &str, cpu| {
+        format!(r#"{{"format":1,"instanceTypes":{{"types":{{"{name}":{}}}}}}}"#, type_with(cpu))
+    };
+    for text in ["", "{", r#"{"format":2}"#, &state("m", "many"), &state("m", "-1"), &state("", "8")] {
+        let mut rig = Rig::with_placement();
+        rig.observe(Observation::SavedState(text.to_owned()));
+        rig.input(Input::Synced);
+        rig.observe(Observation::Synced);
+        rig.connect_placing();
+        assert!(rig.rollup().placement, "{text}");
+        assert_eq!(rig.report().types, [], "{text}");
+    }
+}
