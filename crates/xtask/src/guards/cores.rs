@@ -15,6 +15,7 @@ const CORES: &[&str] = &[
     "crates/shard/src/step",
     "crates/operator/src/core",
     "crates/operator/src/aggregate",
+    "crates/operator/src/placement",
 ];
 
 /// What decides nothing by itself but makes a decision depend on more than its inputs.
