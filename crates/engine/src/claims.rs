@@ -86,6 +86,11 @@ impl Claims {
         self.by_pool[pool.at()].free
     }
 
+    /// A position in a pool before which every member is claimed.
+    pub(crate) fn cursor(&self, pool: PoolIx) -> usize {
+        self.by_pool[pool.at()].cursor as usize
+    }
+
     /// Whether some Need has claimed the machine, or counts on it.
     pub(crate) fn is_taken(&self, slot: Slot) -> bool {
         self.by_slot[slot.at()] != Claim::NOBODY

@@ -97,6 +97,13 @@ pub(crate) struct Class {
     population: u32,
 }
 
+impl Class {
+    /// Whether it has a machine, in whatever state.
+    pub(crate) fn is_populated(&self) -> bool {
+        self.population > 0
+    }
+}
+
 /// All classes. They are only ever added, so that match results stay valid; a rebuild drops the empty ones.
 #[derive(Debug, Default)]
 pub(crate) struct Classes {

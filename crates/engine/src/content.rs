@@ -3,9 +3,11 @@
 //! The copy has none of what the engine worked out: no pools, no classes, no ledger. It is records and shared rows, so
 //! that making one costs little more than reading them; what takes longer is done by whoever has the time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bigfleet_types::{ClusterId, Machine, MachineId, Need, UnixNanos};
+use bigfleet_types::placement::{NodeReport, UnitDemand};
+use bigfleet_types::{ClusterId, Machine, MachineId, Need, NeedKey, UnixNanos};
 
 use crate::decision::Decisions;
 use crate::engine::Engine;
@@ -21,6 +23,8 @@ pub struct Content {
     pub(crate) texts: Texts,
     pub(crate) fleet: Columns,
     pub(crate) demand: Vec<(ClusterId, Vec<Arc<Need>>)>,
+    units: BTreeMap<NeedKey, Arc<UnitDemand>>,
+    reports: BTreeMap<ClusterId, Arc<NodeReport>>,
     pub(crate) heard: Vec<ClusterId>,
 }
 
@@ -63,6 +67,18 @@ impl Content {
         &self.demand
     }
 
+    /// The units of those rows of [`Self::demand`] that are served by units.
+    #[must_use]
+    pub fn units(&self) -> &BTreeMap<NeedKey, Arc<UnitDemand>> {
+        &self.units
+    }
+
+    /// The node report of every cluster that has one.
+    #[must_use]
+    pub fn reports(&self) -> &BTreeMap<ClusterId, Arc<NodeReport>> {
+        &self.reports
+    }
+
     /// The clusters that have spoken, in no particular order.
     #[must_use]
     pub fn heard(&self) -> &[ClusterId] {
@@ -74,9 +90,13 @@ impl Content {
     pub fn engine(&self) -> Engine {
         let mut engine = Engine::new(self.policy.clone());
         for (cluster, rows) in &self.demand {
-            let rows = rows.iter().map(|need| Need::clone(need)).collect();
+            let rows =
+                rows.iter().map(|need| (need.clone(), self.units.get(&need.key(cluster)).cloned())).collect();
             // Every row brings its arrival.
-            engine.apply(Event::Demand { cluster: cluster.clone(), rows, at: UnixNanos(0) });
+            engine.apply_rows(cluster.clone(), rows, &[], UnixNanos(0));
+        }
+        for (cluster, report) in &self.reports {
+            engine.apply_report(cluster.clone(), Some(report.clone()));
         }
         for (machine, facts) in self.machines() {
             engine.apply(Event::Machine { machine: Arc::new(machine), facts });
@@ -112,6 +132,13 @@ impl Engine {
             texts: self.symbols.texts(),
             fleet: self.fleet.columns(),
             demand: self.demand.copy(),
+            units: self.demand.copy_units(&self.symbols),
+            reports: self
+                .fleet
+                .reports
+                .iter()
+                .map(|(ix, report)| (self.symbols.name(*ix).clone(), report.clone()))
+                .collect(),
             heard: self.heard.iter().cloned().collect(),
         }
     }

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{EffectiveCost, NanoDollars, PenaltyBucket, StampedPenalty};
 
 use crate::class::Class;
@@ -23,14 +24,21 @@ pub(crate) fn acquire_key(
     (cost, dimensions.unrequested(&traits.capacity, requested))
 }
 
-/// Sorts pools for crediting: Configured before Configuring, cheaper before dearer, then the more valuable pairing.
-/// Ids break ties. Machines are released in the reverse order.
-pub(crate) type KeepKey = (bool, NanoDollars, Reverse<StampedPenalty>);
+/// Sorts machines for crediting: busy ones, movable ones, other Configured ones, Configuring ones; then the cheaper,
+/// then the more valuable pairing. Ids break ties. Machines are released in the reverse order.
+pub(crate) type KeepKey = (u8, NanoDollars, Reverse<StampedPenalty>);
 
 /// The place in the order of crediting of machines that are there and have that price.
-pub(crate) fn keep_key(place: Place, price: NanoDollars) -> KeepKey {
+pub(crate) fn keep_key(place: Place, node_use: Option<NodeUse>, price: NanoDollars) -> KeepKey {
     match place {
-        Place::Bound(binding) => (binding.configuring, price, Reverse(binding.reclamation)),
-        _ => (false, price, Reverse(StampedPenalty::Finite(NanoDollars::ZERO))),
+        Place::Bound(binding) => {
+            let stage = match node_use {
+                Some(NodeUse::Busy) => 0,
+                Some(NodeUse::Movable) => 1,
+                _ => 2 + u8::from(binding.configuring),
+            };
+            (stage, price, Reverse(binding.reclamation))
+        }
+        _ => (0, price, Reverse(StampedPenalty::Finite(NanoDollars::ZERO))),
     }
 }

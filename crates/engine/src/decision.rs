@@ -1,6 +1,7 @@
 //! What the engine answers.
 
 mod bulletin;
+mod packing;
 mod verdicts;
 
 use std::fmt;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use bigfleet_types::{ClusterId, MachineId, Need, NeedKey, Resources, UnixNanos};
 
 pub(crate) use self::bulletin::BulletinIx;
+pub use self::packing::{Packing, Placed, UnitPacking, Unserved};
 pub use self::verdicts::Verdicts;
 use crate::fleet::Hint;
 

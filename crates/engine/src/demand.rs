@@ -3,22 +3,24 @@
 mod merge;
 mod row;
 
+use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
-use bigfleet_types::{ClusterId, Fingerprint, Group, Need, UnixNanos};
+use bigfleet_types::placement::UnitDemand;
+use bigfleet_types::{ClusterId, Fingerprint, Group, Need, NeedKey, UnixNanos};
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 
 pub(crate) use self::merge::earliest;
 use self::merge::merge;
-pub(crate) use self::row::{Row, compare_neighbours};
+use self::row::compile;
+pub(crate) use self::row::{Mode, Precedence, Row, compare_neighbours, precedence};
 use crate::ahead;
 use crate::fold::{Folding, Forms, GangSet};
 use crate::intern::{ClusterIx, Map, Set, Symbols, index};
 use crate::lanes::Lanes;
 use crate::matching::Matching;
-use crate::owner::{Owner, OwnerName, Stamp};
 
 index! {
     /// A row of the demand table.
@@ -37,6 +39,9 @@ pub(crate) struct Wants {
     /// Folds of parts of these, as they were folded last.
     made: Vec<RowIx>,
 }
+
+/// `Some` marks a row that is served by units.
+pub(crate) type Units = Option<Arc<UnitDemand>>;
 
 /// What rows are compiled with.
 pub(crate) type Tables<'a> = (&'a mut Forms, &'a mut Symbols, &'a mut Matching);
@@ -70,8 +75,9 @@ impl Demand {
     ) -> bool {
         let mut wants = self.clusters.remove(cluster).unwrap_or_default();
         let needs = merge(rows);
-        let located: Vec<_> = needs.into_iter().map(|need| (self.place_of(&wants, &need), need)).collect();
-        let staying: Set<RowIx> = located.iter().filter_map(|(ix, _)| *ix).collect();
+        let located: Vec<_> =
+            needs.into_iter().map(|need| (self.place_of(&wants, &need), need, None)).collect();
+        let staying: Set<RowIx> = located.iter().filter_map(|(ix, ..)| *ix).collect();
         let gone = match wants.rows.len() - staying.len() {
             0 => Vec::new(),
             _ => wants.rows.iter().copied().filter(|ix| !staying.contains(ix)).collect(),
@@ -84,7 +90,7 @@ impl Demand {
     pub(crate) fn change(
         &mut self,
         cluster: &ClusterId,
-        changed: Vec<Arc<Need>>,
+        changed: impl Iterator<Item = (Arc<Need>, Units)>,
         removed: &[(Fingerprint, Group)],
         at: UnixNanos,
         tables: Tables<'_>,
@@ -95,8 +101,9 @@ impl Demand {
         gone.sort_unstable();
         gone.dedup();
         self.take_out(&mut wants, &gone);
-        let changed = changed.into_iter().map(Arc::unwrap_or_clone);
-        let located: Vec<_> = changed.map(|need| (self.place_of(&wants, &need), need)).collect();
+        let located: Vec<_> = changed
+            .map(|(need, units)| (self.place_of(&wants, &need), Arc::unwrap_or_clone(need), units))
+            .collect();
         self.take_in(cluster, wants, located, gone, at, tables)
     }
 
@@ -114,34 +121,43 @@ impl Demand {
         &mut self,
         cluster: &ClusterId,
         mut wants: Wants,
-        located: Vec<(Option<RowIx>, Need)>,
-        gone: Vec<RowIx>,
+        located: Vec<(Option<RowIx>, Need, Units)>,
+        mut gone: Vec<RowIx>,
         at: UnixNanos,
         (forms, symbols, matching): Tables<'_>,
     ) -> bool {
         let before = wants.rows.len() + gone.len();
         let (mut fresh, mut touched): (Vec<RowIx>, Set<RowIx>) = (Vec::new(), gone.iter().copied().collect());
-        for (place, mut need) in located {
-            let ix = place.or_else(|| self.place_of(&wants, &need));
+        // A row that changes between plain and by units may become a gang or cease to be one, so it is replaced whole.
+        let mut replaced: Set<RowIx> = Set::default();
+        for (place, mut need, units) in located {
+            let mut ix = place.filter(|ix| !replaced.contains(ix)).or_else(|| self.place_of(&wants, &need));
             let old = ix.and_then(|ix| self.row(ix));
             need.arrival = Some(need.arrival.or(old.map(|row| row.arrival)).unwrap_or(at));
-            if old.is_some_and(|row| *row.need == need) {
+            if old.is_some_and(|row| *row.need == need && row.units == units) {
                 continue;
+            }
+            if let Some(ix) = ix.take_if(|_| old.is_some_and(|row| row.units.is_some() != units.is_some())) {
+                self.take_out(&mut wants, &[ix]);
+                replaced.insert(ix);
+                touched.insert(ix);
+                gone.push(ix);
             }
             match ix {
                 Some(ix) => {
-                    self.update(ix, need, symbols);
+                    self.update(ix, need, units, symbols);
                     touched.insert(ix);
                 }
                 None => {
                     let hash = hash(need.profile.fingerprint(), &need.group);
-                    let row = compile(Arc::new(need), cluster, symbols, matching);
+                    let row = compile(Arc::new(need), units, cluster, symbols, matching);
                     let ix = self.insert(row);
                     wants.rows.insert_unique(hash, ix, |ix| self.hash(*ix));
                     fresh.push(ix);
                 }
             }
         }
+        fresh.retain(|ix| !replaced.contains(ix));
         let anything = !(fresh.is_empty() && touched.is_empty());
         if anything {
             self.wanted = self.wanted + wants.rows.len() - before;
@@ -221,13 +237,9 @@ impl Demand {
         ix
     }
 
-    fn update(&mut self, ix: RowIx, need: Need, symbols: &mut Symbols) {
+    fn update(&mut self, ix: RowIx, need: Need, units: Units, symbols: &mut Symbols) {
         let Some(row) = &mut self.rows[ix.at()] else { return };
-        // Equal keys have equal profiles.
-        row.aggregate = symbols.dimensions.lanes(&need.aggregate);
-        row.min_unit = symbols.dimensions.lanes(&need.min_unit);
-        row.arrival = need.arrival.unwrap_or_default();
-        row.need = Arc::new(need);
+        row.set(Arc::new(need), units, symbols);
         self.renumber(ix);
     }
 
@@ -302,7 +314,7 @@ impl Demand {
     }
 
     fn is_gang(&self, ix: RowIx, matching: &Matching) -> bool {
-        self.row(ix).is_some_and(|row| matching.same(row.profile).is_some())
+        self.row(ix).is_some_and(|row| row.units.is_none() && matching.same(row.profile).is_some())
     }
 
     /// Equal gangs together, with what they fold into: what `old` folds become, as far as they do.
@@ -372,7 +384,7 @@ impl Demand {
             }
             for ix in &wants.rows {
                 if let Some(row) = &mut self.rows[ix.at()] {
-                    *row = compile(row.need.clone(), &cluster, symbols, matching);
+                    *row = compile(row.need.clone(), row.units.take(), &cluster, symbols, matching);
                     self.renumber(*ix);
                 }
             }
@@ -402,6 +414,12 @@ impl Demand {
         self.clusters.iter().map(|(cluster, wants)| (cluster.clone(), rows(wants))).collect()
     }
 
+    /// The units of all rows that are served by units.
+    pub(crate) fn copy_units(&self, symbols: &Symbols) -> BTreeMap<NeedKey, Arc<UnitDemand>> {
+        let with_units = |row: &Row| row.units.clone().map(|units| (row.key(symbols), units));
+        self.rows.iter().flatten().filter_map(with_units).collect()
+    }
+
     /// What a cluster wants.
     pub(crate) fn wants(&self, cluster: &ClusterId) -> Option<&Wants> {
         self.clusters.get(cluster)
@@ -429,23 +447,4 @@ impl Demand {
 
 fn hash(fingerprint: Fingerprint, group: &Group) -> u64 {
     FxBuildHasher.hash_one((fingerprint, group))
-}
-
-fn compile(need: Arc<Need>, cluster: &ClusterId, symbols: &mut Symbols, matching: &mut Matching) -> Row {
-    let name = OwnerName { cluster, stamp: Stamp::of(need.profile.fingerprint(), &need.group) };
-    let Owner { cluster, stamp } = symbols.owner(&name);
-    if need.profile.same().is_some() {
-        symbols.mention_gang(stamp);
-    }
-    Row {
-        precedence: need.precedence(),
-        arrival: need.arrival.unwrap_or_default(),
-        cluster,
-        profile: matching.retain(&need.profile, symbols),
-        stamp,
-        aggregate: symbols.dimensions.lanes(&need.aggregate),
-        min_unit: symbols.dimensions.lanes(&need.min_unit),
-        gangs: None,
-        need,
-    }
 }

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::{ClusterId, MachineId, UnixNanos};
+use bigfleet_types::placement::{NodeReport, UnitDemand};
+use bigfleet_types::{ClusterId, Fingerprint, Group, MachineId, Need, UnixNanos};
 
 use crate::actions;
-use crate::decision::{Action, Decisions, Shared, Shortfall};
+use crate::decision::{Action, Decisions, Packing, Shared, Shortfall};
 use crate::demand::Demand;
 use crate::event::Event;
 use crate::explain::{Explainer, Explanation, Question};
@@ -15,6 +16,7 @@ use crate::intern::{ClusterIx, Set, Symbols};
 use crate::ledger::Ledger;
 use crate::matching::Matching;
 use crate::observe::{Effort, Phase};
+use crate::pack::Packer;
 use crate::pass::Pass;
 use crate::phase1;
 use crate::phase2;
@@ -50,6 +52,7 @@ struct Last {
     /// How many of the first are of Phases 1 and 2. The others are of Phase 3, as of the time that follows.
     served: usize,
     shortfalls: Shared<Shortfall>,
+    packings: Vec<Packing>,
     at: Option<UnixNanos>,
     next_deadline: Option<UnixNanos>,
 }
@@ -87,7 +90,13 @@ impl Engine {
             }
             Event::DemandChanged { cluster, changed, removed, at } => {
                 let tables = (&mut self.forms, &mut self.symbols, &mut self.matching);
-                let changed = self.demand.change(&cluster, changed, &removed, at, tables);
+                let changed = self.demand.change(
+                    &cluster,
+                    changed.into_iter().map(|need| (need, None)),
+                    &removed,
+                    at,
+                    tables,
+                );
                 self.demand_applied(&cluster, changed);
             }
             Event::Heard(cluster) => {
@@ -101,6 +110,32 @@ impl Engine {
                 }
             }
         }
+    }
+
+    /// Changes some rows of a cluster's demand and removes others, as [`Event::DemandChanged`] does. `Some` marks a row
+    /// that acquires machines for its units only; its units may change while its Need stays equal.
+    pub fn apply_rows(
+        &mut self,
+        cluster: ClusterId,
+        changed: Vec<(Arc<Need>, Option<Arc<UnitDemand>>)>,
+        removed: &[(Fingerprint, Group)],
+        at: UnixNanos,
+    ) {
+        let tables = (&mut self.forms, &mut self.symbols, &mut self.matching);
+        let changed = self.demand.change(&cluster, changed.into_iter(), removed, at, tables);
+        self.demand_applied(&cluster, changed);
+    }
+
+    /// Replaces a cluster's node report; `None` drops it. An entry has an effect only while its machine is Configured or
+    /// Configuring in that cluster, whichever of the two was applied first.
+    pub fn apply_report(&mut self, cluster: ClusterId, report: Option<Arc<NodeReport>>) {
+        self.fleet.report(&cluster, report, &mut self.symbols);
+    }
+
+    /// What the last decision planned for every row that has units, sorted by key.
+    #[must_use]
+    pub fn packings(&self) -> &[Packing] {
+        &self.last.packings
     }
 
     /// What stands for a machine in [`Transitions`], until it is removed. `None`: there is no such machine.
@@ -189,20 +224,26 @@ impl Engine {
         let Self { fleet, demand, symbols, matching, ledger, policy, heard_by, .. } = self;
         let (claims, lookout) = (std::mem::take(&mut ledger.claims), std::mem::take(&mut ledger.lookout));
         let mut pass = Pass::new(fleet, demand, symbols, matching, claims, lookout);
-        let mut found = phase1::run(&mut pass, ledger, &stirred, explainer.is_some());
+        let mut packer = Packer::default();
+        let mut found = phase1::run(&mut pass, &mut packer, ledger, &stirred, explainer.is_some());
         ended(Phase::Phase1);
         if let Some(explainer) = &mut explainer {
             explainer.after_phase1(&pass, &found.outcomes);
         }
-        ledger.taken = phase2::run(&mut pass, &mut found.outcomes, heard_by, policy);
+        ledger.taken = phase2::run(&mut pass, &mut packer, &mut found.outcomes, heard_by, policy);
         ended(Phase::Phase2);
 
         let actions = actions::of(&pass, &found.outcomes, &ledger.taken);
-        let shortfalls = verdict::shortfalls(symbols, pass.rows.iter().copied().zip(&found.outcomes));
+        let packed = packer.results(&pass);
+        let of_units = |packed| verdict::units::write(&mut ledger.verdicts, &pass, &found.outcomes, packed);
+        let of_units = packed.iter().filter_map(of_units).collect();
+        let shortfalls =
+            verdict::shortfalls(symbols, pass.rows.iter().copied().zip(&found.outcomes), of_units);
         verdict::write(&mut ledger.verdicts, &pass, &found);
         if let Some(explainer) = &mut explainer {
-            explainer.after_phase2(&mut pass, &found.outcomes, &actions, heard_by, policy);
+            explainer.after_phase2(&mut pass, &packer, &found.outcomes, &actions, heard_by, policy);
         }
+        drop(packer);
         self.effort = Effort { needs: found.rows, machines: pass.looked_at() };
         (ledger.claims, ledger.lookout) = pass.into_parts();
         ledger.lookout.tidy();
@@ -213,7 +254,8 @@ impl Engine {
         fleet.changes.clear();
         let served = actions.len();
         let (actions, shortfalls) = (actions.into(), shortfalls.into());
-        self.last = Last { actions, served, shortfalls, ..Last::default() };
+        let packings = packed.into_iter().map(|packed| packed.packing).collect();
+        self.last = Last { actions, served, shortfalls, packings, ..Last::default() };
         let decisions = self.repeat(now, ended);
         let explanation = explainer
             .map(|explainer| explainer.after_phase3(&self.fleet, &decisions.actions, served, &self.policy));

@@ -18,6 +18,7 @@ use crate::decision::{Action, ActionKind};
 use crate::demand::{Row, RowIx};
 use crate::fleet::Fleet;
 use crate::intern::{Map, Symbols};
+use crate::pack::Packer;
 use crate::pass::Pass;
 use crate::phase1::Outcome;
 use crate::policy::Policy;
@@ -266,6 +267,18 @@ pub struct Victim {
     pub score: i128,
 }
 
+/// By row of a pass: the place of its verdict. They differ only because replacement rows are served last.
+fn places_of_verdicts(pass: &Pass<'_>) -> Vec<usize> {
+    let mut order: Vec<usize> = (0..pass.rows.len()).collect();
+    order.sort_by_cached_key(|at| {
+        let row = pass.rows[*at];
+        (row.need.precedence(), row.arrival, row.key(pass.symbols), row.gangs.is_some())
+    });
+    let mut places = vec![0; order.len()];
+    order.into_iter().enumerate().for_each(|(place, at)| places[at] = place);
+    places
+}
+
 /// Collects an explanation on the way through a decision.
 pub(crate) struct Explainer<'q> {
     question: &'q Question,
@@ -290,6 +303,7 @@ impl<'q> Explainer<'q> {
     pub(crate) fn after_phase2(
         &mut self,
         pass: &mut Pass<'_>,
+        packer: &Packer<'_>,
         outcomes: &[Outcome],
         actions: &[Action],
         heard: &[bool],
@@ -297,14 +311,17 @@ impl<'q> Explainer<'q> {
     ) {
         let asked: Vec<bool> =
             pass.rows.iter().map(|row| self.question.is_about_row(row, pass.symbols)).collect();
+        let places = places_of_verdicts(pass);
         for (position, row) in
             pass.rows.clone().into_iter().enumerate().filter(|(position, _)| asked[*position])
         {
             // Nobody looked for a Need that wants nothing.
             pass.matching.look(row.profile, &pass.fleet.classes);
-            let fates = fates::Fates::new(pass, &self.claims, outcomes, heard, position);
-            self.explanation.needs.push(fates.explain());
+            let footprint = packer.footprint(outcomes[position].seat);
+            let fates = fates::Fates::new(pass, &self.claims, outcomes, heard, position, footprint);
+            self.explanation.needs.push(NeedExplanation { verdict: places[position], ..fates.explain() });
         }
+        self.explanation.needs.sort_by_key(|need| need.verdict);
         let is_about = |position: usize, action: &Action| {
             asked[position]
                 || action.kind == ActionKind::Preempt

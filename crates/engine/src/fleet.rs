@@ -2,6 +2,7 @@
 //!
 //! Nothing of what a caller hands in is kept: a machine costs its record and its name, and shares the rest.
 
+use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars, UnixNanos};
 
 use crate::ahead;
@@ -19,12 +20,14 @@ use crate::shape::{ShapeIx, Shapes, hostname};
 
 mod columns;
 mod record;
+mod reports;
 mod transition;
 mod whereabouts;
 
 pub(crate) use columns::Columns;
 pub(crate) use record::Record;
 use record::{EligibilityBits, NEVER};
+pub(crate) use reports::Reports;
 pub use transition::{Handle, Hint, Transitions};
 use whereabouts::Whereabouts;
 
@@ -48,6 +51,7 @@ pub(crate) struct Fleet {
     pub(crate) classes: Classes,
     pub(crate) rosters: Rosters,
     pub(crate) pools: Pools,
+    pub(crate) reports: Reports,
     /// Since the last decision.
     pub(crate) changes: Changes,
 }
@@ -114,6 +118,7 @@ impl Fleet {
         self.shapes.forget_classes();
         (self.pools, self.rosters) = Default::default();
         self.renumber(old, new);
+        self.reports = self.reports.drain().map(|(ix, report)| (new.cluster(old.name(ix)), report)).collect();
         for slot in (0..self.ids.slots()).map(Slot::new) {
             if self.ids.is_named(slot) {
                 self.file(slot, self.records[slot.at()], new);
@@ -138,7 +143,8 @@ impl Fleet {
         self.pools.admit(&mut self.records);
         let (records, ranks) = (&self.records, self.ids.ranks());
         self.pools.settle(records, ranks, |pool| self.changes.pool(pool));
-        let sources = Sources { records, ranks, places: &self.places, classes: &self.classes };
+        let (places, classes, ids, reports) = (&self.places, &self.classes, &self.ids, &self.reports);
+        let sources = Sources { records, ranks, places, classes, ids, reports };
         self.rosters.settle(&sources, |shift| self.changes.shifted(shift));
         self.free.append(&mut self.retired);
     }
@@ -281,6 +287,11 @@ impl Fleet {
         self.binding(slot).map(|_| self.owner(slot).cluster)
     }
 
+    /// The hostname of a machine.
+    pub(crate) fn host(&self, slot: Slot) -> &str {
+        self.hosts.get(&slot).map_or_else(|| self.ids.text(slot), |host| host)
+    }
+
     /// How a machine is paid for.
     pub(crate) fn capacity_type(&self, slot: Slot) -> CapacityType {
         self.classes.get(self.class(slot)).traits.capacity_type
@@ -318,7 +329,8 @@ impl Fleet {
         UnixNanos(*since)
     }
 
-    /// Replaces the list of a cluster's excess. Of those that were on it, the clock stops where `is_not_excess` says so.
+    /// Replaces the list of a cluster's excess. Of those that were on it, the clock stops where `is_not_excess` says so
+    /// and on busy machines.
     pub(crate) fn set_excess(
         &mut self,
         cluster: ClusterIx,
@@ -328,11 +340,16 @@ impl Fleet {
         let Some(listed) = self.rosters.excess_mut(cluster).filter(|listed| *listed != excess) else {
             return;
         };
-        listed
-            .drain(..)
-            .filter(|slot| is_not_excess(*slot))
-            .for_each(|slot| self.records[slot.at()].since = NEVER);
+        let mut listed = std::mem::take(listed);
+        for slot in listed.drain(..) {
+            if is_not_excess(slot) || self.node_use(slot) == Some(NodeUse::Busy) {
+                self.records[slot.at()].since = NEVER;
+            }
+        }
         listed.extend(excess);
+        if let Some(place) = self.rosters.excess_mut(cluster) {
+            *place = listed;
+        }
     }
 }
 

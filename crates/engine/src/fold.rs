@@ -11,13 +11,13 @@ use smallvec::SmallVec;
 
 use crate::bits::has;
 use crate::class::ClassIx;
-use crate::demand::{Demand, Row, RowIx, Tables, Wants, earliest};
+use crate::demand::{Demand, Row, RowIx, Tables, Wants, earliest, precedence};
 use crate::fleet::Fleet;
 use crate::intern::{ClusterIx, Map, Set, StampIx, Symbols};
 use crate::lanes::Lanes;
-use crate::matching::{Matching, ProfileIx};
+use crate::matching::{Matching, ProfileIx, is_enforced};
 use crate::owner::Stamp;
-use crate::roster::Shift;
+use crate::roster::{Member, Shift};
 
 /// All gangs of one cluster with one profile and size.
 #[derive(Debug)]
@@ -104,7 +104,7 @@ impl Forms {
             arrival: Some(arrival.unwrap_or_default()),
         };
         Some(Row {
-            precedence: fold.precedence(),
+            precedence: precedence(&fold, None),
             arrival: arrival.unwrap_or_default(),
             cluster: first.cluster,
             profile: matching.retain(&fold.profile, symbols),
@@ -112,6 +112,7 @@ impl Forms {
             aggregate: first.aggregate.times(number),
             min_unit: first.aggregate.clone(),
             gangs: Some(gangs.iter().map(|gang| gang.need.clone()).collect()),
+            units: None,
             need: Arc::new(fold),
         })
     }
@@ -256,12 +257,19 @@ impl Reach {
         // Where such gangs are folded already, there is one.
         let home =
             || fleet.rosters.line(fold.cluster, fold.stamp).iter().chain(fleet.rosters.of(fold.cluster));
+        let is_within_reach = |member: &Member| {
+            fleet.rosters.terms(member).is_vacant()
+                || member.stamp == fold.stamp
+                || set.stamps.binary_search(&member.stamp).is_ok()
+        };
         let free = self.free.entry((set.fingerprint, set.size.clone()));
         if *free.or_insert_with(|| is_free(fleet, matching, set.profile, &set.size)) {
             Room::Free
-        } else if home()
-            .any(|member| has(matches, member.class) && fleet.capacity_of(member).covers(&set.size))
-        {
+        } else if home().any(|member| {
+            has(matches, member.class)
+                && fleet.capacity_of(member).covers(&set.size)
+                && is_within_reach(member)
+        }) {
             Room::Home
         } else {
             Room::Nowhere
@@ -320,7 +328,8 @@ pub fn fold_key(gang: &Need) -> Option<(Profile, Group)> {
     gang.profile.same().map(|_| (plain(&gang.profile), group(&gang.aggregate)))
 }
 
-/// The profile of one gang without the domain: a machine without the key could never host it, though.
+/// The profile of one gang without the domain: a machine without the key could never host it, though. A gang ignores
+/// an enforced spread, and so does its fold.
 fn plain(gang: &Profile) -> Profile {
     let requirements = gang.requirements().iter().map(|requirement| match requirement.operator {
         Operator::Same if requirement.values.is_empty() => {
@@ -331,7 +340,7 @@ fn plain(gang: &Profile) -> Profile {
     });
     Profile::new(
         requirements.collect(),
-        gang.spread().to_vec(),
+        gang.spread().iter().filter(|term| !is_enforced(term)).cloned().collect(),
         gang.priority(),
         gang.interruption(),
         gang.reclamation(),

@@ -208,7 +208,7 @@ impl Symbols {
             .map(|(cluster, stamp)| Owner { cluster: cluster.into(), stamp: stamp.into() })
     }
 
-    fn cluster(&mut self, id: &ClusterId) -> ClusterIx {
+    pub(crate) fn cluster(&mut self, id: &ClusterId) -> ClusterIx {
         let ix = ClusterIx(self.clusters.intern(id.as_str().as_bytes()));
         if ix.at() == self.names.len() {
             self.names.push(id.clone());

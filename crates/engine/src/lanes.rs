@@ -36,6 +36,11 @@ impl Dimensions {
         lane
     }
 
+    /// The lane of a name that was met before.
+    pub(crate) fn find(&self, name: &ResourceName) -> Option<usize> {
+        self.numbers.get(name).copied()
+    }
+
     /// The vector that lanes stand for.
     pub(crate) fn resources(&self, lanes: &Lanes) -> Resources {
         Resources::from_amounts(lanes.positive().map(|lane| (self.names[lane].0.clone(), lanes.get(lane))))

@@ -29,6 +29,7 @@ mod ledger;
 mod matching;
 mod observe;
 mod owner;
+mod pack;
 mod pass;
 mod phase1;
 mod phase2;
@@ -44,8 +45,8 @@ mod verdict;
 
 pub use content::{Content, Mark, Marks};
 pub use decision::{
-    Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, MatchingSupply, Preemption, SameVerdict,
-    Shared, Shortfall, UnmetReason, Verdict, Verdicts,
+    Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, MatchingSupply, Packing, Placed,
+    Preemption, SameVerdict, Shared, Shortfall, UnitPacking, UnmetReason, Unserved, Verdict, Verdicts,
 };
 pub use engine::Engine;
 pub use event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purpose};

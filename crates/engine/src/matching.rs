@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_types::{
-    Fingerprint, Machine, Operator, PenaltyBucket, Profile, Requirement, WhenUnsatisfiable, keys,
+    Fingerprint, Machine, Operator, PenaltyBucket, Profile, Requirement, SpreadTerm, WhenUnsatisfiable, keys,
 };
 use smallvec::SmallVec;
 
@@ -74,20 +74,23 @@ pub(crate) struct SpreadRule {
     pub(crate) skew: usize,
 }
 
-/// The spreads that a profile enforces. Those over hostnames always hold, as every machine is one of its own, and a
-/// gang in one domain cannot be spread.
+/// Whether a spread limits acquisitions. One over hostnames always holds, as every machine is a domain of its own.
+pub(crate) fn is_enforced(term: &SpreadTerm) -> bool {
+    term.when_unsatisfiable == WhenUnsatisfiable::DoNotSchedule && &*term.topology_key != keys::HOSTNAME
+}
+
+/// The spreads that a profile enforces. A gang in one domain cannot be spread.
 fn spread_rules(profile: &Profile, symbols: &mut Symbols) -> SpreadRules {
-    let enforced = profile.spread().iter().filter(|term| {
-        term.when_unsatisfiable == WhenUnsatisfiable::DoNotSchedule && &*term.topology_key != keys::HOSTNAME
-    });
-    // Even a gang's, as what it folds into is spread.
-    let rules: SpreadRules = enforced
+    if profile.same().is_some() {
+        return SpreadRules::new();
+    }
+    let enforced = profile.spread().iter().filter(|term| is_enforced(term));
+    enforced
         .map(|term| SpreadRule {
             key: symbols.mention_key(&term.topology_key),
             skew: usize::try_from(term.max_skew.max(1)).unwrap_or(1),
         })
-        .collect();
-    if profile.same().is_some() { SpreadRules::new() } else { rules }
+        .collect()
 }
 
 /// The enforced spreads of one profile.

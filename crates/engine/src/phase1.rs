@@ -18,6 +18,7 @@ mod stock;
 mod tell;
 mod terrain;
 pub(crate) mod trim;
+mod units;
 mod unowned;
 mod walk;
 
@@ -40,6 +41,7 @@ use crate::demand::{Row, RowIx};
 use crate::intern::ClusterIx;
 use crate::lanes::Lanes;
 use crate::ledger::{Book, Ledger};
+use crate::pack::Packer;
 use crate::pass::Pass;
 use crate::phase3::Unclaimed;
 use crate::pools::Slot;
@@ -65,6 +67,8 @@ pub(crate) struct Outcome {
     pub(crate) ix: RowIx,
     /// What it bid for.
     lack: Lack,
+    /// The row has units: the packer knows what it lacks, and `missing` and `residual` are zero.
+    pub(crate) is_packed: bool,
     /// So many of the credited machines are of its own cluster. The rest is being created for nobody known.
     local: usize,
     /// What credit left missing, raised to the floor where no credited machine is as large.
@@ -99,10 +103,16 @@ pub(crate) struct Found {
 
 /// Runs the phase: walks some clusters, and serves their bids and those that the ledger kept. `all_bid`: the outcomes of rows that
 /// credit covers are wanted, too.
-pub(crate) fn run(pass: &mut Pass<'_>, ledger: &mut Ledger, clusters: &[ClusterIx], all_bid: bool) -> Found {
+pub(crate) fn run<'a>(
+    pass: &mut Pass<'a>,
+    packer: &mut Packer<'a>,
+    ledger: &mut Ledger,
+    clusters: &[ClusterIx],
+    all_bid: bool,
+) -> Found {
     let Ledger { books, listeners, swayable, bids, .. } = ledger;
     let (agenda, found, stock, credit) = Default::default();
-    let mut walker = Walker { pass, listeners, swayable, all_bid, agenda, found, stock, credit };
+    let mut walker = Walker { pass, listeners, swayable, all_bid, packer, agenda, found, stock, credit };
     for (at, cluster) in clusters.iter().enumerate() {
         fetch_for(walker.pass, books, &clusters[at..]);
         ahead::read_all(walker.pass.fleet.rosters.of(*cluster), |member| member.slot.at());
@@ -131,17 +141,18 @@ pub(crate) fn run(pass: &mut Pass<'_>, ledger: &mut Ledger, clusters: &[ClusterI
     }
     let Walker { mut found, stock, .. } = walker;
     pass.looked(stock.looked_at);
+    units::finish(pass, packer, books, &mut found);
     listeners.tell(pass, &mut found);
     found
 }
 
 /// Keeps for the next pass the rows that credit does not cover. A plain one bids for the same again; a gang chooses anew by what
-/// is free, and with its domain what its neighbours find.
+/// is free, and with its domain what its neighbours find. A row with units is packed again.
 pub(crate) fn keep_open(ledger: &mut Ledger, outcomes: Vec<Outcome>) {
-    for Outcome { seat, ix, mut credited, local, lack, choice, .. } in
-        outcomes.into_iter().filter(Outcome::is_open)
+    for Outcome { seat, ix, mut credited, local, lack, choice, is_packed, .. } in
+        outcomes.into_iter().filter(|outcome| outcome.is_open() || outcome.is_packed)
     {
-        if choice.is_some() {
+        if choice.is_some() || is_packed {
             ledger.stirred.push(seat.cluster);
         } else {
             ledger.books[seat.cluster.at()].briefs[seat.at as usize].bids_again = true;
@@ -164,7 +175,19 @@ fn serve(
     let missing = unowned::count_on(pass, row, choice.as_deref(), &lack, &mut credited);
     let mut residual = missing.clone();
     let acquired = acquire(pass, row, &credited, choice.as_deref(), &mut residual);
-    Some(Outcome { seat, ix, lack, local, missing, residual, credited, acquired, choice, relief: None })
+    Some(Outcome {
+        seat,
+        ix,
+        lack,
+        is_packed: false,
+        local,
+        missing,
+        residual,
+        credited,
+        acquired,
+        choice,
+        relief: None,
+    })
 }
 
 /// Prefetches for the clusters that follow the first: the nearer, the deeper.

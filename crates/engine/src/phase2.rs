@@ -8,11 +8,14 @@ mod drains;
 mod gang;
 mod hunt;
 mod score;
+mod stake;
+mod units;
 mod victims;
 
 use crate::demand::Row;
 use crate::intern::Set;
 use crate::lanes::Lanes;
+use crate::pack::Packer;
 use crate::pass::Pass;
 use crate::phase1::Outcome;
 use crate::policy::Policy;
@@ -20,8 +23,8 @@ use crate::pools::Slot;
 
 pub(crate) use self::again::{Again, may_count_on, score_of};
 pub(crate) use self::score::grace;
+pub(crate) use self::stake::{effective_stake, has_pods};
 use self::victims::Victims;
-pub(crate) use self::victims::effective_priority;
 
 /// What the phase took out of the others' hands.
 #[derive(Debug, Default)]
@@ -49,13 +52,27 @@ struct Pick {
 }
 
 /// Runs the phase for those rows of the pass that lack something. `heard` is by cluster: it has spoken.
-pub(crate) fn run(pass: &mut Pass<'_>, outcomes: &mut [Outcome], heard: &[bool], policy: &Policy) -> Taken {
+pub(crate) fn run<'a>(
+    pass: &mut Pass<'a>,
+    packer: &mut Packer<'a>,
+    outcomes: &mut [Outcome],
+    heard: &[bool],
+    policy: &Policy,
+) -> Taken {
     let mut taken = Taken::default();
-    let unmet: Vec<_> =
-        pass.rows.iter().copied().zip(outcomes).filter(|(_, outcome)| !outcome.residual.is_zero()).collect();
-    let mut victims = Victims::of(pass, unmet.iter().map(|(row, _)| *row), heard);
+    let is_unmet = |outcome: &Outcome| match outcome.is_packed {
+        true => packer.is_unmet(outcome.seat),
+        false => !outcome.residual.is_zero(),
+    };
+    let unmet: Vec<usize> = (0..outcomes.len()).filter(|at| is_unmet(&outcomes[*at])).collect();
+    let mut victims = Victims::of(pass, unmet.iter().map(|at| pass.rows[*at]), heard);
     pass.serve_nobody();
-    for (row, outcome) in unmet {
+    for at in unmet {
+        if outcomes[at].is_packed {
+            units::preempt(pass, packer, (outcomes, at), (&mut victims, &mut taken), policy);
+            continue;
+        }
+        let (row, outcome) = (pass.rows[at], &mut outcomes[at]);
         let mut deficit = outcome.residual.clone();
         let drains = drains::count_on(pass, row, outcome, &mut deficit);
         if !drains.is_empty() {

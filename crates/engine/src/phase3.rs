@@ -7,7 +7,9 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
+use bigfleet_types::placement::NodeUse;
 
+use self::excess::{AT_ONCE, goes_at_once};
 pub(crate) use self::excess::{Excess, Unclaimed};
 pub(crate) use self::holds::Holds;
 use crate::decision::{Action, ActionKind};
@@ -31,7 +33,7 @@ pub(crate) struct Releases {
 impl Releases {
     /// Whether a wait is over; notes its end when it is not.
     fn is_due(&mut self, since: UnixNanos, wait: Duration, now: UnixNanos) -> bool {
-        let is_over = now.since(since) >= wait;
+        let is_over = since == AT_ONCE || now.since(since) >= wait;
         if !is_over {
             let end = since.after(wait);
             self.next_deadline = Some(self.next_deadline.map_or(end, |earliest| earliest.min(end)));
@@ -63,7 +65,7 @@ pub(crate) fn run(
         releases.looked_at += slots.len() as u64;
         for slot in slots {
             // A clock that does not seem to run was started at the very time that means never.
-            let since = fleet.excess_since(*slot).unwrap_or(UnixNanos(i64::MIN));
+            let since = fleet.excess_since(*slot).filter(|_| !goes_at_once(fleet, *slot)).unwrap_or(AT_ONCE);
             if fleet.releasable(*slot)
                 && !taken.has(*slot)
                 && releases.is_due(since, policy.reclaim_after, now)
@@ -88,7 +90,12 @@ pub(crate) fn run(
     reclaims.sort_by_cached_key(|slot| {
         let cluster = symbols.rank(fleet.owner(*slot).cluster);
         let reclamation = fleet.binding(*slot).map(|binding| binding.reclamation);
-        (cluster, Reverse(fleet.price(*slot)), reclamation, Reverse(fleet.rank(*slot)))
+        let stage: u8 = match fleet.node_use(*slot) {
+            Some(NodeUse::Drained | NodeUse::Failed) => 0,
+            Some(NodeUse::Movable) => 2,
+            _ => 1,
+        };
+        (cluster, stage, Reverse(fleet.price(*slot)), reclamation, Reverse(fleet.rank(*slot)))
     });
     deletes.sort_unstable_by_key(|slot| fleet.rank(*slot));
     let reclaims = reclaims.iter().map(|slot| (ActionKind::Reclaim, *slot, policy.reclaim_grace));

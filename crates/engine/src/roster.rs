@@ -11,12 +11,13 @@ use std::ops::Range;
 use smallvec::SmallVec;
 
 use self::tenants::Tenants;
-pub(crate) use self::terms::Terms;
 use self::terms::{AllTerms, TermsIx};
+pub(crate) use self::terms::{Stake, Terms};
 use crate::ahead;
 use crate::changes::emptied;
 use crate::class::{ClassIx, Classes};
-use crate::fleet::Record;
+use crate::fleet::{Record, Reports};
+use crate::ids::Ids;
 use crate::intern::{ClusterIx, StampIx};
 use crate::owner::Owner;
 use crate::place::Places;
@@ -72,6 +73,8 @@ pub(crate) struct Sources<'s> {
     pub(crate) ranks: &'s [u32],
     pub(crate) places: &'s Places,
     pub(crate) classes: &'s Classes,
+    pub(crate) ids: &'s Ids,
+    pub(crate) reports: &'s Reports,
 }
 
 impl Rosters {
@@ -188,6 +191,7 @@ impl Rosters {
             // With room for the next purchases. Twice as much would be fresh memory for thousands of clusters in one decision.
             members.reserve_exact(moved.len() + (stayed + moved.len()) / 4);
         }
+        let report = from.reports.get(&cluster);
         for (owner, slot) in moved {
             let record = &from.records[slot.at()];
             let Some(place) =
@@ -195,7 +199,8 @@ impl Rosters {
             else {
                 continue;
             };
-            let terms = self.terms.number(*place, record.class, from.classes);
+            let usage = report.and_then(|report| report.nodes.get(from.ids.text(*slot)).copied());
+            let terms = self.terms.number(*place, usage, record.class, from.classes);
             let claim = Cell::new(Turn::NOBODY);
             let member = Member { slot: *slot, class: record.class, stamp: owner.stamp, terms, claim };
             self.count(cluster, &member, None, shifted);

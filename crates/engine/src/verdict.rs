@@ -1,10 +1,13 @@
 //! One verdict per Need: what it got, what it lacks and why.
 
+pub(crate) mod units;
+
 use std::sync::Arc;
 
 use bigfleet_types::{MachineState, Resources};
 
 use crate::ahead;
+use crate::class::ClassIx;
 use crate::decision::{
     Candidate, Gangs, MatchingSupply, Preemption, SameVerdict, Shortfall, UnmetReason, Verdict, Verdicts,
 };
@@ -128,19 +131,12 @@ impl Judge {
     fn of(&mut self, pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> Finding {
         let supply = (!outcome.residual.is_zero()).then(|| self.supply(pass, row));
         let dimensions = &pass.symbols.dimensions;
-        let preemption = (!outcome.victims().is_empty()).then(|| {
-            let mut freed = Lanes::default();
-            outcome.victims().iter().for_each(|slot| freed.add(pass.fleet.capacity(*slot)));
-            Preemption { victims: count(outcome.victims().len()), freed: dimensions.resources(&freed) }
-        });
-        let from = |state| outcome.acquired_from(pass, state);
-        let claimed = outcome.credited.len() + outcome.acquired.len();
         Finding {
             residual: dimensions.resources(&outcome.residual),
-            machines: [claimed, from(MachineState::Idle), from(MachineState::Speculative)].map(count),
+            machines: machines(pass, outcome),
             reason: reason(outcome, supply),
             supply,
-            preemption,
+            preemption: preemption(pass, outcome),
             unmet_gangs: unmet_gangs(pass, row, outcome),
         }
     }
@@ -151,26 +147,45 @@ impl Judge {
         if let Some(supply) = self.supply.get(&key) {
             return *supply;
         }
-        let (mut idle, mut configured, mut speculative) = (0u64, 0u64, 0u64);
-        for class in pass.matching.classes(row.profile) {
-            let (capacity, supply) = (pass.fleet.classes.capacity(*class), pass.fleet.classes.supply(*class));
-            if capacity.covers(&row.min_unit) && capacity.reduces(&row.aggregate) {
-                idle += u64::from(supply.idle);
-                configured += u64::from(supply.configured);
-                speculative += u64::from(supply.speculative);
-            }
-        }
-        let cap = |number: u64| u16::try_from(number).unwrap_or(SUPPLY_CAP).min(SUPPLY_CAP);
-        let capped = [idle, configured, speculative].into_iter().any(|number| number > u64::from(SUPPLY_CAP));
-        let supply = MatchingSupply {
-            idle: cap(idle),
-            configured: cap(configured),
-            speculative: cap(speculative),
-            capped,
+        let helps = |class: &&ClassIx| {
+            let capacity = pass.fleet.classes.capacity(**class);
+            capacity.covers(&row.min_unit) && capacity.reduces(&row.aggregate)
         };
+        let supply = supply_of(pass, pass.matching.classes(row.profile).iter().filter(helps));
         self.supply.insert(key, supply);
         supply
     }
+}
+
+/// How many machines some classes have.
+fn supply_of<'c>(pass: &Pass<'_>, classes: impl Iterator<Item = &'c ClassIx>) -> MatchingSupply {
+    let (mut idle, mut configured, mut speculative) = (0u64, 0u64, 0u64);
+    for supply in classes.map(|class| pass.fleet.classes.supply(*class)) {
+        idle += u64::from(supply.idle);
+        configured += u64::from(supply.configured);
+        speculative += u64::from(supply.speculative);
+    }
+    let cap = |number: u64| u16::try_from(number).unwrap_or(SUPPLY_CAP).min(SUPPLY_CAP);
+    let capped = [idle, configured, speculative].into_iter().any(|number| number > u64::from(SUPPLY_CAP));
+    MatchingSupply { idle: cap(idle), configured: cap(configured), speculative: cap(speculative), capped }
+}
+
+/// How many machines a row claims, bootstraps and provisions.
+fn machines(pass: &Pass<'_>, outcome: &Outcome) -> [u32; 3] {
+    let from = |state| outcome.acquired_from(pass, state);
+    let claimed = outcome.credited.len() + outcome.acquired.len();
+    [claimed, from(MachineState::Idle), from(MachineState::Speculative)].map(count)
+}
+
+fn preemption(pass: &Pass<'_>, outcome: &Outcome) -> Option<Preemption> {
+    (!outcome.victims().is_empty()).then(|| {
+        let mut freed = Lanes::default();
+        outcome.victims().iter().for_each(|slot| freed.add(pass.fleet.capacity(*slot)));
+        Preemption {
+            victims: count(outcome.victims().len()),
+            freed: pass.symbols.dimensions.resources(&freed),
+        }
+    })
 }
 
 /// Says in the verdict of a row what it wants now.
@@ -251,6 +266,7 @@ fn unmet_gangs(pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> usize {
 pub(crate) fn shortfalls<'o>(
     symbols: &Symbols,
     unmet: impl Iterator<Item = (&'o Row, &'o Outcome)>,
+    of_units: Vec<Shortfall>,
 ) -> Vec<Shortfall> {
     let unresolved = unmet.filter_map(|(row, outcome)| {
         Some(Shortfall {
@@ -260,7 +276,7 @@ pub(crate) fn shortfalls<'o>(
             preempted: !outcome.victims().is_empty(),
         })
     });
-    let mut shortfalls: Vec<_> = unresolved.collect();
+    let mut shortfalls: Vec<_> = unresolved.chain(of_units).collect();
     shortfalls.sort_by(|a, b| {
         let order = |s: &Shortfall| (std::cmp::Reverse(s.need.profile.priority()), s.key.fingerprint);
         let ties = |s: &Shortfall| (s.key.cluster.clone(), s.key.group.clone());

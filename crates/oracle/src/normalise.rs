@@ -7,6 +7,7 @@ use sha2::{Digest, Sha256};
 
 use crate::amounts::Amounts;
 use crate::row::{Row, Unit};
+use crate::spread::is_enforced;
 use crate::world::World;
 
 /// All Needs in precedence order.
@@ -97,7 +98,7 @@ fn folded(gang: &Row) -> Row {
     let profile = &gang.profile;
     let (interruption, reclamation) = (profile.interruption(), profile.reclamation());
     let requirements = profile.requirements().iter().map(plain).collect();
-    let spread = profile.spread().to_vec();
+    let spread = profile.spread().iter().filter(|term| !is_enforced(term)).cloned().collect();
     Row {
         cluster: gang.cluster.clone(),
         profile: Profile::new(requirements, spread, profile.priority(), interruption, reclamation),

@@ -6,14 +6,15 @@ use bigfleet_types::{MachineState, SpreadTerm, WhenUnsatisfiable::DoNotSchedule,
 
 use crate::pass::{Part, Pass};
 
+pub(crate) fn is_enforced(term: &SpreadTerm) -> bool {
+    term.when_unsatisfiable == DoNotSchedule && &*term.topology_key != keys::HOSTNAME
+}
+
 impl Pass<'_> {
     /// The terms that are enforced: none for a gang (engine.md 9, Same beats spread), never the hostname (5).
     pub(crate) fn spread_terms(&self, row: usize) -> Vec<&SpreadTerm> {
         let row = &self.rows[row];
-        let enforced = |term: &&SpreadTerm| {
-            term.when_unsatisfiable == DoNotSchedule && &*term.topology_key != keys::HOSTNAME
-        };
-        let terms = row.profile.spread().iter().filter(enforced);
+        let terms = row.profile.spread().iter().filter(|term| is_enforced(term));
         if row.same_key().is_some() { Vec::new() } else { terms.collect() }
     }
 

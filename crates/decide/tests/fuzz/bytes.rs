@@ -36,7 +36,7 @@ const VALUES: [&str; 5] = ["z0", "z1", "", "m-1", "spot"];
 const PRICES: [i64; 5] = [0, 1, 1_000_000_000, 3_000_000_000, i64::MAX];
 
 /// A vector, perhaps of nothing, perhaps of more than there is.
-fn vector(bytes: &mut Bytes<'_>) -> Resources {
+pub(crate) fn vector(bytes: &mut Bytes<'_>) -> Resources {
     let amount = |bytes: &mut Bytes<'_>| bytes.pick(&[0, 1, 2, 4, 8, 16, 1000, i64::MAX]);
     let names = ["cpu", "memory", "nvidia.com/gpu"];
     Resources::from_amounts(names.map(|name| (ResourceName::new(name), amount(bytes))))

@@ -1,6 +1,8 @@
 //! Fuzz target: bytes that are a sequence of events. After every one, or after every few, the engine, which remembers what it
 //! found before, answers as one that begins afresh, and as one made of a copy of its content: the same actions, claims,
-//! verdicts, shortfalls and deadline.
+//! verdicts, shortfalls, packings and deadline.
+
+mod placement;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,8 +12,9 @@ use bigfleet_engine::{
     Action, ActionKind, Eligibility, Engine, Event, Facts, Policy, PreemptedFor, Purpose, Transitions,
     fold_key,
 };
+use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{
-    Attribution, ClusterId, Fingerprint, Group, Machine, MachineId, MachineState, Need, Operator,
+    Attribution, ClusterId, Fingerprint, Group, Machine, MachineId, MachineState, Need, NeedKey, Operator,
     PenaltyBucket, Profile, Requirement, ResourceName, Resources, UnixNanos, keys,
 };
 
@@ -20,8 +23,13 @@ use super::bytes::{Bytes, CLUSTERS, machine, need};
 /// How many machines there are at most.
 const MACHINES: u8 = 28;
 
-/// Runs the target on an input.
+/// Runs the target on an input: with plain rows only, then with units and node reports.
 pub(crate) fn run(bytes: &[u8]) {
+    play(bytes, false);
+    play(bytes, true);
+}
+
+fn play(bytes: &[u8], with_placement: bool) {
     // How many events come between two decisions.
     let at_once = [1, 2, 3, 5, 1, 1, 2, 1][bytes.len() % 8];
     let mut bytes = Bytes(bytes);
@@ -33,6 +41,8 @@ pub(crate) fn run(bytes: &[u8]) {
         demand: CLUSTERS.iter().map(|name| (ClusterId::trusted(*name), Vec::new())).collect(),
         pool: (0..10).map(|_| wish(&mut bytes)).collect(),
         fleet: BTreeMap::new(),
+        units: BTreeMap::new(),
+        reports: BTreeMap::new(),
         actions: Vec::new(),
         causes: BTreeMap::new(),
         now: UnixNanos(1),
@@ -54,9 +64,18 @@ pub(crate) fn run(bytes: &[u8]) {
     for number in 0..bytes.byte() % MACHINES {
         pair.machine(&mut bytes, number);
     }
+    if with_placement {
+        (0..10).for_each(|_| pair.placement_step(&mut bytes));
+    }
     pair.compare();
     while !bytes.0.is_empty() && pair.steps < 64 {
-        (0..at_once).for_each(|_| pair.step(&mut bytes));
+        for _ in 0..at_once {
+            if with_placement && bytes.one_in(3) {
+                pair.placement_step(&mut bytes)
+            } else {
+                pair.step(&mut bytes)
+            }
+        }
         pair.compare();
     }
 }
@@ -117,6 +136,9 @@ struct Pair {
     /// What clusters may want.
     pool: Vec<Need>,
     fleet: BTreeMap<MachineId, (Machine, Facts)>,
+    /// What each row had last, even one that is not wanted now.
+    units: BTreeMap<NeedKey, Option<Arc<UnitDemand>>>,
+    reports: BTreeMap<ClusterId, NodeReport>,
     actions: Vec<Action>,
     /// The last action on each machine, however old, and whatever became of it.
     causes: BTreeMap<MachineId, Action>,
@@ -137,6 +159,17 @@ impl Pair {
         assert_eq!(ours, theirs, "step {}: remembering (left) and afresh", self.steps);
         assert!(self.remembers.claimed().eq(self.afresh.claimed()), "claims of step {}", self.steps);
         assert_eq!(self.remembers.next_deadline(self.now), self.afresh.next_deadline(self.now));
+        assert_eq!(self.remembers.packings(), self.afresh.packings(), "packings of step {}", self.steps);
+        if !self.units.is_empty() {
+            let mut copy = content.engine();
+            copy.decide(self.now);
+            assert_eq!(
+                self.remembers.packings(),
+                copy.packings(),
+                "packings of a copy in step {}",
+                self.steps
+            );
+        }
         let (copied, marks) = content.decide(self.now);
         assert_eq!(ours, copied, "step {}: remembering (left) and an engine made of its content", self.steps);
         assert_eq!(content.marked(&self.remembers.marks()), marks, "marks of step {}", self.steps);
@@ -237,7 +270,14 @@ impl Pair {
             .filter(|(key, need)| before.get(*key) != Some(*need))
             .map(|(_, need)| Arc::new(need.clone()))
             .collect();
-        let removed = before.into_keys().filter(|key| !after.contains_key(key)).collect();
+        let removed: Vec<_> = before.into_keys().filter(|key| !after.contains_key(key)).collect();
+        if !self.units.is_empty() {
+            let units = |need: &Need| self.units.get(&need.key(&cluster)).cloned().flatten();
+            let changed = changed.iter().map(|need| (need.clone(), units(need))).collect();
+            self.remembers.apply_rows(cluster.clone(), changed, &removed, at);
+            let all = after.into_values().map(|need| (Arc::new(need.clone()), units(&need))).collect();
+            return self.afresh.apply_rows(cluster, all, &removed, at);
+        }
         self.remembers.apply(Event::DemandChanged { cluster: cluster.clone(), changed, removed, at });
         self.afresh.apply(Event::Demand { cluster, rows, at });
     }

@@ -1,15 +1,45 @@
 //! One row of demand.
 
 use std::borrow::Cow;
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
-use bigfleet_types::{Need, NeedKey, Precedence, UnixNanos};
+use bigfleet_types::placement::UnitDemand;
+use bigfleet_types::{ClusterId, Need, NeedKey, PenaltyBucket, UnixNanos};
 
 use crate::intern::{ClusterIx, StampIx, Symbols};
-use crate::lanes::Lanes;
-use crate::matching::ProfileIx;
-use crate::owner::Owner;
+use crate::lanes::{Dimensions, LaneSet, Lanes};
+use crate::matching::{Matching, ProfileIx};
+use crate::owner::{Owner, OwnerName, Stamp};
+
+/// The order in which rows are served: replacement rows last, otherwise as [`Need::precedence`].
+pub(crate) type Precedence = (bool, Reverse<i32>, Reverse<PenaltyBucket>, Reverse<PenaltyBucket>);
+
+/// That of a row.
+pub(crate) fn precedence(need: &Need, units: Option<&UnitDemand>) -> Precedence {
+    let (priority, interruption, reclamation) = need.precedence();
+    (units.is_some_and(|units| units.max_effective_cost.is_some()), priority, interruption, reclamation)
+}
+
+/// How a row is served.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// By its aggregate.
+    Plain,
+    /// By units, of which it has none.
+    NoUnits,
+    /// By packing its units.
+    Packed,
+    /// The same within a cost limit.
+    Replacement,
+}
+
+impl Mode {
+    /// Whether the row has units to pack.
+    pub(crate) fn is_packed(self) -> bool {
+        matches!(self, Self::Packed | Self::Replacement)
+    }
+}
 
 /// One Need with everything that the phases ask of it, in numbers.
 #[derive(Debug)]
@@ -23,13 +53,45 @@ pub(crate) struct Row {
     pub(crate) profile: ProfileIx,
     /// What machines bound for this Need are stamped with.
     pub(crate) stamp: StampIx,
+    /// Zero for a row that is served by units, as is `min_unit`.
     pub(crate) aggregate: Lanes,
     pub(crate) min_unit: Lanes,
     /// The gangs that were folded into this row, by arrival, fingerprint and group; none for a row that is as it came.
     pub(crate) gangs: Option<Arc<[Arc<Need>]>>,
+    /// `None` for a plain row.
+    pub(crate) units: Option<Arc<UnitDemand>>,
 }
 
 impl Row {
+    pub(crate) fn mode(&self) -> Mode {
+        match &self.units {
+            None => Mode::Plain,
+            Some(demand) if demand.units.is_empty() => Mode::NoUnits,
+            Some(demand) if demand.max_effective_cost.is_some() => Mode::Replacement,
+            Some(_) => Mode::Packed,
+        }
+    }
+
+    /// The lanes of the extended resources that it requests, and perhaps of others.
+    pub(crate) fn requested(&self, dimensions: &Dimensions) -> LaneSet {
+        let Some(demand) = &self.units else {
+            return dimensions.extended_in(&self.aggregate, &self.min_unit);
+        };
+        let names = demand.units.iter().flat_map(|unit| unit.resources.iter());
+        names.filter_map(|(name, _)| dimensions.find(name)).collect()
+    }
+
+    /// Takes in what the row wants now. Its key stays, and with it the profile.
+    pub(super) fn set(&mut self, need: Arc<Need>, units: Option<Arc<UnitDemand>>, symbols: &mut Symbols) {
+        if units.is_none() {
+            self.aggregate = symbols.dimensions.lanes(&need.aggregate);
+            self.min_unit = symbols.dimensions.lanes(&need.min_unit);
+        }
+        self.precedence = precedence(&need, units.as_deref());
+        self.arrival = need.arrival.unwrap_or_default();
+        (self.need, self.units) = (need, units);
+    }
+
     /// That of the machines that are there for it.
     pub(crate) fn owner(&self) -> Owner {
         Owner { cluster: self.cluster, stamp: self.stamp }
@@ -46,6 +108,38 @@ impl Row {
         } else {
             Cow::Owned(self.min_unit.times(capacity.whole_units(&self.min_unit)))
         }
+    }
+}
+
+/// Translates a row into the engine's numbers.
+pub(super) fn compile(
+    need: Arc<Need>,
+    units: Option<Arc<UnitDemand>>,
+    cluster: &ClusterId,
+    symbols: &mut Symbols,
+    matching: &mut Matching,
+) -> Row {
+    let name = OwnerName { cluster, stamp: Stamp::of(need.profile.fingerprint(), &need.group) };
+    let Owner { cluster, stamp } = symbols.owner(&name);
+    if need.profile.same().is_some() && units.is_none() {
+        symbols.mention_gang(stamp);
+    }
+    let profile = matching.retain(&need.profile, symbols);
+    let [aggregate, min_unit] = match units {
+        None => [&need.aggregate, &need.min_unit].map(|amounts| symbols.dimensions.lanes(amounts)),
+        Some(_) => Default::default(),
+    };
+    Row {
+        precedence: precedence(&need, units.as_deref()),
+        arrival: need.arrival.unwrap_or_default(),
+        cluster,
+        profile,
+        stamp,
+        aggregate,
+        min_unit,
+        gangs: None,
+        units,
+        need,
     }
 }
 

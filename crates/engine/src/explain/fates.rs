@@ -1,8 +1,11 @@
 //! What became of every machine of the fleet from where one Need stands.
 
+mod units;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{EffectiveCost, MachineState, NeedKey, keys};
 
 use super::{ClassExplanation, Fate, NeedExplanation, RIVALS, Rival, Rule, Shape};
@@ -12,6 +15,7 @@ use crate::demand::Row;
 use crate::event::Eligibility;
 use crate::intern::{KeyIx, Map, Set};
 use crate::lanes::{LaneSet, Lanes};
+use crate::pack::Footprint;
 use crate::pass::Pass;
 use crate::phase1::Outcome;
 use crate::phase2;
@@ -53,6 +57,8 @@ pub(super) struct Fates<'p, 'a> {
     requested: LaneSet,
     /// The keys that the Need mentions and that are not told anyway.
     labels: Vec<(Arc<str>, KeyIx)>,
+    /// `None` unless the Need has units.
+    footprint: Option<Footprint>,
 }
 
 impl<'p, 'a> Fates<'p, 'a> {
@@ -62,6 +68,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         outcomes: &'p [Outcome],
         heard: &'p [bool],
         position: usize,
+        footprint: Option<Footprint>,
     ) -> Self {
         let (row, outcome): (&'a Row, _) = (pass.rows[position], &outcomes[position]);
         let mut taken: Map<Slot, Rule> = Map::default();
@@ -77,6 +84,15 @@ impl<'p, 'a> Fates<'p, 'a> {
         for slot in &outcome.acquired {
             let idle = pass.fleet.state(*slot) == MachineState::Idle;
             note(&[*slot], if idle { &Rule::Bootstrapped } else { &Rule::Provisioned });
+        }
+        for slot in footprint.iter().flat_map(|footprint| &footprint.machines) {
+            let is_drained = matches!(pass.fleet.place(*slot), Some(Place::Draining(_)));
+            let is_victim = pass.fleet.cluster(*slot).is_some_and(|cluster| cluster != row.cluster);
+            taken.entry(*slot).or_insert(if is_drained || is_victim {
+                Rule::DrainCounted
+            } else {
+                Rule::Credited
+            });
         }
         let missing = outcome.missing.clone();
         let mut wanted = row.aggregate.clone();
@@ -114,8 +130,9 @@ impl<'p, 'a> Fates<'p, 'a> {
             wanted,
             left,
             deficit,
-            requested: pass.symbols.dimensions.extended_in(&row.aggregate, &row.min_unit),
+            requested: row.requested(&pass.symbols.dimensions),
             labels: labels.collect(),
+            footprint,
         }
     }
 
@@ -171,7 +188,9 @@ impl<'p, 'a> Fates<'p, 'a> {
         let failing = self.pass.matching.failing(self.row.profile, &class.traits);
         let standing = if failing.is_some() {
             Standing::Mismatch
-        } else if class.traits.capacity.covers(&self.row.min_unit) {
+        } else if class.traits.capacity.covers(&self.row.min_unit)
+            && self.footprint.as_ref().is_none_or(|footprint| footprint.classes.contains_key(&ix))
+        {
             Standing::Fits
         } else {
             Standing::BelowFloor
@@ -224,6 +243,9 @@ impl<'p, 'a> Fates<'p, 'a> {
                 requirement.map(|requirement| requirement.key.clone()).unwrap_or_default(),
             );
         }
+        if let Some(footprint) = &self.footprint {
+            return self.by_units(footprint, slot, place);
+        }
         let is_own = !matches!(place, Place::Draining(_)) && fleet.owner(slot) == self.row.owner();
         if !is_own && !fleet.capacity(slot).covers(&self.row.min_unit) {
             return Rule::BelowMinUnit;
@@ -234,6 +256,9 @@ impl<'p, 'a> Fates<'p, 'a> {
             }
             Place::CreatingFor { .. } if !is_own => Rule::ForAnotherNeed,
             Place::Bound(_) | Place::CreatingFor { .. } if !place.is_creditable() => Rule::Withheld,
+            Place::Bound(_) if matches!(fleet.node_use(slot), Some(NodeUse::Drained | NodeUse::Failed)) => {
+                Rule::NotUsable
+            }
             Place::Draining(_) => self.draining(slot),
             _ => self.phase1(slot, place),
         }
@@ -277,14 +302,29 @@ impl<'p, 'a> Fates<'p, 'a> {
         domain.is_some_and(|domain| !domain.has(&self.pass.fleet.classes, self.pass.fleet.class(slot)))
     }
 
+    /// What protects a machine of another cluster.
+    fn not_preempted(&self, slot: Slot, binding: Binding) -> Option<Rule> {
+        let claimant = self.claims[slot.at()].map(|by| self.pass.rows[by]);
+        let stake = phase2::effective_stake(self.pass, slot, claimant)?;
+        if binding.configuring {
+            Some(Rule::BoundElsewhere)
+        } else if !binding.preemptible {
+            Some(Rule::Withheld)
+        } else if stake.priority >= self.row.need.profile.priority() {
+            Some(Rule::PriorityNotLower)
+        } else if !stake.attributed && !self.heard[self.pass.fleet.owner(slot).cluster.at()] {
+            Some(Rule::ClusterSilent)
+        } else {
+            self.taken_before.contains(&slot).then_some(Rule::TakenInPhase2)
+        }
+    }
+
     /// Why a machine of another cluster was not preempted.
     fn bound_elsewhere(&self, slot: Slot, binding: Binding) -> Rule {
         let pass = self.pass;
         if self.left.is_zero() || binding.configuring {
             return Rule::BoundElsewhere;
         }
-        let claimant = self.claims[slot.at()].map(|by| pass.rows[by]);
-        let priority = phase2::effective_priority(pass, slot, claimant);
         let worth = self.row.worth(pass.fleet.capacity(slot));
         let is_gang = self.outcome.choice.is_some();
         let target = self.outcome.victims().first().and_then(|victim| {
@@ -292,14 +332,8 @@ impl<'p, 'a> Fates<'p, 'a> {
             let value = pass.fleet.classes.domain(pass.fleet.class(*victim), key)?;
             Some(crate::pass::Domain { key, value })
         });
-        if !binding.preemptible {
-            Rule::Withheld
-        } else if priority >= self.row.need.profile.priority() {
-            Rule::PriorityNotLower
-        } else if !binding.attributed && !self.heard[pass.fleet.owner(slot).cluster.at()] {
-            Rule::ClusterSilent
-        } else if self.taken_before.contains(&slot) {
-            Rule::TakenInPhase2
+        if let Some(rule) = self.not_preempted(slot, binding) {
+            rule
         } else if self.deficit.is_zero() {
             Rule::NotNeeded
         } else if is_gang && self.outcome.unresolved().is_some() {

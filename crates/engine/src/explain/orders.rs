@@ -147,14 +147,14 @@ fn next_victims(
 fn victim(pass: &Pass<'_>, position: usize, slot: Slot, heard: &[bool], policy: &Policy) -> Option<Victim> {
     let claimed_by = pass.claimant(slot);
     let spoken = pass.fleet.cluster(slot).is_some_and(|cluster| heard[cluster.at()]);
-    let priority = phase2::effective_priority(pass, slot, claimed_by);
+    let stake = phase2::effective_stake(pass, slot, claimed_by)?;
     Some(Victim {
         machine: pass.fleet.ids.id(slot),
         cluster: pass.fleet.cluster(slot).map(|cluster| pass.symbols.name(cluster).clone()),
-        priority,
+        priority: stake.priority,
         claimed_by: claimed_by.map(|by| by.key(pass.symbols)),
-        excess: claimed_by.is_none() && spoken,
-        score: phase2::score_of(pass, slot, pass.rows[position], priority, policy),
+        excess: claimed_by.is_none() && spoken && !phase2::has_pods(pass.fleet.node_use(slot)),
+        score: phase2::score_of(stake, pass.rows[position], policy),
     })
 }
 

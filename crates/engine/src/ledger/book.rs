@@ -1,12 +1,12 @@
 //! What is known of the rows of one cluster.
 
-use bigfleet_types::{Precedence, UnixNanos};
+use bigfleet_types::UnixNanos;
 use smallvec::SmallVec;
 
 use super::news::{Minds, News};
 use crate::ahead;
 use crate::claims::{Claim, Claims};
-use crate::demand::{Demand, Row, RowIx, compare_neighbours};
+use crate::demand::{Demand, Mode, Precedence, Row, RowIx, compare_neighbours};
 use crate::intern::StampIx;
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;
@@ -35,6 +35,10 @@ impl Entry {
 
     /// Takes in what the row wants now. Says whether it has the same machines, if nobody else changes.
     pub(super) fn stands(&mut self, row: &Row) -> bool {
+        // Rows with units are packed in every pass anyway.
+        if row.units.is_some() {
+            return true;
+        }
         if row.min_unit != self.min_unit {
             *self = Self::new(row);
         }
@@ -57,6 +61,7 @@ pub(crate) struct Brief {
     pub(crate) ix: RowIx,
     pub(crate) stamp: StampIx,
     pub(crate) profile: ProfileIx,
+    pub(crate) mode: Mode,
     /// By round: how many machines of the roster it claims.
     pub(crate) held: [u32; 2],
     /// By round: for what it takes its turn again.
@@ -77,6 +82,7 @@ impl Brief {
             ix,
             stamp: row.stamp,
             profile: row.profile,
+            mode: row.mode(),
             held: [0; 2],
             minds,
             lends: false,
@@ -99,6 +105,8 @@ pub(crate) struct Book {
     ticks: Vec<u32>,
     /// Those of all rows, in ascending order.
     stamps: Vec<StampIx>,
+    /// Those of replacement rows, whose unreported machines no other row takes.
+    replacements: SmallVec<[StampIx; 2]>,
     /// Since the last walk ended.
     pub(crate) news: News,
     /// Seats that nobody has.
@@ -143,6 +151,11 @@ impl Book {
         self.stamps.binary_search(&stamp).is_ok()
     }
 
+    /// Whether a stamp names a replacement row.
+    pub(crate) fn is_replacement(&self, stamp: StampIx) -> bool {
+        self.replacements.contains(&stamp)
+    }
+
     /// Takes the claim off a machine, which is news to later turns.
     pub(crate) fn release(&mut self, member: &Member, claims: &mut Claims) {
         member.claim.set(Turn::NOBODY);
@@ -165,10 +178,10 @@ impl Book {
             return true;
         }
         let (brief, entry) = (&self.briefs[planned.at as usize], &self.entries[planned.at as usize]);
-        let key = (brief.stamp, brief.profile, entry.folded, entry.arrival);
-        demand
-            .row(planned.ix)
-            .is_some_and(|row| (row.stamp, row.profile, row.gangs.is_some(), row.arrival) == key)
+        let key = (brief.stamp, brief.profile, entry.folded, entry.arrival, brief.mode, entry.precedence);
+        demand.row(planned.ix).is_some_and(|row| {
+            (row.stamp, row.profile, row.gangs.is_some(), row.arrival, row.mode(), row.precedence) == key
+        })
     }
 
     /// Gives a row a seat. It has no turns before [`Self::line_up`].
@@ -226,5 +239,8 @@ impl Book {
         self.stamps.clear();
         self.stamps.extend(all.iter().map(|at| self.briefs[*at as usize].stamp));
         self.stamps.sort_unstable();
+        let last = all.iter().rev().take_while(|at| precedence(at).0).map(|at| &self.briefs[*at as usize]);
+        self.replacements =
+            last.filter(|brief| brief.mode == Mode::Replacement).map(|brief| brief.stamp).collect();
     }
 }

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use bigfleet_types::{Precedence, UnixNanos};
+use bigfleet_types::UnixNanos;
 
 use super::Choice;
-use crate::demand::{Row, RowIx};
+use crate::demand::{Precedence, Row, RowIx};
 use crate::intern::{ClusterIx, Symbols};
 use crate::lanes::Lanes;
 use crate::ledger::Book;

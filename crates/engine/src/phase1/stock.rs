@@ -81,6 +81,8 @@ impl<'a> Shelf<'a> {
             let terms = rosters.terms(member);
             if terms.creditable
                 && !terms.creating
+                && terms.is_vacant()
+                && !(terms.node_use.is_none() && view.book.is_replacement(member.stamp))
                 && floor.is_none_or(|floor| view.fleet.capacity_of(member).covers(floor))
             {
                 let same = keyed.last().filter(|(_, last)| last.stamp == member.stamp);

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bigfleet_types::{Precedence, UnixNanos};
+use bigfleet_types::UnixNanos;
 use hashbrown::hash_map::Entry;
 use smallvec::SmallVec;
 
@@ -18,7 +18,7 @@ use crate::ahead::{self, Batch};
 use crate::bits::has;
 use crate::class::ClassIx;
 use crate::decision::BulletinIx;
-use crate::demand::{Row, RowIx, compare_neighbours};
+use crate::demand::{Precedence, Row, RowIx, compare_neighbours};
 use crate::intern::{ClusterIx, KeyIx, Map, Set, StampIx, Symbols, ValueIx};
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;

@@ -3,18 +3,23 @@
 //! Claims stay on the roster from one walk to the next. A turn sees a machine as unclaimed unless an earlier turn claims it; if it
 //! takes one from a later turn, that one is due.
 
+use bigfleet_types::placement::NodeUse;
+
 use super::agenda::{Agenda, Bid, Item, Lack, time};
 use super::credit::{Credit, View};
 use super::gang::{self, Best, Choice};
 use super::stock::Stock;
 use super::tell::Listeners;
-use super::{Found, floor, unowned};
+use super::{Found, Outcome, floor, unowned};
 use crate::bits::has;
 use crate::claims::Claim;
 use crate::demand::Row;
+use crate::fleet::Fleet;
 use crate::intern::{ClusterIx, KeyIx, Set};
 use crate::ledger::{Book, Minds, News};
+use crate::pack::Packer;
 use crate::pass::Pass;
+use crate::phase3::Unclaimed;
 use crate::roster::Member;
 use crate::turn::{Round, Seat, Turn};
 
@@ -25,6 +30,7 @@ pub(super) struct Walker<'a, 'p> {
     pub(super) swayable: &'p mut Set<Seat>,
     /// Rows that credit covers bid, too, for nothing: an explanation wants the outcomes of all.
     pub(super) all_bid: bool,
+    pub(super) packer: &'p mut Packer<'a>,
     pub(super) agenda: Agenda,
     pub(super) found: Found,
     pub(super) stock: Stock<'a>,
@@ -73,17 +79,38 @@ impl<'a> Walker<'a, '_> {
             }
         }
         book.news = News::default();
-        let roster = fleet.rosters.of(cluster);
-        let unclaimed = roster.iter().filter(|member| member.claim.get() == Turn::NOBODY);
-        self.found
-            .unclaimed
-            .add(cluster, unclaimed.take(roster.len() - book.claimed()).map(|member| member.slot));
+        if !self.packer.has(cluster) {
+            list_unclaimed(fleet, cluster, book, &mut self.found.unclaimed);
+        }
+    }
+
+    /// A row with units is packed in the second round of every pass, in order with the rows of all clusters.
+    fn pack(&mut self, book: &mut Book, now: Now<'a>) -> Result<(), Waits> {
+        let brief = &mut book.briefs[now.seat.at as usize];
+        brief.minds = [Minds::Nothing, Minds::Due];
+        if now.turn.round() == Round::First {
+            return Ok(());
+        }
+        if !now.is_in_order {
+            return Err(Waits);
+        }
+        let outcome = Outcome::packed(now.seat, brief.ix);
+        let credited = self.packer.pack(self.pass, book, now.seat, self.found.outcomes.len());
+        claim(self.pass, book, now, Round::Second, &credited);
+        self.pass.rows.push(now.row);
+        self.found.outcomes.push(outcome);
+        self.found.rows += 1;
+        Ok(())
     }
 
     fn take(&mut self, book: &mut Book, now: Now<'a>) -> Result<(), Waits> {
         let Now { row, seat, .. } = now;
+        if book.briefs[seat.at as usize].mode.is_packed() {
+            return self.pack(book, now);
+        }
         self.pass.matching.look(row.profile, &self.pass.fleet.classes);
-        let (same, round) = (self.pass.matching.same(row.profile), now.turn.round());
+        let same = self.pass.matching.same(row.profile).filter(|_| row.units.is_none());
+        let round = now.turn.round();
         self.credit.reset(row);
         if std::mem::take(&mut book.briefs[seat.at as usize].lends) {
             now.line.iter().for_each(|member| book.news.more(member.class, member.stamp));
@@ -229,6 +256,15 @@ impl<'a> Now<'a> {
         let Self { row, turn, line, .. } = self;
         View { fleet: pass.fleet, book, row, turn, line, matches: pass.matching.bits(row.profile) }
     }
+}
+
+/// Lists the machines of a cluster that no turn claims and that are not busy.
+pub(super) fn list_unclaimed(fleet: &Fleet, cluster: ClusterIx, book: &Book, list: &mut Unclaimed) {
+    let roster = fleet.rosters.of(cluster);
+    let unclaimed = roster.iter().filter(|member| member.claim.get() == Turn::NOBODY);
+    let unclaimed = unclaimed.take(roster.len() - book.claimed());
+    let unused = unclaimed.filter(|member| fleet.rosters.terms(member).node_use != Some(NodeUse::Busy));
+    list.add(cluster, unused.map(|member| member.slot));
 }
 
 /// From now on the row claims these machines in a round, and no others. What changes hands is news.

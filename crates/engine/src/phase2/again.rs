@@ -8,6 +8,7 @@ use crate::pass::{Domain, Pass};
 use crate::phase1::Outcome;
 use crate::policy::Policy;
 use crate::pools::Slot;
+use crate::roster::Stake;
 
 /// The victims that one row had to pick from.
 pub(crate) struct Again {
@@ -73,16 +74,8 @@ pub(crate) fn may_count_on(row: &Row, is_gang: bool, fleet: &Fleet, slot: Slot) 
     drains::part(row, is_gang, fleet, fleet.pool(slot)).is_some()
 }
 
-/// How good a victim a machine of this effective priority is.
-pub(crate) fn score_of(pass: &Pass<'_>, slot: Slot, row: &Row, priority: i32, policy: &Policy) -> i128 {
-    match pass.fleet.binding(slot) {
-        Some(binding) => score::score(
-            &policy.victims,
-            row.need.profile.priority(),
-            priority,
-            binding.interruption,
-            binding.reclamation,
-        ),
-        None => 0,
-    }
+/// How good a victim a machine with this effective stake is.
+pub(crate) fn score_of(stake: Stake, row: &Row, policy: &Policy) -> i128 {
+    let Stake { priority, interruption, reclamation, .. } = stake;
+    score::score(&policy.victims, row.need.profile.priority(), priority, interruption, reclamation)
 }

@@ -138,7 +138,8 @@ fn had(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &Taken) -> Map<ValueIx, Ve
     };
     for member in fleet.rosters.of(row.cluster) {
         let terms = fleet.rosters.terms(member);
-        let usable = member.stamp == row.stamp || !terms.creating && suits(pass, row, member.class);
+        let usable = member.stamp == row.stamp
+            || !terms.creating && terms.is_vacant() && suits(pass, row, member.class);
         if terms.creditable && usable && pass.matching.matches(row.profile, member.class) {
             look(member.class, &[member.slot], &outranked);
         }

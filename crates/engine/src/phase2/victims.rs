@@ -7,12 +7,14 @@ use bigfleet_types::StampedPenalty;
 
 use super::gang::Hopeless;
 use super::hunt::{Domains, Hunt, Search};
+use super::stake::{effective_stake, has_pods, occupancy, raised};
 use super::{Pick, Taken, score, suits};
 use crate::class::ClassIx;
 use crate::demand::Row;
-use crate::intern::{ClusterIx, Map, ValueIx};
+use crate::intern::{ClusterIx, Map, Set, ValueIx};
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::ProfileIx;
+use crate::pack::VictimGroup;
 use crate::pass::{Domain, Pass};
 use crate::phase1::{Outcome, Spread, trim};
 use crate::policy::Policy;
@@ -24,11 +26,12 @@ use crate::roster::Member;
 pub(super) struct Kind {
     pub(super) class: ClassIx,
     pub(super) cluster: ClusterIx,
-    /// The stamped one or, if higher, that of the Need that claims the machine.
+    /// The reported or stamped one or, if higher, that of the Need that claims the machine.
     priority: i32,
     interruption: StampedPenalty,
     reclamation: StampedPenalty,
-    /// Nobody claims it, and its cluster has spoken.
+    occupancy: u8,
+    /// Nobody claims it, no pod is reported on it, and its cluster has spoken.
     excess: bool,
 }
 
@@ -37,15 +40,24 @@ impl Kind {
     fn of(pass: &Pass<'_>, member: &Member, cluster: ClusterIx, spoken: bool) -> Option<Self> {
         let stake =
             pass.fleet.rosters.terms(member).preemptible.filter(|stake| stake.attributed || spoken)?;
-        let claiming = pass.claimant(member.slot).map(|row| row.need.profile.priority());
+        let (claiming, node_use) = (pass.claimant(member.slot), pass.fleet.rosters.terms(member).node_use);
+        let stake = raised(stake, node_use.is_some(), claiming);
+        let occupancy = occupancy(node_use);
         Some(Self {
             class: member.class,
             cluster,
-            priority: claiming.map_or(stake.priority, |claiming| claiming.max(stake.priority)),
+            priority: stake.priority,
             interruption: stake.interruption,
             reclamation: stake.reclamation,
-            excess: claiming.is_none() && spoken,
+            occupancy,
+            excess: claiming.is_none() && spoken && !has_pods(node_use),
         })
+    }
+
+    fn order(&self, preemptor: i32, policy: &Policy) -> Order {
+        let points =
+            score::score(&policy.victims, preemptor, self.priority, self.interruption, self.reclamation);
+        (!self.excess, Reverse(points), self.occupancy, self.reclamation, self.interruption)
     }
 }
 
@@ -58,8 +70,8 @@ pub(super) struct Heap {
     pub(super) next: usize,
 }
 
-/// Excess first, then by score, then the less valuable. Ids break ties.
-pub(super) type Order = (bool, Reverse<i128>, StampedPenalty, StampedPenalty);
+/// Excess first, then by score, then the less occupied, then the less valuable. Ids break ties.
+pub(super) type Order = (bool, Reverse<i128>, u8, StampedPenalty, StampedPenalty);
 
 /// What rows that look for the same victims have in common: profile, floor, the lanes in which machines are to help,
 /// and whether these count in whole gangs.
@@ -215,15 +227,11 @@ impl Victims {
             for at in heaps {
                 let kind = self.heaps[*at].kind;
                 if kind.priority < preemptor {
-                    let points = score::score(
-                        &policy.victims,
-                        preemptor,
-                        kind.priority,
-                        kind.interruption,
-                        kind.reclamation,
-                    );
-                    let order = (!kind.excess, Reverse(points), kind.reclamation, kind.interruption);
-                    found.entry(domain).or_default().push((order, domains.clone(), *at));
+                    found.entry(domain).or_default().push((
+                        kind.order(preemptor, policy),
+                        domains.clone(),
+                        *at,
+                    ));
                 }
             }
         }
@@ -232,16 +240,39 @@ impl Victims {
         found.into_iter().map(|(domain, found)| (domain, hunt(found))).collect()
     }
 
+    /// The victims of some classes for a preemptor of a cluster, the least harmful first.
+    pub(super) fn by_harm(
+        &mut self,
+        classes: &Set<ClassIx>,
+        cluster: ClusterIx,
+        priority: i32,
+        taken: &Taken,
+        policy: &Policy,
+    ) -> Vec<VictimGroup<'_>> {
+        let mut found: Vec<(Order, usize)> = Vec::new();
+        for at in classes.iter().filter_map(|class| self.of_class.get(class)).flatten() {
+            let Heap { kind, slots, next } = &mut self.heaps[*at];
+            if kind.priority < priority && kind.cluster != cluster {
+                *next += slots[*next..].iter().take_while(|slot| taken.has(**slot)).count();
+                found.extend((*next < slots.len()).then(|| (kind.order(priority, policy), *at)));
+            }
+        }
+        self.looked += found.len();
+        found.sort_unstable();
+        let ranked = found.chunk_by(|a, b| a.0 == b.0).zip(1..);
+        let heaps = ranked.flat_map(|(equals, harm)| equals.iter().map(move |(_, at)| (harm, *at)));
+        let group = |(harm, at): (usize, usize)| {
+            let heap = &self.heaps[at];
+            (heap.kind.class, harm, &heap.slots[heap.next..])
+        };
+        heaps.map(group).collect()
+    }
+
     /// Makes picked machines victims.
     pub(super) fn take(&self, pass: &Pass<'_>, slots: &[Slot], taken: &mut Taken) {
-        let priority = |slot: &Slot| effective_priority(pass, *slot, pass.claimant(*slot));
+        let priority = |slot: &Slot| {
+            effective_stake(pass, *slot, pass.claimant(*slot)).map_or(0, |stake| stake.priority)
+        };
         taken.victims.extend(slots.iter().map(|slot| (*slot, priority(slot))));
     }
-}
-
-/// The stamped priority or, if higher, that of the row that claims the machine.
-pub(crate) fn effective_priority(pass: &Pass<'_>, slot: Slot, claiming: Option<&Row>) -> i32 {
-    let stamped = pass.fleet.binding(slot).map_or(0, |binding| binding.priority);
-    let claiming = claiming.map(|row| row.need.profile.priority());
-    claiming.map_or(stamped, |claiming| claiming.max(stamped))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{MachineState, UnixNanos};
 
 use crate::ahead;
@@ -10,6 +11,14 @@ use crate::claims::Claims;
 use crate::fleet::Fleet;
 use crate::intern::ClusterIx;
 use crate::pools::Slot;
+
+/// Stands for the start of a wait that is over, however long it is.
+pub(super) const AT_ONCE: UnixNanos = UnixNanos(i64::MIN);
+
+/// Whether an excess machine is reclaimed without delay.
+pub(super) fn goes_at_once(fleet: &Fleet, slot: Slot) -> bool {
+    matches!(fleet.node_use(slot), Some(NodeUse::Drained | NodeUse::Failed))
+}
 
 /// What Phase 1 left unclaimed on the rosters that it walked.
 #[derive(Debug, Default)]
@@ -60,8 +69,11 @@ impl Excess {
                 excess
                     .extend(unclaimed.iter().filter(|slot| fleet.state(**slot) == MachineState::Configured));
                 fleet.set_excess(*cluster, &excess, |slot| !spoken || claims.has(slot));
-                let waits =
-                    |slot: &Slot| Some(fleet.start_excess(*slot, now)).filter(|_| fleet.releasable(*slot));
+                let waits = |slot: &Slot| {
+                    let since = fleet.start_excess(*slot, now);
+                    let since = if goes_at_once(fleet, *slot) { AT_ONCE } else { since };
+                    Some(since).filter(|_| fleet.releasable(*slot))
+                };
                 self.set(*cluster, excess.iter().filter_map(waits).min());
             }
         }

@@ -1,6 +1,7 @@
 //! The terms on which a cluster has a machine. Most machines share theirs with very many others, so they are always at hand.
 
 use bigfleet_types::StampedPenalty;
+use bigfleet_types::placement::{NodeUsage, NodeUse};
 
 use crate::class::{CapacityIx, ClassIx, Classes};
 use crate::cost::{KeepKey, keep_key};
@@ -22,6 +23,15 @@ pub(crate) struct Terms {
     pub(crate) creditable: bool,
     /// `None`: the machine may not be preempted.
     pub(crate) preemptible: Option<Stake>,
+    /// `None`: its cluster does not report it.
+    pub(crate) node_use: Option<NodeUse>,
+}
+
+impl Terms {
+    /// Whether a plain row may credit the machine although it bears another stamp: no pod is known to run on it.
+    pub(crate) fn is_vacant(&self) -> bool {
+        matches!(self.node_use, None | Some(NodeUse::Empty))
+    }
 }
 
 /// What preemption asks of a machine's [`Binding`].
@@ -33,9 +43,22 @@ pub(crate) struct Stake {
     pub(crate) attributed: bool,
 }
 
-impl From<Binding> for Stake {
-    fn from(Binding { priority, interruption, reclamation, attributed, .. }: Binding) -> Self {
-        Self { priority, interruption, reclamation, attributed }
+impl Stake {
+    /// A report replaces the stamps.
+    pub(crate) fn of(binding: Binding, usage: Option<NodeUsage>) -> Self {
+        let Some(usage) = usage else {
+            let Binding { priority, interruption, reclamation, attributed, .. } = binding;
+            return Self { priority, interruption, reclamation, attributed };
+        };
+        let has_no_pods = matches!(usage.node_use, NodeUse::Empty | NodeUse::Drained);
+        let NodeUsage { priority, interruption, reclamation, .. } =
+            if has_no_pods { NodeUsage::new(usage.node_use) } else { usage };
+        Self {
+            priority,
+            interruption: interruption.into(),
+            reclamation: reclamation.into(),
+            attributed: true,
+        }
     }
 }
 
@@ -51,15 +74,26 @@ impl AllTerms {
         &self.all[ix.at()]
     }
 
-    /// Those of a machine of a class in a place.
-    pub(super) fn number(&mut self, place: Place, class: ClassIx, classes: &Classes) -> TermsIx {
+    /// Those of a machine of a class in a place. `usage` counts only for a bound machine.
+    pub(super) fn number(
+        &mut self,
+        place: Place,
+        usage: Option<NodeUsage>,
+        class: ClassIx,
+        classes: &Classes,
+    ) -> TermsIx {
         let (class, binding) = (classes.get(class), place.binding());
+        let node_use = binding.and(usage).map(|usage| usage.node_use);
         let terms = Terms {
             capacity: class.capacity,
-            keep: keep_key(place, class.price),
+            keep: keep_key(place, node_use, class.price),
             creating: binding.is_none(),
-            creditable: place.is_creditable(),
-            preemptible: binding.filter(|binding| binding.preemptible).map(Stake::from),
+            creditable: place.is_creditable()
+                && !matches!(node_use, Some(NodeUse::Drained | NodeUse::Failed)),
+            preemptible: binding
+                .filter(|binding| binding.preemptible && node_use != Some(NodeUse::Failed))
+                .map(|binding| Stake::of(binding, usage)),
+            node_use,
         };
         *self.numbers.entry(terms).or_insert_with(|| {
             self.all.push(terms);

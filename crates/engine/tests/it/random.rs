@@ -252,16 +252,10 @@ pub(crate) fn any_plain_case(most: usize) -> impl Strategy<Value = Case> {
     })
 }
 
-/// Random worlds that must come to rest. Two kinds of world need not, by the rules of folding, which change what a gang
-/// accepts: one whose gang is spread, which counts only once it is folded, and one whose machines have an empty value of
-/// a gang's key, which is no domain but is there.
+/// Random worlds that must come to rest. One whose machines have an empty value of a gang's key need not: that value is no
+/// domain, but the gang accepts it once it is folded.
 pub(crate) fn any_case_that_settles(most: usize) -> impl Strategy<Value = Case> {
     any_case(most).prop_map(|mut case| {
-        for (_, rows) in &mut case.demands {
-            rows.retain(|row| {
-                row.build().profile.same().is_none() || row.build().profile.spread().is_empty()
-            });
-        }
         case.machines.iter_mut().for_each(|m| m.machine.labels.retain(|_, value| !value.is_empty()));
         case
     })

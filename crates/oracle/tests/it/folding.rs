@@ -99,3 +99,18 @@ fn gangs_over_different_keys_fold_into_one_need() {
     let members: Vec<usize> = out.verdicts.iter().map(|verdict| verdict.members.len()).collect();
     assert_eq!(members, [2]);
 }
+
+#[test]
+fn a_fold_drops_the_enforced_spread_of_its_gangs() {
+    use bigfleet_types::WhenUnsatisfiable::DoNotSchedule;
+    let gangs = ["g0", "g1", "g2"].map(|group| gang_of("c1", 8, group, 1).spread(ZONE, DoNotSchedule));
+    let host = |id, zone, price| {
+        idle(id).cap(&[("cpu", "16"), ("memory", "128Gi")]).rack("r1").zone(zone).price(price)
+    };
+    let out = outcome(
+        [host("a0", "a", 1.0), host("a1", "a", 1.0), host("a2", "a", 1.0), host("b0", "b", 2.0)],
+        &gangs,
+    );
+    assert_eq!(out.verdicts[0].key.fingerprint, any("c1", 10).requires(RACK, Exists, &[]).key().fingerprint);
+    assert_eq!(acts(&out).iter().filter(|action| action.starts_with("Bootstrap a")).count(), 3);
+}

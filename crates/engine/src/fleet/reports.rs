@@ -1,0 +1,75 @@
+//! Node reports. An entry is looked up whenever its machine enters a roster, so reports and machines may arrive in any order.
+
+use std::sync::Arc;
+
+use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse};
+use bigfleet_types::{ClusterId, MachineId};
+
+use super::Fleet;
+use crate::intern::{ClusterIx, Map, Symbols};
+use crate::pools::Slot;
+
+/// The last report of every cluster that has one.
+pub(crate) type Reports = Map<ClusterIx, Arc<NodeReport>>;
+
+impl Fleet {
+    /// Replaces or drops a cluster's report, and marks the machines whose entries differ as changed.
+    pub(crate) fn report(
+        &mut self,
+        name: &ClusterId,
+        report: Option<Arc<NodeReport>>,
+        symbols: &mut Symbols,
+    ) {
+        let cluster = match report {
+            Some(_) => Some(symbols.cluster(name)),
+            None => symbols.known_cluster(name),
+        };
+        let Some(cluster) = cluster else { return };
+        let before = match &report {
+            Some(report) => self.reports.insert(cluster, report.clone()),
+            None => self.reports.remove(&cluster),
+        };
+        let none = NodeReport::default();
+        let (old, new) = (before.as_deref().unwrap_or(&none), report.as_deref().unwrap_or(&none));
+        if old.types != new.types || before.is_some() != report.is_some() {
+            self.changes.none = false;
+        }
+        // Machines that are not on the roster yet get their entries when they enter it.
+        if self.rosters.of(cluster).is_empty() {
+            return;
+        }
+        let mut rest = old.nodes.iter().peekable();
+        for (id, usage) in &new.nodes {
+            if rest.next_if_eq(&(id, usage)).is_some() {
+                continue;
+            }
+            while let Some((gone, _)) = rest.next_if(|(other, _)| *other < id) {
+                self.touch_reported(cluster, gone);
+            }
+            if rest.next_if(|(other, _)| *other == id).is_none_or(|(_, before)| before != usage) {
+                self.touch_reported(cluster, id);
+            }
+        }
+        rest.for_each(|(gone, _)| self.touch_reported(cluster, gone));
+    }
+
+    fn touch_reported(&mut self, cluster: ClusterIx, id: &MachineId) {
+        if let Some(slot) = self.ids.find(id.as_str()).filter(|slot| self.cluster(*slot) == Some(cluster)) {
+            self.rosters.touch(self.owner(slot), slot);
+            self.changes.none = false;
+        }
+    }
+
+    /// What its own cluster reports about a bound machine.
+    pub(crate) fn usage(&self, slot: Slot) -> Option<NodeUsage> {
+        if self.reports.is_empty() {
+            return None;
+        }
+        self.reports.get(&self.cluster(slot)?)?.nodes.get(self.ids.text(slot)).copied()
+    }
+
+    /// How the node of a bound machine is used, if it is reported.
+    pub(crate) fn node_use(&self, slot: Slot) -> Option<NodeUse> {
+        self.usage(slot).map(|usage| usage.node_use)
+    }
+}

@@ -1,0 +1,260 @@
+//! Packing: rows with units get machines for whole pods. It starts from scratch in every pass and keeps nothing.
+//!
+//! A row is packed in its turn among all rows of the fleet: into the room left on machines that earlier rows of its cluster
+//! took, then into machines tier by tier (`tiers.rs`), chosen by cost (`plan.rs`). Phase 2 adds victims for what is left.
+
+mod absorb;
+mod attempt;
+mod bin;
+mod cost;
+mod gang;
+mod job;
+mod offer;
+mod plan;
+mod result;
+mod source;
+mod tiers;
+
+use self::attempt::Attempt;
+use self::bin::Bin;
+use self::job::Job;
+use self::offer::Offers;
+pub(crate) use self::result::{Footprint, Machines, Packed};
+use self::source::{Gone, Source};
+use self::tiers::Tier;
+use crate::class::ClassIx;
+use crate::demand::Mode;
+use crate::intern::{ClusterIx, Map, Set, StampIx};
+use crate::ledger::Book;
+use crate::pass::Pass;
+use crate::phase2::Taken;
+use crate::pools::Slot;
+use crate::roster::Member;
+use crate::turn::{Round, Seat, Turn};
+
+/// The packings of one pass.
+#[derive(Default)]
+pub(crate) struct Packer<'a> {
+    clusters: Map<ClusterIx, Cluster<'a>>,
+}
+
+/// The packing of one cluster.
+struct Cluster<'a> {
+    offers: Offers<'a>,
+    /// Its rows with units, in the order of their turns.
+    jobs: Vec<Job<'a>>,
+    /// The number of the job at each seat.
+    numbers: Map<u32, usize>,
+    /// By leader: the jobs that are packed together.
+    members: Vec<Vec<usize>>,
+    /// Its creditable, unreported machines, by id.
+    joining: Vec<&'a Member>,
+    /// The stamps of all its rows.
+    named: Set<StampIx>,
+    /// Those of rows that need no joining machine any more: they were packed, or have no units.
+    released: Set<StampIx>,
+    /// Those of replacement rows.
+    replacements: Set<StampIx>,
+    bins: Vec<Bin>,
+}
+
+/// Preemptible machines of one class, by id, and their place in the order of harm, from 1 on.
+pub(crate) type VictimGroup<'v> = (ClassIx, usize, &'v [Slot]);
+
+/// What Phase 2 takes for a row.
+pub(crate) struct Preempted {
+    /// The row's place among the outcomes of the pass.
+    pub(crate) outcome: usize,
+    pub(crate) slot: Slot,
+    /// Otherwise the machine is only kept for a gang that preempts others.
+    pub(crate) is_victim: bool,
+}
+
+impl<'a> Packer<'a> {
+    /// Packs the row of a turn, with its gang if it is the first of one. Claims machines of pools, and gives those of the
+    /// roster for the turn to claim. `outcome`: the row's place among the outcomes of the pass.
+    pub(crate) fn pack(
+        &mut self,
+        pass: &mut Pass<'a>,
+        book: &Book,
+        seat: Seat,
+        outcome: usize,
+    ) -> Vec<&'a Member> {
+        let cluster =
+            self.clusters.entry(seat.cluster).or_insert_with(|| Cluster::new(pass, book, seat.cluster));
+        let number = cluster.numbers[&seat.at];
+        cluster.jobs[number].outcome = outcome;
+        let (jobs, before) = (cluster.members[number].clone(), cluster.bins.len());
+        if jobs.is_empty() {
+            return Vec::new();
+        }
+        let gone = Gone { pass, taken: &Taken::default() };
+        let sources = cluster.sources(gone, &jobs, book.open_to(Turn::of(seat.at, Round::Second)));
+        if cluster.jobs[number].is_gang() {
+            cluster.pack_gang(gone, &jobs, sources, false);
+        } else {
+            let mut attempt = Attempt { sources, inherited: before, ..Attempt::default() };
+            attempt.bins = std::mem::take(&mut cluster.bins);
+            cluster.jobs[number].left =
+                attempt.pack(gone, &mut cluster.offers, number, &cluster.jobs[number]);
+            cluster.bins = attempt.bins;
+        }
+        cluster.released.extend(jobs.iter().map(|job| cluster.jobs[*job].row.stamp));
+
+        let mut credited = Vec::new();
+        for bin in &cluster.bins[before..] {
+            match bin.tier {
+                Tier::Joining | Tier::Borrowed => credited.extend(cluster.member(pass, bin.slot)),
+                tier => {
+                    match tier {
+                        Tier::Draining => pass.serve_nobody(),
+                        _ => pass.serve(cluster.jobs[bin.owner].ix),
+                    }
+                    let pool = pass.fleet.pool(bin.slot);
+                    pass.claim_in(bin.slot, pool);
+                    // Moves the pool's cursor, so that later rows do not pass this machine again.
+                    pass.head(pool);
+                }
+            }
+        }
+        credited
+    }
+
+    /// Whether some row of a cluster was packed.
+    pub(crate) fn has(&self, cluster: ClusterIx) -> bool {
+        self.clusters.contains_key(&cluster)
+    }
+
+    /// All such clusters, in no particular order.
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = ClusterIx> {
+        self.clusters.keys().copied()
+    }
+
+    /// Ends Phase 1. For every row it calls `ended` with its place among the outcomes, its machines, and those machines of the
+    /// roster that its turn has to claim in addition.
+    pub(crate) fn finish(
+        &mut self,
+        pass: &mut Pass<'a>,
+        mut ended: impl FnMut(&mut Pass<'a>, usize, Machines, Vec<&'a Member>),
+    ) {
+        for cluster in self.clusters.values_mut() {
+            cluster.absorb(pass);
+            for (job, machines) in cluster.jobs.iter().zip(cluster.machines()) {
+                let claimer = Turn::of(cluster.jobs[job.leader].seat.at, Round::Second);
+                let members = machines.joining.iter().filter_map(|slot| cluster.member(pass, *slot));
+                let more = members.filter(|member| member.claim.get() != claimer).collect();
+                ended(pass, job.outcome, machines, more);
+            }
+        }
+    }
+
+    /// Whether the row of a seat has unserved pods and may preempt for them.
+    pub(crate) fn is_unmet(&self, seat: Seat) -> bool {
+        let cluster = &self.clusters[&seat.cluster];
+        let job = &cluster.jobs[cluster.numbers[&seat.at]];
+        !job.is_served() && !job.is_replacement()
+    }
+
+    /// The lowest priority in the gang that the row of a seat leads, or its own; `None` if an earlier row preempts for it.
+    pub(crate) fn preemptor(&self, seat: Seat) -> Option<i32> {
+        let cluster = self.clusters.get(&seat.cluster)?;
+        let jobs = cluster.members[*cluster.numbers.get(&seat.at)?].iter().map(|job| &cluster.jobs[*job]);
+        jobs.map(|job| job.row.need.profile.priority()).min()
+    }
+
+    /// The classes that hold an unserved pod of the row of a seat, or of its gang.
+    pub(crate) fn wanted(&self, seat: Seat) -> Set<ClassIx> {
+        let cluster = &self.clusters[&seat.cluster];
+        let jobs = cluster.members[cluster.numbers[&seat.at]].iter().map(|job| &cluster.jobs[*job]);
+        let helpful = jobs
+            .flat_map(|job| job.kinds.iter().filter(|(_, kind)| job.catalog.holds_any(**kind, &job.left)));
+        helpful.map(|(class, _)| *class).collect()
+    }
+
+    /// Packs what the row of a seat has left into victims; a gang whole or not at all. Claims nothing.
+    pub(crate) fn preempt(
+        &mut self,
+        pass: &Pass<'a>,
+        taken: &Taken,
+        seat: Seat,
+        victims: &[VictimGroup<'_>],
+    ) -> Vec<Preempted> {
+        let Some(cluster) = self.clusters.get_mut(&seat.cluster) else { return Vec::new() };
+        let (gone, number, before) = (Gone { pass, taken }, cluster.numbers[&seat.at], cluster.bins.len());
+        let mut sources: Vec<Source<'_>> = victims
+            .iter()
+            .map(|(class, harm, slots)| Source::new(*class, Tier::Victim, *harm, (*slots).into()))
+            .collect();
+        if cluster.jobs[number].is_gang() {
+            let jobs = cluster.members[number].clone();
+            sources.extend(cluster.sources(gone, &jobs, |member| !pass.is_claimed(member.slot)));
+            cluster.pack_gang(gone, &jobs, sources, true);
+        } else {
+            let mut attempt = Attempt { sources, inherited: before, may_wait: true, ..Attempt::default() };
+            attempt.bins = std::mem::take(&mut cluster.bins);
+            let (job, mut left) = (&cluster.jobs[number], cluster.jobs[number].left.clone());
+            attempt.share(number, job, &mut left);
+            cluster.jobs[number].left = attempt.preempt(gone, &mut cluster.offers, (number, job), &left);
+            cluster.bins = attempt.bins;
+        }
+        let preempted = |bin: &Bin| Preempted {
+            outcome: cluster.jobs[bin.owner].outcome,
+            slot: bin.slot,
+            is_victim: bin.tier == Tier::Victim,
+        };
+        cluster.bins[before..].iter().map(preempted).collect()
+    }
+}
+
+impl<'a> Cluster<'a> {
+    fn new(pass: &mut Pass<'a>, book: &Book, cluster: ClusterIx) -> Self {
+        let (fleet, demand) = (pass.fleet, pass.demand);
+        let seats =
+            book.turns.iter().filter(|turn| turn.round() == Round::Second).filter_map(|turn| turn.seat());
+        let briefs = seats.map(|at| (Seat { cluster, at }, &book.briefs[at as usize]));
+        let packed = briefs.clone().filter(|(_, brief)| brief.mode.is_packed());
+        let demands = packed.clone().filter_map(|(_, brief)| demand.row(brief.ix)?.units.as_deref());
+        let mut offers = Offers::new(demands, fleet.reports.get(&cluster).map(|report| &**report));
+
+        let (mut jobs, mut members, mut leaders) = (Vec::new(), Vec::<Vec<usize>>::new(), Map::default());
+        for (seat, brief) in packed {
+            let Some(mut job) = Job::new(pass, &mut offers, seat, brief.ix, jobs.len()) else { continue };
+            let group = &job.row.need.group;
+            if let Some(key) = pass.matching.same(brief.profile).filter(|_| !group.as_str().is_empty()) {
+                job.leader =
+                    *leaders.entry((group, key, brief.mode == Mode::Replacement)).or_insert(job.leader);
+            }
+            members.push(Vec::new());
+            members[job.leader].push(jobs.len());
+            jobs.push(job);
+        }
+        let is_joining = |member: &&Member| {
+            let terms = fleet.rosters.terms(member);
+            terms.creditable && terms.node_use.is_none()
+        };
+        let mut joining: Vec<&Member> = fleet.rosters.of(cluster).iter().filter(is_joining).collect();
+        joining.sort_unstable_by_key(|member| fleet.rank(member.slot));
+        pass.looked(fleet.rosters.of(cluster).len());
+        let stamps = |wanted: fn(Mode) -> bool| {
+            briefs.clone().filter(|(_, brief)| wanted(brief.mode)).map(|(_, brief)| brief.stamp).collect()
+        };
+        Self {
+            offers,
+            numbers: jobs.iter().enumerate().map(|(number, job)| (job.seat.at, number)).collect(),
+            jobs,
+            members,
+            joining,
+            named: stamps(|_| true),
+            released: stamps(|mode| mode == Mode::NoUnits),
+            replacements: stamps(|mode| mode == Mode::Replacement),
+            bins: Vec::new(),
+        }
+    }
+
+    /// The joining machine of a slot.
+    fn member(&self, pass: &Pass<'_>, slot: Slot) -> Option<&'a Member> {
+        let at =
+            self.joining.binary_search_by_key(&pass.fleet.rank(slot), |member| pass.fleet.rank(member.slot));
+        at.ok().map(|at| self.joining[at])
+    }
+}

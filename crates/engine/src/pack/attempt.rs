@@ -1,0 +1,203 @@
+//! Packs jobs into given machines without claiming any, so that a gang can compare domains.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+use super::bin::Bin;
+use super::job::Job;
+use super::offer::Offers;
+use super::plan::{Plan, Pods};
+use super::source::{Gone, Source};
+use super::tiers::{self, Stock, Tier};
+use crate::pools::Slot;
+
+/// Machines to pack into, and the result so far.
+#[derive(Default)]
+pub(super) struct Attempt<'s> {
+    pub(super) sources: Vec<Source<'s>>,
+    /// Those that earlier jobs took, then the new ones.
+    pub(super) bins: Vec<Bin>,
+    /// How many of them earlier jobs took.
+    pub(super) inherited: usize,
+    /// The rank of the source of each new bin.
+    pub(super) ranks: Vec<usize>,
+    /// Phase 2: room on machines that are preempted for earlier jobs may be used.
+    pub(super) may_wait: bool,
+}
+
+/// A machine and the place of its source.
+type Pick = (Slot, usize);
+
+impl Attempt<'_> {
+    /// Packs the pods that a job has left without preempting, and gives those that remain. `number` is that of the job.
+    pub(super) fn pack(
+        &mut self,
+        gone: Gone<'_, '_>,
+        offers: &mut Offers<'_>,
+        number: usize,
+        job: &Job<'_>,
+    ) -> Pods {
+        let mut left = job.left.clone();
+        if job.is_replacement() {
+            // The machine bought for it stays its machine, whatever room appears elsewhere.
+            let is_own = |source: &Source<'_>| (source.tier, source.rank) == (Tier::Joining, 0);
+            left = self.take_from(gone, offers, (number, job), &left, is_own);
+        }
+        self.share(number, job, &mut left);
+        self.take_from(gone, offers, (number, job), &left, |source| source.tier != Tier::Victim)
+    }
+
+    /// Puts pods into the room that is left on machines already taken.
+    pub(super) fn share(&mut self, number: usize, job: &Job<'_>, left: &mut Pods) {
+        for (at, bin) in self.bins.iter_mut().enumerate() {
+            if left.iter().all(|pods| *pods == 0) {
+                return;
+            }
+            let is_usable = !bin.is_preempted() || self.may_wait || at >= self.inherited;
+            if is_usable && job.kinds.contains_key(&bin.class) {
+                job.catalog
+                    .order
+                    .iter()
+                    .for_each(|unit| left[*unit] -= bin.take(number, job, *unit, left[*unit]));
+            }
+        }
+    }
+
+    fn take_from(
+        &mut self,
+        gone: Gone<'_, '_>,
+        offers: &mut Offers<'_>,
+        (number, job): (usize, &Job<'_>),
+        pods: &Pods,
+        is_allowed: impl Fn(&Source<'_>) -> bool,
+    ) -> Pods {
+        if pods.iter().all(|pods| *pods == 0) {
+            return pods.clone();
+        }
+        let kinds = job.catalog.kinds.len();
+        let (mut stock, mut usable) = (Stock::default(), Vec::new());
+        for (at, source) in self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)) {
+            let Some(kind) = job.kinds.get(&source.class).copied() else { continue };
+            let limit = job
+                .demand
+                .max_effective_cost
+                .filter(|_| matches!(source.tier, Tier::Idle | Tier::Speculative));
+            if limit.is_none_or(|limit| job.catalog.kinds[kind].cost.is_within(limit.nano())) {
+                let stock = &mut stock[source.tier as usize];
+                stock.resize(kinds, 0);
+                stock[kind] += source.free;
+                usable.push((kind, at));
+            }
+        }
+        let plan = tiers::plan(&job.catalog, &stock, pods);
+        let used = plan.used(kinds);
+        usable.retain(|(kind, _)| used[*kind] > 0);
+        usable.sort_unstable();
+        for equals in usable.chunk_by(|a, b| a.0 == b.0) {
+            let kind = equals[0].0;
+            let mut queue = self.queue(gone, equals.iter().map(|(_, at)| *at));
+            let picks = (0..used[kind]).map_while(|_| self.pop(gone, &mut queue)).collect();
+            self.open(gone, offers, (number, job), (&plan, kind), picks);
+        }
+        plan.left
+    }
+
+    /// Packs pods into victims, the least harmful first, and gives those that remain.
+    pub(super) fn preempt(
+        &mut self,
+        gone: Gone<'_, '_>,
+        offers: &mut Offers<'_>,
+        (number, job): (usize, &Job<'_>),
+        pods: &Pods,
+    ) -> Pods {
+        let catalog = &job.catalog;
+        let kind_of = |source: &Source<'_>| {
+            job.kinds.get(&source.class).copied().filter(|_| source.tier == Tier::Victim)
+        };
+        let (mut plan, mut stock, mut picked) = (Plan::none(pods), vec![0; catalog.kinds.len()], Vec::new());
+        // The next pass plans over these machines as a set, so victims are added until such a plan holds the pods.
+        loop {
+            let (mut left, before) = (plan.left.clone(), picked.len());
+            let helps =
+                |source: &Source<'_>| kind_of(source).is_some_and(|kind| catalog.holds_any(kind, &left));
+            let useful: Vec<usize> = (0..self.sources.len()).filter(|at| helps(&self.sources[*at])).collect();
+            let mut queue = self.queue(gone, useful.into_iter());
+            while let Some(Reverse((.., at))) = queue.peek().copied()
+                && left.iter().any(|pods| *pods > 0)
+            {
+                let Some(kind) = kind_of(&self.sources[at]).filter(|kind| catalog.holds_any(*kind, &left))
+                else {
+                    queue.pop();
+                    continue;
+                };
+                picked.extend(self.pop(gone, &mut queue).map(|pick| (kind, pick)));
+                stock[kind] += 1;
+                let pods = catalog.fill(&catalog.order, kind, &left);
+                left.iter_mut().zip(pods).for_each(|(left, pods)| *left -= pods);
+            }
+            if picked.len() == before {
+                break;
+            }
+            plan = catalog.plan(&stock, pods);
+        }
+        for (kind, used) in
+            plan.used(stock.len()).into_iter().enumerate().filter(|(kind, _)| stock[*kind] > 0)
+        {
+            let mut of_kind = picked.iter().filter(|(other, _)| *other == kind).map(|(_, pick)| *pick);
+            let picks = (0..used).map_while(|_| of_kind.next()).collect();
+            self.open(gone, offers, (number, job), (&plan, kind), picks);
+            // Victims that the others made superfluous remain for the next job of the gang.
+            for (slot, at) in of_kind {
+                let Source { class, tier, rank, .. } = self.sources[at];
+                self.sources.push(Source::new(class, tier, rank, vec![slot].into()));
+            }
+        }
+        plan.left
+    }
+
+    /// Some sources by their first machine.
+    fn queue(&mut self, gone: Gone<'_, '_>, sources: impl Iterator<Item = usize>) -> BinaryHeap<Head> {
+        sources.filter_map(|at| self.head(gone, at)).collect()
+    }
+
+    fn head(&mut self, gone: Gone<'_, '_>, at: usize) -> Option<Head> {
+        let source = &mut self.sources[at];
+        let slot = source.peek(gone)?;
+        Some(Reverse((source.tier, source.rank, gone.pass.fleet.rank(slot), slot, at)))
+    }
+
+    fn pop(&mut self, gone: Gone<'_, '_>, queue: &mut BinaryHeap<Head>) -> Option<Pick> {
+        let Reverse((.., slot, at)) = queue.pop()?;
+        self.sources[at].advance();
+        queue.extend(self.head(gone, at));
+        Some((slot, at))
+    }
+
+    /// Loads machines with the batches of one kind. They are dealt by id, so the room left on each does not depend on its tier.
+    fn open(
+        &mut self,
+        Gone { pass, .. }: Gone<'_, '_>,
+        offers: &mut Offers<'_>,
+        (number, job): (usize, &Job<'_>),
+        (plan, kind): (&Plan, usize),
+        mut picks: Vec<Pick>,
+    ) {
+        picks.sort_unstable_by_key(|(slot, _)| pass.fleet.rank(*slot));
+        let batches = plan.batches.iter().filter(|batch| batch.kind == kind);
+        debug_assert_eq!(batches.clone().map(|batch| batch.machines).sum::<u64>(), picks.len() as u64);
+        let loads = batches.flat_map(|batch| (0..batch.machines).map(|_| &batch.pods));
+        for ((slot, at), pods) in picks.into_iter().zip(loads) {
+            let Source { class, tier, rank, .. } = self.sources[at];
+            let mut bin = Bin::new(slot, class, tier, number, offers.of(pass, class).clone());
+            for unit in &job.catalog.order {
+                let taken = bin.take(number, job, *unit, pods[*unit]);
+                debug_assert_eq!(taken, pods[*unit], "a machine holds what was planned for its kind");
+            }
+            self.bins.push(bin);
+            self.ranks.push(rank);
+        }
+    }
+}
+
+/// The first machine of a source: tier, rank of the source, rank of the id, the machine and the place of the source.
+type Head = Reverse<(Tier, usize, u32, Slot, usize)>;

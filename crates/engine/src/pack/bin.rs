@@ -1,0 +1,65 @@
+//! One machine of a packing and the pods planned for it.
+
+use smallvec::SmallVec;
+
+use super::job::Job;
+use super::tiers::Tier;
+use crate::class::ClassIx;
+use crate::lanes::Lanes;
+use crate::pools::Slot;
+
+/// Pods of one unit of one job of the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Load {
+    pub(super) job: usize,
+    pub(super) unit: usize,
+    pub(super) pods: u64,
+}
+
+/// A machine with pods.
+#[derive(Debug, Clone)]
+pub(super) struct Bin {
+    pub(super) slot: Slot,
+    pub(super) class: ClassIx,
+    pub(super) tier: Tier,
+    /// The job that took it.
+    pub(super) owner: usize,
+    /// The offer less all pods. DaemonSets run once per machine, so only the largest overhead of its jobs counts.
+    room: Lanes,
+    overhead: Lanes,
+    pub(super) loads: SmallVec<[Load; 2]>,
+}
+
+impl Bin {
+    pub(super) fn new(slot: Slot, class: ClassIx, tier: Tier, owner: usize, offer: Lanes) -> Self {
+        let (overhead, loads) = Default::default();
+        Self { slot, class, tier, owner, room: offer, overhead, loads }
+    }
+
+    /// Whether the machine first has to leave another cluster.
+    pub(super) fn is_preempted(&self) -> bool {
+        self.tier >= Tier::Draining
+    }
+
+    /// Adds as many of some pods as fit, and says how many. `number` is that of the job.
+    pub(super) fn take(&mut self, number: usize, job: &Job<'_>, unit: usize, pods: u64) -> u64 {
+        let shape = &job.catalog.shapes[unit];
+        if pods == 0 || !self.room.covers(&shape.request) {
+            return 0;
+        }
+        let (mut overhead, mut free) = (self.overhead.clone(), self.room.clone());
+        overhead.raise(&job.overhead);
+        free.subtract(&overhead);
+        let known = self.loads.iter().position(|load| (load.job, load.unit) == (number, unit));
+        let pods = pods.min(shape.fit(&free)).min(shape.limit - known.map_or(0, |at| self.loads[at].pods));
+        if pods > 0 {
+            shape.occupy(&mut self.room, pods);
+            self.overhead = overhead;
+            match known {
+                Some(at) => self.loads[at].pods += pods,
+                None => self.loads.push(Load { job: number, unit, pods }),
+            }
+        }
+        pods
+    }
+}

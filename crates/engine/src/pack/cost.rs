@@ -1,0 +1,80 @@
+//! What a set of machines costs a row.
+
+use std::iter::Sum;
+use std::ops::{Add, Mul};
+
+use crate::cost::AcquireKey;
+
+/// Ordered like the order of acquisition; fewer machines break ties. Sums saturate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub(super) struct Cost {
+    /// Half nano-dollars an hour, plus one each, of interruptible machines for a pinned row.
+    infinite: u128,
+    /// Half nano-dollars an hour of all others.
+    finite: u128,
+    /// Kinds of extended resources that the row does not request.
+    unrequested: u64,
+    machines: u64,
+}
+
+impl Cost {
+    /// That of one machine.
+    pub(super) fn of((cost, unrequested): AcquireKey) -> Self {
+        let (infinite, finite) = if cost.infinite { (cost.half_nano + 1, 0) } else { (0, cost.half_nano) };
+        Self { infinite, finite, unrequested: unrequested as u64, machines: 1 }
+    }
+
+    pub(super) fn is_infinite(self) -> bool {
+        self.infinite > 0
+    }
+
+    pub(super) fn unrequested(self) -> u64 {
+        self.unrequested
+    }
+
+    /// Whether it is at most so many nano-dollars an hour.
+    pub(super) fn is_within(self, nano: i64) -> bool {
+        !self.is_infinite() && self.finite <= 2 * u128::from(nano.unsigned_abs())
+    }
+
+    /// The cost of one machine as a positive number. Among machines without a price, the fewest and those without
+    /// unrequested devices weigh least.
+    pub(super) fn weight(self) -> f64 {
+        match self.infinite.max(self.finite) {
+            0 => (1 + 1024 * self.unrequested) as f64,
+            cost => cost as f64,
+        }
+    }
+}
+
+impl Add for Cost {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            infinite: self.infinite.saturating_add(other.infinite),
+            finite: self.finite.saturating_add(other.finite),
+            unrequested: self.unrequested.saturating_add(other.unrequested),
+            machines: self.machines.saturating_add(other.machines),
+        }
+    }
+}
+
+impl Mul<u64> for Cost {
+    type Output = Self;
+
+    fn mul(self, times: u64) -> Self {
+        Self {
+            infinite: self.infinite.saturating_mul(times.into()),
+            finite: self.finite.saturating_mul(times.into()),
+            unrequested: self.unrequested.saturating_mul(times),
+            machines: self.machines.saturating_mul(times),
+        }
+    }
+}
+
+impl Sum for Cost {
+    fn sum<I: Iterator<Item = Self>>(costs: I) -> Self {
+        costs.fold(Self::default(), Self::add)
+    }
+}

@@ -1,0 +1,89 @@
+//! What a new node offers the pods of one cluster.
+
+use bigfleet_types::placement::{NodeReport, UnitDemand};
+use bigfleet_types::{ResourceName, Resources, is_extended};
+
+use crate::class::{CapacityIx, ClassIx};
+use crate::intern::{Map, ValueIx};
+use crate::lanes::Lanes;
+use crate::pass::Pass;
+
+pub(super) const PODS: &str = "pods";
+/// The kubelet's default.
+const DEFAULT_PODS: i64 = 110;
+
+/// Translates into lanes of the cluster's own: the resources that its units request, sorted by name.
+pub(super) struct Offers<'a> {
+    names: Vec<ResourceName>,
+    report: Option<&'a NodeReport>,
+    /// By lane: the smallest reservation known in the cluster.
+    reserved: Lanes,
+    /// By instance type and declared capacity.
+    known: Map<(ValueIx, CapacityIx), Lanes>,
+}
+
+impl<'a> Offers<'a> {
+    pub(super) fn new<'d>(
+        demands: impl Iterator<Item = &'d UnitDemand>,
+        report: Option<&'a NodeReport>,
+    ) -> Self {
+        let requested = demands.flat_map(|demand| &demand.units).flat_map(|unit| unit.resources.iter());
+        let mut names: Vec<_> = requested.map(|(name, _)| name.clone()).collect();
+        names.push(ResourceName::new(PODS));
+        names.sort_unstable();
+        names.dedup();
+        let smallest = |name: &ResourceName| {
+            let types =
+                report.filter(|_| matches!(name.as_str(), "cpu" | "memory")).map(|report| &report.types);
+            types.and_then(|types| types.values().map(|known| known.reserved.get(name.as_str())).min())
+        };
+        let reserved = names.iter().map(|name| smallest(name).unwrap_or(0)).collect();
+        Self { names, report, reserved, known: Map::default() }
+    }
+
+    pub(super) fn has_report(&self) -> bool {
+        self.report.is_some()
+    }
+
+    pub(super) fn lanes(&self, resources: &Resources) -> Lanes {
+        self.names.iter().map(|name| resources.get(name.as_str())).collect()
+    }
+
+    /// What one pod takes: its requests, and one `pods` slot unless it names some.
+    pub(super) fn request(&self, resources: &Resources) -> Lanes {
+        let amount = |name: &str| resources.get(name).max(i64::from(name == PODS));
+        self.names.iter().map(|name| amount(name.as_str())).collect()
+    }
+
+    /// The amounts of those resources that `wanted` has.
+    pub(super) fn resources(&self, amounts: &Lanes, wanted: &Resources) -> Resources {
+        let named = self.names.iter().cloned().zip(amounts.amounts().iter().copied());
+        Resources::from_amounts(named.filter(|(name, _)| wanted.get(name.as_str()) > 0))
+    }
+
+    /// What a machine of a class offers before a row's overhead.
+    pub(super) fn of(&mut self, pass: &Pass<'_>, class: ClassIx) -> &Lanes {
+        let class = pass.fleet.classes.get(class);
+        self.known.entry((class.traits.instance_type, class.capacity)).or_insert_with(|| {
+            let instance_type = pass.symbols.value_text(class.traits.instance_type);
+            let reported = self.report.zip(instance_type).and_then(|(report, name)| report.types.get(name));
+            let offer = |(lane, resource): (usize, &ResourceName)| {
+                let name = resource.as_str();
+                let lane_of_class = pass.symbols.dimensions.find(resource);
+                let declared = match (lane_of_class.map_or(0, |at| class.traits.capacity.get(at)), name) {
+                    (0, PODS) => DEFAULT_PODS,
+                    (0, "ephemeral-storage") => i64::MAX,
+                    (declared, _) => declared,
+                };
+                let Some(reported) = reported else { return (declared - self.reserved.get(lane)).max(0) };
+                let allocatable = match reported.allocatable.get(name) {
+                    // Device plugins register after the node has joined.
+                    0 if is_extended(name) || matches!(name, PODS | "ephemeral-storage") => declared,
+                    allocatable => allocatable,
+                };
+                (allocatable - reported.overhead.get(name)).max(0)
+            };
+            self.names.iter().enumerate().map(offer).collect()
+        })
+    }
+}

@@ -1,0 +1,165 @@
+//! Reads a finished packing: what each job claims and acquires, and what became of each unit.
+
+use std::sync::Arc;
+
+use bigfleet_types::{ResourceName, Resources};
+
+use super::bin::{Bin, Load};
+use super::job::Job;
+use super::offer::PODS;
+use super::tiers::Tier;
+use super::{Cluster, Packer};
+use crate::class::ClassIx;
+use crate::decision::{Packing, Placed, UnitPacking, Unserved};
+use crate::intern::Map;
+use crate::lanes::Lanes;
+use crate::pass::Pass;
+use crate::pools::Slot;
+use crate::turn::Seat;
+
+/// The machines that a row claims in Phase 1.
+#[derive(Debug, Default)]
+pub(crate) struct Machines {
+    /// Those of its cluster.
+    pub(crate) joining: Vec<Slot>,
+    /// Those of no cluster that get no action.
+    pub(crate) shared: Vec<Slot>,
+    /// Those to bootstrap or provision.
+    pub(crate) acquired: Vec<Slot>,
+    pub(crate) drains: Vec<Slot>,
+}
+
+/// What became of one row.
+pub(crate) struct Packed {
+    /// Its place among the outcomes of the pass.
+    pub(crate) outcome: usize,
+    pub(crate) packing: Packing,
+    /// The requests of its unserved pods; a pod without requests counts as one `pods`.
+    pub(crate) unserved: Resources,
+    /// The classes that hold one of these pods.
+    pub(crate) suitable: Vec<ClassIx>,
+    pub(crate) domain: Option<Arc<str>>,
+}
+
+impl Cluster<'_> {
+    /// By job.
+    pub(super) fn machines(&self) -> Vec<Machines> {
+        let needs_device = |load: &Load| self.jobs[load.job].needs_device(load.unit);
+        let has_device_pods = |bin: &Bin, leader: usize| {
+            bin.loads.iter().any(|load| self.jobs[load.job].leader == leader && needs_device(load))
+        };
+        // The scheduler fills whichever node is Ready first. If that were a device machine, pods that need no device would take
+        // the room of those that do, so it is acquired only once the other machines of the row or gang are reported.
+        // A cluster without a node report would wait for ever.
+        let mut devices_wait = vec![false; self.jobs.len()];
+        for bin in &self.bins {
+            for leader in bin.loads.iter().map(|load| self.jobs[load.job].leader) {
+                devices_wait[leader] |= self.offers.has_report() && !has_device_pods(bin, leader);
+            }
+        }
+        let mut all: Vec<Machines> = self.jobs.iter().map(|_| Machines::default()).collect();
+        for bin in &self.bins {
+            let (leader, machines) = (self.jobs[bin.owner].leader, &mut all[bin.owner]);
+            let list = match bin.tier {
+                Tier::Joining | Tier::Borrowed => &mut machines.joining,
+                Tier::Draining | Tier::Victim => &mut machines.drains,
+                Tier::Unowned => &mut machines.shared,
+                _ if devices_wait[leader] && has_device_pods(bin, leader) => &mut machines.shared,
+                Tier::Idle | Tier::Speculative => &mut machines.acquired,
+            };
+            list.push(bin.slot);
+        }
+        all
+    }
+
+    fn results(&self, pass: &Pass<'_>) -> impl Iterator<Item = Packed> {
+        let mut placed: Vec<Vec<Vec<Placed>>> =
+            self.jobs.iter().map(|job| vec![Vec::new(); job.left.len()]).collect();
+        let mut bins: Vec<&Bin> = self.bins.iter().collect();
+        bins.sort_unstable_by_key(|bin| pass.fleet.rank(bin.slot));
+        for bin in bins {
+            let (machine, preempted) = (pass.fleet.ids.id(bin.slot), bin.is_preempted());
+            for Load { job, unit, pods } in bin.loads.iter().copied() {
+                placed[job][unit].push(Placed { machine: machine.clone(), pods, preempted });
+            }
+        }
+        self.jobs.iter().zip(placed).map(move |(job, placed)| {
+            let units: Vec<_> =
+                placed.into_iter().enumerate().map(|(at, placed)| self.unit(job, at, placed)).collect();
+            let suitable = job.kinds.iter().filter(|(_, kind)| job.catalog.holds_any(**kind, &job.left));
+            Packed {
+                outcome: job.outcome,
+                unserved: units.iter().fold(Resources::EMPTY, add_unserved),
+                suitable: if job.is_served() {
+                    Vec::new()
+                } else {
+                    suitable.map(|(class, _)| *class).collect()
+                },
+                packing: Packing { key: job.row.key(pass.symbols), units },
+                domain: job.domain.clone(),
+            }
+        })
+    }
+
+    fn unit(&self, job: &Job<'_>, at: usize, machines: Vec<Placed>) -> UnitPacking {
+        let (unit, kinds) = (job.demand.units[at].clone(), &job.catalog.kinds);
+        let reason = (job.left[at] > 0).then(|| match () {
+            () if kinds.is_empty() => Unserved::NoMatchingMachine,
+            () if !(0..kinds.len()).any(|kind| job.catalog.holds(kind, at)) => Unserved::TooLarge,
+            () if job.is_replacement() => Unserved::TooExpensive,
+            () if job.is_gang() => Unserved::NoDomain,
+            () => Unserved::OutOfCapacity,
+        });
+        let mut largest = Lanes::default();
+        if reason == Some(Unserved::TooLarge) {
+            kinds.iter().for_each(|kind| largest.raise(&kind.offer));
+        }
+        let largest = self.offers.resources(&largest, &unit.resources);
+        UnitPacking { unit, unserved: job.left[at], reason, largest, machines }
+    }
+}
+
+fn add_unserved(sum: Resources, UnitPacking { unit, unserved, .. }: &UnitPacking) -> Resources {
+    match i64::try_from(*unserved).unwrap_or(i64::MAX) {
+        0 => sum,
+        pods if unit.resources.is_empty() => {
+            sum.add(&Resources::from_amounts([(ResourceName::new(PODS), pods)]))
+        }
+        pods => sum.add(&unit.resources.scale(pods)),
+    }
+}
+
+/// A packing as an explanation needs it.
+pub(crate) struct Footprint {
+    /// The machines with pods of the row, whichever row claims them.
+    pub(crate) machines: Vec<Slot>,
+    /// The classes that hold one of its pods, and whether they hold one that is unserved.
+    pub(crate) classes: Map<ClassIx, bool>,
+}
+
+impl Packer<'_> {
+    /// That of the row of a seat, if it has units.
+    pub(crate) fn footprint(&self, seat: Seat) -> Option<Footprint> {
+        let cluster = self.clusters.get(&seat.cluster)?;
+        let number = *cluster.numbers.get(&seat.at)?;
+        let (job, bins) = (&cluster.jobs[number], cluster.bins.iter());
+        let holders = job
+            .kinds
+            .iter()
+            .filter(|(_, kind)| (0..job.left.len()).any(|unit| job.catalog.holds(**kind, unit)));
+        Some(Footprint {
+            machines: bins
+                .filter(|bin| bin.loads.iter().any(|load| load.job == number))
+                .map(|bin| bin.slot)
+                .collect(),
+            classes: holders.map(|(class, kind)| (*class, job.catalog.holds_any(*kind, &job.left))).collect(),
+        })
+    }
+
+    /// What became of every row with units, sorted by key.
+    pub(crate) fn results(&self, pass: &Pass<'_>) -> Vec<Packed> {
+        let mut all: Vec<Packed> = self.clusters.values().flat_map(|cluster| cluster.results(pass)).collect();
+        all.sort_unstable_by(|a, b| a.packing.key.cmp(&b.packing.key));
+        all
+    }
+}

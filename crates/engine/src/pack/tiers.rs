@@ -1,0 +1,109 @@
+//! Uses machines that are already paid for before others, and still plans the same machines after they were acquired.
+//!
+//! Acquiring a machine moves it to an earlier tier. Filling the tiers one after the other would then deal the pods out
+//! differently and find a deficit in what was just bought. So a plan is always made over one set of machines without regard
+//! to their tiers, and the tiers only decide what the set is.
+
+use super::cost::Cost;
+use super::plan::{Catalog, Plan};
+
+/// Where a machine comes from, in the order of use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Tier {
+    /// Unreported, and bound to the cluster or being created for it.
+    Joining,
+    /// Being created for nobody known.
+    Unowned,
+    Idle,
+    Speculative,
+    /// Joining, but acquired for a row that has not been served yet in this pass.
+    Borrowed,
+    /// Preempted in an earlier pass.
+    Draining,
+    /// To be preempted. Victims are chosen by harm, so they are in no [`Stock`].
+    Victim,
+}
+
+/// How many tiers a [`Stock`] has.
+pub(super) const TIERS: usize = Tier::Victim as usize;
+
+/// By tier and kind: how many machines are available. An empty list stands for none.
+pub(super) type Stock = [Vec<u64>; TIERS];
+
+/// How often a set of machines is extended before the attempt to hold all pods is given up.
+const TOP_UPS: usize = 8;
+
+/// The plan that takes least from the late tiers.
+pub(super) fn plan(catalog: &Catalog, stock: &Stock, pods: &[u64]) -> Plan {
+    let kinds = catalog.kinds.len();
+    // All machines of the tiers so far, and those of them that a plan should use before it takes any other.
+    let (mut all, mut held) = (vec![0; kinds], vec![0; kinds]);
+    let mut best = Plan::none(pods);
+    for more in stock {
+        add(&mut all, more);
+        if !more.iter().enumerate().any(|(kind, more)| *more > 0 && catalog.holds_any(kind, &best.left)) {
+            continue;
+        }
+        let before = std::mem::replace(&mut best, catalog.plan(&all, pods));
+        let used = best.used(kinds);
+        if used.iter().zip(&held).any(|(used, held)| used < held) {
+            let other = top_up(catalog, held.clone(), &all, pods);
+            if rank(catalog, stock, &other) < rank(catalog, stock, &best) {
+                best = other;
+            }
+        }
+        if best.unserved() > 0 && !before.batches.is_empty() {
+            let extended = extend(catalog, before, &all);
+            if extended.unserved() < best.unserved() {
+                best = extended;
+            }
+        }
+        held.iter_mut().zip(best.used(kinds)).for_each(|(held, used)| *held = used.max(*held));
+        debug_assert!(held.iter().zip(&all).all(|(held, all)| held <= all));
+    }
+    best
+}
+
+/// Adds machines to a set until a plan over the set holds all pods, as the next pass will plan it.
+fn top_up(catalog: &Catalog, mut set: Vec<u64>, all: &[u64], pods: &[u64]) -> Plan {
+    let mut plan = catalog.plan(&set, pods);
+    for _ in 0..TOP_UPS {
+        let more = catalog.plan(&without(all, &set), &plan.left);
+        if more.batches.is_empty() {
+            break;
+        }
+        add(&mut set, &more.used(all.len()));
+        plan = catalog.plan(&set, pods);
+    }
+    plan
+}
+
+/// A plan followed by one for the pods that it leaves.
+fn extend(catalog: &Catalog, mut plan: Plan, all: &[u64]) -> Plan {
+    let more = catalog.plan(&without(all, &plan.used(all.len())), &plan.left);
+    plan.batches.extend(more.batches);
+    Plan { batches: plan.batches, left: more.left }
+}
+
+/// Lower is better: unserved pods, then the cost in each tier, the last tier first. Joining machines are free.
+fn rank(catalog: &Catalog, stock: &Stock, plan: &Plan) -> (u128, [Cost; TIERS]) {
+    let mut costs = [Cost::default(); TIERS];
+    for (kind, mut used) in plan.used(catalog.kinds.len()).into_iter().enumerate() {
+        for (tier, stock) in stock.iter().enumerate() {
+            let taken = used.min(stock.get(kind).copied().unwrap_or(0));
+            used -= taken;
+            if tier != Tier::Joining as usize {
+                costs[TIERS - 1 - tier] = costs[TIERS - 1 - tier] + catalog.kinds[kind].cost * taken;
+            }
+        }
+    }
+    (plan.unserved(), costs)
+}
+
+fn add(sum: &mut [u64], more: &[u64]) {
+    sum.iter_mut().zip(more).for_each(|(sum, more)| *sum += more);
+}
+
+fn without(all: &[u64], some: &[u64]) -> Vec<u64> {
+    all.iter().zip(some).map(|(all, some)| all - some).collect()
+}
