@@ -6,16 +6,18 @@
 mod action;
 mod need;
 mod page;
+mod units;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_engine::{Decisions, Explanation, Question};
+use bigfleet_engine::{Decisions, Explanation, Packing, Question};
 use bigfleet_types::ClusterId;
 
 use self::page::Page;
 use crate::input::Input;
 use crate::report::Report;
 use crate::run;
+use crate::state::Placement;
 
 /// How many names a refusal lists.
 const NAMES: usize = 10;
@@ -49,8 +51,13 @@ pub enum NotThere {
 /// # Errors
 /// The file has nothing of that name.
 pub fn explain(input: &Input, about: &str) -> Result<String, NotThere> {
+    explain_with(input, &Placement::default(), about)
+}
+
+pub(crate) fn explain_with(input: &Input, placement: &Placement, about: &str) -> Result<String, NotThere> {
     let question = question(input, about)?;
-    let (decisions, explanation) = run::engine(input).decide_explained(input.now, &question);
+    let mut engine = run::engine(input, placement);
+    let (decisions, explanation) = engine.decide_explained(input.now, &question);
     let Some(cluster) = &question.cluster else { return Ok(String::new()) };
     if let (Some(asked), true) = (&question.fingerprint, explanation.needs.is_empty()) {
         let of_cluster = decisions.verdicts.iter().flat_map(|verdict| {
@@ -61,7 +68,7 @@ pub fn explain(input: &Input, about: &str) -> Result<String, NotThere> {
         let (cluster, asked) = (cluster.clone(), asked.clone());
         return Err(NotThere::Need { cluster, asked, known: listed(&known, "it wants nothing") });
     }
-    Ok(page(input, &question, cluster, &decisions, &explanation))
+    Ok(page(input, (placement, engine.packings()), &question, cluster, &decisions, &explanation))
 }
 
 /// A cluster whose name is the whole text wins over one before a slash.
@@ -98,6 +105,7 @@ fn listed(names: &BTreeSet<String>, nothing: &str) -> String {
 
 fn page(
     input: &Input,
+    (placement, packings): (&Placement, &[Packing]),
     question: &Question,
     cluster: &ClusterId,
     decisions: &Decisions,
@@ -121,14 +129,27 @@ fn page(
         let explained = &explanation.actions[at];
         let action = &decisions.actions[explained.action];
         let is_deferred = u64::try_from(explained.action).is_ok_and(|seq| deferred.contains(&seq));
-        action::tell(page, action, explained, input.now, is_deferred, for_other);
+        let is_packed = action.need_key.as_ref().is_some_and(|key| placement.units.contains_key(key));
+        let report = action.cluster.as_ref().and_then(|cluster| placement.reports.get(cluster));
+        let node_use =
+            report.and_then(|report| report.nodes.get(&action.machine)).map(|usage| usage.node_use);
+        action::tell(
+            page,
+            action,
+            explained,
+            input.now,
+            action::Notes { is_deferred, for_other, is_packed, node_use },
+        );
     };
     if explanation.needs.is_empty() {
         page.line(0, format_args!("{cluster} wants nothing"));
     }
     for explained in &explanation.needs {
         page.gap();
-        need::tell(&mut page, explained, decisions, input.fleet.len());
+        let key = &decisions.verdicts[explained.verdict].key;
+        let packing = packings.binary_search_by(|packing| packing.key.cmp(key)).ok().map(|at| &packings[at]);
+        let units = placement.units.get(key).map(|demand| (&**demand, packing));
+        need::tell(&mut page, explained, decisions, units, input.fleet.len());
         let actions = of_needs.remove(&explained.verdict).unwrap_or_default();
         if !actions.is_empty() {
             page.gap();

@@ -7,12 +7,14 @@ use bigfleet_types::{ClusterId, Machine, Need, UnixNanos};
 
 use crate::cap::ReclaimCap;
 use crate::json::{Ids, Node, Refused, shown};
+use crate::state::{Placement, State};
 
 mod demand;
 mod machine;
+mod placement;
 mod policy;
 
-pub use demand::rollup;
+pub use demand::{Rollup, rollup};
 pub use machine::record;
 pub use policy::PolicyFile;
 
@@ -35,11 +37,20 @@ pub struct Input {
     pub reclaim_cap: Option<ReclaimCap>,
 }
 
-/// Reads a file.
+/// Reads a file with plain rows only; [`State::read`] reads any.
 ///
 /// # Errors
-/// The first field that is unknown, repeated or breaks a rule of the format; the file means nothing then.
+/// The first field that is unknown, repeated or breaks a rule of the format; the file means nothing then. Or the file has
+/// units or node reports.
 pub fn read(bytes: &[u8]) -> Result<Input, Refused> {
+    let State { input, placement } = read_state(bytes)?;
+    if placement != Placement::default() {
+        return Err(Refused::at("demand", "has units or node reports; read the file with State::read"));
+    }
+    Ok(input)
+}
+
+pub(crate) fn read_state(bytes: &[u8]) -> Result<State, Refused> {
     let text =
         std::str::from_utf8(bytes).map_err(|error| Refused::here(format_args!("is not JSON: {error}")))?;
     let root = Node::parse(text)?;
@@ -56,15 +67,22 @@ pub fn read(bytes: &[u8]) -> Result<Input, Refused> {
     let policy = object.take("policy", PolicyFile::read).unwrap_or_default();
     object.finish()?;
 
-    let demand = demand.unwrap_or_default();
-    Ok(Input {
+    let mut placement = Placement::default();
+    let split = |rollup: Rollup| {
+        placement.units.extend(rollup.placement.units);
+        placement.reports.extend(rollup.placement.reports);
+        (rollup.cluster, rollup.needs)
+    };
+    let demand: Vec<_> = demand.into_iter().flatten().map(split).collect();
+    let input = Input {
         now: UnixNanos(now),
         fleet: fleet.unwrap_or_default(),
         ready: ready.unwrap_or_else(|| demand.iter().map(|(cluster, _)| cluster.clone()).collect()),
         demand,
         policy: policy.engine,
         reclaim_cap: policy.reclaim_cap,
-    })
+    };
+    Ok(State { input, placement })
 }
 
 /// Checks the member `format` of a whole file. A file of another format says nothing about its members: this comes

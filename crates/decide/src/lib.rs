@@ -4,8 +4,9 @@
 //! [`decide`] runs the engine on the content once, and [`Report::to_json`] prints the answer as `bigfleet.decision/v1`.
 //! The same content gives the same bytes, in whatever order it is written. [`explain`] says why, for people.
 //! [`Input::write`] is the way back: the file of an input, and beside it what the format cannot say.
+//! These functions handle plain rows; [`State`] has the same four for files that may also have units and node reports.
 //!
-//! Other formats share its rules: [`json`] is the strict reader, [`of_format`], [`record`], [`rollup`] and [`PolicyFile`]
+//! Other formats share its rules: [`json`] is the strict reader, [`of_format`], [`record`], [`Rollup`] and [`PolicyFile`]
 //! are the parts that they have in common.
 
 mod cap;
@@ -15,12 +16,14 @@ pub mod json;
 mod print;
 mod report;
 mod run;
+mod state;
 mod write;
 
 pub use cap::{Allowance, ReclaimCap};
 pub use explain::{NotThere, explain};
-pub use input::{Input, PolicyFile, of_format, read, record, rollup};
+pub use input::{Input, PolicyFile, Rollup, of_format, read, record, rollup};
 pub use json::Refused;
 pub use report::{Action, Report};
 pub use run::decide;
+pub use state::{Placement, State};
 pub use write::{Beside, EligibilityBeside, MachineBeside};

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_engine::{MatchingSupply, SameVerdict, Shortfall, UnmetReason, Verdict};
+use bigfleet_engine::{MatchingSupply, Packing, SameVerdict, Shortfall, UnmetReason, Unserved, Verdict};
 use bigfleet_types::NeedKey;
 use serde::Serialize;
 
 use crate::report::{Action, Report};
+use crate::write::placement::{UnitView, unit};
 
 impl Report {
     /// The file that says it all, with a newline at its end.
@@ -15,12 +16,21 @@ impl Report {
     /// # Errors
     /// None in practice: there is nothing in a report that JSON could not say.
     pub fn to_json(&self) -> Result<String, serde_json::Error> {
+        self.to_json_with(&[])
+    }
+
+    /// The same with the packings of the decision, which are left out if there are none.
+    ///
+    /// # Errors
+    /// As [`Self::to_json`].
+    pub fn to_json_with(&self, packings: &[Packing]) -> Result<String, serde_json::Error> {
         let file = File {
             format: "bigfleet.decision/v1",
             actions: self.actions.iter().map(action).collect(),
             deferred: self.deferred.iter().map(action).collect(),
             needs: self.needs.iter().map(|verdict| need(verdict)).collect(),
             shortfalls: self.shortfalls.iter().map(shortfall).collect(),
+            packings: packings.iter().map(packing).collect(),
             claimed_machine_ids: self.claimed_machine_ids.iter().map(|id| id.as_str()).collect(),
         };
         let mut text = serde_json::to_string_pretty(&file)?;
@@ -40,6 +50,8 @@ struct File<'a> {
     deferred: Vec<ActionView<'a>>,
     needs: Vec<NeedView<'a>>,
     shortfalls: Vec<ShortfallView<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    packings: Vec<PackingView<'a>>,
     claimed_machine_ids: Vec<&'a str>,
 }
 
@@ -132,6 +144,53 @@ struct ShortfallView<'a> {
     priority: i32,
     deficit: Amounts,
     preempted: bool,
+}
+
+#[derive(Serialize)]
+struct PackingView<'a> {
+    #[serde(flatten)]
+    key: KeyView<'a>,
+    units: Vec<UnitPackingView<'a>>,
+}
+
+#[derive(Serialize)]
+struct UnitPackingView<'a> {
+    #[serde(flatten)]
+    unit: UnitView,
+    unserved: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<&'static str>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    largest: Amounts,
+    machines: Vec<PlacedView<'a>>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct PlacedView<'a> {
+    machine_id: &'a str,
+    pods: u64,
+    preempted: bool,
+}
+
+fn packing(packing: &Packing) -> PackingView<'_> {
+    let units = packing.units.iter().map(|packed| {
+        let machines = packed.machines.iter();
+        UnitPackingView {
+            unit: unit(&packed.unit),
+            unserved: packed.unserved,
+            reason: packed.reason.map(Unserved::name),
+            largest: packed.largest.to_strings(),
+            machines: machines
+                .map(|on| PlacedView {
+                    machine_id: on.machine.as_str(),
+                    pods: on.pods,
+                    preempted: on.preempted,
+                })
+                .collect(),
+        }
+    });
+    PackingView { key: key(&packing.key), units: units.collect() }
 }
 
 fn action(action: &Action) -> ActionView<'_> {

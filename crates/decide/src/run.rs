@@ -2,27 +2,35 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::{Engine, Event};
+use bigfleet_engine::{Engine, Event, Packing};
 
 use crate::input::Input;
 use crate::report::Report;
+use crate::state::Placement;
 
 /// Runs the engine on the content of a file, once.
 #[must_use]
 pub fn decide(input: &Input) -> Report {
-    let mut engine = engine(input);
+    decide_with(input, &Placement::default()).0
+}
+
+pub(crate) fn decide_with(input: &Input, placement: &Placement) -> (Report, Vec<Packing>) {
+    let mut engine = engine(input, placement);
     let decisions = engine.decide(input.now);
-    Report::new(input, decisions, engine.claimed().collect())
+    (Report::new(input, decisions, engine.claimed().collect()), engine.packings().to_vec())
 }
 
 /// An engine that knows all of a file.
-pub(crate) fn engine(input: &Input) -> Engine {
+pub(crate) fn engine(input: &Input, placement: &Placement) -> Engine {
     let mut engine = Engine::new(input.policy.clone());
     for (machine, facts) in &input.fleet {
         engine.apply(Event::Machine { machine: Arc::new(machine.clone()), facts: facts.clone() });
     }
     for (cluster, rows) in &input.demand {
-        engine.apply(Event::Demand { cluster: cluster.clone(), rows: rows.clone(), at: input.now });
+        placement.apply_demand(&mut engine, cluster, rows, input.now);
+    }
+    for (cluster, report) in &placement.reports {
+        engine.apply_report(cluster.clone(), Some(report.clone()));
     }
     for cluster in &input.ready {
         engine.apply(Event::Heard(cluster.clone()));

@@ -3,22 +3,25 @@
 //! One machine or cluster a line, so that a large file can be searched. What a state cannot have is left out: it means
 //! nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use bigfleet_engine::{Eligibility, Facts, Policy, Purpose};
 use bigfleet_proto::gate::metadata;
 use bigfleet_proto::v1alpha1 as wire;
+use bigfleet_types::placement::UnitDemand;
 use bigfleet_types::{
     ClusterId, Machine, MachineState, NanoDollars, Need, NeedKey, PenaltyBucket, UnixNanos,
 };
 use serde::Serialize;
 
+pub(crate) mod placement;
 mod views;
 
 use views::{DemandView, EntryView, HoldsView, PolicyView, WeightsView};
 
 use crate::input::Input;
+use crate::state::Placement;
 
 /// What a file does not say of the input that it was written from. With nothing in it, the file says all.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -83,6 +86,10 @@ impl Input {
     /// # Errors
     /// Those of `to`.
     pub fn write(&self, to: &mut impl Write) -> io::Result<Beside> {
+        self.write_with(&Placement::default(), to)
+    }
+
+    pub(crate) fn write_with(&self, placement: &Placement, to: &mut impl Write) -> io::Result<Beside> {
         let mut beside = Beside { format: "bigfleet.decide-beside/v1", ..Beside::default() };
         writeln!(to, "{{\n\"format\": \"bigfleet.decide/v1\",\n\"nowUnixNanos\": {},", self.now.0)?;
         write!(to, "\"policy\": ")?;
@@ -91,8 +98,13 @@ impl Input {
         let ready: Vec<&str> = self.ready.iter().map(ClusterId::as_str).collect();
         serde_json::to_writer(&mut *to, &ready)?;
         write!(to, ",\n\"demand\": [")?;
+        // A report is a member of a roll-up, so a cluster without rows gets an empty one for it.
+        let wanting: BTreeSet<&ClusterId> = self.demand.iter().map(|(cluster, _)| cluster).collect();
+        let reporting = placement.reports.keys().filter(|cluster| !wanting.contains(cluster));
+        let rows = self.demand.iter().map(|(cluster, rows)| (cluster, &rows[..]));
+        let rows = rows.chain(reporting.map(|cluster| (cluster, &[][..])));
         let demand =
-            self.demand.iter().map(|(cluster, rows)| self.demand_view(cluster, rows, &mut beside.other));
+            rows.map(|(cluster, rows)| self.demand_view(cluster, rows, placement, &mut beside.other));
         lines(to, demand)?;
         write!(to, "],\n\"fleet\": [")?;
         let machines = &mut beside.machines;
@@ -147,6 +159,7 @@ impl Input {
         &self,
         cluster: &'a ClusterId,
         rows: &'a [Need],
+        placement: &'a Placement,
         beside: &mut Vec<String>,
     ) -> DemandView<'a> {
         let arrivals = rows.iter().map(|need| {
@@ -163,11 +176,24 @@ impl Input {
             }
             arrival.0.max(0)
         });
+        // Rows with equal keys share their units, which the first of them lists.
+        let mut listed = BTreeSet::new();
+        let need = |need: &'a Need| {
+            let units = placement.units.get_key_value(&need.key(cluster)).map(|(key, demand)| {
+                let mut demand = UnitDemand::clone(demand);
+                if !listed.insert(key) {
+                    demand.units.clear();
+                }
+                placement::unit_demand(&demand)
+            });
+            views::need(need, units)
+        };
         DemandView {
             arrival_unix_nanos: arrivals.collect(),
             rollup: views::RollupView {
                 cluster_id: cluster.as_str(),
-                needs: rows.iter().map(views::need).collect(),
+                needs: rows.iter().map(need).collect(),
+                node_report: placement.reports.get(cluster).map(|report| placement::report(report)),
             },
         }
     }

@@ -21,12 +21,14 @@ pub(super) fn command() -> Command {
 
 pub(super) fn run(matches: &ArgMatches) -> Outcome {
     let (name, bytes) = file(matches, "decide")?;
-    let input = decide::read(&bytes).map_err(|refused| Failure::Refused(format!("{name}: {refused}")))?;
+    let state =
+        decide::State::read(&bytes).map_err(|refused| Failure::Refused(format!("{name}: {refused}")))?;
     let Some(about) = matches.get_one::<String>("explain") else {
-        return print(&decide::decide(&input).to_json()?);
+        let (report, packings) = state.decide();
+        return print(&report.to_json_with(&packings)?);
     };
-    let text = decide::explain(&input, about)
-        .map_err(|error| Failure::Usage(format!("decide --explain: {name}: {error}")))?;
+    let text =
+        state.explain(about).map_err(|error| Failure::Usage(format!("decide --explain: {name}: {error}")))?;
     print(&text)
 }
 

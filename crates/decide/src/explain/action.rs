@@ -1,24 +1,42 @@
 //! One action: what decided on it, and the runners-up.
 
 use bigfleet_engine::{Action, ActionExplanation, ActionKind, Alternative, Victim, Why};
+use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{ClusterId, NeedKey, UnixNanos};
 
 use super::page::{Page, ago, cost, penalty, points};
 
-/// Tells of an action in a few lines. `for_other`: the Need that it serves is not told anyway.
+/// What is said of an action besides its explanation.
+#[derive(Clone, Copy)]
+pub(super) struct Notes {
+    pub(super) is_deferred: bool,
+    /// The Need that it serves is not told anyway.
+    pub(super) for_other: bool,
+    /// It is part of a packing, in which no single machine has a runner-up.
+    pub(super) is_packed: bool,
+    /// What the machine's cluster reports about it.
+    pub(super) node_use: Option<NodeUse>,
+}
+
+/// Tells of an action in a few lines.
 pub(super) fn tell(
     page: &mut Page,
     action: &Action,
     explained: &ActionExplanation,
     now: UnixNanos,
-    is_deferred: bool,
-    for_other: bool,
+    Notes { is_deferred, for_other, is_packed, node_use }: Notes,
 ) {
-    let (kind, machine, price) = (action.kind, &action.machine, cost(explained.cost));
+    let (kind, price) = (action.kind, cost(explained.cost));
+    let machine = match node_use.filter(|_| matches!(kind, ActionKind::Preempt | ActionKind::Reclaim)) {
+        Some(node_use) => format!("{} (reported {})", action.machine, node_use.name()),
+        None => action.machine.to_string(),
+    };
     match &explained.why {
         Why::Acquired { next } => {
             page.line(2, format_args!("{kind} {machine} at {price}"));
-            page.line(3, format_args!("else {}", or_nothing(next.iter().map(alternative))));
+            if !is_packed {
+                page.line(3, format_args!("else {}", or_nothing(next.iter().map(alternative))));
+            }
         }
         Why::Preempted { victim, next } => {
             let from = owner(victim.cluster.as_ref());
@@ -36,7 +54,9 @@ pub(super) fn tell(
             let next = next
                 .iter()
                 .map(|next| format!("{}{}, {}", next.machine, owner(next.cluster.as_ref()), standing(next)));
-            page.line(3, format_args!("else {}", or_nothing(next)));
+            if !is_packed {
+                page.line(3, format_args!("else {}", or_nothing(next)));
+            }
         }
         Why::Excess { reclamation, since } => {
             let waiting = ago(now, *since);

@@ -1,16 +1,24 @@
 //! One Need: what it wants, what it got, and what became of every class of machines from where it stands.
 
 use bigfleet_engine::{
-    ClassExplanation, Decisions, Fate, NeedExplanation, Rule, SameVerdict, Shape, UnmetReason, Verdict,
+    ClassExplanation, Decisions, Fate, NeedExplanation, Packing, Rule, SameVerdict, Shape, UnmetReason,
+    Verdict,
 };
-use bigfleet_types::{Operator, Profile, Requirement, StampedPenalty, WhenUnsatisfiable};
+use bigfleet_types::placement::UnitDemand;
+use bigfleet_types::{MachineState, Operator, Profile, Requirement, StampedPenalty, WhenUnsatisfiable};
 
 use super::action::name;
 use super::page::{Page, cost, decimal, machines, penalty, price};
 use crate::print::unmet_reason;
 
-/// Tells of a Need. `fleet`: how many machines there are.
-pub(super) fn tell(page: &mut Page, explained: &NeedExplanation, decisions: &Decisions, fleet: usize) {
+/// Tells of a Need. `units`: those of a Need that is served by units. `fleet`: how many machines there are.
+pub(super) fn tell(
+    page: &mut Page,
+    explained: &NeedExplanation,
+    decisions: &Decisions,
+    units: Option<(&UnitDemand, Option<&Packing>)>,
+    fleet: usize,
+) {
     let verdict = &decisions.verdicts[explained.verdict];
     let need = &verdict.need;
     let (place, needs) = (explained.verdict + 1, decisions.verdicts.len());
@@ -22,7 +30,10 @@ pub(super) fn tell(page: &mut Page, explained: &NeedExplanation, decisions: &Dec
     } else {
         format!(", new machines of at least {}", need.min_unit)
     };
-    page.line(1, format_args!("wants       {}{floor}", need.aggregate));
+    match units {
+        Some((demand, packing)) => super::units::tell(page, demand, packing),
+        None => page.line(1, format_args!("wants       {}{floor}", need.aggregate)),
+    }
     constraints(page, &need.profile);
     outcome(page, verdict);
     if let Some(shortfall) = decisions.shortfalls.iter().find(|shortfall| shortfall.key == verdict.key) {
@@ -39,7 +50,7 @@ pub(super) fn tell(page: &mut Page, explained: &NeedExplanation, decisions: &Dec
         let (who, priority, held) = (name(&rival.key), rival.priority, machines(rival.machines));
         page.line(1, format_args!("rival       {who}, priority {priority}, holds {held} that it could use"));
     }
-    classes(page, &explained.classes, fleet);
+    classes(page, &explained.classes, fleet, units.is_some());
 }
 
 fn constraints(page: &mut Page, profile: &Profile) {
@@ -134,7 +145,7 @@ fn domain(page: &mut Page, same: &SameVerdict) {
     page.line(1, format_args!("domain      {chosen}{considered}"));
 }
 
-fn classes(page: &mut Page, classes: &[ClassExplanation], fleet: usize) {
+fn classes(page: &mut Page, classes: &[ClassExplanation], fleet: usize, by_units: bool) {
     page.gap();
     let kinds = match classes.len() {
         1 => "1 class".to_owned(),
@@ -149,7 +160,7 @@ fn classes(page: &mut Page, classes: &[ClassExplanation], fleet: usize) {
         page.line(2, format_args!("{}", heading(class)));
         for fate in &class.fates {
             let (number, state) = (fate.machines, fate.state.name());
-            page.line(3, format_args!("{number:>digits$} {state:<states$}  {}", sentence(fate)));
+            page.line(3, format_args!("{number:>digits$} {state:<states$}  {}", sentence(fate, by_units)));
         }
     }
 }
@@ -178,8 +189,15 @@ fn heading(class: &ClassExplanation) -> String {
 }
 
 /// What became of machines, in words, and the first of them.
-fn sentence(fate: &Fate) -> String {
+fn sentence(fate: &Fate, by_units: bool) -> String {
     let words = match &fate.rule {
+        Rule::Credited
+            if by_units && matches!(fate.state, MachineState::Idle | MachineState::Speculative) =>
+        {
+            "planned for it, and not acquired yet"
+        }
+        Rule::BelowMinUnit if by_units => "holds none of its pods",
+        Rule::NoProgress if by_units => "reported, or holds no pod that is still unserved",
         Rule::Credited => "kept: counts for it",
         Rule::Bootstrapped => "bootstrapped for it",
         Rule::Provisioned => "provisioned for it",

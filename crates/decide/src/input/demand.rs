@@ -2,26 +2,46 @@
 //!
 //! Looser than the boundary of a session: what follows the rules of the engine is accepted, whoever wrote it.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as wire;
+use bigfleet_types::placement::{Unit, UnitDemand};
 use bigfleet_types::{
-    ClusterId, Group, Need, Operator, PenaltyBucket, Profile, Requirement, Rounding, SpreadTerm, UnixNanos,
-    WhenUnsatisfiable,
+    ClusterId, Group, Need, NeedKey, Operator, PenaltyBucket, Profile, Requirement, Resources, Rounding,
+    SpreadTerm, UnixNanos, WhenUnsatisfiable,
 };
 
 use super::machine::{amounts, unknown};
+use super::placement;
 use crate::json::{Ids, Node, Refused};
+use crate::state::Placement;
+
+/// A `ClusterCapacityNeeds`.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct Rollup {
+    /// Whose.
+    pub cluster: ClusterId,
+    /// Its rows as written: those with equal keys are kept apart, and their arrival is 0.
+    pub needs: Vec<Need>,
+    /// Their units, and the cluster's node report if it sent one.
+    pub placement: Placement,
+    /// Its member `placement`: without a node report, the cluster's last one stays in force.
+    pub keeps_report: bool,
+}
 
 /// Reads `{"rollup": ..., "arrivalUnixNanos": [...]}`. Rows with equal keys are kept apart.
-pub(super) fn read(node: Node<'_>, clusters: &mut Ids) -> Result<(ClusterId, Vec<Need>), Refused> {
+pub(super) fn read(node: Node<'_>, clusters: &mut Ids) -> Result<Rollup, Refused> {
     let mut entry = node.object()?;
-    let rollup = entry.take("rollup", |node| rollup(node, clusters));
+    let rollup = entry.take("rollup", |node| Rollup::read(node, clusters));
     let arrivals = entry.take("arrivalUnixNanos", |node| node.each(|_, node| node.integer(0, i64::MAX)));
     entry.finish()?;
-    let Some((cluster, mut needs)) = rollup else {
+    let Some(mut rollup) = rollup else {
         return Err(Refused::at("rollup", "is missing"));
     };
+    let needs = &mut rollup.needs;
     if let Some(arrivals) = arrivals {
         if arrivals.len() != needs.len() {
             let lengths = format!("has {} entries for {} needs", arrivals.len(), needs.len());
@@ -31,51 +51,100 @@ pub(super) fn read(node: Node<'_>, clusters: &mut Ids) -> Result<(ClusterId, Vec
             need.arrival = Some(UnixNanos(arrival));
         }
     }
+    Ok(rollup)
+}
+
+/// [`Rollup::read`] for a roll-up with plain rows only.
+///
+/// # Errors
+/// The first field that is unknown or breaks a rule, or the roll-up has units or a node report.
+pub fn rollup(node: Node<'_>, clusters: &mut Ids) -> Result<(ClusterId, Vec<Need>), Refused> {
+    let Rollup { cluster, needs, placement, .. } = Rollup::read(node, clusters)?;
+    if placement != Placement::default() {
+        return Err(Refused::here("has units or a node report; read it with Rollup::read"));
+    }
     Ok((cluster, needs))
 }
 
-/// Reads a `ClusterCapacityNeeds`; `clusters` are the ids that may not come again. Rows with equal keys are kept apart,
-/// and their arrival is 0.
-///
-/// # Errors
-/// The first field that is unknown or breaks a rule.
-pub fn rollup(node: Node<'_>, clusters: &mut Ids) -> Result<(ClusterId, Vec<Need>), Refused> {
-    let mut object = node.object()?;
-    let cluster = object.take("clusterId", |node| {
-        let text = node.text()?;
-        clusters.take(&text)?;
-        Ok(text)
-    });
-    object.take("timestampUnixNanos", Node::int64);
-    let needs = object.take("needs", |node| node.each(|_, node| need(node))).unwrap_or_default();
-    object.finish()?;
-    let Some(cluster) = cluster else {
-        return Err(Refused::at("clusterId", "must not be empty"));
-    };
-    Ok((ClusterId::trusted(cluster), needs))
+impl Rollup {
+    /// Reads one; `clusters` are the ids that may not come again.
+    ///
+    /// # Errors
+    /// The first field that is unknown or breaks a rule.
+    pub fn read(node: Node<'_>, clusters: &mut Ids) -> Result<Self, Refused> {
+        let mut object = node.object()?;
+        let cluster = object.take("clusterId", |node| {
+            let text = node.text()?;
+            clusters.take(&text)?;
+            Ok(text)
+        });
+        object.take("timestampUnixNanos", Node::int64);
+        let needs = object.take("needs", |node| node.each(|_, node| need(node))).unwrap_or_default();
+        let keeps_report = object.take("placement", Node::boolean).unwrap_or_default();
+        let report = object.take("nodeReport", placement::node_report);
+        object.finish()?;
+        let Some(cluster) = cluster else {
+            return Err(Refused::at("clusterId", "must not be empty"));
+        };
+        let cluster = ClusterId::trusted(cluster);
+        let (needs, units): (Vec<Need>, Vec<_>) = needs.into_iter().unzip();
+        let units = units_by_key(&cluster, &needs, units).map_err(|refused| refused.within("needs"))?;
+        let reports = report.map(|report| (cluster.clone(), Arc::new(report))).into_iter().collect();
+        Ok(Self { cluster, needs, placement: Placement { units, reports }, keeps_report })
+    }
 }
 
-fn need(node: Node<'_>) -> Result<Need, Refused> {
+/// `units` are those of `needs`, in the same order.
+fn units_by_key(
+    cluster: &ClusterId,
+    needs: &[Need],
+    units: Vec<Option<UnitDemand>>,
+) -> Result<BTreeMap<NeedKey, Arc<UnitDemand>>, Refused> {
+    let mut by_key: BTreeMap<NeedKey, Option<UnitDemand>> = BTreeMap::new();
+    if units.iter().any(Option::is_some) {
+        for (place, (need, units)) in needs.iter().zip(units).enumerate() {
+            match by_key.entry(need.key(cluster)) {
+                Entry::Vacant(entry) => drop(entry.insert(units)),
+                Entry::Occupied(first) => {
+                    placement::merge(first.into_mut().as_mut(), units)
+                        .map_err(|refused| refused.within_element(place))?;
+                }
+            }
+        }
+    }
+    Ok(by_key.into_iter().filter_map(|(key, units)| Some((key, Arc::new(units?)))).collect())
+}
+
+fn need(node: Node<'_>) -> Result<(Need, Option<UnitDemand>), Refused> {
     let mut object = node.object()?;
     let mut has_same = false;
     let requirements =
         object.take("requirements", |node| node.each(|_, node| requirement(node, &mut has_same)));
-    let aggregate = object.take("aggregateResources", |node| amounts(node, Rounding::Up)).unwrap_or_default();
+    let aggregate = object.take("aggregateResources", |node| amounts(node, Rounding::Up));
     let priority = object.take("priority", Node::int32).unwrap_or_default();
     let spread = object.take("spread", |node| node.each(|_, node| spread_term(node)));
     let interruption = object.take("interruptionPenaltyBucket", bucket).unwrap_or(PenaltyBucket::ZERO);
     let reclamation = object.take("reclamationPenaltyBucket", bucket).unwrap_or(PenaltyBucket::ZERO);
-    let min_unit = object.take("minUnit", |node| amounts(node, Rounding::Up)).unwrap_or_default();
+    let min_unit = object.take("minUnit", |node| amounts(node, Rounding::Up));
     let group = object.take("group", Node::text).unwrap_or_default();
+    let demand = placement::unit_demand(&mut object);
     object.finish()?;
+    let demand = demand?;
+    let units = || demand.iter().flat_map(|demand| &demand.units);
+    let all_pods = |unit: &Unit| unit.resources.scale(i64::try_from(unit.count).unwrap_or(i64::MAX));
+    let aggregate =
+        aggregate.unwrap_or_else(|| units().fold(Resources::EMPTY, |sum, unit| sum.add(&all_pods(unit))));
+    let min_unit =
+        min_unit.unwrap_or_else(|| units().fold(Resources::EMPTY, |most, unit| most.max(&unit.resources)));
     let (requirements, spread) = (requirements.unwrap_or_default(), spread.unwrap_or_default());
-    Ok(Need {
+    let need = Need {
         profile: Arc::new(Profile::new(requirements, spread, priority, interruption, reclamation)),
         aggregate,
         min_unit,
         group: Group::new(&group),
         arrival: Some(UnixNanos(0)),
-    })
+    };
+    Ok((need, demand))
 }
 
 fn requirement(node: Node<'_>, has_same: &mut bool) -> Result<Requirement, Refused> {
@@ -122,7 +191,7 @@ fn spread_term(node: Node<'_>) -> Result<SpreadTerm, Refused> {
     Ok(SpreadTerm { topology_key: topology_key.into(), max_skew, when_unsatisfiable })
 }
 
-fn bucket(node: Node<'_>) -> Result<PenaltyBucket, Refused> {
+pub(super) fn bucket(node: Node<'_>) -> Result<PenaltyBucket, Refused> {
     let number = node.enumeration(wire::PenaltyBucket::from_str_name)?;
     PenaltyBucket::from_wire(number).map_err(|_| unknown(number))
 }

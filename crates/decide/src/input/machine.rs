@@ -166,7 +166,7 @@ fn host(node: Node<'_>) -> Result<(), Refused> {
     object.finish()
 }
 
-fn price(node: Node<'_>) -> Result<NanoDollars, Refused> {
+pub(super) fn price(node: Node<'_>) -> Result<NanoDollars, Refused> {
     let dollars = node.double()?;
     let wrong = || Refused::here(format_args!("{dollars} is not a finite price of 0 or more"));
     NanoDollars::from_dollars(dollars).ok_or_else(wrong)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::placement::{ReportView, UnitDemandView};
 use super::{Machine, Need, NeedKey, PenaltyBucket, wire};
 
 fn is_false(value: &bool) -> bool {
@@ -52,6 +53,8 @@ pub(super) struct DemandView<'a> {
 pub(super) struct RollupView<'a> {
     pub(super) cluster_id: &'a str,
     pub(super) needs: Vec<NeedView<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) node_report: Option<ReportView<'a>>,
 }
 
 #[derive(Serialize)]
@@ -62,14 +65,16 @@ pub(super) struct NeedView<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     spread: Vec<SpreadView<'a>>,
     aggregate_resources: BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    min_unit: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    min_unit: Option<BTreeMap<String, String>>,
     #[serde(skip_serializing_if = "is_zero")]
     priority: i32,
     interruption_penalty_bucket: &'static str,
     reclamation_penalty_bucket: &'static str,
     #[serde(skip_serializing_if = "str::is_empty")]
     group: &'a str,
+    #[serde(flatten)]
+    units: Option<UnitDemandView>,
 }
 
 #[derive(Serialize)]
@@ -88,11 +93,12 @@ struct SpreadView<'a> {
     when_unsatisfiable: &'static str,
 }
 
-pub(super) fn need(need: &Need) -> NeedView<'_> {
+pub(super) fn bucket(bucket: PenaltyBucket) -> &'static str {
+    wire::PenaltyBucket::try_from(i32::from(bucket.number())).unwrap_or_default().as_str_name()
+}
+
+pub(super) fn need(need: &Need, units: Option<UnitDemandView>) -> NeedView<'_> {
     let profile = &need.profile;
-    let bucket = |bucket: PenaltyBucket| {
-        wire::PenaltyBucket::try_from(i32::from(bucket.number())).unwrap_or_default().as_str_name()
-    };
     let requirement = |requirement: &'_ bigfleet_types::Requirement| {
         let number = i32::from(requirement.operator.number());
         wire::node_selector_requirement::Operator::try_from(number).unwrap_or_default().as_str_name()
@@ -115,11 +121,13 @@ pub(super) fn need(need: &Need) -> NeedView<'_> {
         requirements: requirements.collect(),
         spread: spread.collect(),
         aggregate_resources: need.aggregate.to_strings(),
-        min_unit: need.min_unit.to_strings(),
+        // Left out beside units, it would be read as their maximum.
+        min_unit: (units.is_some() || !need.min_unit.is_empty()).then(|| need.min_unit.to_strings()),
         priority: profile.priority(),
         interruption_penalty_bucket: bucket(profile.interruption()),
         reclamation_penalty_bucket: bucket(profile.reclamation()),
         group: need.group.as_str(),
+        units,
     }
 }
 

@@ -21,7 +21,7 @@ const FAULTS: u64 = 64 << 20;
 struct Total {
     steps: u64,
     cycles: u64,
-    /// Rows of the roll-ups, each time that they are sent.
+    /// Rows, units and reported nodes of the roll-ups, each time that they are sent.
     sent: u64,
     /// Rows and clusters of the roll-ups as they are written: an upper bound of the demand at any time.
     rows: u64,
@@ -70,8 +70,10 @@ impl Total {
     fn of_step(step: &Step) -> Self {
         let one = Self { steps: 1, ..Self::default() };
         match step {
-            Step::Rollup { rows, .. } => {
-                let rows = 1 + u64::try_from(rows.len()).unwrap_or(u64::MAX - 1);
+            Step::Rollup(rollup) => {
+                let units: usize = rollup.placement.units.values().map(|demand| demand.units.len()).sum();
+                let nodes: usize = rollup.placement.reports.values().map(|report| report.nodes.len()).sum();
+                let rows = 1 + u64::try_from(rollup.needs.len() + units + nodes).unwrap_or(u64::MAX - 1);
                 Self { sent: rows, rows, ..one }
             }
             Step::Cycles(cycles) => Self { steps: cycles.saturating_add(1), cycles: *cycles, ..one },

@@ -1,13 +1,14 @@
 //! The loop: what a cycle does, in order.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use bigfleet_decide::Allowance;
+use bigfleet_decide::{Allowance, Rollup};
 use bigfleet_engine::{Action, ActionKind, Engine, Event, PreemptedFor, Shortfall};
-use bigfleet_types::{ClusterId, Need, NeedKey, Resources, UnixNanos};
+use bigfleet_types::placement::NodeReport;
+use bigfleet_types::{ClusterId, NeedKey, Resources, UnixNanos};
 
 use super::expect::Tally;
 use super::steps::{Fault, Step};
@@ -55,7 +56,9 @@ struct Run<'s> {
     seen: bool,
     cycle: u64,
     /// The roll-ups that the engine has not seen yet.
-    arrived: BTreeMap<ClusterId, Arc<Vec<Need>>>,
+    arrived: BTreeMap<ClusterId, Arc<Rollup>>,
+    /// The node reports in force.
+    reports: BTreeMap<ClusterId, Arc<NodeReport>>,
     ledger: BTreeMap<NeedKey, Entry>,
     notes: Vec<String>,
     tally: Tally,
@@ -80,6 +83,7 @@ impl<'s> Run<'s> {
             seen: false,
             cycle: 0,
             arrived: BTreeMap::new(),
+            reports: BTreeMap::new(),
             ledger: BTreeMap::new(),
             notes: Vec::new(),
             tally: Tally::default(),
@@ -96,8 +100,14 @@ impl<'s> Run<'s> {
     fn steps(&mut self, steps: &[Step]) -> io::Result<()> {
         for step in steps {
             match step {
-                Step::Rollup { cluster, rows } => {
-                    self.arrived.insert(cluster.clone(), rows.clone());
+                Step::Rollup(rollup) => {
+                    let cluster = &rollup.cluster;
+                    self.arrived.insert(cluster.clone(), rollup.clone());
+                    match rollup.placement.reports.get(cluster) {
+                        Some(report) => drop(self.reports.insert(cluster.clone(), report.clone())),
+                        None if rollup.keeps_report => {}
+                        None => drop(self.reports.remove(cluster)),
+                    }
                     self.line(Kind::Rollup(cluster))?;
                 }
                 Step::Cycles(cycles) => {
@@ -134,8 +144,9 @@ impl<'s> Run<'s> {
             self.engine.apply(event);
         }
         let at = UnixNanos(now.time.0.saturating_add(1));
-        for (cluster, rows) in std::mem::take(&mut self.arrived) {
-            self.engine.apply(Event::Demand { cluster: cluster.clone(), rows: rows.to_vec(), at });
+        for (cluster, rollup) in std::mem::take(&mut self.arrived) {
+            rollup.placement.apply_demand(&mut self.engine, &cluster, &rollup.needs, at);
+            self.engine.apply_report(cluster.clone(), self.reports.get(&cluster).cloned());
             self.engine.apply(Event::Heard(cluster));
         }
         let decisions = self.engine.decide(now.time);
@@ -149,8 +160,26 @@ impl<'s> Run<'s> {
                 done.push(Done { kind: action.kind, machine, cluster });
             }
         }
+        self.forget_drained(&done);
         self.tally.cycle(done.iter().map(|done| done.kind));
         self.line(Kind::Cycle(&done))
+    }
+
+    /// A machine that leaves its cluster leaves the cluster's node report, so it is a new node if it comes back.
+    fn forget_drained(&mut self, done: &[Done]) {
+        let mut changed = BTreeSet::new();
+        for done in done.iter().filter(|done| matches!(done.kind, ActionKind::Preempt | ActionKind::Reclaim))
+        {
+            if let Some(cluster) = &done.cluster
+                && let Some(report) = self.reports.get_mut(cluster)
+                && Arc::make_mut(report).nodes.remove(&done.machine).is_some()
+            {
+                changed.insert(cluster);
+            }
+        }
+        for cluster in changed {
+            self.engine.apply_report(cluster.clone(), self.reports.get(cluster).cloned());
+        }
     }
 
     fn execute(&mut self, action: &Action, now: Now) {
@@ -182,6 +211,7 @@ impl<'s> Run<'s> {
                 self.engine = self.scenario.engine();
                 self.world.forget();
                 self.arrived.clear();
+                self.reports.clear();
                 self.ledger.clear();
                 self.fresh = true;
                 "restart".to_owned()

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bigfleet_decide::Rollup;
 use bigfleet_decide::json::{Ids, Node, Refused, shown};
-use bigfleet_decide::rollup;
 use bigfleet_types::{ClusterId, MachineId, Need};
 
 use super::transition::{Transition, count};
@@ -15,7 +15,7 @@ const DEPTH: u8 = 16;
 #[derive(Debug, Clone)]
 pub(super) enum Step {
     /// A cluster says what it wants. The rows have no arrival.
-    Rollup { cluster: ClusterId, rows: Arc<Vec<Need>> },
+    Rollup(Arc<Rollup>),
     /// So many cycles pass.
     Cycles(u64),
     /// Something breaks.
@@ -56,16 +56,16 @@ fn steps(node: Node<'_>, depth: u8) -> Result<Vec<Step>, Refused> {
 
 fn step(node: Node<'_>, depth: u8) -> Result<Step, Refused> {
     let mut object = node.object()?;
-    let rollup = object.take("rollup", |node| rollup(node, &mut Ids::default()));
+    let rollup = object.take("rollup", |node| Rollup::read(node, &mut Ids::default()));
     let cycles = object.take("cycles", count);
     let fault = object.take("fault", fault);
     let repeat = object.take("repeat", |node| repeat(node, depth));
     object.finish()?;
-    let rollup = rollup.map(|(cluster, mut rows)| {
-        for row in &mut rows {
+    let rollup = rollup.map(|mut rollup| {
+        for row in &mut rollup.needs {
             row.arrival = None;
         }
-        Step::Rollup { cluster, rows: Arc::new(rows) }
+        Step::Rollup(Arc::new(rollup))
     });
     let mut given = [rollup, cycles.map(Step::Cycles), fault.map(Step::Fault), repeat].into_iter().flatten();
     match (given.next(), given.next()) {
@@ -142,7 +142,7 @@ impl Step {
     /// The first roll-up of a cluster in these steps.
     pub(super) fn first_rollup<'s>(steps: &'s [Self], of: &str) -> Option<&'s [Need]> {
         steps.iter().find_map(|step| match step {
-            Self::Rollup { cluster, rows } if cluster.as_str() == of => Some(&rows[..]),
+            Self::Rollup(rollup) if rollup.cluster.as_str() == of => Some(&rollup.needs[..]),
             Self::Repeat { times, steps } if *times > 0 => Self::first_rollup(steps, of),
             _ => None,
         })

@@ -14,6 +14,7 @@ mod scenario_refused;
 mod scenario_rules;
 mod scenario_same_bytes;
 mod scenario_traces;
+mod scenario_units;
 
 /// A number from the environment: how much more than usual the long runs do.
 fn c_knob(name: &str, usual: u64) -> u64 {

@@ -1,0 +1,140 @@
+//! The members of a roll-up that state demand in whole pods and report on nodes.
+
+use std::collections::BTreeMap;
+
+use bigfleet_proto::gate::rollup::{MAX_NODES, MAX_PODS, MAX_TYPES};
+use bigfleet_proto::v1alpha1 as wire;
+use bigfleet_types::placement::{
+    MAX_UNITS, NodeReport, NodeUsage, NodeUse, TypeAllocatable, Unit, UnitDemand,
+};
+use bigfleet_types::{MachineId, PenaltyBucket, Rounding};
+
+use super::demand::bucket;
+use super::machine::{amounts, price, unknown};
+use crate::json::{Ids, Node, Object, Refused};
+
+/// Takes the extension members of a need. `None`: it is a plain one.
+pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, Refused> {
+    let mut demand = UnitDemand::default();
+    demand.units = need
+        .take("units", |node| limited(node.each(|_, node| unit(node)), MAX_UNITS, "units"))
+        .unwrap_or_default();
+    let by_units = need.take("byUnits", Node::boolean).unwrap_or_default() || !demand.units.is_empty();
+    demand.overhead = need.take("overhead", |node| amounts(node, Rounding::Up)).unwrap_or_default();
+    demand.max_effective_cost = need.take("maxEffectiveCost", price);
+    // For display only, and accepted so that a roll-up can be copied from the wire.
+    need.take("pendingPods", |node| node.integer(0, i64::MAX));
+    need.take("blockedPods", |node| node.integer(0, i64::MAX));
+    need.take("blockedReason", Node::text);
+    let needs_units =
+        |member| Err(Refused::at(member, "has no effect on a plain need; add units or byUnits"));
+    match by_units {
+        true => Ok(Some(demand)),
+        false if !demand.overhead.is_empty() => needs_units("overhead"),
+        false if demand.max_effective_cost.is_some() => needs_units("maxEffectiveCost"),
+        false => Ok(None),
+    }
+}
+
+/// A list of at most so many `things`.
+fn limited<T>(list: Result<Vec<T>, Refused>, most: usize, things: &str) -> Result<Vec<T>, Refused> {
+    match list {
+        Ok(list) if list.len() > most => {
+            Err(Refused::here(format_args!("has {} {things}; at most {most} are allowed", list.len())))
+        }
+        list => list,
+    }
+}
+
+fn unit(node: Node<'_>) -> Result<Unit, Refused> {
+    let mut object = node.object()?;
+    let resources = object.take("resources", |node| amounts(node, Rounding::Up)).unwrap_or_default();
+    let count = object.take("count", |node| node.integer(1, MAX_PODS));
+    let most = object.take("maxPerMachine", |node| node.integer(0, i32::MAX.into())).unwrap_or_default();
+    object.finish()?;
+    let count =
+        count.ok_or_else(|| Refused::at("count", "is missing; write the number of pods, 1 or more"))?;
+    Ok(Unit::new(resources, count.unsigned_abs(), u32::try_from(most).unwrap_or(u32::MAX)))
+}
+
+/// Adds the units of a need to those of an earlier one with the same key. They are sorted, so the order of needs does not matter.
+pub(super) fn merge(first: Option<&mut UnitDemand>, other: Option<UnitDemand>) -> Result<(), Refused> {
+    let refuse = |reason: &str| {
+        Err(Refused::here(format_args!("has the profile and group of an earlier need, {reason}")))
+    };
+    let (first, other) = match (first, other) {
+        (None, None) => return Ok(()),
+        (Some(first), Some(other)) => (first, other),
+        _ => return refuse("but only one of them is by units; give it another group"),
+    };
+    if first.max_effective_cost != other.max_effective_cost {
+        return refuse("but another maxEffectiveCost; give it another group");
+    }
+    if first.units.len() + other.units.len() > MAX_UNITS {
+        return refuse(&format!("and together they have more than {MAX_UNITS} units"));
+    }
+    first.overhead = first.overhead.max(&other.overhead);
+    first.units.extend(other.units);
+    first.units.sort_by_cached_key(|unit| (unit.resources.to_strings(), unit.count, unit.max_per_machine));
+    Ok(())
+}
+
+/// Reads a `NodeReport`.
+pub(super) fn node_report(node: Node<'_>) -> Result<NodeReport, Refused> {
+    let (mut object, mut report) = (node.object()?, NodeReport::default());
+    let (mut machines, mut types) = (Ids::default(), Ids::default());
+    let nodes = object
+        .take("nodes", |node| limited(node.each(|_, node| usage(node, &mut machines)), MAX_NODES, "nodes"));
+    let known = object.take("types", |node| {
+        limited(node.each(|_, node| allocatable(node, &mut types)), MAX_TYPES, "types")
+    });
+    object.take("labelKeys", |node| node.each(|_, node| node.text()));
+    object.finish()?;
+    report.nodes = BTreeMap::from_iter(nodes.unwrap_or_default());
+    report.types = known.into_iter().flatten().map(|(name, known)| (name.into(), known)).collect();
+    Ok(report)
+}
+
+fn name(node: Node<'_>, names: &mut Ids) -> Result<String, Refused> {
+    let text = node.text()?;
+    names.take(&text)?;
+    Ok(text)
+}
+
+fn usage(node: Node<'_>, machines: &mut Ids) -> Result<(MachineId, NodeUsage), Refused> {
+    let mut object = node.object()?;
+    let id = object.take("machineId", |node| name(node, machines));
+    let node_use = object.take("use", node_use);
+    object.take("reason", Node::text);
+    let priority = object.take("priority", Node::int32).unwrap_or_default();
+    let interruption = object.take("interruptionPenaltyBucket", bucket).unwrap_or(PenaltyBucket::ZERO);
+    let reclamation = object.take("reclamationPenaltyBucket", bucket).unwrap_or(PenaltyBucket::ZERO);
+    object.finish()?;
+    let id = id.ok_or_else(|| Refused::at("machineId", "must not be empty"))?;
+    let mut usage = NodeUsage::new(node_use.ok_or_else(|| Refused::at("use", "must be specified"))?);
+    (usage.priority, usage.interruption, usage.reclamation) = (priority, interruption, reclamation);
+    Ok((MachineId::trusted(id), usage))
+}
+
+fn node_use(node: Node<'_>) -> Result<NodeUse, Refused> {
+    use wire::node_usage::Use;
+    let number = node.enumeration(Use::from_str_name)?;
+    match Use::try_from(number).map_err(|_| unknown(number))? {
+        Use::Unspecified => Err(Refused::here("must be specified")),
+        Use::Empty => Ok(NodeUse::Empty),
+        Use::Movable => Ok(NodeUse::Movable),
+        Use::Drained => Ok(NodeUse::Drained),
+        Use::Failed => Ok(NodeUse::Failed),
+        Use::Busy => Ok(NodeUse::Busy),
+    }
+}
+
+fn allocatable(node: Node<'_>, types: &mut Ids) -> Result<(String, TypeAllocatable), Refused> {
+    let (mut object, mut known) = (node.object()?, TypeAllocatable::default());
+    let name = object.take("instanceType", |node| name(node, types));
+    known.allocatable = object.take("allocatable", |node| amounts(node, Rounding::Down)).unwrap_or_default();
+    known.overhead = object.take("overhead", |node| amounts(node, Rounding::Up)).unwrap_or_default();
+    known.reserved = object.take("reserved", |node| amounts(node, Rounding::Up)).unwrap_or_default();
+    object.finish()?;
+    Ok((name.ok_or_else(|| Refused::at("instanceType", "must not be empty"))?, known))
+}

@@ -1,0 +1,88 @@
+//! Units and node reports, as they are written.
+
+use std::collections::BTreeMap;
+
+use bigfleet_types::NanoDollars;
+use bigfleet_types::placement::{NodeReport, Unit, UnitDemand};
+use serde::Serialize;
+
+use super::views::bucket;
+
+type Amounts = BTreeMap<String, String>;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct UnitDemandView {
+    by_units: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    units: Vec<UnitView>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    overhead: Amounts,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_effective_cost: Option<f64>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct UnitView {
+    resources: Amounts,
+    count: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_per_machine: Option<u32>,
+}
+
+pub(crate) fn unit(unit: &Unit) -> UnitView {
+    let max_per_machine = Some(unit.max_per_machine).filter(|most| *most > 0);
+    UnitView { resources: unit.resources.to_strings(), count: unit.count, max_per_machine }
+}
+
+pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
+    UnitDemandView {
+        by_units: true,
+        units: demand.units.iter().map(unit).collect(),
+        overhead: demand.overhead.to_strings(),
+        max_effective_cost: demand.max_effective_cost.map(NanoDollars::dollars),
+    }
+}
+
+#[derive(Serialize)]
+pub(super) struct ReportView<'a> {
+    nodes: Vec<UsageView<'a>>,
+    types: Vec<TypeView<'a>>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct UsageView<'a> {
+    machine_id: &'a str,
+    r#use: String,
+    priority: i32,
+    interruption_penalty_bucket: &'static str,
+    reclamation_penalty_bucket: &'static str,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct TypeView<'a> {
+    instance_type: &'a str,
+    allocatable: Amounts,
+    overhead: Amounts,
+    reserved: Amounts,
+}
+
+pub(super) fn report(report: &NodeReport) -> ReportView<'_> {
+    let nodes = report.nodes.iter().map(|(id, usage)| UsageView {
+        machine_id: id.as_str(),
+        r#use: format!("USE_{}", usage.node_use.name().to_ascii_uppercase()),
+        priority: usage.priority,
+        interruption_penalty_bucket: bucket(usage.interruption),
+        reclamation_penalty_bucket: bucket(usage.reclamation),
+    });
+    let types = report.types.iter().map(|(instance_type, known)| TypeView {
+        instance_type,
+        allocatable: known.allocatable.to_strings(),
+        overhead: known.overhead.to_strings(),
+        reserved: known.reserved.to_strings(),
+    });
+    ReportView { nodes: nodes.collect(), types: types.collect() }
+}
