@@ -1,5 +1,5 @@
 //! `cargo xtask sim`: the generated worlds and the soak of the closed loop, on far more seeds and cycles than the test
-//! command takes.
+//! command takes. `cargo xtask sim pods`: the same for the closed loop with simulated Kubernetes clusters.
 
 use anyhow::Result;
 
@@ -10,7 +10,10 @@ const TESTS: [&str; 3] = ["c_generated::c16_generated", "c_soak::c_soak", "c_sca
 
 /// How much to run.
 #[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Options {
+    #[command(subcommand)]
+    other: Option<Other>,
     /// Worlds that C16 generates.
     #[arg(long, default_value_t = 10_000)]
     seeds: u64,
@@ -25,8 +28,32 @@ pub(crate) struct Options {
     cycles: u32,
 }
 
+#[derive(Debug, clap::Subcommand)]
+enum Other {
+    /// Check the placement guarantees on random scenarios in simulated Kubernetes clusters.
+    Pods {
+        /// How many seeds to run.
+        #[arg(long, default_value_t = 10_000)]
+        seeds: u64,
+        /// The first of them.
+        #[arg(long, default_value_t = 0)]
+        first: u64,
+        /// Run this seed alone and print its timeline.
+        #[arg(long)]
+        seed: Option<u64>,
+    },
+}
+
 /// Runs the tests with these sizes.
 pub(crate) fn run(options: &Options) -> Result<()> {
+    if let Some(Other::Pods { seeds, first, seed }) = options.other {
+        let mut pods = cargo(["run", "-p", "bigfleet-cluster-sim", "--locked", "--release", "--", "pods"]);
+        match seed {
+            Some(seed) => pods.arg(format!("--seed={seed}")),
+            None => pods.args([format!("--seeds={seeds}"), format!("--first={first}")]),
+        };
+        return workspace::run(&mut pods);
+    }
     let mut test = cargo(["test", "-p", "bigfleet-sim", "--locked", "--release", "--test", "it", "--"]);
     test.args(TESTS).args(["--exact", "--nocapture"]);
     test.env("BIGFLEET_SIM_SEEDS", options.seeds.to_string());

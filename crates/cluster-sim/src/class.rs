@@ -1,0 +1,139 @@
+//! Machine classes: what the provider declares, and what the kubelets really register with.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, anyhow};
+use bigfleet_types::{
+    CapacityType, Machine, MachineId, MachineState, NanoDollars, Probability, Resources, Rounding,
+};
+use k8s_openapi::api::core::v1::{Node, NodeSpec, NodeStatus, Taint};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use serde::{Deserialize, Serialize};
+
+use crate::kube::amounts::milli;
+use crate::kube::objects::{HOSTNAME, Labels};
+
+const OS: &str = "kubernetes.io/os";
+
+/// Machines of one kind, as in the `# fleet:` line of a case file.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct MachineClass {
+    /// The instance type. Machine ids are `NAME/0`, `NAME/1` and so on.
+    pub name: String,
+    /// How many machines there are.
+    pub count: u32,
+    /// The zones, taken in turn.
+    pub zones: Vec<String>,
+    /// `bare-metal`, `reserved`, `on-demand` or `spot`.
+    pub capacity_type: String,
+    /// Dollars an hour.
+    pub price_per_hour: f64,
+    /// From 0 to 1.
+    pub interruption_probability: f64,
+    /// What the hardware has. The provider declares all of it except `pods` and `ephemeral-storage`.
+    pub resources: BTreeMap<String, String>,
+    /// Labels. The provider declares all of them except `kubernetes.io/os=linux`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    /// What kubelets keep for the system. Only Nodes show it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub reserved: BTreeMap<String, String>,
+    /// Labels that only Nodes show.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub node_labels: BTreeMap<String, String>,
+    /// Taints that kubelets register with.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub node_taints: Vec<Taint>,
+}
+
+impl Default for MachineClass {
+    /// Twelve on-demand machines in `zone-a` with 8 CPUs and 32 GiB, at $0.40 an hour.
+    fn default() -> Self {
+        Self::new("m", 12, "8", "32Gi", 0.4)
+    }
+}
+
+impl MachineClass {
+    /// On-demand machines in `zone-a`, with a limit of 110 pods.
+    #[must_use]
+    pub fn new(name: &str, count: u32, cpu: &str, memory: &str, price_per_hour: f64) -> Self {
+        Self {
+            name: name.to_owned(),
+            count,
+            zones: vec!["zone-a".to_owned()],
+            capacity_type: "on-demand".to_owned(),
+            price_per_hour,
+            interruption_probability: 0.0,
+            resources: text_map(&[("cpu", cpu), ("memory", memory), ("pods", "110")]),
+            labels: BTreeMap::new(),
+            reserved: BTreeMap::new(),
+            node_labels: BTreeMap::new(),
+            node_taints: Vec::new(),
+        }
+    }
+
+    /// The provider's records of this class, before any host exists.
+    pub(crate) fn machines(&self) -> Result<Vec<Machine>> {
+        let declared = self.resources.iter().map(|(name, amount)| (name.as_str(), amount.as_str()));
+        let declared = declared.filter(|(name, _)| !["pods", "ephemeral-storage"].contains(name));
+        let resources = Resources::parse(declared, Rounding::Down)
+            .map_err(|(name, error)| anyhow!("resources.{name} {error}"))?;
+        let capacity_type = (1..=4)
+            .filter_map(CapacityType::from_number)
+            .find(|one| one.label() == Some(&self.capacity_type))
+            .context("capacity_type must be bare-metal, reserved, on-demand or spot")?;
+        let labels =
+            self.labels.iter().filter(|(key, value)| (key.as_str(), value.as_str()) != (OS, "linux"));
+        let template = Machine {
+            instance_type: self.name.as_str().into(),
+            capacity_type,
+            price: NanoDollars::from_dollars(self.price_per_hour).context("price_per_hour is not a price")?,
+            interruption_probability: Probability::new(self.interruption_probability)
+                .context("interruption_probability must be between 0 and 1")?,
+            resources,
+            labels: labels.map(|(key, value)| (key.as_str().into(), value.as_str().into())).collect(),
+            ..Machine::new(MachineId::trusted(""), MachineState::Speculative)
+        };
+        let numbered = (0..self.count).zip(self.zones.iter().cycle()).map(|(number, zone)| Machine {
+            id: MachineId::trusted(format!("{}/{number}", self.name)),
+            zone: zone.as_str().into(),
+            ..template.clone()
+        });
+        Ok(numbered.collect())
+    }
+
+    /// The Node that a host of this class registers, given the labels in its bootstrap data.
+    pub(crate) fn node(&self, host: &str, bootstrap_labels: &Labels) -> Node {
+        let mut labels = text_map(&[(OS, "linux"), ("kubernetes.io/arch", "amd64")]);
+        labels.extend(bootstrap_labels.iter().chain(&self.node_labels).map(|(k, v)| (k.clone(), v.clone())));
+        labels.insert(HOSTNAME.to_owned(), node_name(host));
+        let mut capacity = text_map(&[("pods", "110"), ("ephemeral-storage", "100Gi")]);
+        capacity.extend(self.resources.clone());
+        let allocatable = capacity.iter().map(|(name, amount)| {
+            let left =
+                self.reserved.get(name).map(|reserved| format!("{}m", milli(amount) - milli(reserved)));
+            (name.clone(), Quantity(left.unwrap_or_else(|| amount.clone())))
+        });
+        let mut node = Node {
+            spec: Some(NodeSpec {
+                provider_id: Some(format!("sim:///region/{host}")),
+                taints: Some(self.node_taints.clone()),
+                ..NodeSpec::default()
+            }),
+            status: Some(NodeStatus { allocatable: Some(allocatable.collect()), ..NodeStatus::default() }),
+            ..Node::default()
+        };
+        node.metadata.name = Some(node_name(host));
+        node.metadata.labels = Some(labels);
+        node
+    }
+}
+
+pub(crate) fn node_name(host: &str) -> String {
+    host.replacen("i-", "node-", 1)
+}
+
+pub(crate) fn text_map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+}

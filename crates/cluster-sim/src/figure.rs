@@ -1,0 +1,185 @@
+//! The numbers that cases and tests judge a cluster by.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use crate::history::{Call, Event};
+use crate::kube::objects::{Node, Phase, Pod};
+use crate::provider::Slot;
+use crate::time::seconds;
+use crate::world::World;
+
+/// Counts by name. DaemonSet pods are never counted.
+///
+/// | Name | Counts |
+/// |---|---|
+/// | `running` | running pods on Ready nodes that are not being deleted |
+/// | `pending` | Pending pods |
+/// | `untold` | Pending pods without a Warning from BigFleet |
+/// | `machines` | machines bound to the cluster; Nodes that were left behind do not count |
+/// | `cordoned` | cordoned Nodes, again without those left behind |
+/// | `joins` | kubelet registrations |
+/// | `creates` | Create calls, in the whole fleet |
+/// | `evictions` | accepted evictions |
+/// | `killed` | pods that still ran when their host was stopped |
+/// | `grace_cut` | pods that got less than their termination grace period |
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Figure(BTreeMap<&'static str, usize>);
+
+impl Figure {
+    /// Checks expectations such as `running==10 machines<=3`.
+    ///
+    /// # Errors
+    /// An expectation is malformed or does not hold.
+    pub fn expect(&self, expectations: &str) -> Result<()> {
+        for expectation in expectations.split_whitespace() {
+            let malformed = || format!("{expectation:?} is not a known name, one of == <= >=, and a number");
+            let at = expectation.find(['=', '<', '>']).with_context(malformed)?;
+            let (name, rest) = expectation.split_at(at);
+            let (operator, bound) = rest.split_at_checked(2).with_context(malformed)?;
+            let value = *self.0.get(name).with_context(malformed)?;
+            let bound: usize = bound.parse().with_context(malformed)?;
+            let holds = match operator {
+                "==" => value == bound,
+                "<=" => value <= bound,
+                ">=" => value >= bound,
+                _ => bail!(malformed()),
+            };
+            ensure!(holds, "expected {expectations}, found {:?}", self.0);
+        }
+        Ok(())
+    }
+}
+
+impl World {
+    /// The figure of one cluster.
+    #[must_use]
+    pub fn figure(&self, cluster: usize) -> Figure {
+        let count = |is: fn(&Event) -> bool| {
+            let here = self.history().iter().filter(|entry| entry.cluster.is_none_or(|at| at == cluster));
+            here.filter(|entry| is(&entry.event)).count()
+        };
+        let cut = self.history().iter().filter_map(|entry| match &entry.event {
+            Event::GraceCut { pod, node } if entry.cluster == Some(cluster) => Some((pod, node)),
+            _ => None,
+        });
+        Figure(BTreeMap::from([
+            ("running", self.running(cluster)),
+            ("pending", self.pending_pods(cluster).count()),
+            ("untold", self.pending_pods(cluster).filter(|pod| pod.warned.is_none()).count()),
+            ("machines", self.provider.bound_to(cluster).count()),
+            ("cordoned", self.nodes_in_use(cluster).filter(|node| node.is_cordoned()).count()),
+            ("joins", count(|event| matches!(event, Event::Joined { .. }))),
+            ("creates", count(|event| matches!(event, Event::Called { call: Call::Create, .. }))),
+            ("evictions", count(|event| matches!(event, Event::Evicted { .. }))),
+            ("killed", count(|event| matches!(event, Event::Killed { .. }))),
+            ("grace_cut", cut.collect::<BTreeSet<_>>().len()),
+        ]))
+    }
+
+    /// Checks expectations about a cluster's [`Figure`], and that the history holds no defect.
+    ///
+    /// # Errors
+    /// What does not hold.
+    pub fn expect(&self, cluster: usize, expectations: &str) -> Result<()> {
+        if let Some(defect) = self.history().iter().find(|entry| matches!(entry.event, Event::Defect(_))) {
+            bail!("{defect}");
+        }
+        self.figure(cluster).expect(expectations)
+    }
+
+    /// How many pods run on Ready nodes and are not being deleted.
+    #[must_use]
+    pub fn running(&self, cluster: usize) -> usize {
+        self.running_pods(cluster).count()
+    }
+
+    /// The names of a cluster's Nodes, without those that were left behind.
+    #[must_use]
+    pub fn nodes(&self, cluster: usize) -> Vec<String> {
+        self.nodes_in_use(cluster).map(|node| node.name().to_owned()).collect()
+    }
+
+    /// The node of the first running pod whose name starts with `prefix`.
+    #[must_use]
+    pub fn node_of(&self, cluster: usize, prefix: &str) -> Option<String> {
+        self.running_pods(cluster).find(|pod| pod.name().starts_with(prefix))?.node().map(str::to_owned)
+    }
+
+    /// What the machines bound to a cluster cost, in dollars an hour.
+    #[must_use]
+    pub fn cost(&self, cluster: usize) -> f64 {
+        self.provider.bound_to(cluster).map(|slot| slot.class.price_per_hour).sum()
+    }
+
+    /// Lets time pass until no pod, Node or UpcomingNode has changed for `quiet`, looking every two seconds.
+    ///
+    /// # Errors
+    /// That takes over `limit` more than `quiet`.
+    pub fn settle(&mut self, quiet: Duration, limit: Duration) -> Result<()> {
+        let (start, mut changed, mut last) = (self.now, self.now, self.summary());
+        while self.now.since(changed) < quiet {
+            ensure!(
+                self.now.since(start) <= limit + quiet,
+                "still changing after {} s",
+                (limit + quiet).as_secs()
+            );
+            self.run_for(seconds(2))?;
+            let summary = self.summary();
+            if summary != last {
+                (changed, last) = (self.now, summary);
+            }
+        }
+        Ok(())
+    }
+
+    /// Every Node with its pods, the Pending pods and the UpcomingNodes, for people.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let mut text = String::new();
+        for (at, site) in self.sites.iter().enumerate() {
+            for (name, node) in &site.cluster.nodes {
+                let cordoned = if node.is_cordoned() { " cordoned" } else { "" };
+                let unready = if node.is_ready() { "" } else { " NotReady" };
+                let pods = site.cluster.pods_on(name).filter(|pod| pod.is_workload() && pod.is_active());
+                let pods: Vec<&str> = pods.map(Pod::name).collect();
+                let _ = writeln!(text, "c{at} {name}{cordoned}{unready}: {}", pods.join(" "));
+            }
+            let pending: Vec<&str> = self.pending_pods(at).map(Pod::name).collect();
+            let upcoming = site.stored.upcoming.iter().map(|(id, node)| format!("{id}={:?}", node.phase));
+            let _ = writeln!(text, "c{at} pending: {}", pending.join(" "));
+            let _ = writeln!(text, "c{at} upcoming: {}", upcoming.collect::<Vec<_>>().join(" "));
+        }
+        text
+    }
+
+    pub(crate) fn pending_pods(&self, cluster: usize) -> impl Iterator<Item = &Pod> {
+        self.sites[cluster]
+            .cluster
+            .pods
+            .values()
+            .filter(|pod| pod.is_workload() && pod.phase == Phase::Pending)
+    }
+
+    fn running_pods(&self, cluster: usize) -> impl Iterator<Item = &Pod> {
+        let cluster = &self.sites[cluster].cluster;
+        cluster.pods.values().filter(|pod| {
+            pod.is_workload()
+                && pod.phase == Phase::Running
+                && pod.deletion.is_none()
+                && pod.node().and_then(|node| cluster.nodes.get(node)).is_some_and(Node::is_ready)
+        })
+    }
+
+    fn nodes_in_use(&self, cluster: usize) -> impl Iterator<Item = &Node> {
+        let bound: BTreeSet<String> = self.provider.bound_to(cluster).filter_map(Slot::node).collect();
+        self.sites[cluster]
+            .cluster
+            .nodes
+            .values()
+            .filter(move |node| node.kubelet_runs || bound.contains(node.name()))
+    }
+}

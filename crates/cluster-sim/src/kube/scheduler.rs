@@ -1,0 +1,148 @@
+//! The scheduler's queue: priority order, binding, nomination and back-off.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use super::filter::View;
+use super::objects::Pod;
+use super::{Cluster, Kind, Timer};
+use crate::history::Event;
+use crate::time::{Rng, earliest, seconds};
+
+const MAX_BACKOFF_SECONDS: u64 = 10;
+
+enum Outcome {
+    Bind(String),
+    Fail { nominated: Option<String>, victims: Vec<String> },
+}
+
+impl Cluster {
+    pub(super) fn run_scheduler(&mut self) {
+        let mut rng = self.rng.fork();
+        for (name, outcome) in self.schedule_batch(&mut rng) {
+            match outcome {
+                Outcome::Bind(node) => self.bind(&name, node),
+                Outcome::Fail { nominated, victims } => {
+                    victims.iter().for_each(|victim| self.delete_pod(victim, None));
+                    self.mark_unschedulable(&name, nominated);
+                }
+            }
+        }
+        let next = self.queue().map(|pod| pod.backoff_until.max(self.now)).min();
+        self.scheduler_at = earliest([self.scheduler_at, next]);
+    }
+
+    /// The unbound pods that have not been tried since the last relevant change.
+    fn queue(&self) -> impl Iterator<Item = &Pod> {
+        self.pods.values().filter(|pod| {
+            pod.node().is_none()
+                && pod.tried_generation != self.generation
+                && pod.spec().scheduling_gates.as_ref().is_none_or(Vec::is_empty)
+        })
+    }
+
+    fn schedule_batch(&self, rng: &mut Rng) -> Vec<(String, Outcome)> {
+        let mut due: Vec<&Pod> = self.queue().filter(|pod| pod.backoff_until <= self.now).collect();
+        if due.is_empty() {
+            return Vec::new();
+        }
+        due.sort_by_key(|pod| (Reverse(pod.priority()), pod.backoff_until, pod.serial));
+        let mut view = View::of(self);
+        let mut nominated: Vec<(usize, &Pod)> =
+            self.pods.values().filter_map(|pod| Some((view.position(pod.nominated()?)?, pod))).collect();
+        // ReplicaSets of which a pod has just failed: until something changes, its replicas would fail too.
+        let mut failed = BTreeSet::new();
+        let mut outcomes = Vec::new();
+        for pod in due {
+            let replica_set =
+                pod.owner_uid().filter(|_| pod.is_owned_by("ReplicaSet") && pod.nominated().is_none());
+            let outcome = if replica_set.is_some_and(|uid| failed.contains(uid)) {
+                Outcome::Fail { nominated: None, victims: Vec::new() }
+            } else {
+                schedule(&mut view, pod, &mut nominated, rng)
+            };
+            // A preemption or a new volume changes objects that the snapshot borrows.
+            let ends_batch = match &outcome {
+                Outcome::Bind(_) => {
+                    failed.clear();
+                    self.has_unbound_claim(pod)
+                }
+                Outcome::Fail { nominated, victims } => {
+                    failed.extend(replica_set.filter(|_| nominated.is_none()));
+                    !victims.is_empty()
+                }
+            };
+            outcomes.push((pod.name().to_owned(), outcome));
+            if ends_batch {
+                break;
+            }
+        }
+        outcomes
+    }
+
+    fn bind(&mut self, name: &str, node: String) {
+        let Some(pod) = self.pods.get_mut(name) else { return };
+        pod.object.spec.get_or_insert_default().node_name = Some(node.clone());
+        pod.status_mut().nominated_node_name = None;
+        pod.set_condition("PodScheduled", true, None, self.now);
+        pod.unschedulable_since = None;
+        if pod.is_workload() {
+            self.events.push(Event::Bound { pod: name.to_owned(), node: node.clone() });
+        }
+        self.provision_volumes(name, &node);
+        self.timers.set(self.now.after(seconds(1)), Timer::SyncPod(name.to_owned()));
+        self.changed(Kind::Pod, name);
+        self.retry_unschedulable();
+    }
+
+    fn mark_unschedulable(&mut self, name: &str, nominated: Option<String>) {
+        let Some(pod) = self.pods.get_mut(name) else { return };
+        pod.backoff_until = self.now.after(seconds((1 << pod.attempts.min(4)).min(MAX_BACKOFF_SECONDS)));
+        pod.attempts += 1;
+        pod.tried_generation = self.generation;
+        let is_first = pod.unschedulable_since.is_none();
+        if is_first {
+            pod.unschedulable_since = Some(self.now);
+            pod.set_condition("PodScheduled", false, Some("Unschedulable"), self.now);
+            self.events.push(Event::Unschedulable { pod: name.to_owned() });
+        }
+        let before = std::mem::replace(&mut pod.status_mut().nominated_node_name, nominated);
+        let moved = before.as_deref() != pod.nominated();
+        if is_first || moved {
+            self.changed(Kind::Pod, name);
+        }
+        if moved && before.is_some() {
+            self.retry_unschedulable();
+        }
+    }
+}
+
+fn schedule<'a>(
+    view: &mut View<'a>,
+    pod: &'a Pod,
+    nominated: &mut Vec<(usize, &'a Pod)>,
+    rng: &mut Rng,
+) -> Outcome {
+    let own = pod.nominated().and_then(|node| view.position(node));
+    nominated.retain(|(_, other)| other.serial != pod.serial);
+    let mut feasible = view.feasible(pod);
+    feasible.retain(|at| {
+        nominated.iter().all(|(node, _)| node != at) || view.fits_beside_nominated(pod, *at, nominated)
+    });
+    if let Some(at) = own.filter(|at| feasible.contains(at)).or_else(|| view.best(pod, &feasible, rng)) {
+        view.nodes[at].add(pod);
+        return Outcome::Bind(view.nodes[at].node.name().to_owned());
+    }
+    let waits_for_victims = |at: &usize| {
+        view.nodes[*at].pods.iter().any(|other| other.deletion.is_some() && other.priority() < pod.priority())
+    };
+    let waiting = own.filter(waits_for_victims).map(|at| (at, Vec::new()));
+    let Some((at, victims)) = waiting.or_else(|| view.preempt(pod, nominated)) else {
+        return Outcome::Fail { nominated: None, victims: Vec::new() };
+    };
+    nominated.push((at, pod));
+    Outcome::Fail {
+        nominated: Some(view.nodes[at].node.name().to_owned()),
+        victims: victims.iter().map(|victim| victim.name().to_owned()).collect(),
+    }
+}

@@ -1,0 +1,29 @@
+//! In-memory Kubernetes clusters on virtual time, in a closed loop with the real cores of the pod controller, the
+//! operator and the shard.
+//!
+//! * [`World`] holds the clusters, the provider and the processes. The same seed gives the same history.
+//! * [`Case`] plays the case files that also run on a real control plane; [`mix`] generates such files.
+//! * [`property`] checks the placement guarantees on random scenarios.
+//! * [`schedule_workloads`] measures purchases and cost after scheduling.
+
+mod case;
+mod class;
+mod figure;
+mod history;
+mod kube;
+pub mod mix;
+mod packing;
+mod process;
+pub mod property;
+mod provider;
+mod time;
+mod workload;
+mod world;
+
+pub use case::Case;
+pub use class::MachineClass;
+pub use figure::Figure;
+pub use history::{Call, Entry, Event};
+pub use packing::{Scheduled, schedule_workloads};
+pub use workload::Workload;
+pub use world::{Mode, Process, Settings, World};

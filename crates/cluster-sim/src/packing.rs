@@ -1,0 +1,61 @@
+//! What a set of workloads costs once a scheduler has placed it.
+
+use anyhow::Result;
+
+use crate::class::MachineClass;
+use crate::history::{Call, Event};
+use crate::time::seconds;
+use crate::workload::Workload;
+use crate::world::{Settings, World};
+
+/// The result of [`schedule_workloads`].
+#[derive(Debug, Clone, PartialEq)]
+pub struct Scheduled {
+    /// Pods that run.
+    pub running: usize,
+    /// Pods that do not run.
+    pub pending: usize,
+    /// Rounds of purchases. A round begins with the first machine that is bound after a node of the last became Ready.
+    pub rounds: u32,
+    /// Machines bound to the cluster.
+    pub machines: usize,
+    /// What they cost, in dollars an hour.
+    pub cost_per_hour: f64,
+}
+
+/// Applies workloads to an empty cluster and runs until every pod runs, or for 30 virtual minutes. The result is taken
+/// at that moment, before any consolidation.
+///
+/// # Errors
+/// A machine class or workload is invalid, or BigFleet showed a defect.
+pub fn schedule_workloads(fleet: &[MachineClass], workloads: &[Workload], seed: u64) -> Result<Scheduled> {
+    // Longer than the shard takes to bind one decision's machines, so that one decision is one round.
+    let boot_time = seconds(60);
+    let mut world =
+        World::new(Settings { seed, fleet: fleet.to_vec(), boot_time, trace: false, ..Settings::default() })?;
+    world.start_all();
+    world.run_for(seconds(4))?;
+    world.apply(0, &workloads.iter().flat_map(Workload::manifests).collect::<Vec<_>>())?;
+    for _ in 0..360 {
+        world.run_for(seconds(5))?;
+        if world.pending_pods(0).next().is_none() {
+            break;
+        }
+    }
+    world.expect(0, "")?;
+    let (mut rounds, mut round_is_over) = (0, true);
+    for entry in world.history() {
+        match entry.event {
+            Event::Called { call: Call::Configure, .. } if std::mem::take(&mut round_is_over) => rounds += 1,
+            Event::Ready { .. } => round_is_over = true,
+            _ => {}
+        }
+    }
+    Ok(Scheduled {
+        running: world.running(0),
+        pending: world.pending_pods(0).count(),
+        rounds,
+        machines: world.provider.bound_to(0).count(),
+        cost_per_hour: world.cost(0),
+    })
+}

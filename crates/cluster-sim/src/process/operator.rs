@@ -1,0 +1,250 @@
+//! The operator's core, between a simulated cluster and the shard.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bigfleet_operator::core::{Config, Core};
+use bigfleet_operator::io::{Input, Output, Render, Rendered, Write, WriteId};
+use bigfleet_operator::placement::{self, Effect, Observation};
+use bigfleet_proto::v1alpha1::BootstrapRequest;
+use bigfleet_proto::v1alpha1::operator_message::Payload;
+use bigfleet_types::UnixNanos;
+
+use super::shard::{Shard, ToOperator};
+use super::watch;
+use super::writes::{self, Stored};
+use crate::history::Event;
+use crate::kube::{Change, Cluster, Kind};
+use crate::time::{Inbox, Rng, Stream, Timers, earliest, seconds};
+use crate::world::{Mode, cluster_id};
+
+/// Bootstrap data that holds the node's labels and nothing else.
+struct LabelsOnly;
+
+impl Render for LabelsOnly {
+    fn render(&self, request: &BootstrapRequest) -> Result<Rendered, String> {
+        let labels = serde_json::to_vec(&request.labels).map_err(|error| error.to_string())?;
+        Ok(Rendered { user_data: labels.into(), ttl: seconds(3600) })
+    }
+}
+
+enum Message {
+    Observed(Observation),
+    Input(Input),
+    Session(u64, ToOperator),
+}
+
+/// A request on its way to the API server.
+enum Request {
+    Write(WriteId, Write),
+    Effect(Effect),
+}
+
+pub(crate) struct Operator {
+    pub(crate) core: Core,
+    index: usize,
+    mode: Mode,
+    inbox: Inbox<Message>,
+    requests: Timers<Request>,
+    /// When the last request reaches the API server.
+    requests_until: UnixNanos,
+    pub(crate) session: Option<u64>,
+    connect_at: Option<UnixNanos>,
+    core_wake: Option<UnixNanos>,
+    /// The nodes whose pods a drain follows.
+    drained_nodes: BTreeSet<String>,
+    rng: Rng,
+}
+
+impl Operator {
+    pub(crate) fn start(index: usize, mode: Mode, cluster: &Cluster, stored: &Stored, mut rng: Rng) -> Self {
+        let now = cluster.now;
+        let config = Config { seed: rng.bits(), ..Config::new(cluster_id(index)) };
+        let mut core = Core::new(config, Arc::new(LabelsOnly));
+        if mode != Mode::Aggregate {
+            core.enable_placement(placement::Config::default());
+        }
+        let mut this = Self {
+            core,
+            index,
+            mode,
+            inbox: Inbox::new(rng.fork()),
+            requests: Timers::default(),
+            requests_until: now,
+            session: None,
+            connect_at: Some(now.after(rng.millis(1..=500))),
+            core_wake: None,
+            drained_nodes: BTreeSet::new(),
+            rng,
+        };
+        cluster.list().iter().for_each(|change| this.watch(cluster, change));
+        let upcoming = stored.upcoming.values().map(|node| Input::UpcomingNode(node.clone().into()));
+        let capacities = stored.capacities.values().map(|one| Input::AvailableCapacity(one.clone().into()));
+        for input in upcoming.chain(capacities).chain([Input::ServerVersion("v1.35.0".to_owned())]) {
+            this.inbox.send(now, Stream::OtherObjects, Message::Input(input));
+        }
+        this.inbox.send_last(now, Message::Input(Input::Synced));
+        let last = match mode {
+            Mode::Aggregate => Vec::new(),
+            Mode::Forbidden => vec![Observation::Forbidden("list poddisruptionbudgets.policy".to_owned())],
+            Mode::Placement | Mode::ShardWithoutExtensions => stored
+                .state
+                .clone()
+                .map(Observation::SavedState)
+                .into_iter()
+                .chain([Observation::Synced])
+                .collect(),
+        };
+        last.into_iter().for_each(|observation| this.inbox.send_last(now, Message::Observed(observation)));
+        this
+    }
+
+    pub(crate) fn watch(&mut self, cluster: &Cluster, change: &Change) {
+        let stream = watch::stream(change);
+        let message =
+            watch::observation(cluster, change).and_then(|observation| match (self.mode, observation) {
+                (_, Observation::Input(input)) => Some(Message::Input(input)),
+                (Mode::Aggregate, Observation::Request(request, _)) => {
+                    Some(Message::Input(Input::Request(request)))
+                }
+                (Mode::Aggregate, Observation::Node(node, _)) => Some(Message::Input(Input::Node(node))),
+                (Mode::Aggregate, _) | (Mode::Forbidden, Observation::Budget(..)) => None,
+                (_, observation) => Some(Message::Observed(observation)),
+            });
+        let for_drain = match change {
+            _ if self.drained_nodes.is_empty() => None,
+            Change::Put(Kind::Pod, name) => {
+                let pod = cluster.pods.get(name);
+                pod.filter(|pod| pod.node().is_some_and(|node| self.drained_nodes.contains(node)))
+                    .map(watch::drained_pod)
+            }
+            Change::Deleted { kind: Kind::Pod, uid, .. } => Some(Input::PodGone(uid.as_str().into())),
+            _ => None,
+        };
+        for message in message.into_iter().chain(for_drain.map(Message::Input)) {
+            self.inbox.send(cluster.now, stream, message);
+        }
+    }
+
+    pub(crate) fn send(&mut self, now: UnixNanos, session: u64, message: ToOperator) {
+        self.inbox.send(now, Stream::Session(session), Message::Session(session, message));
+    }
+
+    pub(crate) fn next_wake(&self) -> Option<UnixNanos> {
+        earliest([self.inbox.next(), self.requests.next(), self.connect_at, self.core_wake])
+    }
+
+    pub(crate) fn step(&mut self, cluster: &mut Cluster, stored: &mut Stored, mut shard: Option<&mut Shard>) {
+        let now = cluster.now;
+        while let Some(request) = self.requests.pop(now) {
+            self.serve(cluster, stored, request);
+        }
+        if self.next_wake().is_none_or(|at| at > now) {
+            return;
+        }
+        if self.connect_at.take_if(|at| *at <= now).is_some() {
+            self.session = shard.as_mut().and_then(|shard| shard.connect(now, self.index));
+            match self.session {
+                Some(_) => self.core.handle(now, Input::Connected),
+                None => self.connect_later(now),
+            }
+        }
+        while let Some(message) = self.inbox.receive(now) {
+            match message {
+                Message::Observed(observation) => self.core.observe(now, observation),
+                Message::Input(input) => self.core.handle(now, input),
+                Message::Session(session, _) if self.session != Some(session) => {}
+                Message::Session(_, ToOperator::Frame(frame)) => self.core.handle(now, Input::Frame(frame)),
+                Message::Session(_, ToOperator::Closed) => self.disconnect(now),
+            }
+        }
+        self.core.poll(now);
+        for output in self.core.drain_outputs() {
+            self.carry_out(cluster, shard.as_deref_mut(), output);
+        }
+        for effect in self.core.drain_effects() {
+            self.request(now, Request::Effect(effect));
+        }
+        self.core_wake = self.core.next_wake(now);
+    }
+
+    fn carry_out(&mut self, cluster: &mut Cluster, shard: Option<&mut Shard>, output: Output) {
+        let now = cluster.now;
+        let link = self.session.zip(shard);
+        match output {
+            Output::Rollup(rollup) => {
+                if let Some((session, shard)) = link {
+                    self.core.handle(
+                        now,
+                        Input::RollupWritten { timestamp_unix_nanos: rollup.timestamp_unix_nanos },
+                    );
+                    shard.send(now, session, Payload::Rollup(*rollup));
+                }
+            }
+            Output::Send(frame) => {
+                if let Some(((session, shard), payload)) = link.zip(frame.payload) {
+                    shard.send(now, session, payload);
+                }
+            }
+            Output::Write { id, write } => self.request(now, Request::Write(id, write)),
+            Output::WatchPods { node } => {
+                let pods = cluster.pods_on(&node).map(watch::drained_pod);
+                for input in pods.chain([Input::PodsListed(node.clone())]) {
+                    self.inbox.send(now, Stream::Pods, Message::Input(input));
+                }
+                self.drained_nodes.insert(node);
+            }
+            Output::UnwatchPods { node } => {
+                self.drained_nodes.remove(&node);
+            }
+            Output::Event { about: (kind, name), warning, reason, message } => {
+                cluster.events.push(Event::Told {
+                    object: format!("{kind}/{name}"),
+                    warning,
+                    reason,
+                    message,
+                });
+            }
+            Output::DropSession { reason } => {
+                cluster.events.push(Event::Trace(format!("operator: drops its session: {reason}")));
+                if let Some((session, shard)) = link {
+                    shard.disconnect(now, session);
+                }
+                self.disconnect(now);
+            }
+        }
+    }
+
+    fn request(&mut self, now: UnixNanos, request: Request) {
+        if self.requests_until <= now {
+            self.requests_until = now.after(self.rng.millis(2..=40));
+        }
+        self.requests.set(self.requests_until, request);
+    }
+
+    /// What the API server does with a request.
+    fn serve(&mut self, cluster: &mut Cluster, stored: &mut Stored, request: Request) {
+        let now = cluster.now;
+        match request {
+            Request::Effect(effect) => writes::effect(cluster, stored, effect),
+            Request::Write(id, write) => {
+                let result = writes::write(cluster, stored, write).map(|event| {
+                    if let Some(input) = event {
+                        self.inbox.send(now, Stream::OtherObjects, Message::Input(input));
+                    }
+                });
+                self.inbox.send(now, Stream::Answers, Message::Input(Input::Done { write: id, result }));
+            }
+        }
+    }
+
+    fn disconnect(&mut self, now: UnixNanos) {
+        self.session = None;
+        self.core.handle(now, Input::Disconnected);
+        self.connect_later(now);
+    }
+
+    fn connect_later(&mut self, now: UnixNanos) {
+        self.connect_at = Some(now.after(self.rng.millis(500..=3000)));
+    }
+}

@@ -1,0 +1,229 @@
+//! The shard's core, between the provider and the operators' sessions.
+
+use std::collections::BTreeMap;
+
+use bigfleet_proto::gate;
+use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, ShardMessage, operator_message, shard_message};
+use bigfleet_shard::control::{Config, Control};
+use bigfleet_shard::io::{Blob, Ingest, Input, Output, SessionId};
+use bigfleet_shard::metrics::Metrics;
+use bigfleet_types::UnixNanos;
+use bigfleet_types::chance::Seeded;
+use prometheus_client::registry::Registry;
+use prost::Message as _;
+
+use super::frames;
+use crate::history::Event;
+use crate::provider::Provider;
+use crate::time::{Inbox, Rng, Stream, earliest};
+use crate::world::{Mode, Settings, cluster_id};
+
+/// What reaches an operator on its session.
+pub(crate) enum ToOperator {
+    Frame(Box<ShardMessage>),
+    Closed,
+}
+
+enum Message {
+    Input(Input),
+    Frame(SessionId, operator_message::Payload),
+}
+
+struct Session {
+    cluster: usize,
+    ingest: Ingest,
+    /// The last roll-up and node report in words, so that the timeline shows only changes.
+    described: [String; 2],
+}
+
+pub(crate) struct Shard {
+    control: Control,
+    inbox: Inbox<Message>,
+    sessions: BTreeMap<SessionId, Session>,
+    last_session: u64,
+    core_wake: Option<UnixNanos>,
+    ignores_extensions: bool,
+    trace: bool,
+    /// For operators: cluster, session and message.
+    pub(crate) outbox: Vec<(usize, u64, ToOperator)>,
+    /// Events that are not in the history yet, with their cluster.
+    pub(crate) events: Vec<(Option<usize>, Event)>,
+}
+
+impl Shard {
+    pub(crate) fn start(now: UnixNanos, epoch: u32, settings: &Settings, mut rng: Rng) -> Self {
+        let config = Config { epoch: epoch.into(), ..Config::default() };
+        let metrics = Metrics::register(&mut Registry::default());
+        Self {
+            control: Control::new(config, Box::new(Seeded::new(rng.bits())), metrics),
+            inbox: Inbox::new(rng),
+            sessions: BTreeMap::new(),
+            // Operators tell sessions apart by number, also those of an earlier process.
+            last_session: u64::from(epoch) << 32,
+            core_wake: Some(now),
+            ignores_extensions: settings.mode == Mode::ShardWithoutExtensions,
+            trace: settings.trace,
+            outbox: Vec::new(),
+            events: Vec::new(),
+        }
+    }
+
+    /// Opens a session for a cluster, unless the shard has not listed its machines yet.
+    pub(super) fn connect(&mut self, now: UnixNanos, cluster: usize) -> Option<u64> {
+        if !self.control.ready() {
+            return None;
+        }
+        self.last_session += 1;
+        let session = SessionId(self.last_session);
+        self.sessions
+            .insert(session, Session { cluster, ingest: Ingest::default(), described: Default::default() });
+        let opened = Input::SessionOpened { session, cluster: cluster_id(cluster) };
+        self.inbox.send(now, Stream::Session(session.0), Message::Input(opened));
+        Some(session.0)
+    }
+
+    pub(crate) fn disconnect(&mut self, now: UnixNanos, session: u64) {
+        let closed = Input::SessionClosed { session: SessionId(session) };
+        self.inbox.send(now, Stream::Session(session), Message::Input(closed));
+    }
+
+    pub(super) fn send(&mut self, now: UnixNanos, session: u64, payload: operator_message::Payload) {
+        self.inbox.send(now, Stream::Session(session), Message::Frame(SessionId(session), payload));
+    }
+
+    pub(crate) fn next_wake(&self) -> Option<UnixNanos> {
+        earliest([self.inbox.next(), self.core_wake])
+    }
+
+    pub(crate) fn step(&mut self, now: UnixNanos, provider: &mut Provider) {
+        if self.next_wake().is_none_or(|at| at > now) {
+            return;
+        }
+        while let Some(message) = self.inbox.receive(now) {
+            match message {
+                Message::Input(input) => {
+                    if let Input::SessionClosed { session } = &input {
+                        self.sessions.remove(session);
+                    }
+                    self.control.handle(now, input);
+                }
+                Message::Frame(session, payload) => self.receive(now, session, payload),
+            }
+        }
+        self.control.poll(now);
+        for output in self.control.drain_outputs().collect::<Vec<_>>() {
+            if let Some(answer) = self.carry_out(now, provider, output) {
+                self.inbox.send(now, Stream::Answers, Message::Input(answer));
+            }
+        }
+        self.core_wake = self.control.next_wake(now);
+    }
+
+    fn receive(&mut self, now: UnixNanos, session: SessionId, payload: operator_message::Payload) {
+        match payload {
+            operator_message::Payload::Rollup(rollup) => self.receive_rollup(now, session, rollup),
+            operator_message::Payload::BootstrapResponse(response) => {
+                let request_id = response.request_id.clone();
+                let answer = gate::session::blob(response)
+                    .map(|blob| Blob { user_data: blob.user_data.into(), ttl: blob.ttl })
+                    .map_err(|error| error.to_string());
+                self.control.handle(now, Input::Blob { session, request_id, answer });
+            }
+            operator_message::Payload::ReclaimAck(ack) => {
+                let cluster = self.sessions.get(&session).map(|session| session.cluster);
+                self.events
+                    .push((cluster, Event::Trace(format!("operator: started {} nodes", ack.nodes_started))));
+                self.control.handle_reclaim_ack(now, session, &ack);
+            }
+            operator_message::Payload::Hello(_) => self.control.handle(now, Input::HelloAgain { session }),
+            operator_message::Payload::NodeObservation(_) => {}
+        }
+    }
+
+    fn receive_rollup(&mut self, now: UnixNanos, id: SessionId, mut rollup: ClusterCapacityNeeds) {
+        let Some(session) = self.sessions.get_mut(&id) else { return };
+        if self.ignores_extensions {
+            rollup = frames::strip_rollup(rollup);
+        }
+        if self.trace {
+            let texts = [
+                Some(frames::describe_rollup(&rollup)),
+                rollup.node_report.as_ref().map(frames::describe_report),
+            ];
+            for (last, text) in session.described.iter_mut().zip(texts) {
+                if let Some(text) = text.filter(|text| text != last) {
+                    last.clone_from(&text);
+                    self.events.push((Some(session.cluster), Event::Trace(text)));
+                }
+            }
+        }
+        self.control.handle_rollup_bytes(now, id, &mut session.ingest, rollup.encode_to_vec().into());
+    }
+
+    /// Returns the answer, if the output has one.
+    fn carry_out(&mut self, now: UnixNanos, provider: &mut Provider, output: Output) -> Option<Input> {
+        match output {
+            Output::List { call, known } => Some(Input::listed(call, known, Ok(provider.list()))),
+            Output::Get { call, machine } => Some(Input::Got { call, result: provider.get(&machine) }),
+            Output::Mutate { call, machine, mutation } => {
+                Some(Input::Acked { call, result: provider.mutate(now, &machine, mutation) })
+            }
+            Output::Send { session, message, .. } => {
+                let cluster = self.sessions.get(&session)?.cluster;
+                let mut payload = message.payload?;
+                if self.ignores_extensions {
+                    payload = frames::strip_answer(payload)?;
+                }
+                self.record(cluster, &payload);
+                let frame = Box::new(ShardMessage { payload: Some(payload) });
+                self.outbox.push((cluster, session.0, ToOperator::Frame(frame)));
+                None
+            }
+            Output::Close { session, .. } => {
+                self.outbox.push((self.sessions.remove(&session)?.cluster, session.0, ToOperator::Closed));
+                Some(Input::SessionClosed { session })
+            }
+            Output::AuditDecision(audit) => {
+                let divergence = audit.check();
+                if let Some(divergence) = &divergence {
+                    let text =
+                        format!("a full decision differs from the incremental one: {:?}", divergence.first);
+                    self.events.push((None, Event::Defect(text)));
+                }
+                Some(Input::DecisionAudited { cycle: audit.cycle, result: Ok(divergence) })
+            }
+            Output::Audit(record) => {
+                if self.trace && record.outcome != "success" {
+                    let text = format!(
+                        "shard: {} {}: {} {}",
+                        record.kind, record.machine, record.outcome, record.detail
+                    );
+                    self.events.push((None, Event::Trace(text)));
+                }
+                None
+            }
+            Output::Publish(_) | Output::CheckEpoch => None,
+        }
+    }
+
+    fn record(&mut self, cluster: usize, payload: &shard_message::Payload) {
+        let mut record = |event| self.events.push((Some(cluster), event));
+        match payload {
+            shard_message::Payload::ReclaimInstruction(instruction) => {
+                for machine in &instruction.nodes {
+                    record(Event::Instructed { machine: machine.clone(), proposal: instruction.proposal });
+                }
+            }
+            shard_message::Payload::Ack(ack) if ack.echo == "rollup_rejected" => {
+                record(Event::Defect(format!("the shard refuses a roll-up: {}", ack.reason)));
+            }
+            shard_message::Payload::Ack(ack) if self.trace && !ack.reason.is_empty() => {
+                record(Event::Trace(format!("shard: {}: {}", ack.echo, ack.reason)));
+            }
+            shard_message::Payload::PlacementUpdate(update) if self.trace => {
+                record(Event::Trace(frames::describe_verdicts(update)));
+            }
+            _ => {}
+        }
+    }
+}

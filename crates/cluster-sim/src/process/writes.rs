@@ -1,0 +1,150 @@
+//! The operator's writes, carried out on a simulated cluster.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bigfleet_kubernetes::crd::CapacityRequestPhase;
+use bigfleet_operator::io::{AvailableCapacity, Input, UpcomingNode, Write, WriteError};
+use bigfleet_operator::placement::{CANDIDATE_TAINT, Effect, NodePatch};
+use bigfleet_types::MachineId;
+use k8s_openapi::api::core::v1::{Node, Taint};
+
+use crate::history::Event;
+use crate::kube::matching::is_label_value;
+use crate::kube::{Cluster, EvictionRefused, Kind, objects};
+use crate::time::seconds;
+
+/// The objects that only the operator reads and writes. They outlive its process.
+#[derive(Debug, Default)]
+pub(crate) struct Stored {
+    pub(crate) upcoming: BTreeMap<MachineId, UpcomingNode>,
+    pub(super) capacities: BTreeMap<String, AvailableCapacity>,
+    pub(super) state: Option<String>,
+}
+
+/// Carries out a write. Returns the watch event for an object in `stored`, if one changed.
+pub(super) fn write(
+    cluster: &mut Cluster,
+    stored: &mut Stored,
+    write: Write,
+) -> Result<Option<Input>, WriteError> {
+    match write {
+        Write::AcknowledgeRequest { name, .. } => {
+            let request = cluster.requests.get_mut(&name).ok_or(WriteError::Gone)?;
+            request.status.get_or_insert_default().phase = Some(CapacityRequestPhase::Acknowledged);
+            cluster.changed(Kind::Request, &name);
+        }
+        Write::Cordon { node, uid, annotations } => {
+            patch_node(cluster, &node, &uid, |object| {
+                object.metadata.annotations.get_or_insert_default().extend(annotations);
+                object.spec.get_or_insert_default().unschedulable = Some(true);
+            })?;
+            cluster.events.push(Event::Cordoned { node });
+        }
+        Write::Uncordon { node, uid, annotations } => {
+            patch_node(cluster, &node, &uid, |object| {
+                object
+                    .metadata
+                    .annotations
+                    .get_or_insert_default()
+                    .retain(|key, _| !annotations.contains(key));
+                object.spec.get_or_insert_default().unschedulable = None;
+            })?;
+            cluster.events.push(Event::Uncordoned { node });
+        }
+        Write::LabelNode { node, uid, labels } => {
+            if let Some(label) = labels.iter().find(|(_, value)| !is_label_value(value)) {
+                cluster
+                    .events
+                    .push(Event::Defect(format!("the operator sets the invalid label {label:?} on {node}")));
+                return Err(WriteError::Other("422: invalid label value".to_owned()));
+            }
+            patch_node(cluster, &node, &uid, |object| {
+                object.metadata.labels.get_or_insert_default().extend(labels)
+            })?;
+        }
+        Write::Evict { pod, name, grace, .. } => {
+            if cluster.pods.get(&name).ok_or(WriteError::Gone)?.uid() != &*pod {
+                return Err(WriteError::Conflict);
+            }
+            // The API takes whole seconds.
+            cluster.evict(&name, seconds(grace.as_secs())).map_err(|refused| match refused {
+                EvictionRefused::Budget(budget) => WriteError::TooMany {
+                    retry_after: None,
+                    message: format!("the disruption budget {budget} allows no disruption"),
+                },
+                EvictionRefused::SeveralBudgets => {
+                    WriteError::Other("500: this pod has more than one PodDisruptionBudget".to_owned())
+                }
+            })?;
+        }
+        Write::DeletePod { pod, name, .. } => {
+            cluster.pods.get(&name).filter(|stored| stored.uid() == &*pod).ok_or(WriteError::Gone)?;
+            cluster.delete_pod(&name, Some(Duration::ZERO));
+        }
+        Write::DeleteNode { node, uid } => {
+            patch_node(cluster, &node, &uid, |_| {})?;
+            cluster.events.push(Event::Trace(format!("operator: deletes {node}")));
+            cluster.delete_node(&node);
+        }
+        Write::PutUpcomingNode(node) => {
+            stored.upcoming.extend(node.machine.clone().map(|machine| (machine, (*node).clone())));
+            return Ok(Some(Input::UpcomingNode(node)));
+        }
+        Write::DeleteUpcomingNode { machine } => {
+            stored.upcoming.remove(&machine).ok_or(WriteError::Gone)?;
+            return Ok(Some(Input::UpcomingNodeGone(machine)));
+        }
+        Write::PutAvailableCapacity(capacity) => {
+            stored.capacities.insert(capacity.key.clone(), *capacity);
+        }
+        Write::DeleteAvailableCapacity { key } => {
+            stored.capacities.remove(&key).ok_or(WriteError::Gone)?;
+            return Ok(Some(Input::AvailableCapacityGone(key)));
+        }
+    }
+    Ok(None)
+}
+
+pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect) {
+    match effect {
+        Effect::PodEvent(event) => {
+            cluster.record_pod_event(&event.name, &event.uid, event.warning, event.reason, event.message);
+        }
+        Effect::PatchNode(NodePatch { node, uid, annotations, candidate, .. }) => {
+            let shown = (!annotations.is_empty()).then(|| format!("{annotations:?}"));
+            let patched = patch_node(cluster, &node, &uid, |object| {
+                object.metadata.annotations.get_or_insert_default().extend(annotations);
+                if let Some(candidate) = candidate {
+                    let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
+                    taints.retain(|taint| taint.key != CANDIDATE_TAINT);
+                    let (key, effect) = (CANDIDATE_TAINT.to_owned(), "PreferNoSchedule".to_owned());
+                    taints.extend(candidate.then(|| Taint { key, effect, ..Taint::default() }));
+                }
+            });
+            if patched.is_ok() {
+                cluster
+                    .events
+                    .extend(candidate.map(|on| Event::Trace(format!("operator: {node} candidate={on}"))));
+                cluster.events.extend(shown.map(|annotations| Event::Annotated { node, annotations }));
+            }
+        }
+        Effect::SaveState(state) => stored.state = Some(state),
+        other => cluster.events.push(Event::Defect(format!("the simulator cannot carry out {other:?}"))),
+    }
+}
+
+fn patch_node(
+    cluster: &mut Cluster,
+    name: &str,
+    uid: &str,
+    edit: impl FnOnce(&mut Node),
+) -> Result<(), WriteError> {
+    cluster
+        .nodes
+        .get(name)
+        .filter(|node| objects::uid(&node.object.metadata) == uid)
+        .ok_or(WriteError::Gone)?;
+    cluster.edit_node(name, edit);
+    Ok(())
+}

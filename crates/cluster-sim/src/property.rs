@@ -1,0 +1,200 @@
+//! The placement guarantees, checked on random scenarios in several clusters that grow, shrink, lose nodes and restart
+//! processes. Every check uses the simulator's own fit logic.
+
+mod monitor;
+mod scenario;
+mod settled;
+
+use std::fmt;
+use std::time::Duration;
+
+use self::monitor::Monitor;
+use self::scenario::{Fault, Scenario, Step};
+use crate::time::seconds;
+use crate::world::{Settings, World};
+
+/// How long nothing must happen before the state is judged. Longer than the operator's first retry.
+const QUIET: Duration = seconds(330);
+/// How long settling may take, including the hour for which a cancelled scale-down is not repeated.
+const SETTLE_LIMIT: Duration = seconds(4 * 3600);
+
+/// A guarantee.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rule {
+    /// A pod runs if the fleet has an available machine on which it can run.
+    PodsRun,
+    /// Otherwise it gets a Warning.
+    UserIsTold,
+    /// Scale-down takes empty nodes first, evicts no protected pod, cuts no grace period and leaves no pod Pending.
+    ScaleDownIsHarmless,
+    /// Machines are bought only for pods that they can help, and not again and again.
+    PurchasesAreBounded,
+    /// Steady demand causes no action, also across restarts.
+    SteadyDemandIsQuiet,
+    /// A node goes when it is empty or dead, when its pods fit on other nodes, or on a machine at half its price.
+    WasteIsReleased,
+    /// No core spins, sends what its peer refuses, or fails a decision audit.
+    NoDefect,
+}
+
+/// A guarantee that did not hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Violation {
+    /// Which one.
+    pub rule: Rule,
+    /// What was seen.
+    pub message: String,
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}: {}", self.rule, self.message)
+    }
+}
+
+impl From<anyhow::Error> for Violation {
+    fn from(error: anyhow::Error) -> Self {
+        Self { rule: Rule::NoDefect, message: format!("{error:#}") }
+    }
+}
+
+fn violated(rule: Rule, message: String) -> Result<(), Violation> {
+    Err(Violation { rule, message })
+}
+
+/// Runs the scenario of a seed.
+///
+/// # Errors
+/// The first violation.
+pub fn check(seed: u64) -> Result<(), Violation> {
+    let scenario = Scenario::generate(seed);
+    Run::new(&scenario.settings)?.play(&scenario.steps)
+}
+
+/// The scenario of a seed, its timeline and its result, for people. With `shrink`, a failing scenario first loses every
+/// step that the violation does not need.
+#[must_use]
+pub fn explain(seed: u64, shrink: bool) -> String {
+    let mut scenario = Scenario::generate(seed);
+    let broken_rule =
+        |settings: &Settings, steps: &[Step]| Some(Run::new(settings).ok()?.play(steps).err()?.rule);
+    if let Some(rule) = broken_rule(&scenario.settings, &scenario.steps).filter(|_| shrink) {
+        for at in (0..scenario.steps.len()).rev() {
+            let step = scenario.steps.remove(at);
+            if broken_rule(&scenario.settings, &scenario.steps) != Some(rule) {
+                scenario.steps.insert(at, step);
+            }
+        }
+    }
+    let mut run = match Run::new(&Settings { trace: true, ..scenario.settings.clone() }) {
+        Ok(run) => run,
+        Err(violation) => return format!("{scenario}seed {seed}: {violation}"),
+    };
+    let result =
+        run.play(&scenario.steps).map_or_else(|violation| violation.to_string(), |()| "passed".to_owned());
+    format!("{scenario}\n{}\n{}\nseed {seed}: {result}", run.world.timeline(), run.world.summary())
+}
+
+struct Run {
+    world: World,
+    monitor: Monitor,
+}
+
+impl Run {
+    fn new(settings: &Settings) -> Result<Self, Violation> {
+        Ok(Self { world: World::new(settings.clone())?, monitor: Monitor::new(settings.clusters) })
+    }
+
+    fn play(&mut self, steps: &[Step]) -> Result<(), Violation> {
+        self.world.start_all();
+        steps.iter().try_for_each(|step| self.step(step))?;
+        self.settle()?;
+        let settled = self.world.history().len();
+        for process in self.world.processes() {
+            self.step(&Step::Restart(process, 5))?;
+            self.wait(seconds(20))?;
+        }
+        self.wait(QUIET)?;
+        match self.world.history()[settled..].iter().find(|entry| entry.event.is_action()) {
+            Some(entry) => violated(Rule::SteadyDemandIsQuiet, format!("after restarts alone: {entry}")),
+            None => Ok(()),
+        }
+    }
+
+    fn step(&mut self, step: &Step) -> Result<(), Violation> {
+        match step {
+            Step::Apply(cluster, workload) => self.world.apply(*cluster, &workload.manifests())?,
+            Step::Kubectl(cluster, command) => {
+                // In a shrunk scenario the command's object may be missing; the step then does nothing.
+                self.world.kubectl(*cluster, command).ok();
+            }
+            Step::Wait(time) => self.wait(seconds((*time).into()))?,
+            Step::Restart(process, down) => {
+                self.world.kill(*process);
+                self.monitor.process_is_down(self.world.now.after(seconds((*down).into())));
+                self.wait(seconds((*down).into()))?;
+                self.world.start(*process);
+            }
+            Step::Fault(cluster, fault, choice) => self.inject(*cluster, *fault, *choice)?,
+            Step::LoseMetadata => self.world.lose_provider_metadata(),
+            Step::Settle => self.settle()?,
+        }
+        Ok(())
+    }
+
+    fn inject(&mut self, cluster: usize, fault: Fault, choice: usize) -> Result<(), Violation> {
+        let nodes = self.world.nodes(cluster);
+        self.monitor.had_fault = true;
+        match (fault, nodes.get(choice % nodes.len().max(1))) {
+            (Fault::NeverJoins, _) => self.world.fail_joins(1),
+            (_, None) => {}
+            (Fault::KubeletDies, Some(node)) => {
+                self.world.kubectl(cluster, &format!("annotate node {node} bigfleet-e2e/kubelet-off=yes"))?;
+            }
+            (Fault::NodeDeleted, Some(node)) => {
+                self.world.kubectl(cluster, &format!("delete node {node}"))?
+            }
+            (Fault::NodeCordoned, Some(node)) => {
+                self.monitor.cordoned_by_user.insert(node.clone());
+                self.world.kubectl(cluster, &format!("cordon {node}"))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn wait(&mut self, time: Duration) -> Result<(), Violation> {
+        let end = self.world.now.after(time);
+        loop {
+            let goes_on = self.world.step(end)?;
+            self.monitor.observe(&self.world)?;
+            if !goes_on {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits until nothing has happened for [`QUIET`], and judges the state.
+    fn settle(&mut self) -> Result<(), Violation> {
+        let start = self.world.now;
+        let mut busy = start;
+        let mut broken_since = None;
+        while self.world.now.since(busy.max(self.monitor.busy_until)) < QUIET {
+            if self.world.now.since(start) > SETTLE_LIMIT {
+                return violated(Rule::SteadyDemandIsQuiet, "the clusters never settle".to_owned());
+            }
+            self.wait(seconds(30))?;
+            let now = self.world.now;
+            // A broken machine counts as failed after ten minutes, so it gets more time than `QUIET`.
+            let broken = settled::broken_machine(&self.world);
+            broken_since = broken.map(|_| broken_since.unwrap_or(now));
+            if settled::work_is_under_way(&self.world)
+                || broken_since.is_some_and(|at| now.since(at) < seconds(1200))
+            {
+                busy = now;
+            }
+        }
+        self.monitor.end_phase()?;
+        (0..self.world.sites.len())
+            .try_for_each(|cluster| settled::check(&self.world, cluster, &self.monitor))
+    }
+}

@@ -1,0 +1,278 @@
+//! The checks that judge each of BigFleet's actions at the moment when it happens.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_types::UnixNanos;
+
+use super::scenario::HOPELESS;
+use super::settled::protection;
+use super::{Rule, Violation, violated};
+use crate::history::{Call, Event};
+use crate::kube::objects::Pod;
+use crate::provider::Slot;
+use crate::time::{START, seconds};
+use crate::world::World;
+
+/// How old BigFleet's knowledge may be when it acts: a roll-up period, a decision cycle and a Create call.
+const STALENESS: Duration = seconds(30);
+/// How long an empty node may stay: the shard's `--reclaim-after`, its rate limit and some slack.
+const EMPTY_LIMIT: Duration = seconds(180);
+/// How long a node stays after a cancelled scale-down.
+const HOLD: Duration = seconds(3660);
+
+/// What is remembered about one cluster.
+#[derive(Debug, Default, Clone)]
+struct Memory {
+    /// By priority: when an unbound pod that a machine could help was last seen.
+    pending: BTreeMap<i32, UnixNanos>,
+    /// The priorities that were pending at the last look.
+    last_pending: BTreeSet<i32>,
+    empty_since: BTreeMap<String, UnixNanos>,
+    /// By node: when it registered, and whether a pod has been bound to it since.
+    joined: BTreeMap<String, (UnixNanos, bool)>,
+    /// By pod: when it was bound.
+    bound: BTreeMap<String, UnixNanos>,
+    /// By controller uid: when scale-down last evicted one of its pods.
+    evicted: BTreeMap<String, UnixNanos>,
+    /// Unschedulable replacements of evicted pods, with the time of the eviction.
+    displaced: BTreeMap<String, UnixNanos>,
+    /// When something other than scale-down last moved a pod.
+    disturbed: UnixNanos,
+    /// In this phase: pods that became Unschedulable, and machines that were released without ever holding a pod.
+    unschedulable: usize,
+    unused_machines: usize,
+}
+
+#[derive(Debug)]
+pub(super) struct Monitor {
+    /// How much of the history has been judged.
+    seen: usize,
+    clusters: Vec<Memory>,
+    /// The machines that are being preempted.
+    preempted: BTreeSet<String>,
+    /// The time of the last activity, or the end of the last hold on a node.
+    pub(super) busy_until: UnixNanos,
+    /// When the last process that was killed started again.
+    pub(super) down_until: UnixNanos,
+    pub(super) had_fault: bool,
+    pub(super) cordoned_by_user: BTreeSet<String>,
+}
+
+impl Monitor {
+    pub(super) fn new(clusters: usize) -> Self {
+        Self {
+            seen: 0,
+            clusters: vec![Memory::default(); clusters],
+            preempted: BTreeSet::new(),
+            busy_until: START,
+            down_until: START,
+            had_fault: false,
+            cordoned_by_user: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn process_is_down(&mut self, until: UnixNanos) {
+        self.down_until = until;
+    }
+
+    /// Judges what has happened since the last call.
+    pub(super) fn observe(&mut self, world: &World) -> Result<(), Violation> {
+        let entries = &world.history()[std::mem::replace(&mut self.seen, world.history().len())..];
+        // Traces are skipped so that a run with them is judged exactly like one without.
+        let mut entries = entries.iter().filter(|entry| !matches!(entry.event, Event::Trace(_))).peekable();
+        if entries.peek().is_some() {
+            (0..self.clusters.len()).try_for_each(|cluster| self.look(world, cluster))?;
+        }
+        for entry in entries {
+            match &entry.event {
+                Event::Defect(text) => return violated(Rule::NoDefect, text.clone()),
+                Event::Told { .. } | Event::Called { call: Call::Delete, .. } => {}
+                Event::Annotated { .. } | Event::Uncordoned { .. } => self.busy_until = world.now.after(HOLD),
+                _ => self.busy_until = self.busy_until.max(world.now),
+            }
+            if let Some(cluster) = entry.cluster {
+                self.remember(world, cluster, &entry.event)?;
+                self.judge(world, cluster, &entry.event)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Each pod may cause two attempts; a replacement may be abandoned once.
+    pub(super) fn end_phase(&mut self) -> Result<(), Violation> {
+        for (cluster, memory) in self.clusters.iter_mut().enumerate() {
+            let (unused, pods) =
+                (std::mem::take(&mut memory.unused_machines), std::mem::take(&mut memory.unschedulable));
+            if unused > 2 * pods + 1 {
+                let message =
+                    format!("c{cluster} released {unused} unused machines for {pods} Unschedulable pods");
+                return violated(Rule::PurchasesAreBounded, message);
+            }
+        }
+        Ok(())
+    }
+
+    fn look(&mut self, world: &World, at: usize) -> Result<(), Violation> {
+        let (now, cluster, memory) = (world.now, &world.sites[at].cluster, &mut self.clusters[at]);
+        let unbound =
+            world.pending_pods(at).filter(|pod| pod.node().is_none() && !pod.name().starts_with(HOPELESS));
+        let before = std::mem::replace(&mut memory.last_pending, unbound.map(Pod::priority).collect());
+        memory.pending.extend(before.union(&memory.last_pending).map(|priority| (*priority, now)));
+
+        let used: BTreeSet<&str> =
+            cluster.pods.values().filter(|pod| pod.is_workload()).filter_map(Pod::node).collect();
+        for (name, node) in &cluster.nodes {
+            if used.contains(name.as_str()) || !node.kubelet_runs || !node.is_ready() || node.is_cordoned() {
+                memory.empty_since.remove(name);
+            } else if !memory.empty_since.contains_key(name) {
+                memory.empty_since.insert(name.clone(), now);
+            }
+        }
+
+        memory.displaced.retain(|pod, evicted| {
+            cluster.pods.contains_key(pod) && memory.disturbed.after(STALENESS) < *evicted
+        });
+        for pod in memory.displaced.keys().filter_map(|name| cluster.pods.get(name)) {
+            // A replacement may have to wait until its predecessor has terminated.
+            if pod.unschedulable_since.is_some_and(|since| now.since(since) > pod.grace() + STALENESS) {
+                return violated(
+                    Rule::ScaleDownIsHarmless,
+                    format!("an eviction left {} Pending", pod.name()),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn remember(&mut self, world: &World, at: usize, event: &Event) -> Result<(), Violation> {
+        let (now, cluster, memory) = (world.now, &world.sites[at].cluster, &mut self.clusters[at]);
+        // When the eviction happened that this pod was created for.
+        let eviction_behind = |memory: &Memory, name: &str| {
+            let pod = cluster.pods.get(name)?;
+            let evicted = *memory.evicted.get(pod.owner_uid()?)?;
+            (pod.created <= evicted.after(pod.grace() + seconds(5))).then_some(evicted)
+        };
+        match event {
+            Event::User(_) | Event::Instructed { proposal: false, .. } => memory.disturbed = now,
+            Event::Joined { node } => {
+                memory.joined.insert(node.clone(), (now, false));
+            }
+            Event::Unschedulable { pod } => {
+                memory.unschedulable += 1;
+                match eviction_behind(memory, pod) {
+                    Some(evicted) => memory.displaced.extend([(pod.clone(), evicted)]),
+                    None => memory.disturbed = now,
+                }
+            }
+            Event::Bound { pod, node } => {
+                memory.bound.insert(pod.clone(), now);
+                if eviction_behind(memory, pod).is_none() && !memory.displaced.contains_key(pod) {
+                    memory.disturbed = now;
+                }
+                let (joined, used) = memory.joined.entry(node.clone()).or_default();
+                *used = true;
+                if memory.displaced.remove(pod).is_some_and(|evicted| *joined > evicted) {
+                    let message =
+                        format!("after an eviction, {pod} was Pending until the new node {node} came");
+                    return violated(Rule::ScaleDownIsHarmless, message);
+                }
+            }
+            Event::Called { call: Call::Drain, machine } => {
+                let node =
+                    world.provider.slots.get(machine.as_str()).and_then(Slot::node).unwrap_or_default();
+                memory.unused_machines +=
+                    usize::from(memory.joined.get(&node).is_some_and(|(_, used)| !used));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judge(&mut self, world: &World, at: usize, event: &Event) -> Result<(), Violation> {
+        match event {
+            Event::Called { call: Call::Configure, machine } => {
+                self.preempted.remove(machine);
+                self.judge_purchase(world, at, machine)
+            }
+            Event::Instructed { machine, proposal: false } if self.preempted.insert(machine.clone()) => {
+                self.judge_preemption(world, at, machine)
+            }
+            Event::Evicted { pod, node } if !self.is_preempted(world, node) => {
+                self.judge_eviction(world, at, pod, node)
+            }
+            Event::GraceCut { node, .. } | Event::Killed { node, .. } if !self.is_preempted(world, node) => {
+                violated(Rule::ScaleDownIsHarmless, event.to_string())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn is_preempted(&self, world: &World, node: &str) -> bool {
+        slot_of(world, node).is_some_and(|slot| self.preempted.contains(slot.machine.id.as_str()))
+    }
+
+    /// While a process is down, the others act on what it said last.
+    fn knowledge_may_be_old(&self, world: &World) -> bool {
+        world.now <= self.down_until.after(STALENESS)
+    }
+
+    fn judge_purchase(&self, world: &World, at: usize, machine: &str) -> Result<(), Violation> {
+        let price = world.provider.slots.get(machine).map_or(0.0, |slot| slot.class.price_per_hour);
+        let may_replace = world.provider.bound_to(at).any(|other| other.class.price_per_hour >= 2.0 * price);
+        let was_wanted = self.clusters[at].pending.values().any(|seen| world.now.since(*seen) <= STALENESS);
+        if was_wanted || may_replace || self.knowledge_may_be_old(world) {
+            return Ok(());
+        }
+        violated(Rule::PurchasesAreBounded, format!("{machine} joins c{at}, where no pod needs it"))
+    }
+
+    /// An order to drain is harmless only for a broken or empty node; otherwise a higher priority must be waiting.
+    fn judge_preemption(&self, world: &World, at: usize, machine: &str) -> Result<(), Violation> {
+        let cluster = &world.sites[at].cluster;
+        let node = world.provider.slots.get(machine).and_then(Slot::node).unwrap_or_default();
+        let is_known = |pod: &&Pod| {
+            self.clusters[at].bound.get(pod.name()).is_some_and(|at| world.now.since(*at) > STALENESS)
+        };
+        let victims =
+            cluster.pods_on(&node).filter(|pod| pod.is_workload() && pod.is_active()).filter(is_known);
+        let Some(highest) = victims.map(Pod::priority).max() else { return Ok(()) };
+        let mut waiting = self.clusters.iter().flat_map(|memory| &memory.pending);
+        if waiting.any(|(priority, seen)| *priority > highest && world.now.since(*seen) <= STALENESS)
+            || !cluster.nodes.get(&node).is_some_and(|node| node.kubelet_runs)
+            || self.knowledge_may_be_old(world)
+        {
+            return Ok(());
+        }
+        violated(
+            Rule::ScaleDownIsHarmless,
+            format!("{machine} is preempted, but no pod above priority {highest} waits"),
+        )
+    }
+
+    fn judge_eviction(&mut self, world: &World, at: usize, name: &str, node: &str) -> Result<(), Violation> {
+        let cluster = &world.sites[at].cluster;
+        let is_alive = cluster.nodes.get(node).is_some_and(|node| node.kubelet_runs);
+        let Some(pod) = cluster.pods.get(name).filter(|_| is_alive) else { return Ok(()) };
+        if let Some(why) = protection(pod) {
+            return violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted although {why}"));
+        }
+        let memory = &mut self.clusters[at];
+        memory.evicted.extend(pod.owner_uid().map(|owner| (owner.to_owned(), world.now)));
+        let price = |node: &str| slot_of(world, node).map_or(0.0, |slot| slot.class.price_per_hour);
+        // An empty node at half the price or less may be the replacement that this eviction makes use of.
+        let skipped = memory.empty_since.iter().find(|(empty, since)| {
+            world.now.since((**since).max(self.down_until)) > EMPTY_LIMIT && 2.0 * price(empty) > price(node)
+        });
+        match skipped {
+            Some((empty, _)) => {
+                violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted while {empty} is empty"))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+fn slot_of<'a>(world: &'a World, node: &str) -> Option<&'a Slot> {
+    world.provider.slots.values().find(|slot| slot.node().as_deref() == Some(node))
+}

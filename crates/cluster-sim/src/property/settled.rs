@@ -1,0 +1,228 @@
+//! The checks that judge a cluster once nothing happens any more.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use bigfleet_types::{MachineState, keys};
+
+use super::monitor::Monitor;
+use super::scenario::HOPELESS;
+use super::{Rule, Violation, violated};
+use crate::kube::Cluster;
+use crate::kube::filter::{NodeView, View};
+use crate::kube::matching::{affinity_terms, term_matches};
+use crate::kube::objects::{Labels, Node, Phase, Pod, ZONE, annotation};
+use crate::provider::Slot;
+use crate::time::seconds;
+use crate::world::World;
+
+/// From Unschedulable to the Warning: 30 s after the verdict, which takes up to a roll-up period.
+const WARNING_LIMIT: Duration = seconds(40);
+
+/// Why scale-down must not evict a pod.
+pub(super) fn protection(pod: &Pod) -> Option<&'static str> {
+    let says = |key: &str, value: &str| annotation(pod.meta(), key) == Some(value);
+    let safe_to_evict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+    if says("karpenter.sh/do-not-disrupt", "true") || says(safe_to_evict, "false") {
+        Some("an annotation protects it")
+    } else if says("bigfleet.lucy.sh/reclamation-penalty", "10000000") {
+        Some("it is pinned")
+    } else if says(safe_to_evict, "true") {
+        None
+    } else if pod.owner_uid().is_none() {
+        Some("it has no controller")
+    } else {
+        pod.is_owned_by("Job").then_some("it belongs to a running Job")
+    }
+}
+
+/// Whether a machine is in transition, a pod terminates or a Job runs.
+pub(super) fn work_is_under_way(world: &World) -> bool {
+    let ends_by_itself = |cluster: &Cluster, pod: &Pod| {
+        let on_live_node =
+            pod.node().and_then(|node| cluster.nodes.get(node)).is_some_and(|node| node.kubelet_runs);
+        on_live_node && (pod.deletion.is_some() || (pod.is_owned_by("Job") && pod.phase == Phase::Running))
+    };
+    world.provider.slots.values().any(|slot| slot.machine.state.is_transitional())
+        || world
+            .sites
+            .iter()
+            .any(|site| site.cluster.pods.values().any(|pod| ends_by_itself(&site.cluster, pod)))
+}
+
+/// A bound machine whose Node is missing or has no kubelet.
+pub(super) fn broken_machine(world: &World) -> Option<&Slot> {
+    world.provider.slots.values().find(|slot| {
+        slot.cluster().zip(slot.node()).is_some_and(|(at, node)| {
+            !world.sites[at].cluster.nodes.get(&node).is_some_and(|node| node.kubelet_runs)
+        })
+    })
+}
+
+/// An available machine, as the node that it would become.
+struct Offer<'a> {
+    slot: &'a Slot,
+    node: Node,
+    daemons: Vec<Pod>,
+}
+
+impl<'a> Offer<'a> {
+    fn new(slot: &'a Slot, cluster: &Cluster) -> Self {
+        let keys = [keys::ZONE, keys::INSTANCE_TYPE, keys::CAPACITY_TYPE];
+        let mut labels: Labels = slot.class.labels.clone();
+        labels.extend(
+            keys.iter().filter_map(|key| Some(((*key).to_owned(), slot.machine.attribute(key)?.to_owned()))),
+        );
+        let node = Node::new(slot.class.node("i-new", &labels));
+        Self { slot, daemons: cluster.daemon_pods_for(&node), node }
+    }
+
+    /// The view with this machine as its last node.
+    fn added_to(&'a self, view: &View<'a>) -> (View<'a>, usize) {
+        let (mut view, mut new) = (view.clone(), NodeView::empty(&self.node));
+        self.daemons.iter().for_each(|pod| new.add(pod));
+        let at = view.nodes.len();
+        view.nodes.push(new);
+        (view, at)
+    }
+}
+
+pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<(), Violation> {
+    if let Some(slot) = broken_machine(world) {
+        return violated(
+            Rule::WasteIsReleased,
+            format!("{} has no working node and stays bound", slot.machine.id),
+        );
+    }
+    let cluster = &world.sites[at].cluster;
+    // A machine that was released as failed is Idle, but must not be used again.
+    let is_available = |slot: &&Slot| {
+        slot.machine.state == MachineState::Speculative
+            || (slot.machine.state == MachineState::Idle && !monitor.had_fault)
+    };
+    let available: Vec<&Slot> = world.provider.slots.values().filter(is_available).collect();
+    let mut offers: Vec<Offer<'_>> = Vec::new();
+    for slot in &available {
+        if !offers.iter().any(|offer| offer.slot.machine.is_same_kind(&slot.machine)) {
+            offers.push(Offer::new(slot, cluster));
+        }
+    }
+    let view = View::of(cluster);
+    for pod in world.pending_pods(at) {
+        check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod))?;
+        check_told(pod, monitor)?;
+    }
+    for slot in world.provider.bound_to(at) {
+        let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
+        if let Some(node) = node.and_then(|node| view.position(&node)) {
+            check_needed(cluster, &view, node, slot, &offers)?;
+        }
+    }
+    Ok(())
+}
+
+/// The size of the pod's gang if none of its pods is bound, else 1. Such a gang gets machines whole or not at all.
+fn unplaced_gang(cluster: &Cluster, pod: &Pod) -> usize {
+    let Some(term) = affinity_terms(pod).iter().find(|term| term_matches(term, pod, pod)) else { return 1 };
+    let members =
+        || cluster.pods.values().filter(|other| other.is_active() && term_matches(term, pod, other));
+    if members().any(|member| member.node().is_some()) { 1 } else { members().count() }
+}
+
+fn check_cannot_run<'a>(
+    view: &View<'a>,
+    pod: &'a Pod,
+    offers: &'a [Offer<'a>],
+    available: &[&Slot],
+    machines_needed: usize,
+) -> Result<(), Violation> {
+    for offer in offers {
+        let (view, new) = offer.added_to(view);
+        let alike = available.iter().filter(|slot| slot.machine.is_same_kind(&offer.slot.machine));
+        if view.fits(pod, new) && alike.count() >= machines_needed {
+            let (machine, zone) = (&offer.slot.machine.id, offer.node.label(ZONE).unwrap_or_default());
+            return violated(
+                Rule::PodsRun,
+                format!("{} is Pending, but could run on {machine} in {zone}", pod.name()),
+            );
+        }
+    }
+    Ok(())
+}
+
+fn check_told(pod: &Pod, monitor: &Monitor) -> Result<(), Violation> {
+    let Some(warned) = pod.warned else {
+        return violated(Rule::UserIsTold, format!("{} is Pending without a Warning", pod.name()));
+    };
+    // Other pods may first wait for machines that are on their way, so only these have a known deadline.
+    let waited = warned.since(pod.unschedulable_since.unwrap_or(warned).max(monitor.down_until));
+    if pod.name().starts_with(HOPELESS) && waited > WARNING_LIMIT {
+        return violated(
+            Rule::UserIsTold,
+            format!("{} got its Warning after {} s", pod.name(), waited.as_secs()),
+        );
+    }
+    Ok(())
+}
+
+fn check_needed<'a>(
+    cluster: &Cluster,
+    view: &View<'a>,
+    at: usize,
+    slot: &Slot,
+    offers: &'a [Offer<'a>],
+) -> Result<(), Violation> {
+    let name = view.nodes[at].node.name();
+    if view.nodes[at].node.is_cordoned() {
+        return violated(Rule::ScaleDownIsHarmless, format!("{name} is left cordoned"));
+    }
+    let pods: Vec<&Pod> = view.nodes[at].pods.iter().copied().filter(|pod| pod.is_workload()).collect();
+    if pods.is_empty() {
+        return violated(Rule::WasteIsReleased, format!("{name} is empty and stays"));
+    }
+    if pods.iter().any(|pod| protection(pod).is_some() || cluster.disruptions_allowed(pod) == Some(0)) {
+        return Ok(());
+    }
+    if certainly_fit(view, at, &pods, |other| other != at) {
+        return violated(
+            Rule::WasteIsReleased,
+            format!("the pods of {name} fit on other nodes, and it stays"),
+        );
+    }
+    for offer in
+        offers.iter().filter(|offer| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour)
+    {
+        let (view, new) = offer.added_to(view);
+        if certainly_fit(&view, at, &pods, |other| other == new) {
+            let (old, new) = (&slot.machine.id, &offer.slot.machine.id);
+            return violated(
+                Rule::WasteIsReleased,
+                format!("{name} ({old}) stays, but {new} holds its pods at half the price"),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Whether the pods of node `from` fit on the `allowed` nodes however they are placed: on the fullest or on the
+/// emptiest node, and before or after the old pods have terminated. A fit that needs luck is not demanded of BigFleet.
+fn certainly_fit<'a>(
+    view: &View<'a>,
+    from: usize,
+    pods: &[&'a Pod],
+    allowed: impl Fn(usize) -> bool,
+) -> bool {
+    let mut pods = pods.to_vec();
+    pods.sort_by_key(|pod| Reverse((pod.requests.cpu, pod.requests.memory)));
+    [(1, true), (-1, true), (1, false), (-1, false)].into_iter().all(|(direction, terminated)| {
+        let mut view = view.clone();
+        if terminated {
+            pods.iter().for_each(|pod| view.nodes[from].remove(pod));
+        }
+        pods.iter().all(|pod| {
+            let feasible = view.feasible(pod).into_iter().filter(|at| allowed(*at));
+            let chosen = feasible.min_by_key(|at| direction * view.nodes[*at].free.cpu);
+            chosen.inspect(|at| view.nodes[*at].add(pod)).is_some()
+        })
+    })
+}

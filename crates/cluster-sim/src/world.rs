@@ -1,0 +1,338 @@
+//! Clusters, provider and processes on one virtual clock.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use bigfleet_operator::placement::Stats;
+use bigfleet_types::{ClusterId, UnixNanos};
+use serde_json::Value;
+
+use crate::class::MachineClass;
+use crate::history::{Entry, Event};
+use crate::kube::Cluster;
+use crate::process::{Operator, PodController, Shard, Stored, ToOperator};
+use crate::provider::Provider;
+use crate::time::{Rng, START, earliest, seconds};
+
+/// More steps than this without time passing mean that a core would spin in production.
+const STEPS_PER_INSTANT: u32 = 1000;
+
+/// Which protocol the operators and the shard speak.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Mode {
+    /// The default: units, node reports and proposals.
+    #[default]
+    Placement,
+    /// The operators send plain aggregate roll-ups.
+    Aggregate,
+    /// The operators lack a right that placement needs.
+    Forbidden,
+    /// The placement extensions are stripped from all frames.
+    ShardWithoutExtensions,
+}
+
+/// What a world is made of. Every core runs with its default configuration.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Settings {
+    /// Seeds delays, the scheduler's ties and the cores.
+    pub seed: u64,
+    /// The provider's machines.
+    pub fleet: Vec<MachineClass>,
+    /// How many clusters share the shard. Methods take their index, and panic if there is no such cluster.
+    pub clusters: usize,
+    /// Which protocol is spoken.
+    pub mode: Mode,
+    /// The shortest time from a Configured machine to the registration of its Node.
+    pub boot_time: Duration,
+    /// The label and value of the pod controller's `--unmanaged-node-selector`.
+    pub unmanaged_nodes: Option<(String, String)>,
+    /// Whether the history also holds roll-ups, node reports and verdicts.
+    pub trace: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            seed: 0,
+            fleet: vec![MachineClass::default()],
+            clusters: 1,
+            mode: Mode::default(),
+            boot_time: seconds(2),
+            unmanaged_nodes: None,
+            trace: true,
+        }
+    }
+}
+
+/// One of BigFleet's processes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Process {
+    /// The shard.
+    Shard,
+    /// The operator of the cluster with this index.
+    Operator(usize),
+    /// The pod controller of the cluster with this index.
+    PodController(usize),
+}
+
+/// A cluster with the processes that run in it.
+pub(crate) struct Site {
+    pub(crate) cluster: Cluster,
+    pub(crate) stored: Stored,
+    operator: Option<Operator>,
+    controller: Option<PodController>,
+}
+
+pub(crate) fn cluster_id(index: usize) -> ClusterId {
+    ClusterId::trusted(format!("c{index}"))
+}
+
+pub(crate) fn cluster_index(id: &str) -> Option<usize> {
+    id.strip_prefix('c')?.parse().ok()
+}
+
+/// A closed loop of clusters, BigFleet and a provider.
+pub struct World {
+    settings: Settings,
+    pub(crate) now: UnixNanos,
+    pub(crate) sites: Vec<Site>,
+    pub(crate) provider: Provider,
+    shard: Option<Shard>,
+    epoch: u32,
+    history: Vec<Entry>,
+    steps_this_instant: u32,
+    rng: Rng,
+}
+
+impl World {
+    /// Empty clusters in which BigFleet does not run yet.
+    ///
+    /// # Errors
+    /// A machine class is invalid.
+    pub fn new(settings: Settings) -> Result<Self> {
+        let mut rng = Rng::new(settings.seed);
+        let provider = Provider::new(&settings.fleet, settings.boot_time, rng.fork())?;
+        let site = |_| Site {
+            cluster: Cluster::new(rng.fork()),
+            stored: Stored::default(),
+            operator: None,
+            controller: None,
+        };
+        let sites = (0..settings.clusters).map(site).collect();
+        let history = Vec::new();
+        Ok(Self {
+            settings,
+            now: START,
+            sites,
+            provider,
+            shard: None,
+            epoch: 0,
+            history,
+            steps_this_instant: 0,
+            rng,
+        })
+    }
+
+    /// All processes, whether they run or not.
+    #[must_use]
+    pub fn processes(&self) -> Vec<Process> {
+        let in_clusters =
+            (0..self.sites.len()).flat_map(|at| [Process::PodController(at), Process::Operator(at)]);
+        [Process::Shard].into_iter().chain(in_clusters).collect()
+    }
+
+    /// Starts every process.
+    pub fn start_all(&mut self) {
+        self.processes().into_iter().for_each(|process| self.start(process));
+    }
+
+    /// Starts a process, unless it runs.
+    pub fn start(&mut self, process: Process) {
+        self.note(None, format!("start {process:?}"));
+        let rng = self.rng.fork();
+        match process {
+            Process::Shard => {
+                self.epoch += 1;
+                self.shard.get_or_insert_with(|| Shard::start(self.now, self.epoch, &self.settings, rng));
+            }
+            Process::Operator(at) => {
+                let Site { cluster, stored, operator, .. } = &mut self.sites[at];
+                operator.get_or_insert_with(|| Operator::start(at, self.settings.mode, cluster, stored, rng));
+            }
+            Process::PodController(at) => {
+                let Site { cluster, controller, .. } = &mut self.sites[at];
+                controller.get_or_insert_with(|| {
+                    PodController::start(cluster, self.settings.unmanaged_nodes.clone(), rng)
+                });
+            }
+        }
+    }
+
+    /// Kills a process. Its memory and the writes that it has not completed are lost.
+    pub fn kill(&mut self, process: Process) {
+        self.note(None, format!("kill {process:?}"));
+        match process {
+            Process::Shard => {
+                self.shard = None;
+                for operator in self.sites.iter_mut().filter_map(|site| site.operator.as_mut()) {
+                    if let Some(session) = operator.session {
+                        operator.send(self.now, session, ToOperator::Closed);
+                    }
+                }
+            }
+            Process::Operator(at) => {
+                let session = self.sites[at].operator.take().and_then(|operator| operator.session);
+                if let Some((session, shard)) = session.zip(self.shard.as_mut()) {
+                    shard.disconnect(self.now, session);
+                }
+            }
+            Process::PodController(at) => self.sites[at].controller = None,
+        }
+    }
+
+    /// Creates or replaces objects in a cluster.
+    ///
+    /// # Errors
+    /// A manifest is malformed or of a kind that is not simulated.
+    pub fn apply(&mut self, cluster: usize, manifests: &[Value]) -> Result<()> {
+        for manifest in manifests {
+            self.note(Some(cluster), format!("apply {} {}", manifest["kind"], manifest["metadata"]["name"]));
+            self.sites[cluster].cluster.apply(manifest)?;
+        }
+        self.flush();
+        Ok(())
+    }
+
+    /// Runs a `kubectl` command: `scale`, `delete`, `rollout restart`, `cordon`, `uncordon`, `taint`, `annotate` or
+    /// `patch`. Annotating a node with `bigfleet-e2e/kubelet-off` stops its kubelet.
+    ///
+    /// # Errors
+    /// The command is not supported, or its object does not exist.
+    pub fn kubectl(&mut self, cluster: usize, command: &str) -> Result<()> {
+        self.note(Some(cluster), format!("kubectl {command}"));
+        let words = shlex::split(command).with_context(|| format!("unbalanced quotes in {command}"))?;
+        let result =
+            self.sites[cluster].cluster.kubectl(&words.iter().map(String::as_str).collect::<Vec<_>>());
+        self.flush();
+        result.with_context(|| format!("kubectl {command}"))
+    }
+
+    /// The next `count` machines become Configured, but never start a kubelet.
+    pub fn fail_joins(&mut self, count: u32) {
+        self.note(None, format!("the next {count} machines never join"));
+        self.provider.failing_joins = count;
+    }
+
+    /// The provider forgets the metadata that the shard stored with its machines.
+    pub fn lose_provider_metadata(&mut self) {
+        self.note(None, "the provider loses its metadata".to_owned());
+        self.provider.lose_metadata();
+    }
+
+    /// Lets time pass.
+    ///
+    /// # Errors
+    /// A core keeps asking to be polled without letting time pass.
+    pub fn run_for(&mut self, time: Duration) -> Result<()> {
+        let end = self.now.after(time);
+        while self.step(end)? {}
+        Ok(())
+    }
+
+    /// Lets time pass until `condition` holds.
+    ///
+    /// # Errors
+    /// It does not hold within `limit`.
+    pub fn run_until(&mut self, limit: Duration, mut condition: impl FnMut(&Self) -> bool) -> Result<()> {
+        let end = self.now.after(limit);
+        while !condition(self) {
+            ensure!(self.step(end)?, "the condition was not met within {} s", limit.as_secs());
+        }
+        Ok(())
+    }
+
+    /// Virtual time since the start.
+    #[must_use]
+    pub fn elapsed(&self) -> Duration {
+        self.now.since(START)
+    }
+
+    /// What has happened so far.
+    #[must_use]
+    pub fn history(&self) -> &[Entry] {
+        &self.history
+    }
+
+    /// The history for people, one event a line.
+    #[must_use]
+    pub fn timeline(&self) -> String {
+        self.history.iter().map(|entry| format!("{entry}\n")).collect()
+    }
+
+    /// The placement gauges of a cluster's operator; `None` while it does not run.
+    #[must_use]
+    pub fn placement_stats(&self, cluster: usize) -> Option<Stats> {
+        self.sites[cluster].operator.as_ref().map(|operator| operator.core.placement_stats())
+    }
+
+    /// Jumps to the next moment at which something happens. Returns `false`, with the clock at `end`, if there is
+    /// none until then.
+    pub(crate) fn step(&mut self, end: UnixNanos) -> Result<bool> {
+        let in_sites = self.sites.iter().flat_map(|site| {
+            let operator = site.operator.as_ref().and_then(Operator::next_wake);
+            [site.cluster.next_wake(), operator, site.controller.as_ref().and_then(PodController::next_wake)]
+        });
+        let shard = self.shard.as_ref().and_then(Shard::next_wake);
+        let next = earliest(in_sites.chain([shard, self.provider.next_wake()])).filter(|at| *at <= end);
+        let now = next.unwrap_or(end).max(self.now);
+        self.steps_this_instant =
+            if now == self.now && next.is_some() { self.steps_this_instant + 1 } else { 0 };
+        ensure!(
+            self.steps_this_instant < STEPS_PER_INSTANT,
+            "the {} keeps asking to be polled at once",
+            if shard.is_some_and(|at| at <= now) { "shard" } else { "operator" }
+        );
+        self.now = now;
+        self.sites.iter_mut().for_each(|site| site.cluster.step(now));
+        self.provider.step(now, &mut self.sites);
+        if let Some(shard) = &mut self.shard {
+            shard.step(now, &mut self.provider);
+            for (at, session, message) in shard.outbox.drain(..) {
+                if let Some(operator) = &mut self.sites[at].operator {
+                    operator.send(now, session, message);
+                }
+            }
+        }
+        for Site { cluster, stored, operator, controller } in &mut self.sites {
+            if let Some(controller) = controller {
+                controller.step(cluster);
+            }
+            if let Some(operator) = operator {
+                operator.step(cluster, stored, self.shard.as_mut());
+            }
+        }
+        self.flush();
+        Ok(next.is_some())
+    }
+
+    /// Sends watch events and moves events into the history.
+    fn flush(&mut self) {
+        let mut events =
+            self.shard.as_mut().map(|shard| std::mem::take(&mut shard.events)).unwrap_or_default();
+        events.append(&mut self.provider.events);
+        for (at, Site { cluster, operator, controller, .. }) in self.sites.iter_mut().enumerate() {
+            for change in std::mem::take(&mut cluster.changes) {
+                operator.iter_mut().for_each(|operator| operator.watch(cluster, &change));
+                controller.iter_mut().for_each(|controller| controller.watch(cluster, &change));
+            }
+            events.extend(cluster.events.drain(..).map(|event| (Some(at), event)));
+        }
+        let at = self.elapsed();
+        events.retain(|(_, event)| self.settings.trace || !matches!(event, Event::Trace(_)));
+        self.history.extend(events.into_iter().map(|(cluster, event)| Entry { at, cluster, event }));
+    }
+
+    fn note(&mut self, cluster: Option<usize>, text: String) {
+        self.history.push(Entry { at: self.elapsed(), cluster, event: Event::User(text) });
+    }
+}

@@ -1,0 +1,84 @@
+//! The case files that also run on a real control plane, with default settings.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use bigfleet_cluster_sim::{Case, mix};
+
+/// Each case is played with this many different sets of delays.
+const SEEDS: u64 = 3;
+
+fn directory() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../e2e/cases")
+}
+
+fn play(text: &str, seeds: u64) -> anyhow::Result<()> {
+    let case = Case::parse(text)?;
+    (0..seeds).try_for_each(|seed| case.play(seed))
+}
+
+macro_rules! cases {
+    ($($name:ident)*) => {
+        const NAMES: &[&str] = &[$(stringify!($name)),*];
+        $(
+            #[test]
+            fn $name() -> anyhow::Result<()> {
+                let file = directory().join(stringify!($name).replace('_', "-") + ".yaml");
+                play(&std::fs::read_to_string(file)?, SEEDS)
+            }
+        )*
+    };
+}
+
+cases! {
+    adoption
+    adoption_with_selector
+    affinity_greater_than
+    affinity_other_app
+    anti_affinity
+    anti_affinity_shrink
+    arch_selector
+    budget_everywhere
+    budget_single_replica
+    busy_not_empty
+    capacity_type
+    consolidation
+    daemonset_overhead
+    dead_kubelet
+    do_not_disrupt
+    dra_claim
+    fragmentation
+    gang_grows
+    gang_mixed
+    gpu_inherited
+    long_grace
+    many_small_profiles
+    or_terms
+    os_selector
+    oversized_pod
+    pinned_pod
+    placeholder_preempted
+    requestless
+    resized_in_place
+    rollout_surge
+    startup_taint
+    tainted_pool
+    unbound_claim
+    zonal_volume
+    zone_spread
+}
+
+#[test]
+fn every_case_file_has_a_test() {
+    let files = std::fs::read_dir(directory()).unwrap().map(|entry| entry.unwrap().file_name());
+    let files: BTreeSet<String> =
+        files.filter_map(|file| Some(file.to_str()?.strip_suffix(".yaml")?.replace('-', "_"))).collect();
+    assert_eq!(files, NAMES.iter().map(|name| (*name).to_owned()).collect());
+}
+
+#[test]
+fn generated_mixes_pass() {
+    for seed in 0..20 {
+        play(&mix::case_file(seed).unwrap(), 1).unwrap_or_else(|error| panic!("{error:#}\nin mix {seed}"));
+    }
+}

@@ -1,0 +1,14 @@
+//! BigFleet in a closed loop with simulated clusters.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking, also in its helper functions")]
+
+mod cases;
+mod fleet;
+mod harness;
+mod health;
+mod kubernetes;
+mod modes;
+mod property;
+mod restarts;
+mod scale_down;
+mod scale_up;

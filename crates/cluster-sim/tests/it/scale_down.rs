@@ -1,0 +1,138 @@
+//! Scale-down releases waste and harms no workload.
+
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Workload};
+
+use crate::harness::Sim;
+
+fn is_eviction(event: &Event) -> bool {
+    matches!(event, Event::Evicted { .. })
+}
+
+#[test]
+fn a_reused_machine_is_schedulable_at_once() {
+    let mut sim = Sim::on(&[MachineClass { count: 1, ..MachineClass::default() }]);
+    sim.run(&Workload::deployment("first", 1, "1"), 1);
+    sim.kubectl("delete deployment first");
+    sim.wait(300);
+    sim.expect("machines==0");
+    // The kubelet finds its old Node, which is still cordoned.
+    sim.apply(&Workload::deployment("second", 1, "1"));
+    sim.wait(25);
+    sim.expect("running==1 cordoned==0 creates==1 joins==2");
+}
+
+#[test]
+fn a_machine_that_is_reused_while_its_old_node_looks_ready_stays() {
+    let mut sim = Sim::on(&[MachineClass { count: 1, ..MachineClass::default() }]);
+    sim.run(&Workload::deployment("first", 1, "1"), 1);
+    sim.kubectl("delete deployment first");
+    sim.next(300, |event| matches!(event, Event::Called { call: Call::Drain, .. }));
+    sim.apply(&Workload::deployment("second", 1, "1"));
+    sim.wait(30);
+    sim.expect("running==1 cordoned==0");
+    sim.wait(900);
+    sim.expect("running==1 joins==2 evictions==0 killed==0");
+}
+
+#[test]
+fn a_reclaim_that_a_new_budget_blocks_is_cancelled_and_uncordons() {
+    let mut sim = Sim::new();
+    sim.leave_two_nodes_underused(|workload| workload);
+    sim.next(300, |event| matches!(event, Event::Instructed { proposal: true, .. }));
+    sim.next(5, |event| matches!(event, Event::Cordoned { .. }));
+    for name in ["first", "second"] {
+        sim.world.apply(0, &Workload::deployment(name, 3, "1").budget(0).manifests()[..1]).unwrap();
+    }
+    sim.wait(200);
+    sim.expect("running==6 machines==2 cordoned==0 killed==0");
+    let cordons = sim.count(|event| matches!(event, Event::Cordoned { .. }));
+    sim.wait(1800);
+    assert_eq!(sim.count(|event| matches!(event, Event::Cordoned { .. })), cordons);
+}
+
+#[test]
+fn a_reclaim_is_refused_when_the_room_is_taken_first() {
+    let mut sim = Sim::new();
+    sim.leave_two_nodes_underused(|workload| workload);
+    sim.next(300, |event| matches!(event, Event::Instructed { proposal: true, .. }));
+    sim.apply(&Workload::deployment("late", 2, "4"));
+    sim.wait(600);
+    sim.expect("running==8 pending==0 machines==2 cordoned==0 killed==0");
+}
+
+#[test]
+fn a_budget_of_one_moves_pods_one_at_a_time() {
+    let mut sim = Sim::new();
+    sim.leave_two_nodes_underused(|workload| workload.budget(1));
+    sim.wait(40);
+    let mut fewest = usize::MAX;
+    sim.until(900, |world| {
+        fewest = fewest.min(world.running(0));
+        world.expect(0, "machines==1").is_ok()
+    });
+    assert_eq!(fewest, 5);
+    sim.expect("running==6 evictions==3 joins==2 grace_cut==0");
+}
+
+#[test]
+fn the_provider_drains_only_after_a_long_grace_period_has_ended() {
+    let mut sim = Sim::new();
+    sim.leave_two_nodes_underused(|workload| workload.spec("terminationGracePeriodSeconds", 1500.into()));
+    sim.next(2000, is_eviction);
+    sim.wait(1490);
+    assert_eq!(sim.count(|event| matches!(event, Event::Called { call: Call::Drain, .. })), 0);
+    sim.wait(120);
+    sim.expect("running==6 machines==1 grace_cut==0 killed==0 joins==2");
+}
+
+#[test]
+fn a_running_job_keeps_its_node_until_it_has_finished() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("web", 1, "7"), 1);
+    sim.run(&Workload::job("batch", 1, "2", 900), 2);
+    sim.run(&Workload::bare_pod("anchor", "7"), 3);
+    sim.kubectl("delete deployment web");
+    sim.wait(700);
+    sim.expect("running==2 machines==2 evictions==0");
+    sim.wait(400);
+    sim.expect("running==1 machines==1 evictions==0 killed==0");
+}
+
+#[test]
+fn a_node_annotation_of_either_autoscaler_keeps_an_empty_node() {
+    for annotation in ["karpenter.sh/do-not-disrupt", "cluster-autoscaler.kubernetes.io/scale-down-disabled"]
+    {
+        let mut sim = Sim::new();
+        sim.run(&Workload::deployment("web", 1, "1"), 1);
+        let node = sim.world.nodes(0).remove(0);
+        sim.kubectl(&format!("annotate node {node} {annotation}=true"));
+        sim.kubectl("delete deployment web");
+        sim.wait(900);
+        sim.expect("machines==1 cordoned==0");
+        sim.kubectl(&format!("annotate node {node} {annotation}-"));
+        sim.wait(120);
+        sim.expect("machines==0");
+    }
+}
+
+#[test]
+fn a_cheaper_replacement_is_ready_before_the_first_eviction() {
+    let mut sim = Sim::on(&[MachineClass::default(), MachineClass::new("small", 4, "2", "8Gi", 0.11)]);
+    sim.run(&Workload::deployment("web", 8, "1"), 8);
+    sim.kubectl("scale deployment web --replicas=1");
+    sim.next(600, is_eviction);
+    assert_eq!(sim.count(|event| matches!(event, Event::Ready { .. })), 2);
+    sim.wait(1800);
+    sim.expect("running==1 machines==1 joins==2 evictions==1");
+    assert!(sim.world.cost(0) < 0.2);
+}
+
+#[test]
+fn daemon_set_pods_keep_no_node() {
+    let mut sim = Sim::new();
+    sim.apply(&Workload::daemon_set("agent", "500m"));
+    sim.run(&Workload::deployment("web", 2, "5"), 2);
+    sim.kubectl("delete deployment web");
+    sim.wait(200);
+    sim.expect("machines==0 evictions==0");
+}

@@ -1,0 +1,203 @@
+//! Machines are bought for whole pods, whatever the provider leaves undeclared.
+
+use std::collections::BTreeMap;
+
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Workload, schedule_workloads};
+use serde_json::json;
+
+use crate::harness::{HOSTNAME, Sim, ZONE};
+
+fn one(key: &str, value: &str) -> BTreeMap<String, String> {
+    BTreeMap::from([(key.to_owned(), value.to_owned())])
+}
+
+fn in_three_zones() -> MachineClass {
+    MachineClass {
+        zones: ["zone-a", "zone-b", "zone-c"].map(String::from).to_vec(),
+        ..MachineClass::default()
+    }
+}
+
+fn large() -> MachineClass {
+    MachineClass::new("large", 4, "16", "64Gi", 0.9)
+}
+
+#[test]
+fn pods_with_one_host_port_get_a_machine_each() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("proxy", 3, "100m").host_port(8080), 3);
+    sim.wait(600);
+    sim.expect("running==3 machines==3 joins==3 evictions==0");
+}
+
+#[test]
+fn two_workloads_with_the_same_host_port_do_not_share_a_machine() {
+    let mut sim = Sim::new();
+    sim.apply(&Workload::deployment("a", 2, "100m").host_port(8080));
+    sim.run(&Workload::deployment("b", 2, "200m").host_port(8080), 4);
+    sim.wait(600);
+    sim.expect("running==4 machines==4 joins==4 evictions==0");
+}
+
+#[test]
+fn an_undeclared_pod_limit_counts_as_110() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("tiny", 120, "10m"), 120);
+    sim.wait(300);
+    sim.expect("machines==2 joins==2 evictions==0");
+}
+
+#[test]
+fn a_lower_pod_limit_is_learned_from_the_first_node() {
+    let mut class = MachineClass::default();
+    class.resources.extend(one("pods", "10"));
+    let mut sim = Sim::on(&[class]);
+    sim.run(&Workload::deployment("tiny", 35, "10m"), 35);
+    sim.wait(300);
+    sim.expect("machines==4 joins==4 evictions==0");
+}
+
+#[test]
+fn a_kubelet_reservation_is_learned_from_the_first_nodes() {
+    let mut sim = Sim::on(&[MachineClass { reserved: one("cpu", "200m"), ..MachineClass::default() }]);
+    sim.run(&Workload::deployment("half", 4, "4"), 4);
+    sim.wait(300);
+    sim.expect("machines==4 joins==4 evictions==0");
+}
+
+#[test]
+fn a_pod_that_the_reservation_excludes_gets_a_larger_type() {
+    let fleet = [MachineClass::default(), large()]
+        .map(|class| MachineClass { reserved: one("cpu", "200m"), ..class });
+    let mut sim = Sim::on(&fleet);
+    sim.run(&Workload::deployment("whole", 1, "8"), 1);
+    sim.wait(900);
+    sim.expect("running==1 machines==1 joins<=2 evictions==0");
+}
+
+#[test]
+fn undeclared_ephemeral_storage_is_learned_from_the_first_node() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("scratch", 4, "100m").request("ephemeral-storage", "40Gi"), 4);
+    sim.wait(300);
+    sim.expect("machines==2 joins==2 evictions==0");
+}
+
+#[test]
+fn a_pod_with_more_ephemeral_storage_than_any_node_keeps_no_machine() {
+    let mut sim = Sim::new();
+    sim.apply(&Workload::deployment("scratch", 1, "100m").request("ephemeral-storage", "4Ti"));
+    sim.wait(3 * 3600);
+    sim.expect("pending==1 untold==0 machines==0 joins<=2");
+}
+
+#[test]
+fn a_resource_that_no_machine_has_buys_nothing_and_is_named() {
+    let mut sim = Sim::new();
+    sim.apply(&Workload::deployment("fpga", 2, "1").request("example.com/fpga", "1"));
+    sim.wait(40);
+    sim.expect("pending==2 untold==0");
+    assert!(sim.warnings("fpga").contains("example.com/fpga"));
+    sim.wait(600);
+    sim.expect("creates==0");
+}
+
+#[test]
+fn default_kubelet_labels_match_machines_that_do_not_declare_them() {
+    let mut sim = Sim::new();
+    let web = Workload::deployment("web", 2, "1").select("kubernetes.io/os", "linux");
+    sim.run(&web.select("kubernetes.io/arch", "amd64"), 2);
+    sim.wait(300);
+    sim.expect("machines==1 joins==1 evictions==0");
+}
+
+#[test]
+fn a_label_that_only_kubelets_set_is_learned_from_a_node() {
+    let mut sim =
+        Sim::on(&[MachineClass { node_labels: one("example.com/disk", "ssd"), ..MachineClass::default() }]);
+    sim.run(&Workload::deployment("first", 1, "7"), 1);
+    sim.run(&Workload::deployment("picky", 2, "4").select("example.com/disk", "ssd"), 3);
+    sim.wait(300);
+    sim.expect("machines==2 joins==2 evictions==0");
+}
+
+#[test]
+fn a_type_whose_kubelet_label_rejects_the_pod_is_not_bought_again() {
+    let mut arm = MachineClass::new("arm", 12, "8", "32Gi", 0.3);
+    arm.node_labels = one("kubernetes.io/arch", "arm64");
+    let mut sim = Sim::on(&[MachineClass::default(), arm]);
+    sim.run(&Workload::deployment("web", 2, "1").select("kubernetes.io/arch", "amd64"), 2);
+    sim.wait(900);
+    sim.expect("running==2 machines==1 joins==2 evictions==0");
+}
+
+#[test]
+fn hostname_spread_runs_although_a_full_node_holds_none_of_the_pods() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("full", 1, "8"), 1);
+    // The full node keeps the minimum at zero, so every replica needs a node of its own.
+    sim.apply(&Workload::deployment("web", 4, "1").spread(HOSTNAME));
+    sim.wait(1800);
+    sim.expect("running==5 machines==5 joins==5 evictions==0");
+}
+
+#[test]
+fn hostname_spread_alone_needs_one_machine() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("web", 4, "1").spread(HOSTNAME), 4);
+    sim.wait(600);
+    sim.expect("machines==1 joins==1");
+}
+
+#[test]
+fn zone_anti_affinity_gets_one_machine_in_each_zone_and_tells_the_rest() {
+    let mut sim = Sim::on(&[in_three_zones()]);
+    sim.apply(&Workload::deployment("quorum", 4, "1").anti_affinity(ZONE, "quorum"));
+    sim.wait(1800);
+    sim.expect("running==3 pending==1 untold==0 machines==3 joins==3");
+}
+
+#[test]
+fn a_stateful_set_returns_to_the_zones_of_its_volumes() {
+    let mut sim = Sim::on(&[in_three_zones()]);
+    sim.run(&Workload::stateful_set("db", 3, "1").zonal_volumes().anti_affinity(ZONE, "db"), 3);
+    sim.kubectl("scale statefulset db --replicas=0");
+    sim.wait(1200);
+    sim.expect("machines==0");
+    sim.kubectl("scale statefulset db --replicas=3");
+    sim.wait(60);
+    sim.expect("running==3 machines==3 joins==6");
+}
+
+#[test]
+fn a_gated_pod_buys_nothing() {
+    let mut sim = Sim::new();
+    sim.apply(
+        &Workload::deployment("queued", 2, "1")
+            .spec("schedulingGates", json!([{"name": "example.com/queue"}])),
+    );
+    sim.wait(300);
+    sim.expect("pending==2 creates==0");
+}
+
+#[test]
+fn a_pending_pod_is_told_which_machine_is_coming() {
+    let mut sim = Sim::new();
+    sim.apply(&Workload::deployment("web", 1, "1"));
+    let bought = sim.next(30, |event| matches!(event, Event::Called { call: Call::Create, .. }));
+    let Event::Called { machine, .. } = bought else { unreachable!() };
+    sim.until(60, |world| world.running(0) == 1);
+    let names_it = |event: &Event| {
+        matches!(event, Event::Told { object, warning: false, message, .. }
+            if object.starts_with("web") && message.contains(&machine))
+    };
+    assert!(sim.count(names_it) > 0);
+}
+
+#[test]
+fn one_deployment_fits_after_one_round_on_the_cheapest_type() {
+    let fleet = [MachineClass::default(), large()];
+    let scheduled = schedule_workloads(&fleet, &[Workload::deployment("big", 6, "5")], 0).unwrap();
+    assert_eq!((scheduled.running, scheduled.pending, scheduled.rounds, scheduled.machines), (6, 0, 1, 2));
+    assert!((scheduled.cost_per_hour - 1.8).abs() < 1e-9, "{scheduled:?}");
+}
