@@ -9,6 +9,7 @@ mod bin;
 mod cost;
 mod gang;
 mod job;
+mod market;
 mod offer;
 mod plan;
 mod result;
@@ -18,6 +19,7 @@ mod tiers;
 use self::attempt::Attempt;
 use self::bin::Bin;
 use self::job::Job;
+use self::market::Market;
 use self::offer::Offers;
 pub(crate) use self::result::{Footprint, Machines, Packed};
 use self::source::{Gone, Source};
@@ -36,6 +38,7 @@ use crate::turn::{Round, Seat, Turn};
 #[derive(Default)]
 pub(crate) struct Packer<'a> {
     clusters: Map<ClusterIx, Cluster<'a>>,
+    market: Market,
 }
 
 /// The packing of one cluster.
@@ -80,8 +83,10 @@ impl<'a> Packer<'a> {
         seat: Seat,
         outcome: usize,
     ) -> Vec<&'a Member> {
-        let cluster =
-            self.clusters.entry(seat.cluster).or_insert_with(|| Cluster::new(pass, book, seat.cluster));
+        let cluster = self
+            .clusters
+            .entry(seat.cluster)
+            .or_insert_with(|| Cluster::new(pass, &mut self.market, book, seat.cluster));
         let number = cluster.numbers[&seat.at];
         cluster.jobs[number].outcome = outcome;
         let (jobs, before) = (cluster.members[number].clone(), cluster.bins.len());
@@ -89,7 +94,8 @@ impl<'a> Packer<'a> {
             return Vec::new();
         }
         let gone = Gone { pass, taken: &Taken::default() };
-        let sources = cluster.sources(gone, &jobs, book.open_to(Turn::of(seat.at, Round::Second)));
+        let (mut sources, is_open) = (Vec::new(), book.open_to(Turn::of(seat.at, Round::Second)));
+        cluster.add_sources(gone, &mut self.market, &jobs, is_open, &mut sources);
         if cluster.jobs[number].is_gang() {
             cluster.pack_gang(gone, &jobs, sources, false);
         } else {
@@ -137,6 +143,7 @@ impl<'a> Packer<'a> {
         pass: &mut Pass<'a>,
         mut ended: impl FnMut(&mut Pass<'a>, usize, Machines, Vec<&'a Member>),
     ) {
+        self.market.rewind();
         for cluster in self.clusters.values_mut() {
             cluster.absorb(pass);
             for (job, machines) in cluster.jobs.iter().zip(cluster.machines()) {
@@ -148,11 +155,11 @@ impl<'a> Packer<'a> {
         }
     }
 
-    /// Whether the row of a seat has unserved pods and may preempt for them.
+    /// Whether the row of a seat has unserved pods that a victim could hold, and may preempt for them.
     pub(crate) fn is_unmet(&self, seat: Seat) -> bool {
         let cluster = &self.clusters[&seat.cluster];
         let job = &cluster.jobs[cluster.numbers[&seat.at]];
-        !job.is_served() && !job.is_replacement()
+        !job.is_replacement() && (0..job.catalog.kinds.len()).any(|kind| job.is_helped_by(kind))
     }
 
     /// The lowest priority in the gang that the row of a seat leads, or its own; `None` if an earlier row preempts for it.
@@ -162,13 +169,11 @@ impl<'a> Packer<'a> {
         jobs.map(|job| job.row.need.profile.priority()).min()
     }
 
-    /// The classes that hold an unserved pod of the row of a seat, or of its gang.
-    pub(crate) fn wanted(&self, seat: Seat) -> Set<ClassIx> {
+    /// Tells whether a class holds an unserved pod of the row of a seat, or of its gang.
+    pub(crate) fn wants(&self, seat: Seat) -> impl Fn(ClassIx) -> bool {
         let cluster = &self.clusters[&seat.cluster];
         let jobs = cluster.members[cluster.numbers[&seat.at]].iter().map(|job| &cluster.jobs[*job]);
-        let helpful = jobs
-            .flat_map(|job| job.kinds.iter().filter(|(_, kind)| job.catalog.holds_any(**kind, &job.left)));
-        helpful.map(|(class, _)| *class).collect()
+        move |class| jobs.clone().any(|job| job.kind(class).is_some_and(|kind| job.is_helped_by(kind)))
     }
 
     /// Packs what the row of a seat has left into victims; a gang whole or not at all. Claims nothing.
@@ -187,7 +192,8 @@ impl<'a> Packer<'a> {
             .collect();
         if cluster.jobs[number].is_gang() {
             let jobs = cluster.members[number].clone();
-            sources.extend(cluster.sources(gone, &jobs, |member| !pass.is_claimed(member.slot)));
+            let is_open = |member: &Member| !pass.is_claimed(member.slot);
+            cluster.add_sources(gone, &mut self.market, &jobs, is_open, &mut sources);
             cluster.pack_gang(gone, &jobs, sources, true);
         } else {
             let mut attempt = Attempt { sources, inherited: before, may_wait: true, ..Attempt::default() };
@@ -207,7 +213,7 @@ impl<'a> Packer<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    fn new(pass: &mut Pass<'a>, book: &Book, cluster: ClusterIx) -> Self {
+    fn new(pass: &mut Pass<'a>, market: &mut Market, book: &Book, cluster: ClusterIx) -> Self {
         let (fleet, demand) = (pass.fleet, pass.demand);
         let seats =
             book.turns.iter().filter(|turn| turn.round() == Round::Second).filter_map(|turn| turn.seat());
@@ -218,7 +224,9 @@ impl<'a> Cluster<'a> {
 
         let (mut jobs, mut members, mut leaders) = (Vec::new(), Vec::<Vec<usize>>::new(), Map::default());
         for (seat, brief) in packed {
-            let Some(mut job) = Job::new(pass, &mut offers, seat, brief.ix, jobs.len()) else { continue };
+            let Some(mut job) = Job::new(pass, (market, &mut offers), seat, brief.ix, jobs.len()) else {
+                continue;
+            };
             let group = &job.row.need.group;
             if let Some(key) = pass.matching.same(brief.profile).filter(|_| !group.as_str().is_empty()) {
                 job.leader =

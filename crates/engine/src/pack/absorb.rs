@@ -66,7 +66,7 @@ impl Cluster<'_> {
             let job = &self.jobs[number];
             for at in targets {
                 let bin = &mut self.bins[*at];
-                if pods > 0 && bin.owner > number && job.kinds.contains_key(&bin.class) {
+                if pods > 0 && bin.owner > number && job.kind(bin.class).is_some() {
                     let before = bin.clone();
                     let moved = bin.take(number, job, unit, pods);
                     pods -= moved;

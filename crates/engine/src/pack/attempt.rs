@@ -54,7 +54,7 @@ impl Attempt<'_> {
                 return;
             }
             let is_usable = !bin.is_preempted() || self.may_wait || at >= self.inherited;
-            if is_usable && job.kinds.contains_key(&bin.class) {
+            if is_usable && job.kind(bin.class).is_some() {
                 job.catalog
                     .order
                     .iter()
@@ -77,7 +77,7 @@ impl Attempt<'_> {
         let kinds = job.catalog.kinds.len();
         let (mut stock, mut usable) = (Stock::default(), Vec::new());
         for (at, source) in self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)) {
-            let Some(kind) = job.kinds.get(&source.class).copied() else { continue };
+            let Some(kind) = job.kind(source.class) else { continue };
             let limit = job
                 .demand
                 .max_effective_cost
@@ -111,9 +111,7 @@ impl Attempt<'_> {
         pods: &Pods,
     ) -> Pods {
         let catalog = &job.catalog;
-        let kind_of = |source: &Source<'_>| {
-            job.kinds.get(&source.class).copied().filter(|_| source.tier == Tier::Victim)
-        };
+        let kind_of = |source: &Source<'_>| job.kind(source.class).filter(|_| source.tier == Tier::Victim);
         let (mut plan, mut stock, mut picked) = (Plan::none(pods), vec![0; catalog.kinds.len()], Vec::new());
         // The next pass plans over these machines as a set, so victims are added until such a plan holds the pods.
         loop {
@@ -188,7 +186,8 @@ impl Attempt<'_> {
         let loads = batches.flat_map(|batch| (0..batch.machines).map(|_| &batch.pods));
         for ((slot, at), pods) in picks.into_iter().zip(loads) {
             let Source { class, tier, rank, .. } = self.sources[at];
-            let mut bin = Bin::new(slot, class, tier, number, offers.of(pass, class).clone());
+            let mut bin =
+                Bin::new(slot, pass.fleet.class(slot), tier, number, offers.of(pass, class).clone());
             for unit in &job.catalog.order {
                 let taken = bin.take(number, job, *unit, pods[*unit]);
                 debug_assert_eq!(taken, pods[*unit], "a machine holds what was planned for its kind");

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::keys;
-
 use super::Cluster;
 use super::attempt::Attempt;
 use super::cost::Cost;
@@ -79,8 +77,8 @@ impl Cluster<'_> {
         leader: usize,
         sources: Vec<Source<'s>>,
     ) -> Vec<Candidate<'s>> {
-        let (pass, row) = (gone.pass, self.jobs[leader].row);
-        if row.need.profile.same().is_some_and(|same| &*same.key == keys::HOSTNAME) {
+        let pass = gone.pass;
+        let Some(key) = self.jobs[leader].domain_key(pass) else {
             // The machines of a source are alike, so its first one stands for all.
             let host = |slot| Candidate {
                 host: pass.fleet.rank(slot),
@@ -96,8 +94,7 @@ impl Cluster<'_> {
                 Candidate { attempt: Attempt { sources: vec![source], ..Attempt::default() }, ..host(slot) }
             });
             return taken.chain(new).collect();
-        }
-        let Some(key) = pass.matching.same(row.profile) else { return Vec::new() };
+        };
         let mut domains: Map<ValueIx, Candidate<'s>> = Map::default();
         for source in sources {
             if let Some(value) = pass.fleet.classes.domain(source.class, key) {
@@ -124,7 +121,8 @@ impl Cluster<'_> {
                 Tier::Joining => foreign += rank,
                 tier => {
                     let cost = &mut costs[TIERS - 1 - tier as usize];
-                    *cost = *cost + job.catalog.kinds[job.kinds[&bin.class]].cost;
+                    *cost = *cost
+                        + job.kind(bin.class).map(|kind| job.catalog.kinds[kind].cost).unwrap_or_default();
                 }
             }
         }

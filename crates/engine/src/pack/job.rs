@@ -1,17 +1,19 @@
 //! One row with units during a pass.
 
+use std::rc::Rc;
 use std::sync::Arc;
 
-use bigfleet_types::is_extended;
 use bigfleet_types::placement::{Unit, UnitDemand};
+use bigfleet_types::{is_extended, keys};
 
 use super::cost::Cost;
+use super::market::{Groups, Market};
 use super::offer::Offers;
 use super::plan::{Catalog, Kind, Pods, Shape};
 use crate::class::ClassIx;
 use crate::cost::acquire_key;
 use crate::demand::{Row, RowIx};
-use crate::intern::Map;
+use crate::intern::KeyIx;
 use crate::lanes::Lanes;
 use crate::pass::Pass;
 use crate::turn::Seat;
@@ -23,8 +25,9 @@ pub(super) struct Job<'a> {
     pub(super) row: &'a Row,
     pub(super) demand: &'a UnitDemand,
     pub(super) catalog: Catalog,
-    /// For every class that matches and has a machine.
-    pub(super) kinds: Map<ClassIx, usize>,
+    groups: Rc<Groups>,
+    /// By group.
+    kinds: Vec<usize>,
     pub(super) overhead: Lanes,
     /// The pods without a machine so far.
     pub(super) left: Pods,
@@ -40,7 +43,7 @@ impl<'a> Job<'a> {
     /// The job of a row that has units, as the leader of a gang of its own.
     pub(super) fn new(
         pass: &mut Pass<'a>,
-        offers: &mut Offers<'_>,
+        (market, offers): (&mut Market, &mut Offers<'_>),
         seat: Seat,
         ix: RowIx,
         number: usize,
@@ -51,27 +54,18 @@ impl<'a> Job<'a> {
         let (overhead, dimensions) = (offers.lanes(&demand.overhead), &pass.symbols.dimensions);
         let requested = row.requested(dimensions);
 
-        // Thousands of classes may differ only in labels, and those make no difference here.
-        let (mut found, mut numbers, mut kinds) = (Vec::new(), Map::default(), Map::default());
-        for ix in pass.matching.classes(row.profile).iter().filter(|ix| classes.get(**ix).is_populated()) {
-            let class = classes.get(*ix);
-            let key = (class.traits.instance_type, class.capacity, class.price, class.traits.probability);
-            let number = *numbers.entry(key).or_insert_with(|| {
-                let cost =
-                    Cost::of(acquire_key(class, row.need.profile.interruption(), &requested, dimensions));
-                let mut offer = offers.of(pass, *ix).clone();
-                offer.subtract(&overhead);
-                found.push(Kind { cost, offer });
-                found.len() - 1
-            });
-            kinds.insert(*ix, number);
-        }
+        let groups = market.groups(pass, row.profile);
+        let kind = |ix: &ClassIx| {
+            let key = acquire_key(classes.get(*ix), row.need.profile.interruption(), &requested, dimensions);
+            let mut offer = offers.of(pass, *ix).clone();
+            offer.subtract(&overhead);
+            Kind { cost: Cost::of(key), offer }
+        };
+        let found: Vec<Kind> = groups.classes.iter().map(kind).collect();
         let mut sorted = found.clone();
         sorted.sort_unstable();
         sorted.dedup();
-        let places: Vec<usize> =
-            found.iter().map(|kind| sorted.partition_point(|other| other < kind)).collect();
-        kinds.values_mut().for_each(|number| *number = places[*number]);
+        let kinds = found.iter().map(|kind| sorted.partition_point(|other| other < kind)).collect();
 
         let shape = |unit: &Unit| Shape {
             request: offers.request(&unit.resources),
@@ -83,6 +77,7 @@ impl<'a> Job<'a> {
             row,
             demand,
             catalog: Catalog::new(demand.units.iter().map(shape).collect(), sorted),
+            groups,
             kinds,
             overhead,
             left: demand.units.iter().map(|unit| unit.count).collect(),
@@ -90,6 +85,21 @@ impl<'a> Job<'a> {
             domain: None,
             outcome: 0,
         })
+    }
+
+    /// `None`: the class does not match.
+    pub(super) fn kind(&self, class: ClassIx) -> Option<usize> {
+        self.groups.of_class.get(&class).map(|group| self.kinds[*group])
+    }
+
+    /// Every class that matches and has a machine, with its kind, in no particular order.
+    pub(super) fn classes(&self) -> impl Iterator<Item = (ClassIx, usize)> {
+        self.groups.of_class.iter().map(|(class, group)| (*class, self.kinds[*group]))
+    }
+
+    /// Whether a machine of a kind holds a pod that has no machine yet.
+    pub(super) fn is_helped_by(&self, kind: usize) -> bool {
+        self.catalog.holds_any(kind, &self.left)
     }
 
     pub(super) fn is_served(&self) -> bool {
@@ -102,6 +112,12 @@ impl<'a> Job<'a> {
 
     pub(super) fn is_gang(&self) -> bool {
         self.row.need.profile.same().is_some()
+    }
+
+    /// The key of a gang's domain; `None` if that is a single host, or for a row that is no gang.
+    pub(super) fn domain_key(&self, pass: &Pass<'_>) -> Option<KeyIx> {
+        let is_by_host = self.row.need.profile.same().is_some_and(|same| &*same.key == keys::HOSTNAME);
+        pass.matching.same(self.row.profile).filter(|_| !is_by_host)
     }
 
     /// Whether the pods of a unit request an extended resource.

@@ -86,14 +86,14 @@ impl Cluster<'_> {
         self.jobs.iter().zip(placed).map(move |(job, placed)| {
             let units: Vec<_> =
                 placed.into_iter().enumerate().map(|(at, placed)| self.unit(job, at, placed)).collect();
-            let suitable = job.kinds.iter().filter(|(_, kind)| job.catalog.holds_any(**kind, &job.left));
+            let suitable = job.classes().filter(|(_, kind)| job.is_helped_by(*kind));
             Packed {
                 outcome: job.outcome,
                 unserved: units.iter().fold(Resources::EMPTY, add_unserved),
                 suitable: if job.is_served() {
                     Vec::new()
                 } else {
-                    suitable.map(|(class, _)| *class).collect()
+                    suitable.map(|(class, _)| class).collect()
                 },
                 packing: Packing { key: job.row.key(pass.symbols), units },
                 domain: job.domain.clone(),
@@ -143,16 +143,14 @@ impl Packer<'_> {
         let cluster = self.clusters.get(&seat.cluster)?;
         let number = *cluster.numbers.get(&seat.at)?;
         let (job, bins) = (&cluster.jobs[number], cluster.bins.iter());
-        let holders = job
-            .kinds
-            .iter()
-            .filter(|(_, kind)| (0..job.left.len()).any(|unit| job.catalog.holds(**kind, unit)));
+        let holders =
+            job.classes().filter(|(_, kind)| (0..job.left.len()).any(|unit| job.catalog.holds(*kind, unit)));
         Some(Footprint {
             machines: bins
                 .filter(|bin| bin.loads.iter().any(|load| load.job == number))
                 .map(|bin| bin.slot)
                 .collect(),
-            classes: holders.map(|(class, kind)| (*class, job.catalog.holds_any(*kind, &job.left))).collect(),
+            classes: holders.map(|(class, kind)| (class, job.is_helped_by(kind))).collect(),
         })
     }
 

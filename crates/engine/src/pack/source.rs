@@ -3,16 +3,18 @@
 use std::borrow::Cow;
 
 use super::Cluster;
+use super::job::Job;
+use super::market::{Market, Profiles};
 use super::tiers::Tier;
 use crate::class::ClassIx;
 use crate::intern::{Map, Set, StampIx};
 use crate::pass::Pass;
 use crate::phase2::Taken;
-use crate::place::{Drain, Place, PlaceIx};
+use crate::place::{Drain, Place};
 use crate::pools::{PoolIx, Slot};
 use crate::roster::Member;
 
-/// Available machines of one class and tier.
+/// Available machines of one tier, and of one class or of classes that are alike for the jobs at hand.
 #[derive(Debug, Clone)]
 pub(super) struct Source<'s> {
     pub(super) class: ClassIx,
@@ -63,67 +65,91 @@ impl<'s> Source<'s> {
 }
 
 impl<'a> Cluster<'a> {
-    /// All that some jobs may take without preempting. `is_open`: whether no earlier turn claims a joining machine.
-    pub(super) fn sources(
+    /// Adds to `sources` all that some jobs may take without preempting. `sources` are the victims in Phase 2, and empty
+    /// before. `is_open`: whether no earlier turn claims a joining machine.
+    pub(super) fn add_sources<'s>(
         &self,
-        Gone { pass, taken }: Gone<'_, 'a>,
+        gone: Gone<'_, 'a>,
+        market: &mut Market,
         jobs: &[usize],
         is_open: impl Fn(&Member) -> bool,
-    ) -> Vec<Source<'a>> {
-        let (fleet, first) = (pass.fleet, &self.jobs[jobs[0]]);
-        let matches = |class: ClassIx| jobs.iter().any(|job| self.jobs[*job].kinds.contains_key(&class));
-        let is_own = |stamp: StampIx| jobs.iter().any(|job| self.jobs[*job].row.stamp == stamp);
-        let is_spare = |stamp: StampIx| self.released.contains(&stamp) || !self.named.contains(&stamp);
-
-        let mut joining: Map<(ClassIx, Tier, usize), Vec<Slot>> = Map::default();
-        for member in self.joining.iter().filter(|member| is_open(member) && matches(member.class)) {
-            let (tier, rank) = match member.stamp {
-                _ if taken.has(member.slot) => continue,
-                stamp if is_own(stamp) => (Tier::Joining, 0),
-                stamp if self.replacements.contains(&stamp) => continue,
-                stamp if is_spare(stamp) => (Tier::Joining, 1),
-                _ => (Tier::Borrowed, 1),
-            };
-            joining.entry((member.class, tier, rank)).or_default().push(member.slot);
-        }
-        let listed =
-            |((class, tier, rank), slots): (_, Vec<Slot>)| Source::new(class, tier, rank, slots.into());
-        let mut sources: Vec<Source<'a>> = joining.into_iter().map(listed).collect();
+        sources: &mut Vec<Source<'s>>,
+    ) where
+        'a: 's,
+    {
+        let (pass, jobs) = (gone.pass, Vec::from_iter(jobs.iter().map(|job| &self.jobs[*job])));
+        let has_victims = !sources.is_empty();
+        sources.extend(self.joining_sources(gone, &jobs, is_open));
 
         let mut reserved: Map<PoolIx, u64> = Map::default();
-        for slot in taken.reserved.iter().filter(|slot| !pass.is_claimed(**slot)) {
-            *reserved.entry(fleet.pool(*slot)).or_default() += 1;
+        for slot in gone.taken.reserved.iter().filter(|slot| !pass.is_claimed(**slot)) {
+            *reserved.entry(pass.fleet.pool(*slot)).or_default() += 1;
         }
-        let mut add = |pool: PoolIx, tier: Tier, rank: usize| {
+        let of_pool = |pool: PoolIx, tier: Tier, rank: usize| {
             let free = u64::from(pass.free(pool)) - reserved.get(&pool).copied().unwrap_or(0);
-            if free > 0 {
-                let slots = &fleet.pools.get(pool).members()[pass.claims.cursor(pool)..];
-                sources.push(Source { free, ..Source::new(fleet.class_of(pool), tier, rank, slots.into()) });
-            }
+            let slots = &pass.fleet.pools.get(pool).members()[pass.claims.cursor(pool)..];
+            (free > 0)
+                .then(|| Source { free, ..Source::new(pass.fleet.class_of(pool), tier, rank, slots.into()) })
         };
-        let places = [
-            (PlaceIx::UNOWNED, Tier::Unowned),
-            (PlaceIx::IDLE, Tier::Idle),
-            (PlaceIx::SPECULATIVE, Tier::Speculative),
-        ];
-        for class in jobs.iter().flat_map(|job| self.jobs[*job].kinds.keys()).collect::<Set<_>>() {
-            for (place, tier) in places {
-                fleet.pools.find(*class, place).into_iter().for_each(|pool| add(pool, tier, 1));
-            }
-        }
-        for pool in fleet.pools.draining().copied().filter(|_| !first.is_replacement()) {
-            let owner = fleet.pools.get(pool).owner;
-            let rank = match fleet.place_of(pool) {
-                Place::Draining(Drain::Unknown) => 2,
-                _ if owner.cluster != first.row.cluster => continue,
-                _ if is_own(owner.stamp) => 0,
-                _ if is_spare(owner.stamp) => 1,
-                _ => continue,
-            };
-            if matches(fleet.class_of(pool)) {
-                add(pool, Tier::Draining, rank);
-            }
-        }
         sources
+            .extend(self.drains(pass, &jobs).filter_map(|(pool, rank)| of_pool(pool, Tier::Draining, rank)));
+
+        let mut profiles: Profiles = jobs.iter().map(|job| job.row.profile).collect();
+        profiles.sort_unstable();
+        profiles.dedup();
+        let pods = jobs.iter().flat_map(|job| &job.left).fold(0u64, |sum, pods| sum.saturating_add(*pods));
+        let Some(key) = jobs[0].domain_key(pass) else {
+            return sources.extend(market.first(gone, &profiles, if jobs[0].is_gang() { 1 } else { pods }));
+        };
+        // Domains where the cluster has something are all unlike. Of the others, none can do in Phase 2 what it could not before.
+        let classes = sources.iter().map(|source| source.class).chain(self.bins.iter().map(|bin| bin.class));
+        let wanted: Set<_> = classes.filter_map(|class| pass.fleet.classes.domain(class, key)).collect();
+        let lots = market.by_domain(pass, (&profiles, key), &wanted, (!has_victims).then_some(pods));
+        sources.extend(lots.into_iter().filter_map(|(_, tier, pool)| of_pool(pool, tier, 1)));
+    }
+
+    /// How a machine that is there for a stamp ranks for some jobs; `None`: another row may still need it.
+    fn rank_of(&self, jobs: &[&Job<'_>], stamp: StampIx) -> Option<usize> {
+        if jobs.iter().any(|job| job.row.stamp == stamp) {
+            return Some(0);
+        }
+        (self.released.contains(&stamp) || !self.named.contains(&stamp)).then_some(1)
+    }
+
+    fn joining_sources(
+        &self,
+        gone: Gone<'_, '_>,
+        jobs: &[&Job<'_>],
+        is_open: impl Fn(&Member) -> bool,
+    ) -> Vec<Source<'static>> {
+        let mut found: Map<(ClassIx, Tier, usize), Vec<Slot>> = Map::default();
+        for member in self.joining.iter().filter(|member| is_open(member) && !gone.taken.has(member.slot)) {
+            let (tier, rank) = match self.rank_of(jobs, member.stamp) {
+                _ if jobs.iter().all(|job| job.kind(member.class).is_none()) => continue,
+                Some(0) => (Tier::Joining, 0),
+                _ if self.replacements.contains(&member.stamp) => continue,
+                Some(rank) => (Tier::Joining, rank),
+                None => (Tier::Borrowed, 1),
+            };
+            found.entry((member.class, tier, rank)).or_default().push(member.slot);
+        }
+        found
+            .into_iter()
+            .map(|((class, tier, rank), slots)| Source::new(class, tier, rank, slots.into()))
+            .collect()
+    }
+
+    /// The draining pools that some jobs may count on, with their ranks.
+    fn drains(&self, pass: &Pass<'_>, jobs: &[&Job<'_>]) -> impl Iterator<Item = (PoolIx, usize)> {
+        let fleet = pass.fleet;
+        fleet.pools.draining().filter(|_| !jobs[0].is_replacement()).filter_map(move |ix| {
+            let pool = fleet.pools.get(*ix);
+            let rank = match fleet.place_of(*ix) {
+                Place::Draining(Drain::Unknown) => 2,
+                _ if pool.owner.cluster == jobs[0].row.cluster => self.rank_of(jobs, pool.owner.stamp)?,
+                _ => return None,
+            };
+            jobs.iter().any(|job| job.kind(pool.class).is_some()).then_some((*ix, rank))
+        })
     }
 }

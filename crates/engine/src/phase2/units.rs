@@ -18,7 +18,7 @@ pub(super) fn preempt<'a>(
 ) {
     let seat = outcomes[at].seat;
     let Some(priority) = packer.preemptor(seat) else { return };
-    let groups = victims.by_harm(&packer.wanted(seat), seat.cluster, priority, taken, policy);
+    let groups = victims.by_harm(packer.wants(seat), seat.cluster, priority, taken, policy);
     for Preempted { outcome, slot, is_victim } in packer.preempt(pass, taken, seat, &groups) {
         let relief = outcomes[outcome].relief_mut();
         if is_victim {

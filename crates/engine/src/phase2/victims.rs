@@ -11,7 +11,7 @@ use super::stake::{effective_stake, has_pods, occupancy, raised};
 use super::{Pick, Taken, score, suits};
 use crate::class::ClassIx;
 use crate::demand::Row;
-use crate::intern::{ClusterIx, Map, Set, ValueIx};
+use crate::intern::{ClusterIx, Map, ValueIx};
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::ProfileIx;
 use crate::pack::VictimGroup;
@@ -243,18 +243,17 @@ impl Victims {
     /// The victims of some classes for a preemptor of a cluster, the least harmful first.
     pub(super) fn by_harm(
         &mut self,
-        classes: &Set<ClassIx>,
+        is_wanted: impl Fn(ClassIx) -> bool,
         cluster: ClusterIx,
         priority: i32,
         taken: &Taken,
         policy: &Policy,
     ) -> Vec<VictimGroup<'_>> {
         let mut found: Vec<(Order, usize)> = Vec::new();
-        for at in classes.iter().filter_map(|class| self.of_class.get(class)).flatten() {
-            let Heap { kind, slots, next } = &mut self.heaps[*at];
-            if kind.priority < priority && kind.cluster != cluster {
+        for (at, Heap { kind, slots, next }) in self.heaps.iter_mut().enumerate() {
+            if kind.priority < priority && kind.cluster != cluster && is_wanted(kind.class) {
                 *next += slots[*next..].iter().take_while(|slot| taken.has(**slot)).count();
-                found.extend((*next < slots.len()).then(|| (kind.order(priority, policy), *at)));
+                found.extend((*next < slots.len()).then(|| (kind.order(priority, policy), at)));
             }
         }
         self.looked += found.len();
