@@ -51,8 +51,6 @@ impl Control {
         let Some(record) = self.fleet.get(id) else { return };
         let (machine, state) = (record.machine.clone(), record.state());
         let audience = record.audience().cloned();
-        self.track_placement(id, before.as_ref().map(|told| &*told.machine), Some(&machine));
-        let Some(record) = self.fleet.get(id) else { return };
         let waits_for_its_cluster = state == MachineState::Idle;
         let moved = before.as_ref().is_none_or(|told| told.machine.state != state);
         if moved && state.is_transitional() {
@@ -64,15 +62,14 @@ impl Control {
         {
             self.timers.set(since.after(hold), Timer::Wake);
         }
+        let instructed =
+            record.flight.as_deref().is_some_and(|flight| matches!(flight.stage, Stage::Instructed { .. }));
+        self.track_placement(id, before.as_ref().map(|told| &*told.machine), Some(&machine));
         if let Some(cluster) = &audience
             && !waits_for_its_cluster
         {
             // After an instruction this state means that the drain is off, and nothing else may say so.
-            let instructed = record
-                .flight
-                .as_deref()
-                .is_some_and(|flight| matches!(flight.stage, Stage::Instructed { .. }))
-                || self.proposals.is_open(cluster, id);
+            let instructed = instructed || self.proposals.is_open(cluster, id);
             let news = before.as_ref().is_none_or(|told| {
                 let differs = !instructed && looks_different(&told.machine, &machine);
                 told.audience != audience || moved || differs

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use bigfleet_decide::{Input, Report};
+use bigfleet_decide::{Input, Placement, Report, State};
 use bigfleet_engine::{Decisions, Mark};
 use bigfleet_types::MachineId;
 
@@ -40,10 +40,10 @@ pub(super) fn keep(audit: &DecisionAudit, full: &Full, data_dir: &Path) -> Resul
     }
     fs::create_dir_all(&partial).map_err(at(&partial))?;
 
-    let input = input(audit);
+    let content = State::new(input(audit), Placement::of(&audit.content));
     let path = partial.join("state.json");
     let mut state = BufWriter::new(File::create(&path).map_err(at(&path))?);
-    let beside = input.write(&mut state).map_err(at(&path))?;
+    let beside = content.write(&mut state).map_err(at(&path))?;
     state.flush().map_err(at(&path))?;
     let write = |name: &str, text: serde_json::Result<String>| {
         let path = partial.join(name);
@@ -51,8 +51,8 @@ pub(super) fn keep(audit: &DecisionAudit, full: &Full, data_dir: &Path) -> Resul
     };
     write("beside.json", beside.to_json())?;
     let live = audit.content.marked(&audit.marks);
-    write("live.json", report(&input, &audit.answer.decisions, &live))?;
-    write("full.json", report(&input, &full.decisions, &full.marks))?;
+    write("live.json", report(&content.input, &audit.answer.decisions, &live))?;
+    write("full.json", report(&content.input, &full.decisions, &full.marks))?;
 
     // Times have as many digits for the next two centuries: names sort by age.
     let kept = folder.join(format!("{}-cycle-{}", audit.now.0, audit.cycle));

@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::{Engine, Event, Facts, Policy};
+use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_shard::control::Config;
 use bigfleet_shard::io::{Input, Output};
 use bigfleet_types::{ClusterId, Machine, MachineState, UnixNanos};
 
 use crate::core_model::{Model, gpu, need};
+use crate::core_reporter::{Reporter, listed, machine, node, world};
 use crate::core_world::{World, config};
 
 fn idle(machines: usize) -> Model {
@@ -114,4 +116,26 @@ fn one_audit_at_a_time() {
     }
     assert!(world.core.cycle() > 3);
     assert_eq!(asked, 1);
+}
+
+#[test]
+fn the_kept_state_has_units_and_node_reports() {
+    let machines = [node("busy", "a"), machine("i0", MachineState::Idle), machine("i1", MachineState::Idle)];
+    let mut world = world(Config { dry_run: true, ..config() }, machines);
+    let mut a = Reporter::connect(&mut world, "a");
+    a.rollup.needs = vec![listed(0, &[(2, 5)])];
+    a.report(&mut world, &[("busy", Use::Busy)]);
+    world.core.poll(world.now.after(Duration::from_secs(10)));
+    let audit = world.core.drain_outputs().find_map(|output| match output {
+        Output::AuditDecision(audit) => Some(audit),
+        _ => None,
+    });
+    let mut audit = audit.unwrap();
+    audit.answer = Arc::default();
+    let dir = tempfile::tempdir().unwrap();
+    let kept = audit.check_and_keep(dir.path()).unwrap().kept.unwrap().unwrap();
+    let state = bigfleet_decide::State::read(&std::fs::read(kept.join("state.json")).unwrap()).unwrap();
+    let (_, packings) = state.decide();
+    let machines = packings[0].units[0].machines.iter().map(|placed| placed.machine.as_str());
+    assert_eq!(Vec::from_iter(machines), ["i0", "i1"]);
 }
