@@ -5,10 +5,15 @@
 //! they make, so that nothing of a fleet of millions lives outside the engine. Each checks what it made against the
 //! numbers that it must have; a wrong generator fails instead of flattering.
 
+pub mod baseline;
 pub mod catalogue;
 pub mod compare;
+pub mod extensions;
+pub mod figures;
 pub mod instructions;
 pub mod measure;
+pub mod operator;
+pub mod packing;
 pub mod page;
 pub mod provider;
 pub mod realistic;
@@ -20,6 +25,7 @@ pub mod timing;
 pub mod workload;
 
 mod aggregated;
+mod cpu;
 mod factory;
 mod published;
 

@@ -8,11 +8,14 @@ use std::process::{Command, ExitCode, Stdio};
 use anyhow::{Context, Result, bail};
 use clap::{Parser, Subcommand};
 
+use bigfleet_bench::figures::Figures;
 use bigfleet_bench::measure::Effortful;
 use bigfleet_bench::page::rewritten;
 use bigfleet_bench::provider::{self, Setting, Size};
 use bigfleet_bench::results::Results;
-use bigfleet_bench::{CHURN, LARGEST, Measured, instructions, measured, timing, usual};
+use bigfleet_bench::{
+    CHURN, LARGEST, Measured, baseline, instructions, measured, operator, packing, timing, usual,
+};
 
 /// Measures BigFleet.
 #[derive(Debug, Parser)]
@@ -48,6 +51,39 @@ enum Run {
     },
     /// A provider as a program with a durable store, over real gRPC.
     Provider(Provider),
+    /// What the machines for whole pods cost, beside the best single type; fails when a limit is missed.
+    Packing {
+        /// Random mixes of Deployments.
+        #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
+        mixes: u64,
+        /// The most replicas of a single Deployment.
+        #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=200))]
+        replicas: u32,
+    },
+    /// Ingest and decisions beside those of another build; fails when a limit is missed.
+    Compare {
+        /// The `bigfleet-bench` executable of the other build.
+        #[arg(long)]
+        baseline: PathBuf,
+        /// How often each executable runs each workload.
+        #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..))]
+        runs: u32,
+    },
+    /// The operator's memory and CPU time at two cluster sizes; fails when a limit is missed.
+    Operator {
+        /// Pods of the smaller cluster; the larger has ten times as many.
+        #[arg(long, default_value_t = 25_000)]
+        pods: u32,
+        /// How often each size is measured.
+        #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
+        runs: u32,
+    },
+    /// One size for `operator`, in a process of its own.
+    #[command(hide = true)]
+    OperatorOf {
+        /// Pods of the cluster.
+        pods: u32,
+    },
     /// Measures everything, or what is named, and writes the numbers and the tables of the page.
     All(All),
     /// Writes the tables of the page anew, from the numbers that were measured last.
@@ -137,6 +173,16 @@ fn main() -> ExitCode {
             }),
         },
         Run::Provider(options) => measure_provider(&options),
+        Run::Packing { mixes, replicas } => packing::run(replicas, mixes).and_then(print_figures),
+        Run::Compare { baseline, runs } => {
+            this().and_then(|this| baseline::compare(&baseline, &this, runs)).and_then(print_figures)
+        }
+        Run::Operator { pods, runs } => {
+            this().and_then(|this| operator::compare(&this, pods, runs)).and_then(print_figures)
+        }
+        Run::OperatorOf { pods } => operator::measure(pods)
+            .and_then(|usage| Ok(serde_json::to_string(&usage)?))
+            .map(|line| println!("{line}")),
         Run::All(all) => measure_all(&all),
         Run::Page(files) => Results::read(&files.results).and_then(|results| write_page(&files, &results)),
         Run::Instructions { file, update } => {
@@ -151,6 +197,15 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn this() -> Result<PathBuf> {
+    std::env::current_exe().context("cannot find this program")
+}
+
+fn print_figures(figures: Figures) -> Result<()> {
+    print!("{figures}");
+    figures.check()
 }
 
 /// Measures seconds in the life of a fleet.
@@ -172,8 +227,16 @@ fn incremental(profile: &str, seconds: bool, json: bool, least: bool) -> Result<
 fn one(name: &str, json: bool, least: bool) -> Result<()> {
     let how = if least { Effortful::LEAST } else { Effortful::FULL };
     let measured = measured(name, how)?;
+    let fit = timing::fit(name).transpose()?;
     if json {
-        println!("{}", serde_json::to_string(&measured).context("cannot print the report")?);
+        #[derive(serde::Serialize)]
+        struct Row {
+            #[serde(flatten)]
+            measured: Measured,
+            #[serde(flatten)]
+            fit: Option<timing::Fit>,
+        }
+        println!("{}", serde_json::to_string(&Row { measured, fit }).context("cannot print the report")?);
         return Ok(());
     }
     let (lines, place) = match &measured {
@@ -181,7 +244,7 @@ fn one(name: &str, json: bool, least: bool) -> Result<()> {
         Measured::Other(timing) => (timing.lines(), &timing.place),
     };
     println!("{name} on {} at {}", place.cpu, place.commit);
-    for (name, value) in lines {
+    for (name, value) in lines.into_iter().chain(fit.iter().flat_map(timing::Fit::lines)) {
         println!("  {name:<22} {value}");
     }
     Ok(())
@@ -189,8 +252,7 @@ fn one(name: &str, json: bool, least: bool) -> Result<()> {
 
 /// Measures a workload in a process of its own. Gives what it printed.
 fn alone(name: &str, json: bool, least: bool) -> Result<String> {
-    let this = std::env::current_exe().context("cannot find this program")?;
-    let mut command = Command::new(this);
+    let mut command = Command::new(this()?);
     command.arg("engine").stderr(Stdio::inherit());
     match name.strip_prefix(CHURN) {
         Some(profile) => command.args(["--profile", profile, "--incremental"]),

@@ -5,10 +5,11 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bigfleet_engine::{Decisions, Effort, Engine, Event, Phase};
+use bigfleet_engine::{Decisions, Effort, Engine, Phase};
 use bigfleet_types::UnixNanos;
 
 use crate::compare::{Recorded, Timed};
+use crate::extensions::Change;
 use crate::report::Report;
 use crate::sizing::Tally;
 use crate::workload::{Changed, ROLLUP, START, Workload};
@@ -103,11 +104,11 @@ fn warm(workload: &dyn Workload, engine: &mut Engine, how: Effortful, report: &m
     let start = Instant::now();
     for round in 1..=how.warm {
         let mut events = Vec::new();
-        let sent = workload.churn(round, &mut |event| events.push(event));
+        let sent = workload.churn(round, &mut |event| events.push(Change::of(event, workload, round)));
         changed.rows += sent.rows;
         changed.changed += sent.changed;
         let at = Instant::now();
-        events.into_iter().for_each(|event| engine.apply(event));
+        events.into_iter().for_each(|event| event.apply(engine));
         applies.push(at.elapsed());
         let late = ROLLUP.saturating_mul(u32::try_from(round).unwrap_or(u32::MAX));
         if !workload.remembers() {
@@ -142,14 +143,14 @@ pub(crate) fn filled(workload: &dyn Workload) -> Result<(Engine, Tally, Duration
     const BATCH: usize = 4096;
     let mut engine = Engine::new(workload.policy());
     let mut applying = Duration::ZERO;
-    let mut batch: Vec<Event> = Vec::with_capacity(BATCH);
-    let mut take = |batch: &mut Vec<Event>| {
+    let mut batch: Vec<Change> = Vec::with_capacity(BATCH);
+    let mut take = |batch: &mut Vec<Change>| {
         let start = Instant::now();
-        batch.drain(..).for_each(|event| engine.apply(event));
+        batch.drain(..).for_each(|event| event.apply(&mut engine));
         applying += start.elapsed();
     };
     let made = workload.fill(&mut |event| {
-        batch.push(event);
+        batch.push(Change::of(event, workload, 0));
         if batch.len() == BATCH {
             take(&mut batch);
         }
@@ -195,7 +196,7 @@ pub(crate) fn to_f64(count: u64) -> f64 {
 }
 
 /// Bytes of this process that are in memory.
-fn rss() -> Result<u64> {
+pub(crate) fn rss() -> Result<u64> {
     memory("VmRSS:")
 }
 

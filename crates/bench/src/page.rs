@@ -34,6 +34,9 @@ struct Row {
     decoded: String,
     what: Option<String>,
     pods: Option<u64>,
+    pods_fit: Option<u64>,
+    pods_fit_as_planned: Option<u64>,
+    machines_cost_per_hour: Option<u64>,
     bytes: Option<u64>,
     peak_rss_bytes: Option<u64>,
     timed: Option<String>,
@@ -88,6 +91,18 @@ impl Row {
         } else {
             format!("{limit}, {} times that", digits(ours / target))
         }
+    }
+
+    /// The pods, and how many of them fit on the machines that were chosen.
+    fn pods(&self) -> Option<String> {
+        let mut text = format!("{} pods", grouped(self.pods?));
+        if let Some((fit, cost)) = self.pods_fit.zip(self.machines_cost_per_hour) {
+            let _ = write!(text, "; on machines for ${} an hour {} fit", grouped(cost), grouped(fit));
+        }
+        if let Some(planned) = self.pods_fit_as_planned {
+            let _ = write!(text, ", {} as planned", grouped(planned));
+        }
+        Some(text)
     }
 
     fn against(&self) -> String {
@@ -246,12 +261,11 @@ fn parts(rows: &[Row]) -> String {
     let header = "Workload | What | Parts, in ms | Pods or bytes | Memory at most";
     let others: Vec<&Row> = rows.iter().filter(|row| row.what.is_some()).collect();
     table(header, others, Kind::Other, |row| {
-        let pods = row.pods.map(|pods| format!("{} pods", grouped(pods)));
         let bytes = row.bytes.map(|bytes| format!("{} MB", digits(mega(bytes))));
         vec![
             row.what.clone().unwrap_or_default(),
             row.phases(),
-            pods.or(bytes).unwrap_or_else(|| DASH.to_owned()),
+            row.pods().or(bytes).unwrap_or_else(|| DASH.to_owned()),
             row.peak_rss_bytes.map_or_else(|| DASH.to_owned(), |bytes| format!("{:.0} MB", mega(bytes))),
         ]
     })

@@ -18,6 +18,8 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use serde::Serialize;
 
+use self::pending::units;
+pub use self::pending::{Fit, fit};
 use crate::compare::{Comparison, Place, Recorded, Timed};
 use crate::measure::{Effortful, millis, peak_rss, to_f64};
 use crate::report::NOTHING;
@@ -49,7 +51,7 @@ const fn spec(
 
 /// All of them, in the order in which they run. A new one is a file with a `run`, and a line here; the commands, the page and
 /// its tables follow.
-const SPECS: [Spec; 17] = [
+const SPECS: [Spec; 23] = [
     spec("needs-replace", replace::WHAT, NOTHING, replace::RECORDED, replace::run),
     spec("rollup-25k", rollup::WHAT, NOTHING, rollup::RECORDED, rollup::run),
     spec("decision-audit-50k", audit::WHAT, NOTHING, audit::COPY.target(2.0), || audit::run("50k")),
@@ -62,15 +64,19 @@ const SPECS: [Spec; 17] = [
     spec("cold-start-50k", start::COLD, BOTH, start::NONE.target(120.0), || start::cold("50k")),
     spec("cold-start-500k", start::COLD, BOTH, start::NONE.target(1200.0), || start::cold("500k")),
     spec("restart-herd", start::HERD, ROLLUPS, start::HERD_RECORDED, start::herd),
-    spec("pending-pods-1000", pending::WHAT, NOTHING, pending::peer(2_400.0), || pending::run(1_000)),
-    spec("pending-pods-5000", pending::WHAT, NOTHING, pending::peer(13_800.0), || pending::run(5_000)),
-    spec("pending-pods-10000", pending::WHAT, NOTHING, pending::peer(33_300.0).target(20.0), || {
-        pending::run(10_000)
-    }),
-    spec("pending-pods-100000", pending::WHAT, NOTHING, pending::NO_PEER, || pending::run(100_000)),
-    spec("pending-pods-1000000", pending::WHAT, NOTHING, pending::NO_PEER.target(1000.0), || {
+    spec("placement-cold-start-50k", start::COLD, BOTH, start::NONE, || start::cold("placement-50k")),
+    spec("rollup-round-50k", start::ROUND, ROLLUPS, start::NONE, || start::round("50k")),
+    spec("placement-rollup-round-50k", start::ROUND, ROLLUPS, start::NONE, || start::round("placement-50k")),
+    spec("pending-pods-1000", pending::WHAT, NOTHING, pending::NONE, || pending::run(1_000)),
+    spec("pending-pods-5000", pending::WHAT, NOTHING, pending::NONE, || pending::run(5_000)),
+    spec("pending-pods-10000", pending::WHAT, NOTHING, pending::NONE.target(20.0), || pending::run(10_000)),
+    spec("pending-pods-100000", pending::WHAT, NOTHING, pending::NONE, || pending::run(100_000)),
+    spec("pending-pods-1000000", pending::WHAT, NOTHING, pending::NONE.target(1000.0), || {
         pending::run(1_000_000)
     }),
+    spec("placement-pending-pods-1000", units::WHAT, NOTHING, pending::NONE, || units::run(1_000)),
+    spec("placement-pending-pods-10000", units::WHAT, NOTHING, pending::NONE, || units::run(10_000)),
+    spec("placement-pending-pods-100000", units::WHAT, NOTHING, pending::NONE, || units::run(100_000)),
 ];
 
 /// Their names, in the order in which they run.

@@ -7,6 +7,7 @@ use bigfleet_types::UnixNanos;
 
 use crate::aggregated::Aggregated;
 use crate::compare::Recorded;
+use crate::extensions::{self, Extended, Extensions};
 use crate::published;
 use crate::realistic::Realistic;
 use crate::sizing::{CardinalityError, PROFILES, Tally};
@@ -57,6 +58,11 @@ pub trait Workload {
         false
     }
 
+    /// The units and node reports that go with its roll-ups; `None` for plain roll-ups.
+    fn extensions(&self) -> Option<&Extensions> {
+        None
+    }
+
     /// Holds and delays of the engine: one that keeps what is Idle, since the workload's Idle tier is constant.
     fn policy(&self) -> Policy {
         let hold = Duration::from_secs(24 * 3600);
@@ -72,6 +78,9 @@ pub trait Workload {
 /// The workload of a name; `None` if there is none.
 #[must_use]
 pub fn by_name(name: &str) -> Option<Box<dyn Workload>> {
+    if let Some(plain) = name.strip_prefix(extensions::PREFIX) {
+        return Some(Box::new(Extended::new(by_name(plain)?)));
+    }
     if let Some(profile) = PROFILES.iter().find(|profile| profile.name == name) {
         return Some(Box::new(Realistic::new(*profile)));
     }

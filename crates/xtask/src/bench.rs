@@ -1,6 +1,8 @@
 //! `cargo xtask bench`: measures BigFleet with release builds. The measuring itself is in `bigfleet-bench`, so that
 //! this crate stays light.
 
+use std::path::PathBuf;
+
 use anyhow::Result;
 use clap::{Args, Subcommand};
 
@@ -15,6 +17,17 @@ pub(crate) enum Bench {
     /// A provider as a program with a durable store, over real gRPC: mutations, Create and Get under 64 callers, List of
     /// up to 500 K machines, start with 500 K machines.
     Provider(Provider),
+    /// What the machines for whole pods cost, planned and after scheduling, beside the best single type. Fails when a limit is
+    /// missed.
+    Packing,
+    /// Ingest and decisions, with and without units and node reports, beside those of another build. Fails when a limit is missed.
+    Compare {
+        /// The `bigfleet-bench` executable of the other build, with the release profile.
+        #[arg(long)]
+        baseline: PathBuf,
+    },
+    /// The operator's memory and CPU time at 25,000 and 250,000 pods. Fails when a limit is missed.
+    Operator,
     /// Every row, one after the other; writes the numbers to `crates/bench/results.jsonl` and the tables of
     /// `docs/benchmarks.md`.
     All(All),
@@ -92,7 +105,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         ]))?;
     }
     let mut command = cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-bench", "--"]);
-    if !matches!(bench, Bench::Instructions { .. }) {
+    if !matches!(bench, Bench::Instructions { .. } | Bench::Operator) {
         // As `docs/configuration.md` describes for large shards.
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
     }
@@ -114,6 +127,15 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
                 command.args(["--workload", name]);
             }
             command.args(provider.json.then_some("--json")).args(provider.write.then_some("--write"));
+        }
+        Bench::Packing => {
+            command.arg("packing");
+        }
+        Bench::Compare { baseline } => {
+            command.args(["compare", "--baseline"]).arg(std::path::absolute(baseline)?);
+        }
+        Bench::Operator => {
+            command.arg("operator");
         }
         Bench::All(all) => {
             command.arg("all").args(all.write.then_some("--write")).args(all.with_5m.then_some("--with-5m"));

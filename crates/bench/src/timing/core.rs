@@ -9,16 +9,17 @@ use anyhow::{Context, Result, ensure};
 use bigfleet_engine::{Event, Policy};
 use bigfleet_proto::frames::{self, OperatorFrame};
 use bigfleet_proto::v1alpha1::operator_message::Payload;
-use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, Machine, MachineList, OperatorMessage};
+use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, Machine, MachineList, OperatorMessage, shard_message};
 use bigfleet_shard::control::{Config, Control};
 use bigfleet_shard::io::{CallId, Change, Ingest, Input, Known, Listing, Output, Published, SessionId};
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_types::chance::Seeded;
-use bigfleet_types::{ClusterId, Need};
+use bigfleet_types::{ClusterId, Need, UnixNanos};
 use prometheus_client::registry::Registry;
 use prost::Message as _;
 use prost::bytes::Bytes;
 
+use crate::extensions::Extensions;
 use crate::sizing::Tally;
 use crate::workload::{START, Workload};
 
@@ -45,7 +46,7 @@ impl Wire {
                 }
             }
             Event::Demand { cluster, rows, .. } => {
-                let frame = rollup(&cluster, &rows);
+                let frame = rollup(&cluster, &rows, workload.extensions(), 0);
                 rollups.push((cluster, frame));
             }
             Event::Heard(_) | Event::Removed(_) | Event::DemandChanged { .. } => {}
@@ -59,13 +60,22 @@ impl Wire {
     }
 }
 
-/// A cluster's roll-up as a frame.
-pub(super) fn rollup(cluster: &ClusterId, rows: &[Need]) -> Vec<u8> {
-    let needs = ClusterCapacityNeeds {
+/// A cluster's roll-up of a round, as a frame.
+pub(super) fn rollup(
+    cluster: &ClusterId,
+    rows: &[Need],
+    extensions: Option<&Extensions>,
+    round: u64,
+) -> Vec<u8> {
+    let mut needs = ClusterCapacityNeeds {
         cluster_id: cluster.to_string(),
         timestamp_unix_nanos: START.0,
         needs: rows.iter().map(Into::into).collect(),
+        ..ClusterCapacityNeeds::default()
     };
+    if let Some(extensions) = extensions {
+        extensions.extend(&mut needs, cluster, rows, round);
+    }
     OperatorMessage { payload: Some(Payload::Rollup(needs)) }.encode_to_vec()
 }
 
@@ -92,6 +102,8 @@ pub(super) struct Core {
     /// A List that the core waits for.
     list: Option<(CallId, Box<Known>)>,
     published: Option<Arc<Published>>,
+    /// Why the last roll-up that was refused or held was not accepted.
+    refusal: Option<String>,
     /// Frames that went to operators.
     pub(super) frames: u64,
 }
@@ -102,7 +114,8 @@ impl Core {
         let config = Config { policy, ..Config::default() };
         let metrics = Metrics::register(&mut Registry::default());
         let control = Control::new(config, Box::new(Seeded::new(1)), metrics);
-        let mut core = Self { control, ingests: BTreeMap::new(), list: None, published: None, frames: 0 };
+        let mut core =
+            Self { control, ingests: BTreeMap::new(), list: None, published: None, refusal: None, frames: 0 };
         core.control.poll(START);
         core.carry_out();
         core
@@ -156,10 +169,20 @@ impl Core {
         self.carry_out();
     }
 
-    /// Runs the cycle that is due.
-    pub(super) fn cycle(&mut self) -> Result<Arc<Published>> {
+    /// Takes an encoded roll-up, with its extensions, through the gate and into the core.
+    pub(super) fn rollup_bytes(&mut self, now: UnixNanos, session: u64, message: Bytes) {
+        let ingest = self.ingests.entry(session).or_default();
+        self.control.handle_rollup_bytes(now, SessionId(session), ingest, message);
+        self.carry_out();
+    }
+
+    /// Runs the cycle that is due. Fails if a roll-up was refused or held before it.
+    pub(super) fn cycle(&mut self, now: UnixNanos) -> Result<Arc<Published>> {
+        if let Some(reason) = &self.refusal {
+            anyhow::bail!("the shard does not accept a roll-up of the benchmark: {reason}");
+        }
         self.published = None;
-        self.control.poll(START);
+        self.control.poll(now);
         self.carry_out();
         self.published.take().context("no cycle was due")
     }
@@ -177,6 +200,11 @@ impl Core {
                 Output::Send { message, .. } => {
                     black_box(message.encode_to_vec());
                     self.frames += 1;
+                    if let Some(shard_message::Payload::Ack(ack)) = &message.payload
+                        && !ack.reason.is_empty()
+                    {
+                        self.refusal = Some(ack.reason.clone());
+                    }
                 }
                 Output::Publish(published) => self.published = Some(published),
                 _ => {}

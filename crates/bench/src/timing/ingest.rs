@@ -68,7 +68,7 @@ impl Round {
             }
             self.gangs += rows.iter().filter(|row| row.profile.same().is_some()).count() as u64;
             if result.is_ok() {
-                result = self.one(session, &cluster, &rollup(&cluster, &rows), core);
+                result = self.one(session, &cluster, &rollup(&cluster, &rows, None, round), core);
             }
         });
         result

@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use bigfleet_engine::Event;
 
-use super::core::{Core, Wire, rollup_in};
+use super::core::{Core, Wire, rollup, rollup_in};
 use super::list::HALF_A_MILLION;
 use super::{Laps, Made, Run};
 use crate::compare::{Recorded, Timed};
 use crate::realistic::Realistic;
-use crate::sizing::PROFILES;
-use crate::workload::Workload;
+use crate::workload::{START, Workload, by_name};
 
 pub(super) const COLD: &str =
     "a shard that starts: from the bytes of its List and of all roll-ups to the first decision";
@@ -23,18 +23,49 @@ pub(super) const HERD_RECORDED: Recorded =
     Recorded::none(Timed::Cold, "31 s until all 5 sessions were back, most of it the process's")
         .target(2_000.0);
 
-pub(super) fn cold(profile: &str) -> Result<Run> {
-    let profile = PROFILES.into_iter().find(|known| known.name == profile).context("no such profile")?;
-    let fleet = Realistic::new(profile);
-    let wire = Wire::of(&fleet)?;
+pub(super) const ROUND: &str = "a running shard: from the bytes of one roll-up of every cluster, 7 % of the rows changed, to the decision";
+
+pub(super) fn cold(workload: &str) -> Result<Run> {
+    let fleet = &*by_name(workload).context("no such workload")?;
+    let wire = Wire::of(fleet)?;
     let mut core = Core::new(fleet.policy());
     let mut laps = Laps::begin();
     let answer = core.read_list(&wire.list)?;
     let read = laps.end();
     core.list(answer);
     let mut parts = vec![("list read", read), ("list apply", laps.end())];
-    let made = Made { bytes: Some(wire.bytes()), ..ready(&fleet, &wire, &mut core, &mut parts)? };
+    let made = Made { bytes: Some(wire.bytes()), ..ready(fleet, &wire, &mut core, &mut parts)? };
     Ok(Run { parts, made })
+}
+
+/// The mean of the rounds that follow a start.
+pub(super) fn round(workload: &str) -> Result<Run> {
+    const ROUNDS: u32 = 5;
+    let fleet = &*by_name(workload).context("no such workload")?;
+    let wire = Wire::of(fleet)?;
+    let mut core = Core::new(fleet.policy());
+    let answer = core.read_list(&wire.list)?;
+    core.list(answer);
+    let mut made = ready(fleet, &wire, &mut core, &mut Vec::new())?;
+    let [mut ingest, mut cycle] = [Duration::ZERO; 2];
+    for round in 1..=u64::from(ROUNDS) {
+        let mut frames = Vec::new();
+        fleet.churn(round, &mut |event| {
+            if let Event::Demand { cluster, rows, .. } = event {
+                frames.push(rollup(&cluster, &rows, fleet.extensions(), round));
+            }
+        });
+        made.bytes = Some(frames.iter().map(|frame| frame.len() as u64).sum());
+        let now = START.after(Duration::from_secs(round));
+        let mut laps = Laps::begin();
+        for (session, frame) in (1..).zip(&frames) {
+            core.rollup_bytes(now, session, rollup_in(frame)?);
+        }
+        ingest += laps.end();
+        made.actions = core.cycle(now)?.decisions.actions.len() as u64;
+        cycle += laps.end();
+    }
+    Ok(Run { parts: vec![("ingest", ingest / ROUNDS), ("cycle", cycle / ROUNDS)], made })
 }
 
 pub(super) fn herd() -> Result<Run> {
@@ -67,13 +98,18 @@ fn ready(
         hello += laps.end();
         let message = rollup_in(frame)?;
         decode += laps.end();
-        let rows = core.accept(session, cluster, &message)?;
-        drop(message);
-        gate += laps.end();
-        core.rollup(session, rows);
+        if fleet.extensions().is_some() {
+            // One call checks and applies a roll-up with extensions, so the gate has no part of its own.
+            core.rollup_bytes(START, session, message);
+        } else {
+            let rows = core.accept(session, cluster, &message)?;
+            drop(message);
+            gate += laps.end();
+            core.rollup(session, rows);
+        }
         apply += laps.end();
     }
-    let published = core.cycle()?;
+    let published = core.cycle(START)?;
     let cycle = laps.end();
     parts.extend([("hello", hello), ("rollup decode", decode), ("rollup gate", gate)]);
     parts.extend([("rollup apply", apply), ("cycle", cycle)]);

@@ -6,4 +6,5 @@
 mod fleets;
 mod instructions;
 mod page;
+mod placement;
 mod reports;

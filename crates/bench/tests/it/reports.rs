@@ -4,13 +4,13 @@ use std::process::Command;
 
 use serde_json::Value;
 
-fn bench(args: &[&str]) -> (bool, String, String) {
+pub(crate) fn bench(args: &[&str]) -> (bool, String, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_bigfleet-bench")).args(args).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     (output.status.success(), text(output.stdout), text(output.stderr))
 }
 
-fn report(args: &[&str]) -> Value {
+pub(crate) fn report(args: &[&str]) -> Value {
     let (good, stdout, stderr) = bench(args);
     assert!(good, "{stderr}");
     assert_eq!(stdout.lines().count(), 1, "{stdout}");

@@ -1,0 +1,208 @@
+//! How the operator's memory and CPU time grow with its cluster: the core with placement, and the conversion of Kubernetes
+//! objects. The HTTP client, JSON decoding and the pod controller are not measured.
+
+mod cluster;
+pub(crate) mod driver;
+pub(crate) mod objects;
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use bigfleet_proto::v1alpha1::shard_message::Payload;
+use serde::{Deserialize, Serialize};
+
+use self::cluster::{BLOCK, Cluster, DEPLOYMENTS_PER_BLOCK, Object, PODS_PER_NODE};
+use self::driver::Driver;
+use crate::compare::digits;
+use crate::cpu;
+use crate::figures::{Figures, json_of, median};
+use crate::measure::{millis, peak_rss, rss, to_f64};
+
+/// The larger cluster has so many times the pods of the smaller.
+const FACTOR: u32 = 10;
+const MINUTE: Duration = Duration::from_secs(60);
+/// How long idling and the arrival of pods with room are each measured, in virtual minutes.
+const MINUTES: u32 = 5;
+/// Pods that need a machine; one arrives every three seconds.
+const LARGE_PODS: u32 = 20;
+
+/// What the operator used in one cluster. Times are CPU time.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Usage {
+    /// By how much the process's peak resident memory grew during start-up.
+    pub memory_mb: f64,
+    /// From the first listed object to the first roll-up.
+    pub start_ms: f64,
+    /// For a minute in which nothing changes.
+    pub idle_ms: f64,
+    /// For a pod that is pending and then bound to a node with room, beyond idling.
+    pub pod_ms: f64,
+    /// For a pod that is listed as a unit and then bound to a new node, beyond idling.
+    pub machine_ms: f64,
+}
+
+/// Measures clusters of `pods` and ten times as many pods in turn, `runs` times, each in a process of `program`.
+///
+/// # Errors
+/// A measurement fails.
+pub fn compare(program: &Path, pods: u32, runs: u32) -> Result<Figures> {
+    let sizes = [pods, pods.saturating_mul(FACTOR)];
+    let mut usages: [Vec<Usage>; 2] = Default::default();
+    for _ in 0..runs {
+        for (size, usages) in sizes.iter().zip(&mut usages) {
+            usages.push(json_of(program, &["operator-of", &size.to_string()])?);
+        }
+    }
+    let mut figures = Figures::default();
+    figures.heading(format!("The operator's growth from {} to {} pods", sizes[0], sizes[1]));
+    let mut row = |name: &str, unit: &str, limit: Option<f64>, of: fn(&Usage) -> f64| {
+        let [small, large] = usages.each_ref().map(|usages| median(usages.iter().map(of)));
+        // Noise can make a difference of two times negative, which must not pass as no growth.
+        let growth = if small > 0.0 && large > 0.0 { large / small } else { f64::NAN };
+        let detail = format!("{} to {} {unit}", digits(small), digits(large));
+        match limit {
+            Some(limit) => figures.at_most(name, growth, limit, &detail),
+            None => figures.show(name, format!("{growth:.3} {detail}")),
+        }
+    };
+    row("memory", "MB", Some(12.0), |usage| usage.memory_mb);
+    row("CPU for start-up", "ms", Some(12.0), |usage| usage.start_ms);
+    row("CPU for one more pod", "ms", Some(2.0), |usage| usage.pod_ms);
+    // A new node changes the node report, which is always complete.
+    row("CPU for one more pod and its new node", "ms", None, |usage| usage.machine_ms);
+    row("CPU for an idle minute", "ms", None, |usage| usage.idle_ms);
+    Ok(figures)
+}
+
+/// Measures one cluster in this process.
+///
+/// # Errors
+/// The cluster is too small, or the operator does not do what is being measured.
+pub fn measure(pods: u32) -> Result<Usage> {
+    let least = 2 * BLOCK * PODS_PER_NODE;
+    ensure!(pods >= least, "a cluster of {pods} pods is too small; give at least {least}");
+    let (rss_before, nodes) = (rss()?, pods / PODS_PER_NODE);
+    let mut run = Run { driver: Driver::new(), cluster: Cluster::new()?, nodes };
+    let start = run.start()?;
+    let memory = peak_rss()?.saturating_sub(rss_before);
+    // Until the timers that begin at start-up have run out.
+    run.driver.pass(2 * MINUTE)?;
+    run.expect_rest()?;
+
+    // Minutes of both kinds alternate, so that both meet the same load.
+    let (mut idle, mut busy) = (Duration::ZERO, Duration::ZERO);
+    for minute in 0..MINUTES {
+        idle += timed(|| run.driver.pass(MINUTE))?;
+        busy += run.add_pods(minute * 60)?;
+    }
+    let with_machines = run.add_large_pods()?;
+    let idle_ms = millis(idle) / f64::from(MINUTES);
+    Ok(Usage {
+        memory_mb: to_f64(memory) / 1e6,
+        start_ms: millis(start),
+        idle_ms,
+        pod_ms: (millis(busy) - millis(idle)) / f64::from(MINUTES * 60),
+        machine_ms: (millis(with_machines) - idle_ms) / f64::from(LARGE_PODS),
+    })
+}
+
+fn timed(work: impl FnOnce() -> Result<()>) -> Result<Duration> {
+    let (result, took) = cpu::timed(work)?;
+    result.map(|()| took)
+}
+
+struct Run {
+    driver: Driver,
+    cluster: Cluster,
+    nodes: u32,
+}
+
+impl Run {
+    /// Objects are made in batches, untimed, and freed after each, like the pages of a list.
+    fn start(&mut self) -> Result<Duration> {
+        let (mut objects, mut took) = (self.cluster.daemon_sets()?, Duration::ZERO);
+        for first in (0..self.nodes).step_by(BLOCK as usize) {
+            objects.extend(self.cluster.block(first, self.nodes)?);
+            took += cpu::timed(|| self.observe(&objects))?.1;
+            objects.clear();
+        }
+        took += timed(|| self.driver.connect((0..self.nodes).map(cluster::machine)))?;
+        ensure!(self.driver.core.counters().rollups > 0, "the operator sends no roll-up after its start");
+        Ok(took)
+    }
+
+    /// For a minute, a pod arrives every second and is bound half a second later. `first` numbers the first one.
+    fn add_pods(&mut self, first: u32) -> Result<Duration> {
+        let mut pods = Vec::new();
+        for number in first..first + 60 {
+            let (block, slot) = (number * 7 % (self.nodes / BLOCK), 1 + number % (DEPLOYMENTS_PER_BLOCK - 1));
+            // Outside the block, whose nodes all have a replica already.
+            let node = ((block + 1) * BLOCK + slot) % self.nodes;
+            pods.push(self.cluster.new_pod(&cluster::deployment(block, slot)?, node)?);
+        }
+        let mut assigned = 0;
+        let took = timed(|| {
+            for state in pods.iter().flatten() {
+                self.observe(state);
+                self.driver.pass(Duration::from_millis(500))?;
+                assigned += self.pending("assigned");
+            }
+            Ok(())
+        })?;
+        ensure!(assigned == 60, "the operator found room for {assigned} of 60 pods");
+        self.expect_rest()?;
+        Ok(took)
+    }
+
+    /// For a minute, pods arrive that fit on no node. Each gets a new one two seconds later.
+    fn add_large_pods(&mut self) -> Result<Duration> {
+        let mut pods = Vec::new();
+        for node in self.nodes..self.nodes + LARGE_PODS {
+            let [pending, bound] = self.cluster.new_pod(&cluster::large_deployment(node)?, node)?;
+            pods.push((pending, cluster::machine(node), self.cluster.node(node)?, bound));
+        }
+        self.nodes += LARGE_PODS;
+        let took = timed(|| {
+            for (pending, machine, node, bound) in &pods {
+                self.observe(pending);
+                self.driver.pass(Duration::from_secs(2))?;
+                ensure!(self.driver.listed_pods == 1, "a pod without room is not in the roll-up");
+                self.driver.frame(Payload::NodeStateUpdate(machine.clone()));
+                self.observe(node);
+                self.observe(bound);
+                self.driver.pass(Duration::from_secs(1))?;
+            }
+            Ok(())
+        })?;
+        self.expect_rest()?;
+        Ok(took)
+    }
+
+    fn observe(&mut self, objects: &[Object]) {
+        objects
+            .iter()
+            .filter_map(Object::observation)
+            .for_each(|observation| self.driver.observe(observation));
+    }
+
+    fn pending(&self, state: &str) -> u64 {
+        self.driver.core.placement_stats().pending_pods.get(state).copied().unwrap_or(0)
+    }
+
+    /// Fails unless placement is active, every node is busy and no pod is pending.
+    fn expect_rest(&self) -> Result<()> {
+        let (stats, patches) = (self.driver.core.placement_stats(), self.driver.node_patches);
+        let is_at_rest = stats.active
+            && stats.nodes.get("busy") == Some(&self.nodes.into())
+            && stats.pending_pods.values().all(|pods| *pods == 0)
+            && patches == 0;
+        ensure!(
+            is_at_rest,
+            "the cluster of {} nodes is not at rest: {stats:?}, {patches} node patches",
+            self.nodes
+        );
+        Ok(())
+    }
+}
