@@ -1,5 +1,5 @@
 # What `bigfleet operator` may do, and nothing else. Flags that need more say so:
-# --delete-node-on-release needs delete on nodes, --force-delete-at-deadline delete on pods,
+# --force-delete-at-deadline needs delete on pods,
 # --mint-bootstrap-tokens create and delete on secrets in kube-system.
 ---
 apiVersion: v1
@@ -35,7 +35,8 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get, list, watch, patch]
+    # delete: the Node of a released machine, when pods are stuck on it.
+    verbs: [get, list, watch, patch, delete]
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]

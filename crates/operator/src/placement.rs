@@ -252,7 +252,14 @@ impl Placement {
     pub(crate) fn next_plan(&self) -> UnixNanos {
         let Some(last) = self.last_plan else { return UnixNanos(i64::MIN) };
         let timers = [self.pending.next_wake(last), self.removal.next_wake(last), self.dirty.then_some(last)];
-        timers.into_iter().flatten().fold(self.next_tick, Ord::min).max(self.earliest_plan())
+        let tick =
+            if self.has_timers() { self.next_tick } else { self.next_tick.max(self.removal.next_scan()) };
+        timers.into_iter().flatten().fold(tick, Ord::min).max(self.earliest_plan())
+    }
+
+    /// Whether time alone can change the next plan, apart from the scan for nodes that can go.
+    fn has_timers(&self) -> bool {
+        !(self.cluster.pending.is_empty() && self.machines.unsettled.is_empty() && self.removal.is_idle())
     }
 
     pub(crate) fn drain_effects(&mut self) -> Vec<Effect> {

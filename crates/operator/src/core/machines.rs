@@ -263,7 +263,7 @@ impl Core {
         self.forget_drain(id);
         let node = self.machines.get(id).and_then(|machine| machine.node.clone());
         if let Some(node) = node.and_then(|name| self.nodes.get(&name)).filter(|n| !nodes::is_protected(n))
-            && self.config.delete_node_on_release
+            && (self.config.delete_node_on_release || self.holds_stuck_pods(&node.name))
         {
             self.leaving.insert(node.name.clone(), node.uid.clone());
             self.nodes_changed = true;

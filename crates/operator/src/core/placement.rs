@@ -142,6 +142,12 @@ impl Core {
         })
     }
 
+    /// Whether the node of a released machine still has pods. No kubelet will confirm their end, and a StatefulSet
+    /// recreates a pod only once it is gone, so the Node has to be deleted.
+    pub(super) fn holds_stuck_pods(&self, node: &str) -> bool {
+        self.active_placement().is_some_and(|placement| placement.has_pods(node))
+    }
+
     pub(super) fn with_placement(&mut self, change: impl FnOnce(&mut Placement)) {
         if let Some(placement) = &mut self.placement {
             change(&mut placement.model);

@@ -109,6 +109,8 @@ impl InstanceTypes {
     /// Records a node that has just joined.
     pub(super) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
         let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
+        // A learned start-up taint that outlasted the wait for this node is none.
+        self.startup_taints.retain(|key| sample.object.taints.iter().all(|taint| taint.0 != *key));
         let mut facts = label_facts(sample, |_| true);
         facts.taints =
             sample.object.taints.iter().filter(|taint| self.is_type_taint(taint)).cloned().collect();

@@ -34,6 +34,11 @@ impl NodeMarks {
         }
     }
 
+    /// Whether every node shows its last patch.
+    pub(super) fn is_idle(&self) -> bool {
+        self.sent.is_empty()
+    }
+
     /// The patches that are due. Nodes that could go are tainted only while pods are being evicted, so that a shard
     /// that is paused or in a dry run changes no node. Entries of `keep` go once their node shows them.
     pub(super) fn due(

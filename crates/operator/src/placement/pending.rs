@@ -13,7 +13,7 @@ use super::assign::{self, Outcome, Outcomes, Scope};
 use super::attempts::Attempts;
 use super::cluster::Cluster;
 use super::listing::Listing;
-use super::machines::Machines;
+use super::machines::{Health, Machines};
 use super::notices::{self, Notices};
 use super::report::Importance;
 use super::scale_up::{self, Inputs, Listed};
@@ -22,7 +22,7 @@ use super::trial::Trial;
 use super::{ByNode, Config};
 use crate::io::Uid;
 
-/// A busy scheduler or terminating pods extend the scheduler timeout to at most this many times its length.
+/// A busy scheduler, terminating pods or a new volume extend the scheduler timeout to at most this many times its length.
 const MAX_EXTENSION: u32 = 10;
 /// During a mass failure, at most this fraction of the machines is on order at once, as with reclaims.
 const MASS_FAILURE_DIVISOR: usize = 20;
@@ -76,7 +76,7 @@ impl Pending {
             budget: machines.is_mass_failure().then(|| mass_failure_budget(cluster, machines)),
         };
         let listed = scale_up::run(trial, inputs, &mut outcomes);
-        self.expect_machines(translator.supply, &outcomes);
+        self.expect_machines(translator.supply, machines, &outcomes);
         (outcomes, listed)
     }
 
@@ -107,7 +107,10 @@ impl Pending {
         }
     }
 
-    fn expect_machines(&mut self, supply: &Supply, outcomes: &Outcomes<'_>) {
+    fn expect_machines(&mut self, supply: &Supply, machines: &Machines, outcomes: &Outcomes<'_>) {
+        // A verdict still names a machine until the shard has seen it in the report.
+        let is_coming =
+            |id: &MachineId| machines.all.get(id).is_none_or(|machine| machine.health == Health::Joining);
         let mut seen = HashSet::new();
         for (pod, outcome) in outcomes {
             if let Outcome::Listed { key, .. } = outcome
@@ -115,9 +118,9 @@ impl Pending {
                 && let (Some(verdict), Some(attempt)) =
                     (supply.verdict(key), self.attempts.get_mut(pod.workload()))
             {
-                attempt.expect(
-                    verdict.machines.iter().filter_map(|coming| MachineId::parse(&coming.machine_id).ok()),
-                );
+                let named =
+                    verdict.machines.iter().filter_map(|coming| MachineId::parse(&coming.machine_id).ok());
+                attempt.expect(named.filter(is_coming));
             }
         }
     }
@@ -132,7 +135,7 @@ impl Pending {
         moving: &BTreeSet<&Uid>,
     ) -> bool {
         let mut leaving: BTreeMap<&str, bool> = BTreeMap::new();
-        // By workload: whether it waits for terminating pods.
+        // By workload: whether the scheduler has a known reason to wait.
         let (mut with_room, mut expecting) = (BTreeMap::new(), HashSet::new());
         for (pod, outcome) in outcomes {
             match outcome {
@@ -140,7 +143,9 @@ impl Pending {
                     let pods = || cluster.nodes.get(name).into_iter().flat_map(|node| cluster.pods_on(node));
                     let leaves =
                         leaving.entry(name).or_insert_with(|| pods().any(|other| other.is_leaving(now)));
-                    *with_room.entry(pod.workload()).or_insert(false) |= *leaves;
+                    // The condition stays Unschedulable while the scheduler waits for a volume on the node it chose.
+                    let provisions = cluster.storage.has_unbound_claim(&pod.pod.spec);
+                    *with_room.entry(pod.workload()).or_insert(false) |= *leaves || provisions;
                 }
                 // Its assigned pods may depend on the machines that are coming, as under a spread.
                 Outcome::Listed { short: false, .. } => drop(expecting.insert(pod.workload())),
@@ -152,12 +157,12 @@ impl Pending {
             let waits = with_room
                 .get(workload)
                 .filter(|_| !expecting.contains(workload) && !moving.contains(workload));
-            let Some(for_terminating) = waits else {
+            let Some(has_reason) = waits else {
                 attempt.waiting = None;
                 continue;
             };
             let (since, excused) = attempt.waiting.get_or_insert((now, now));
-            *excused = if *for_terminating {
+            *excused = if *has_reason {
                 now
             } else {
                 cluster.last_retry_bound.map_or(*excused, |at| at.max(*excused))

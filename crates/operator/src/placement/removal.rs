@@ -64,6 +64,16 @@ impl Removal {
         self.evacuations.values().map(Evacuation::settles).filter(|at| *at > last_plan).min()
     }
 
+    /// Whether nothing is under way.
+    pub(super) fn is_idle(&self) -> bool {
+        self.evacuations.is_empty() && self.replacement.current.is_none() && self.marks.is_idle()
+    }
+
+    /// From when a tick scans for nodes that can go.
+    pub(super) fn next_scan(&self) -> UnixNanos {
+        if self.scale_down.is_mid_pass() { UnixNanos(i64::MIN) } else { self.next_pass }
+    }
+
     /// The workloads whose pending pods replace evicted ones.
     pub(super) fn moving(&self, now: UnixNanos) -> BTreeSet<&Uid> {
         let evacuating = self.evacuations.values().filter(|one| !one.finished).flat_map(|one| &one.workloads);
@@ -116,7 +126,7 @@ impl Removal {
         let trial = &mut trial;
         self.returning.retain(|_, until| view.now < *until);
         let delivered = self.follow_replacement(view, translator, settled);
-        let pass = tick && (self.scale_down.is_mid_pass() || view.now >= self.next_pass);
+        let pass = tick && view.now >= self.next_scan();
         let recheck = pass || delivered.is_some() || !self.proposals.is_empty();
         if recheck {
             self.scale_down.begin();

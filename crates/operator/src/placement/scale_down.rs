@@ -78,6 +78,8 @@ pub(super) struct ScaleDown {
     order: Vec<Arc<str>>,
     pub(super) offered: BTreeSet<Arc<str>>,
     pub(super) reserved: BTreeSet<Arc<str>>,
+    /// What was reserved before the current scan.
+    were_reserved: BTreeSet<Arc<str>>,
     /// Why each node that was checked stays.
     pub(super) reasons: BTreeMap<Arc<str>, String>,
     /// Until when nodes stay after a failure, for as long as their annotation does not say so.
@@ -96,7 +98,8 @@ impl ScaleDown {
 
     /// Starts a scan: destinations are reserved from scratch.
     pub(super) fn begin(&mut self) {
-        self.changed.append(&mut self.reserved);
+        self.were_reserved = std::mem::take(&mut self.reserved);
+        self.changed.extend(self.were_reserved.iter().cloned());
     }
 
     /// Checks the offered nodes again, those in `first` before the others. Nodes in `skip` are being emptied.
@@ -194,7 +197,7 @@ impl ScaleDown {
         };
         let mut result = move_pods(trial, view, node, stays);
         if result.is_err() {
-            for cheaper in cheaper_empty_nodes(view, node) {
+            for cheaper in cheaper_unused_nodes(view, node, &self.were_reserved) {
                 result = result.or_else(|_| {
                     move_pods(trial, view, node, |other| other.name == *cheaper || stays(other))
                 });
@@ -244,19 +247,27 @@ fn candidates(view: View<'_>) -> VecDeque<Arc<str>> {
     nodes.into_iter().map(|node| node.name.clone()).collect()
 }
 
-/// The empty nodes that would run a node's pods for half its effective cost or less, cheapest first.
-fn cheaper_empty_nodes<'a>(view: View<'a>, node: &NodeState) -> Vec<&'a Arc<str>> {
+/// The unused nodes that would run a node's pods for half its effective cost or less, best first. Those in
+/// `were_reserved` are not reported empty, and come first so that a destination stays the same.
+fn cheaper_unused_nodes<'a>(
+    view: View<'a>,
+    node: &NodeState,
+    were_reserved: &BTreeSet<Arc<str>>,
+) -> Vec<&'a Arc<str>> {
     let penalty = view.penalties(node).interruption;
     let Some(cost) = view.cost(&node.name, penalty).filter(|cost| cost.nano() > 0) else { return Vec::new() };
-    let empty = view.empty.iter().filter_map(|name| Some((view.cost(name, penalty)?, name)));
-    let mut cheaper: Vec<_> = empty.filter(|(other, _)| other.nano() <= cost.nano() / 2).collect();
-    cheaper.sort_unstable();
-    // The cheapest are usually the smallest, so those that hold all the pods come first.
     let needed = view.cluster.workload_pods(node).map(|pod| view.cluster.replacement_size(pod));
     let needed = needed.reduce(|sum, size| sum.add(&size)).unwrap_or_default();
-    cheaper.sort_by_key(|(_, name)| {
-        !view.cluster.nodes.get(*name).is_some_and(|other| other.free.covers(&needed))
-    });
+    let unused = view.empty.union(were_reserved).filter_map(|name| view.cluster.nodes.get(name));
+    let mut cheaper: Vec<_> = unused
+        .filter_map(|other| {
+            let cost = view.cost(&other.name, penalty).filter(|other| other.nano() <= cost.nano() / 2)?;
+            // The cheapest are usually the smallest, so those that hold all the pods come first.
+            let rank = (!other.free.covers(&needed), !were_reserved.contains(&other.name), cost);
+            view.is_unused(other).then_some((rank, &other.name))
+        })
+        .collect();
+    cheaper.sort_unstable();
     cheaper.into_iter().take(CHEAPER_TRIES).map(|(_, name)| name).collect()
 }
 

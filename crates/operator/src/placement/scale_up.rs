@@ -82,14 +82,15 @@ pub(super) fn run<'a>(trial: &mut Trial<'a>, inputs: Inputs<'a, '_>, outcomes: &
 impl<'a> Lister<'a, '_> {
     fn list_replicas(&mut self, trial: &mut Trial<'a>, replicas: &mut [(&'a PodState, Outcome)]) {
         let (first, admission) = (replicas[0].0, self.inputs.admission);
+        let (spec, translator) = (&*first.pod.spec, self.inputs.translator);
+        // Asked before the batch closes, so that the answer does not split it.
+        self.listed.label_keys.extend(needed_keys(spec).cloned());
         let is_due = |(pod, outcome): &(&PodState, Outcome)| {
             *outcome == Outcome::Waiting && admission.admits(&pod.pod.uid)
         };
         if !replicas.iter().any(is_due) || self.inputs.moving.contains(first.workload()) {
             return;
         }
-        let (spec, translator) = (&*first.pod.spec, self.inputs.translator);
-        self.listed.label_keys.extend(needed_keys(spec).cloned());
         if needed_keys(spec).any(|key| translator.supply.values(key).is_none()) {
             return;
         }

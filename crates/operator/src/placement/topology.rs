@@ -42,7 +42,8 @@ impl SpreadCounts<'_> {
 
     /// The most matching pods that a domain may hold; `None` while there is no domain at all.
     pub(super) fn limit(&self) -> Option<u32> {
-        let too_few = self.counts.len() < self.constraint.min_domains as usize;
+        // The first new node is a domain, so a minimum of one is always met.
+        let too_few = self.counts.len().max(1) < self.constraint.min_domains as usize;
         let min = if too_few { 0 } else { *self.histogram.keys().next()? };
         Some(min.saturating_add(self.constraint.max_skew))
     }

@@ -29,6 +29,13 @@ impl Storage {
         terms.filter_map(Result::transpose).collect()
     }
 
+    /// Whether one of a pod's volumes is still to be provisioned.
+    pub(super) fn has_unbound_claim(&self, spec: &PodSpec) -> bool {
+        let mut claims =
+            spec.claims.iter().filter_map(|name| self.claims.get(&(spec.namespace.clone(), name.clone())));
+        claims.any(|claim| claim.volume.is_none())
+    }
+
     fn of_claim(&self, namespace: &str, name: &str) -> Result<Option<&[NodeTerm]>, String> {
         let claim = self.claims.get(&(namespace.to_owned(), name.to_owned()));
         let claim = claim.ok_or("does not exist; create it")?;
