@@ -5,6 +5,7 @@
 //! through [`suite`]. Every log stays in the folder; on failure their ends are printed.
 
 pub(crate) mod boot;
+pub(crate) mod cases;
 mod certs;
 mod fleet;
 mod http;
@@ -12,6 +13,7 @@ mod kubebox;
 mod kubectl;
 mod plane;
 mod process;
+mod program;
 mod suite;
 mod watch;
 mod world;
@@ -25,7 +27,7 @@ use clap::Args;
 
 use crate::workspace::{self, cargo};
 use kubebox::Kubebox;
-use plane::Plane;
+use plane::{Plane, Timing};
 use process::{Reaper, tail};
 use suite::Step;
 use world::World;
@@ -96,7 +98,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     std::os::unix::fs::symlink(kubebox.program("kubectl"), folder.join("kubectl"))?;
     let reaper = Reaper::start()?;
     let start = Instant::now();
-    let plane = match Plane::start(&kubebox, &folder, &reaper) {
+    let plane = match Plane::start(&kubebox, &folder, &reaper, Timing::Default) {
         Ok(plane) => plane,
         Err(error) => {
             print_logs(&folder)?;

@@ -86,6 +86,8 @@ enum Command {
     /// BigFleet on a real Kubernetes, on loopback: builds etcd, kube-apiserver and the rest once (needs Go), starts them,
     /// and takes our programs through a story with checks.
     E2e(e2e::Options),
+    /// Plays the workloads of e2e/cases and the fleet scenarios on real control planes, with shortened timers (needs Go).
+    E2eCases(e2e::cases::Options),
     /// Plays a host of e2e; `fakecloud` runs it.
     #[command(hide = true)]
     E2eBoot {
@@ -109,6 +111,7 @@ fn main() -> ExitCode {
         Command::Sim(options) => sim::run(&options),
         Command::Bench(what) => bench::run(&what),
         Command::E2e(options) => e2e::run(&options),
+        Command::E2eCases(options) => e2e::cases::run(&options),
         Command::E2eBoot { folder } => e2e::boot::run(&folder),
     };
     match result {

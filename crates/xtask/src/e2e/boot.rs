@@ -167,7 +167,7 @@ fn insist<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
 }
 
 /// Whether a pod holds up the end of its host.
-fn stays(pod: &Value) -> bool {
+pub(super) fn stays(pod: &Value) -> bool {
     let ended = ["Succeeded", "Failed"].iter().any(|phase| pod["status"]["phase"] == *phase);
     let owners = pod["metadata"]["ownerReferences"].as_array();
     let daemon = owners.is_some_and(|owners| owners.iter().any(|owner| owner["kind"] == "DaemonSet"));

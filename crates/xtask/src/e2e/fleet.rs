@@ -1,24 +1,25 @@
 //! Our own programs beside the control plane, each with no more rights than we ship.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use serde_json::{Value, json};
 
 use super::boot::CATALOGUE;
-use super::http;
 use super::plane::{Plane, free_ports};
-use super::process::{Process, Reaper};
+use super::process::Reaper;
+use super::program::{Launcher, Program, stop, wait_ready};
 
 /// The cluster's id.
 pub(super) const CLUSTER: &str = "e2e";
 /// Where the ServiceAccounts live.
 pub(super) const NAMESPACE: &str = "bigfleet-system";
-const OPERATOR: &str = "bigfleet-operator";
-const CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
-const READY_WITHIN: Duration = Duration::from_secs(120);
+/// The ServiceAccount of the operator.
+pub(super) const OPERATOR: &str = "bigfleet-operator";
+/// The ServiceAccount of the pod controller.
+pub(super) const CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
+/// The story tests plain roll-ups. The cases test the default mode.
+const AGGREGATE: [&str; 2] = ["--rollup-mode=aggregate", "--daemonset-overhead=auto"];
 
 /// What machines need to join: a Node of their own, and a look at their pods and at what is said of them.
 const JOIN: &str = "
@@ -41,26 +42,11 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: e2e-host
 subjects: [{kind: ServiceAccount, name: host, namespace: bigfleet-system}]
 ";
 
-/// One of our programs, and where its metrics are.
-#[derive(Debug)]
-pub(super) struct Program {
-    pub(super) process: Process,
-    pub(super) metrics: String,
-}
-
-impl Program {
-    /// The sum of a metric's samples with these labels; 0 when there is none.
-    pub(super) fn metric(&self, name: &str, labels: &[&str]) -> Result<f64> {
-        Ok(http::metric(&self.metrics, name, labels)?.unwrap_or(0.0))
-    }
-}
-
 /// Our programs. A program that does not run is `None`.
 #[derive(Debug)]
 pub(super) struct Fleet {
     folder: PathBuf,
-    executable: PathBuf,
-    reaper: Reaper,
+    launcher: Launcher,
     provider_addr: String,
     shard_addr: String,
     /// Metrics: provider, shard, pod controller.
@@ -108,8 +94,7 @@ impl Fleet {
         let [provider, shard, a, b, c] = free_ports()?.map(|port: u16| format!("127.0.0.1:{port}"));
         Ok(Self {
             folder: folder.to_owned(),
-            executable: executable.to_owned(),
-            reaper: reaper.clone(),
+            launcher: Launcher::new(executable, folder, reaper),
             provider_addr: provider,
             shard_addr: shard,
             metrics: [a, b, c],
@@ -153,7 +138,7 @@ impl Fleet {
         let slow = ["--configure-latency", "500ms"];
         let args = ["provider", "fakecloud", "--addr", &addr, "--boot-command", &boot, slow[0], slow[1]];
         let paths = [("--state", state), ("--archetypes", catalogue)];
-        self.provider = Some(self.run("provider", &args, &paths, self.metrics[0].clone())?);
+        self.provider = Some(self.launcher.run("provider", &args, &paths, self.metrics[0].clone())?);
         Ok(())
     }
 
@@ -165,14 +150,15 @@ impl Fleet {
             ("--data-dir", self.folder.join("shard-data")),
             ("--audit-log", self.folder.join("audit.jsonl")),
         ];
-        self.shard = Some(self.run("shard", &args, &paths, self.metrics[1].clone())?);
+        self.shard = Some(self.launcher.run("shard", &args, &paths, self.metrics[1].clone())?);
         Ok(())
     }
 
     /// Starts the pod controller.
     pub(super) fn start_controller(&mut self) -> Result<()> {
         let paths = [("--kubeconfig", self.controller_config.clone())];
-        let program = self.run("pod-controller", &["pod-controller"], &paths, self.metrics[2].clone())?;
+        let program =
+            self.launcher.run("pod-controller", &["pod-controller"], &paths, self.metrics[2].clone())?;
         self.controller = Some(program);
         Ok(())
     }
@@ -180,7 +166,7 @@ impl Fleet {
     /// Starts one more operator that dials `shard`. With `ready` it waits until the operator is; a second one is not,
     /// or not before the first is gone, depending on what its readiness means.
     pub(super) fn start_operator(&mut self, shard: &str, ready: bool) -> Result<()> {
-        let mut program = self.operator(shard, &[])?;
+        let mut program = self.operator(shard, &AGGREGATE)?;
         if ready {
             wait_ready(&mut program)?;
         }
@@ -191,7 +177,15 @@ impl Fleet {
     /// Starts an operator without election, which outlives any absence of the API server; it must be the only one.
     pub(super) fn start_lone_operator(&mut self) -> Result<()> {
         let shard = self.shard_addr();
-        let mut program = self.operator(&shard, &["--leader-elect=false"])?;
+        let mut program = self.operator(&shard, &[&AGGREGATE[..], &["--leader-elect=false"]].concat())?;
+        wait_ready(&mut program)?;
+        self.operators.push(program);
+        Ok(())
+    }
+
+    /// Starts an operator with default flags, and waits until it is ready.
+    pub(super) fn start_default_operator(&mut self) -> Result<()> {
+        let mut program = self.operator(&self.shard_addr(), &[])?;
         wait_ready(&mut program)?;
         self.operators.push(program);
         Ok(())
@@ -200,13 +194,13 @@ impl Fleet {
     fn operator(&mut self, shard: &str, more: &[&str]) -> Result<Program> {
         let [port] = free_ports()?;
         self.started += 1;
-        let settings = ["--cluster-id", CLUSTER, "--shard-addr", shard, "--daemonset-overhead=auto"];
+        let settings = ["--cluster-id", CLUSTER, "--shard-addr", shard];
         let args = [&["operator"], &settings[..], more].concat();
         let paths = [
             ("--kubeconfig", self.operator_config.clone()),
             ("--bootstrap-template-file", self.folder.join("bootstrap.tmpl")),
         ];
-        self.spawn(&format!("operator-{}", self.started), &args, &paths, format!("127.0.0.1:{port}"))
+        self.launcher.spawn(&format!("operator-{}", self.started), &args, &paths, format!("127.0.0.1:{port}"))
     }
 
     /// Stops the operators and the pod controller in order; each must end well.
@@ -252,67 +246,8 @@ impl Fleet {
 
     /// What `bigfleet ctl` answers.
     pub(super) fn ctl(&self, args: &[&str]) -> Result<Vec<Value>> {
-        let mut command = self.command(&["ctl", "--output", "json"]);
-        command.args(["--shard", &self.shard_addr, "--provider", &self.provider_addr]).args(args);
-        let output = command.output().context("cannot start bigfleet ctl")?;
-        if !output.status.success() {
-            bail!("bigfleet ctl {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr).trim());
-        }
-        Ok(serde_json::from_slice(&output.stdout)?)
-    }
-
-    /// The executable, in an environment without settings of ours.
-    pub(super) fn command(&self, args: &[&str]) -> Command {
-        let mut command = Command::new(&self.executable);
-        for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("BIGFLEET_")) {
-            command.env_remove(name);
-        }
-        command.args(args);
-        command
-    }
-
-    fn spawn(
-        &self,
-        name: &str,
-        args: &[&str],
-        paths: &[(&str, PathBuf)],
-        metrics: String,
-    ) -> Result<Program> {
-        let mut command = self.command(args);
-        command.args(["--metrics-addr", &metrics]).current_dir(&self.folder);
-        for (flag, path) in paths {
-            command.arg(flag).arg(path);
-        }
-        let process = Process::start(name, command, &self.folder, &self.reaper)?;
-        Ok(Program { process, metrics })
-    }
-
-    fn run(&self, name: &str, args: &[&str], paths: &[(&str, PathBuf)], metrics: String) -> Result<Program> {
-        let mut program = self.spawn(name, args, paths, metrics)?;
-        wait_ready(&mut program)?;
-        Ok(program)
-    }
-}
-
-/// Ends a program with SIGTERM; it must end with status 0.
-pub(super) fn stop(program: Program) -> Result<()> {
-    let id = program.process.id();
-    let status = program.process.stop()?;
-    if !status.success() {
-        bail!("process {id} ended with {status} when it was asked to stop; expected 0");
-    }
-    Ok(())
-}
-
-fn wait_ready(program: &mut Program) -> Result<()> {
-    let start = Instant::now();
-    loop {
-        let Err(error) = http::get(&program.metrics, "/readyz") else { return Ok(()) };
-        program.process.check()?;
-        if start.elapsed() > READY_WITHIN {
-            bail!("not ready within {} s: {error:#}", READY_WITHIN.as_secs());
-        }
-        std::thread::sleep(Duration::from_millis(50));
+        let args = [&["--output", "json"], args].concat();
+        Ok(serde_json::from_str(&self.launcher.ctl(&self.shard_addr, &self.provider_addr, &args)?)?)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Plain HTTP on loopback: metrics pages, and the gateway of etcd.
+//! Plain HTTP on loopback: metrics pages, the gateway of etcd and `kubectl proxy`.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -8,35 +8,36 @@ use anyhow::{Context, Result, bail};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// GET; the body of a 200.
+/// GET; the body of a success.
 pub(super) fn get(address: &str, path: &str) -> Result<String> {
-    call(address, &format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n"))
+    send(address, "GET", path, "")?.with_context(|| format!("{address} has no {path}"))
 }
 
-/// POST of JSON; the body of a 200.
+/// POST of JSON; the body of a success.
 pub(super) fn post(address: &str, path: &str, json: &str) -> Result<String> {
-    let length = json.len();
-    call(
-        address,
-        &format!(
-            "POST {path} HTTP/1.0\r\nHost: {address}\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n\r\n{json}"
-        ),
-    )
+    send(address, "POST", path, json)?.with_context(|| format!("{address} has no {path}"))
 }
 
-fn call(address: &str, request: &str) -> Result<String> {
-    let what = request.lines().next().unwrap_or_default();
+/// Sends JSON, which for PATCH is a merge patch. Returns the body of a success, or `None` for 404.
+pub(super) fn send(address: &str, method: &str, path: &str, json: &str) -> Result<Option<String>> {
+    let kind = if method == "PATCH" { "merge-patch+json" } else { "json" };
+    let request = format!(
+        "{method} {path} HTTP/1.0\r\nHost: {address}\r\nContent-Type: application/{kind}\r\n\
+         Content-Length: {}\r\n\r\n{json}",
+        json.len()
+    );
     let mut stream = TcpStream::connect(address).with_context(|| format!("cannot reach {address}"))?;
     stream.set_read_timeout(Some(PATIENCE))?;
     stream.write_all(request.as_bytes())?;
     let mut bytes = Vec::new();
-    stream.read_to_end(&mut bytes).with_context(|| format!("{address}: {what}"))?;
+    stream.read_to_end(&mut bytes).with_context(|| format!("{address}: {method} {path}"))?;
     let answer = String::from_utf8_lossy(&bytes);
     let (head, body) = answer.split_once("\r\n\r\n").with_context(|| format!("{address} speaks no HTTP"))?;
-    if head.split(' ').nth(1) != Some("200") {
-        bail!("{address}: {what}: {} {body}", head.lines().next().unwrap_or_default());
+    match head.split(' ').nth(1) {
+        Some("200" | "201" | "202") => Ok(Some(body.to_owned())),
+        Some("404") => Ok(None),
+        _ => bail!("{address}: {method} {path}: {} {body}", head.lines().next().unwrap_or_default()),
     }
-    Ok(body.to_owned())
 }
 
 /// The sum of a metric's samples whose labels hold every one of `labels`; `None` when there is no such sample.

@@ -1,11 +1,13 @@
 //! A control plane on loopback: etcd, kube-apiserver, kube-controller-manager, kube-scheduler, and kwok as the kubelets.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::Read as _;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -35,6 +37,16 @@ rules:
   - level: None
 ";
 
+/// How a control plane treats time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Timing {
+    /// Kubernetes' default timers. kwok removes a deleted pod at once.
+    Default,
+    /// The scheduler and the node controller react within a second, to keep up with shortened BigFleet timers. A deleted
+    /// pod stays until the caller, acting as its kubelet, removes it.
+    Shortened,
+}
+
 /// A running control plane.
 #[derive(Debug)]
 pub(super) struct Plane {
@@ -42,6 +54,7 @@ pub(super) struct Plane {
     kubebox: Kubebox,
     reaper: Reaper,
     ports: Ports,
+    timing: Timing,
     /// In the order of their start.
     running: Vec<(&'static str, Process)>,
     admin: Kubectl,
@@ -62,7 +75,7 @@ impl Plane {
     ///
     /// # Errors
     /// A part does not start, or not in time.
-    pub(super) fn start(kubebox: &Kubebox, folder: &Path, reaper: &Reaper) -> Result<Self> {
+    pub(super) fn start(kubebox: &Kubebox, folder: &Path, reaper: &Reaper, timing: Timing) -> Result<Self> {
         certs::make(folder)?;
         let [api, etcd, peer, scheduler, controllers, kwok] = free_ports()?;
         let admin = Kubectl::new(kubebox.program("kubectl"), &folder.join("admin.kubeconfig"));
@@ -71,6 +84,7 @@ impl Plane {
             kubebox: kubebox.clone(),
             reaper: reaper.clone(),
             ports: Ports { api, etcd, peer, scheduler, controllers, kwok },
+            timing,
             running: Vec::new(),
             admin,
         };
@@ -222,17 +236,23 @@ impl Plane {
             .args(["--leader-elect=false", "--use-service-account-credentials"])
             .args(["--service-account-private-key-file", "sa.key", "--root-ca-file", "ca.crt"])
             .args(["--kube-api-qps", "500", "--kube-api-burst", "1000"]);
+        if self.timing == Timing::Shortened {
+            controllers.args(["--node-monitor-period", "1s"]);
+        }
         self.run("kube-controller-manager", controllers)
     }
 
     fn start_scheduler(&mut self) -> Result<()> {
         // With the default limits it would be the scheduler's client that is measured.
-        let config = json!({
+        let mut config = json!({
             "apiVersion": "kubescheduler.config.k8s.io/v1",
             "kind": "KubeSchedulerConfiguration",
             "leaderElection": {"leaderElect": false},
             "clientConnection": {"kubeconfig": "scheduler.kubeconfig", "qps": 1000, "burst": 2000},
         });
+        if self.timing == Timing::Shortened {
+            config["podMaxBackoffSeconds"] = 1.into();
+        }
         std::fs::write(self.folder.join("scheduler.yaml"), config.to_string())?;
         let mut scheduler = Command::new(self.kubebox.program("kube-scheduler"));
         scheduler
@@ -250,6 +270,8 @@ impl Plane {
             bail!("kwok's stages are not as expected: there is no `{INITIALIZE}`");
         }
         let stages = stages.replace(INITIALIZE, &(INITIALIZE.to_owned() + &not_off));
+        let wanted = |stage: &&str| self.timing == Timing::Default || !stage.contains("name: pod-delete\n");
+        let stages = stages.split("---\n").filter(wanted).collect::<Vec<_>>().join("---\n");
         let file = self.folder.join("kwok-stages.yaml");
         std::fs::write(&file, stages)?;
         kwok.args(["--kubeconfig", "kwok.kubeconfig", "--manage-all-nodes=false"])
@@ -276,7 +298,8 @@ impl Plane {
             if start.elapsed() > UP_WITHIN {
                 bail!("waited {} s for {what}: {error:#}", UP_WITHIN.as_secs());
             }
-            std::thread::sleep(Duration::from_millis(50));
+            // Most looks start a kubectl, which takes CPU from the part that is starting.
+            std::thread::sleep(Duration::from_millis(400));
         }
     }
 
@@ -298,21 +321,23 @@ impl Plane {
 /// Ports on loopback that are free, below the range from which the system hands out ports: the API server comes back
 /// to its own after a restart.
 pub(super) fn free_ports<const N: usize>() -> Result<[u16; N]> {
+    // A port is free until its program listens, so runs in other threads must not be given it again.
+    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
     let (low, high) = (10_000u16, 32_000u16);
     let mut seed = [0; 2];
     File::open("/dev/urandom")?.read_exact(&mut seed)?;
     let start = u16::from_le_bytes(seed) % (high - low);
-    let mut held = Vec::new();
+    let mut ports = Vec::new();
     for n in 0..(high - low) {
-        if held.len() == N {
+        if ports.len() == N {
             break;
         }
         let port = low + (start + n) % (high - low);
-        if let Ok(listener) = TcpListener::bind(("127.0.0.1", port)) {
-            held.push((port, listener));
+        if given.insert(port) && TcpListener::bind(("127.0.0.1", port)).is_ok() {
+            ports.push(port);
         }
     }
-    let ports: Vec<u16> = held.iter().map(|(port, _)| *port).collect();
     ports.try_into().map_err(|_| anyhow::anyhow!("{N} free ports on loopback cannot be found"))
 }
 

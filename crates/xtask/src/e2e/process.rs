@@ -118,10 +118,14 @@ impl Process {
 
     /// Waits for its line `ready NAME ADDRESS` and gives the address.
     pub(super) fn ready(&mut self, name: &str, within: Duration) -> Result<String> {
+        self.line_after(&format!("ready {name} "), within)
+    }
+
+    /// Waits for a line that starts with `begins` and gives the rest of it.
+    pub(super) fn line_after(&mut self, begins: &str, within: Duration) -> Result<String> {
         let start = Instant::now();
-        let begins = format!("ready {name} ");
         loop {
-            if let Some(address) = self.printed()?.lines().find_map(|line| line.strip_prefix(&begins)) {
+            if let Some(address) = self.printed()?.lines().find_map(|line| line.strip_prefix(begins)) {
                 return Ok(address.trim().to_owned());
             }
             self.check()?;

@@ -5,6 +5,7 @@ mod away;
 mod budget;
 mod capacity;
 mod crds;
+mod describe;
 mod documents;
 mod pods;
 mod rights;
@@ -16,6 +17,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::world::World;
+pub(super) use pods::deployment;
 
 /// One step.
 #[derive(Debug, Clone, Copy)]
@@ -59,6 +61,11 @@ pub(super) fn steps() -> Vec<Step> {
             budget::run,
         ),
         Step { long: true, ..step("25,000 CapacityRequests in one cluster", minutes(60), scale::run) },
+        step(
+            "default flags: describe pod says which machine is coming, or why none is",
+            minutes(5),
+            describe::run,
+        ),
         step("rights: every one used, none missing, no foreign Node touched", minutes(2), rights::used),
         step("docs/on-your-cluster.md, word by word", minutes(5), documents::on_your_cluster),
     ]

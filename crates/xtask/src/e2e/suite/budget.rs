@@ -8,9 +8,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
-use super::super::fleet::{CLUSTER, stop};
+use super::super::fleet::CLUSTER;
 use super::super::plane::{KWOK, free_ports};
 use super::super::process::Process;
+use super::super::program::stop;
 use super::super::watch::condition;
 use super::super::world::{World, ensure};
 use super::pods;

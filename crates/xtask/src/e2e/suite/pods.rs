@@ -27,7 +27,7 @@ pub(super) fn namespace(world: &mut World, name: &str) -> Result<()> {
 }
 
 /// A Deployment: its controller brings pods back that are evicted.
-pub(super) fn deployment(namespace: &str, name: &str, replicas: usize, spec: &Value) -> Value {
+pub(in crate::e2e) fn deployment(namespace: &str, name: &str, replicas: usize, spec: &Value) -> Value {
     json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "namespace": namespace},
         "spec": {

@@ -20,7 +20,9 @@ const ACCOUNTS: [(&str, &str); 3] = [
 /// A Node that is not BigFleet's.
 pub(super) const FOREIGN: &str = "foreign";
 /// Rights that this run gives no cause to use, each with the reason.
-const IDLE: [(&str, &str, &str); 6] = [
+const IDLE: [(&str, &str, &str); 7] = [
+    // Only for the Node of a released machine on which pods are stuck.
+    ("bigfleet-operator", "nodes", "delete"),
     // Only after a quarter of an hour without news of a hint.
     ("bigfleet-operator", "availablecapacities", "delete"),
     // Only when the same Event comes again.
@@ -39,11 +41,11 @@ pub(super) fn ship(world: &mut World) -> Result<()> {
         world.kubectl.apply(&manifest)?;
     }
     for (account, verb, resource) in [
-        ("bigfleet-operator", "delete", "nodes"),
+        ("bigfleet-operator", "create", "nodes"),
         ("bigfleet-operator", "delete", "pods"),
         ("bigfleet-operator", "create", "capacityrequests.bigfleet.lucy.sh"),
         ("bigfleet-operator", "get", "secrets"),
-        ("bigfleet-operator", "watch", "daemonsets.apps"),
+        ("bigfleet-operator", "patch", "daemonsets.apps"),
         ("bigfleet-unschedulable-pod-controller", "patch", "nodes"),
         ("bigfleet-unschedulable-pod-controller", "create", "pods/eviction"),
     ] {

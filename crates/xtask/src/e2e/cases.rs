@@ -1,0 +1,232 @@
+//! `cargo xtask e2e-cases`: workloads on real control planes, with shortened timers.
+//!
+//! Each case file and each scenario gets fresh control planes, a provider and a shard in a folder of its own. The folder
+//! is kept after a failure.
+
+mod catalogue;
+mod cluster;
+mod figure;
+mod file;
+mod hosts;
+mod play;
+mod scenarios;
+mod testbed;
+
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
+
+use super::kubebox::Kubebox;
+use super::process::Reaper;
+use crate::workspace;
+use file::Case;
+use scenarios::Scenario;
+use testbed::Setup;
+
+/// What runs when nothing is named, and so in CI: one case of each kind whose outcome is the same on a slow machine.
+/// The longest come first.
+const SELECTION: [&str; 10] = [
+    "two-clusters",
+    "dead-kubelet",
+    "consolidation",
+    "busy-not-empty",
+    "anti-affinity-shrink",
+    "oversized-pod",
+    "daemonset-overhead",
+    "fragmentation",
+    "adoption",
+    "old-rights",
+];
+
+/// What to run.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// Cases in e2e/cases, or scenarios. Without names, --all or --file: the selection that CI runs.
+    names: Vec<String>,
+    /// Every case and scenario.
+    #[arg(long, conflicts_with = "names")]
+    all: bool,
+    /// A case file outside e2e/cases; may be repeated.
+    #[arg(long = "file", value_name = "PATH")]
+    files: Vec<PathBuf>,
+    /// How many run at once. Each control plane takes about 1 GiB of memory.
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=32))]
+    jobs: u32,
+    /// Divides BigFleet's timers and the waits of the cases by this; 1 plays them in real time.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=10))]
+    speed: u32,
+    /// Keep the logs of runs that pass, too.
+    #[arg(long)]
+    keep_logs: bool,
+    /// Use this `bigfleet` instead of building one.
+    #[arg(long, value_name = "PATH")]
+    bigfleet: Option<PathBuf>,
+    /// Print what would run and stop.
+    #[arg(long)]
+    list: bool,
+}
+
+#[derive(Debug)]
+enum Job {
+    Case(Case),
+    Scenario(Scenario),
+}
+
+impl Job {
+    fn name(&self) -> &str {
+        match self {
+            Self::Case(case) => &case.name,
+            Self::Scenario(scenario) => scenario.name,
+        }
+    }
+}
+
+/// Plays the chosen cases and scenarios.
+///
+/// # Errors
+/// A name or a file is wrong, a part cannot be built, or a run fails.
+pub(crate) fn run(options: &Options) -> Result<()> {
+    let jobs = select(options)?;
+    if options.list {
+        jobs.iter().for_each(|job| println!("{}", job.name()));
+        return Ok(());
+    }
+    let kubebox = Kubebox::find_or_build()?;
+    let executable = match &options.bigfleet {
+        Some(path) => path.clone(),
+        None => super::build().and_then(|()| super::built("bigfleet"))?,
+    };
+    let programs = tempfile::Builder::new().prefix("bigfleet-e2e-").tempdir()?;
+    let executable = super::take_along(&executable, programs.path(), "bigfleet")?;
+    let reaper = Reaper::start()?;
+    let start = Instant::now();
+    let (queue, failed) = (Mutex::new(jobs.iter()), Mutex::new(Vec::new()));
+    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let attempt = |job: &Job| {
+        let folder = super::working_folder()?;
+        let setup = Setup {
+            kubebox: &kubebox,
+            executable: &executable,
+            reaper: &reaper,
+            folder: &folder,
+            speed: options.speed,
+        };
+        run_job(job, &setup, options.keep_logs)
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..options.jobs {
+            scope.spawn(|| {
+                while let Some(job) = next() {
+                    if let Err(error) = attempt(job) {
+                        println!("e2e-cases: FAIL {}: {error:#}", job.name());
+                        failed.lock().unwrap_or_else(PoisonError::into_inner).push(job.name());
+                    }
+                }
+            });
+        }
+    });
+    let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
+    if !failed.is_empty() {
+        bail!("{} of {} failed: {}", failed.len(), jobs.len(), failed.join(", "));
+    }
+    println!("e2e-cases: all {} passed in {:.0} s", jobs.len(), start.elapsed().as_secs_f64());
+    Ok(())
+}
+
+fn run_job(job: &Job, setup: &Setup<'_>, keep_logs: bool) -> Result<()> {
+    let start = Instant::now();
+    let result = match job {
+        Job::Case(case) => play::run(case, setup),
+        Job::Scenario(scenario) => (scenario.run)(setup),
+    };
+    // Keeps the lines of one run together.
+    let _stdout = std::io::stdout().lock();
+    let outcome = match result {
+        Ok(outcome) => outcome,
+        Err(error) => {
+            println!("e2e-cases: the logs of {}", job.name());
+            super::print_logs(setup.folder)?;
+            return Err(error.context(format!("logs in {}", setup.folder.display())));
+        }
+    };
+    println!("e2e-cases: PASS {} in {:.0} s: {outcome}", job.name(), start.elapsed().as_secs_f64());
+    if keep_logs {
+        println!("e2e-cases: logs in {}", setup.folder.display());
+        return Ok(());
+    }
+    Ok(std::fs::remove_dir_all(setup.folder)?)
+}
+
+fn select(options: &Options) -> Result<Vec<Job>> {
+    let folder = workspace::root().join("e2e/cases");
+    let mut jobs = Vec::new();
+    if options.all {
+        jobs.extend(scenarios::ALL.map(Job::Scenario));
+        let mut cases =
+            case_files(&folder)?.iter().map(|path| Case::read(path)).collect::<Result<Vec<_>>>()?;
+        cases.sort_by_key(|case| std::cmp::Reverse(case.waits()));
+        jobs.extend(cases.into_iter().map(Job::Case));
+    }
+    let names: Vec<&str> = if options.all || !options.names.is_empty() || !options.files.is_empty() {
+        options.names.iter().map(String::as_str).collect()
+    } else {
+        SELECTION.to_vec()
+    };
+    for name in names {
+        let path = folder.join(format!("{name}.yaml"));
+        jobs.push(match scenarios::ALL.into_iter().find(|scenario| scenario.name == name) {
+            Some(scenario) => Job::Scenario(scenario),
+            None if path.is_file() => Job::Case(Case::read(&path)?),
+            None => bail!(
+                "no case or scenario is named {name:?}; `cargo xtask e2e-cases --all --list` prints them"
+            ),
+        });
+    }
+    for path in &options.files {
+        jobs.push(Job::Case(Case::read(path)?));
+    }
+    Ok(jobs)
+}
+
+fn case_files(folder: &Path) -> Result<Vec<PathBuf>> {
+    let entries = std::fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))?;
+    let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "yaml"));
+    paths.sort();
+    Ok(paths)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        options: Options,
+    }
+
+    fn selected(args: &[&str]) -> Result<Vec<String>> {
+        let line = Line::try_parse_from(["e2e-cases"].iter().chain(args))?;
+        Ok(select(&line.options)?.iter().map(|job| job.name().to_owned()).collect())
+    }
+
+    #[test]
+    fn every_case_is_readable_and_selected_by_all() {
+        let all = selected(&["--all"]).unwrap();
+        let files = case_files(&workspace::root().join("e2e/cases")).unwrap();
+        assert!(files.len() >= 35);
+        assert_eq!(all.len(), files.len() + scenarios::ALL.len());
+    }
+
+    #[test]
+    fn names_replace_the_default_selection() {
+        assert_eq!(selected(&[]).unwrap(), SELECTION);
+        assert_eq!(selected(&["adoption", "two-clusters"]).unwrap(), ["adoption", "two-clusters"]);
+        assert!(selected(&["nothing"]).unwrap_err().to_string().contains("--list"));
+    }
+}

@@ -1,0 +1,73 @@
+//! Machine classes: what the provider declares, and what only the kubelets know.
+
+use anyhow::{Context, Result};
+use bigfleet_types::Quantity;
+use serde_json::{Map, Value, json};
+
+/// One `# fleet:` line.
+#[derive(Debug, Clone)]
+pub(super) struct Class {
+    /// A class of `bigfleet provider fakecloud --archetypes`.
+    pub(super) declared: Value,
+    /// The taints that its kubelets register with.
+    pub(super) taints: Vec<Value>,
+    /// The declared resources, less what its kubelets reserve.
+    pub(super) allocatable: Value,
+}
+
+impl Class {
+    /// Twelve on-demand slots of 8 CPUs in zone-a at $0.40 an hour, except for the fields in `given`.
+    pub(super) fn new(given: &Value) -> Result<Self> {
+        let mut declared = json!({
+            "name": "m", "count": 12, "zones": ["zone-a"], "capacity_type": "on-demand", "price_per_hour": 0.4,
+            "resources": {"cpu": "8", "memory": "32Gi", "pods": "110"},
+        });
+        let (mut taints, mut reserved) = (Vec::new(), Map::new());
+        for (key, value) in given.as_object().context("a class must be a JSON object")? {
+            match key.as_str() {
+                "node_taints" => taints.clone_from(value.as_array().context("node_taints must be a list")?),
+                "kubelet_reserved" => {
+                    reserved.clone_from(value.as_object().context("kubelet_reserved must be an object")?);
+                }
+                _ => declared[key] = value.clone(),
+            }
+        }
+        if declared["instance_type"].is_null() {
+            declared["instance_type"] = declared["name"].clone();
+        }
+        let mut allocatable = declared["resources"].clone();
+        for (resource, amount) in &reserved {
+            let declared = nano(&allocatable[resource]).with_context(|| format!("resources.{resource}"))?;
+            let reserved = nano(amount).with_context(|| format!("kubelet_reserved.{resource}"))?;
+            allocatable[resource] = format!("{}m", (declared - reserved).max(0) / 1_000_000).into();
+        }
+        // The kubelet's default, whether or not the provider declares it.
+        if allocatable["pods"].is_null() {
+            allocatable["pods"] = "110".into();
+        }
+        Ok(Self { declared, taints, allocatable })
+    }
+}
+
+fn nano(amount: &Value) -> Result<i128> {
+    Ok(Quantity::parse(amount.as_str().context("expected a quantity in quotes")?)?.nano())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_provider_is_not_told_what_only_kubelets_know() {
+        let given = json!({"name": "x", "kubelet_reserved": {"cpu": "500m"}, "node_taints": [{"key": "k"}]});
+        let class = Class::new(&given).unwrap();
+        assert_eq!(class.allocatable, json!({"cpu": "7500m", "memory": "32Gi", "pods": "110"}));
+        assert_eq!(class.taints, [json!({"key": "k"})]);
+        assert_eq!(
+            (&class.declared["instance_type"], &class.declared["resources"]["cpu"]),
+            (&json!("x"), &json!("8"))
+        );
+        assert!(class.declared["node_taints"].is_null() && class.declared["kubelet_reserved"].is_null());
+        assert!(Class::new(&json!({"kubelet_reserved": {"gpu": "1"}})).is_err());
+    }
+}

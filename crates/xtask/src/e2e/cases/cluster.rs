@@ -1,0 +1,200 @@
+//! One control plane with BigFleet's definitions and rights installed, and the last view of its pods and nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use serde_json::Value;
+
+use super::super::fleet::{CONTROLLER, NAMESPACE, OPERATOR};
+use super::super::http;
+use super::super::kubectl::Kubectl;
+use super::super::plane::{Plane, Timing};
+use super::super::process::Process;
+use super::super::program::Launcher;
+use super::super::watch::condition;
+use super::super::world::name;
+use super::testbed::Setup;
+use crate::workspace;
+
+/// The API server behind one `kubectl proxy`: starting kubectl for each request would cost more CPU than the cluster.
+#[derive(Debug)]
+pub(super) struct Api {
+    address: String,
+    proxy: Process,
+}
+
+impl Api {
+    pub(super) fn list(&self, path: &str) -> Result<Vec<Value>> {
+        let mut list: Value = serde_json::from_str(&http::get(&self.address, path)?)?;
+        list["items"].as_array_mut().map(std::mem::take).with_context(|| format!("{path} is not a list"))
+    }
+
+    /// Returns whether the object exists.
+    pub(super) fn send(&self, method: &str, path: &str, body: &Value) -> Result<bool> {
+        Ok(http::send(&self.address, method, path, &body.to_string())?.is_some())
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Cluster {
+    pub(super) id: &'static str,
+    pub(super) api: Api,
+    pub(super) operator_config: PathBuf,
+    pub(super) controller_config: PathBuf,
+    /// As of the last [`Self::refresh`], in all namespaces.
+    pub(super) pods: Vec<Value>,
+    pub(super) nodes: Vec<Value>,
+    upcoming: Vec<Value>,
+    plane: Plane,
+}
+
+impl Cluster {
+    /// Starts a control plane in a subfolder. `operator_rights` is a manifest, relative to the repository.
+    pub(super) fn start(
+        id: &'static str,
+        setup: &Setup<'_>,
+        launcher: &Launcher,
+        operator_rights: &str,
+    ) -> Result<Self> {
+        // A start keeps more than one core busy. One at a time, the runs that are under way keep their share.
+        static STARTING: Mutex<()> = Mutex::new(());
+        let _turn = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
+        let folder = setup.folder.join(id);
+        std::fs::create_dir(&folder)?;
+        let plane = Plane::start(setup.kubebox, &folder, setup.reaper, Timing::Shortened)?;
+        let kubectl = plane.admin();
+        launcher.output(&["crds", "install", "--kubeconfig", &kubectl.kubeconfig().to_string_lossy()])?;
+        for manifest in [operator_rights, "deploy/rbac/pod-controller.yaml"] {
+            kubectl.apply(&std::fs::read_to_string(workspace::root().join(manifest))?)?;
+        }
+        let command = kubectl.command(&["proxy", "--address", "127.0.0.1", "--port", "0"]);
+        let mut proxy = Process::start("kubectl-proxy", command, &folder, setup.reaper)?;
+        let address = proxy.line_after("Starting to serve on ", Duration::from_secs(120))?;
+        Ok(Self {
+            id,
+            api: Api { address, proxy },
+            operator_config: plane.service_account(OPERATOR, NAMESPACE)?,
+            controller_config: plane.service_account(CONTROLLER, NAMESPACE)?,
+            pods: Vec::new(),
+            nodes: Vec::new(),
+            upcoming: Vec::new(),
+            plane,
+        })
+    }
+
+    pub(super) fn kubectl(&self) -> &Kubectl {
+        self.plane.admin()
+    }
+
+    /// Lists pods, Nodes and UpcomingNodes again. Fails when a part of the control plane has ended.
+    pub(super) fn refresh(&mut self) -> Result<()> {
+        self.plane.check()?;
+        self.api.proxy.check()?;
+        self.pods = self.api.list("/api/v1/pods")?;
+        self.nodes = self.api.list("/api/v1/nodes")?;
+        self.upcoming = self.api.list("/apis/bigfleet.lucy.sh/v1alpha1/upcomingnodes")?;
+        Ok(())
+    }
+
+    pub(super) fn node(&self, wanted: &str) -> Option<&Value> {
+        self.nodes.iter().find(|node| name(node) == wanted)
+    }
+
+    /// The pods that no DaemonSet owns.
+    fn workload(&self) -> impl Iterator<Item = &Value> {
+        self.pods.iter().filter(|pod| pod["metadata"]["ownerReferences"][0]["kind"] != "DaemonSet")
+    }
+
+    /// Workload pods that run on a Ready node and are not terminating.
+    pub(super) fn running(&self) -> impl Iterator<Item = &Value> {
+        self.workload().filter(|pod| {
+            pod["status"]["phase"] == "Running"
+                && pod["metadata"]["deletionTimestamp"].is_null()
+                && self.node(node_of(pod)).is_some_and(is_ready)
+        })
+    }
+
+    pub(super) fn pending(&self) -> impl Iterator<Item = &Value> {
+        self.workload().filter(|pod| pod["status"]["phase"] == "Pending")
+    }
+
+    /// The Events that BigFleet recorded.
+    pub(super) fn events(&self) -> Result<Vec<Value>> {
+        let mut events = self.api.list("/api/v1/events")?;
+        events.retain(|event| event["reportingComponent"].as_str().is_some_and(|by| by.contains("bigfleet")));
+        Ok(events)
+    }
+
+    /// How many Pending pods have no Warning from BigFleet.
+    pub(super) fn untold(&self) -> Result<usize> {
+        if self.pending().next().is_none() {
+            return Ok(0);
+        }
+        let events = self.events()?;
+        let warnings = events.iter().filter(|event| event["type"] == "Warning");
+        let warned: BTreeSet<&str> =
+            warnings.filter_map(|event| event["involvedObject"]["uid"].as_str()).collect();
+        Ok(self.pending().filter(|pod| !warned.contains(uid(pod))).count())
+    }
+
+    /// How many evictions the API server accepted from BigFleet.
+    pub(super) fn evictions(&self) -> Result<usize> {
+        let requests = audited(&self.plane.audit_log(), r#""subresource":"eviction""#)?;
+        Ok(requests
+            .iter()
+            .filter(|r| r["responseStatus"]["code"].as_u64().is_some_and(|code| code < 300))
+            .count())
+    }
+
+    /// The verb and resource of each request of BigFleet's that its rights did not allow.
+    pub(super) fn forbidden(&self) -> Result<BTreeSet<(String, String)>> {
+        let requests = audited(&self.plane.audit_log(), r#""authorization.k8s.io/decision":"forbid""#)?;
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        Ok(requests.iter().map(|r| (text(&r["verb"]), text(&r["objectRef"]["resource"]))).collect())
+    }
+
+    /// One line that changes whenever a pod, Node or UpcomingNode changes its state.
+    pub(super) fn summary(&self) -> String {
+        let node = |node: &Value| {
+            let cordoned = if node["spec"]["unschedulable"] == true { "(cordoned)" } else { "" };
+            let ready = if is_ready(node) { "" } else { "(NotReady)" };
+            let pods = self.running().filter(|pod| node_of(pod) == name(node)).count();
+            format!("{}{cordoned}{ready}:{pods}", name(node))
+        };
+        let mut phases = BTreeMap::<&str, usize>::new();
+        for upcoming in &self.upcoming {
+            *phases.entry(upcoming["status"]["phase"].as_str().unwrap_or("-")).or_default() += 1;
+        }
+        format!(
+            "{}: running {} pending {} of {} | {} | {phases:?}",
+            self.id,
+            self.running().count(),
+            self.pending().count(),
+            self.workload().count(),
+            self.nodes.iter().map(node).collect::<Vec<_>>().join(" "),
+        )
+    }
+}
+
+/// The complete entries of an audit log that contain `text`.
+fn audited(log: &Path, text: &str) -> Result<Vec<Value>> {
+    let entries = std::fs::read_to_string(log).with_context(|| format!("cannot read {}", log.display()))?;
+    let wanted = entries.split_inclusive('\n').filter(|line| line.ends_with('\n') && line.contains(text));
+    wanted.map(|line| serde_json::from_str(line).context("the API server's audit log")).collect()
+}
+
+pub(super) fn is_ready(node: &Value) -> bool {
+    condition(node, "Ready") == Some("True")
+}
+
+/// The name of the node that a pod is bound to, or "".
+pub(super) fn node_of(pod: &Value) -> &str {
+    pod["spec"]["nodeName"].as_str().unwrap_or_default()
+}
+
+pub(super) fn uid(object: &Value) -> &str {
+    object["metadata"]["uid"].as_str().unwrap_or_default()
+}

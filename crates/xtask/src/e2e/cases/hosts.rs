@@ -1,0 +1,231 @@
+//! The hosts of one cluster and their kubelets, as unhelpful as real ones.
+//!
+//! The provider reports CONFIGURED before the Node exists. The kubelet adds labels, taints and reservations that the
+//! provider does not declare. A deleted pod uses its whole grace period, and never ends on a dead node. A drained host
+//! leaves its Node behind, and takes it over unchanged when it returns. kwok renews the leases and starts the pods.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+
+use super::super::boot::stays;
+use super::super::plane::{KWOK, OFF};
+use super::super::world::name;
+use super::catalogue::Class;
+use super::cluster::{Cluster, node_of, uid};
+
+/// The provider's boot command. It appends its call to the cluster's journal, and at Drain waits for the shutdown.
+pub(super) const BOOT_SCRIPT: &str = r#"set -e
+id="$BIGFLEET_MACHINE_ID"
+case "$BIGFLEET_OPERATION" in
+  Configure) blob=$(cat); echo "$BIGFLEET_CLUSTER" >"$id.host" ;;
+  Drain) blob=null ;;
+esac
+printf '{"operation":"%s","machine":"%s","type":"%s","grace":%s,"blob":%s}\n' \
+  "$BIGFLEET_OPERATION" "$id" "$BIGFLEET_INSTANCE_TYPE" "${BIGFLEET_GRACE_SECONDS:-0}" "$blob" \
+  >>"$(cat "$id.host")/hosts.jsonl"
+while [ "$BIGFLEET_OPERATION" = Drain ] && [ -e "$id.host" ] && kill -0 "$PPID"; do sleep 0.5; done
+"#;
+
+/// The operator's bootstrap template: one line of JSON.
+pub(super) const TEMPLATE: &str = concat!(
+    r#"{"labels": {{ toJson .NodeLabels }}, "taints": [{{ range $i, $t := .Taints }}{{ if $i }}, {{ end }}"#,
+    r#"{"key": {{ quote $t.Key }}, "value": {{ quote $t.Value }}, "effect": {{ quote $t.Effect }} }{{ end }}]}"#,
+);
+
+/// From CONFIGURED to the registration of the Node, and again from there to Ready. Divided by the speed.
+const BOOT_STAGE: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+enum Host {
+    /// Registers this Node at the given time.
+    Booting(Instant, Value),
+    /// Becomes Ready at the given time.
+    Registered(Instant),
+    Up,
+    /// Shuts down when its pods have left, or at the given time.
+    Draining(Instant),
+}
+
+#[derive(Debug)]
+pub(super) struct Hosts {
+    folder: PathBuf,
+    classes: Vec<Class>,
+    speed: u32,
+    /// The powered-on hosts, by machine id.
+    hosts: BTreeMap<String, Host>,
+    /// How many lines of the journal have been handled.
+    handled: usize,
+    /// By pod uid: when the pod was first seen terminating.
+    terminating: BTreeMap<String, Instant>,
+    pub(super) joins: usize,
+    /// Pods that still ran when their host shut down.
+    pub(super) killed: usize,
+    /// Uids of the pods that were deleted with less than their termination grace period.
+    pub(super) grace_cut: BTreeSet<String>,
+}
+
+impl Hosts {
+    /// `folder` is the provider's working directory.
+    pub(super) fn new(folder: &Path, classes: &[Class], speed: u32) -> Self {
+        Self {
+            folder: folder.to_owned(),
+            classes: classes.to_vec(),
+            speed,
+            hosts: BTreeMap::new(),
+            handled: 0,
+            terminating: BTreeMap::new(),
+            joins: 0,
+            killed: 0,
+            grace_cut: BTreeSet::new(),
+        }
+    }
+
+    /// How many hosts are powered on.
+    pub(super) fn count(&self) -> usize {
+        self.hosts.len()
+    }
+
+    /// Whether a drained host left this Node behind.
+    pub(super) fn is_left_behind(&self, node: &Value) -> bool {
+        node["metadata"]["labels"][MACHINE_ID]
+            .as_str()
+            .is_some_and(|machine| !self.hosts.contains_key(machine))
+    }
+
+    /// Does what is due, judging by the cluster's last refresh.
+    pub(super) fn advance(&mut self, cluster: &Cluster) -> Result<()> {
+        let now = Instant::now();
+        for (machine, host) in std::mem::take(&mut self.hosts) {
+            let node = format!("node-{machine}");
+            let next = match host {
+                Host::Booting(at, object) if at <= now => {
+                    register(cluster, &node, &object)?;
+                    Host::Registered(now + BOOT_STAGE / self.speed)
+                }
+                Host::Registered(at) if at <= now => {
+                    annotate(cluster, &node, &json!({OFF: null}))?;
+                    Host::Up
+                }
+                Host::Draining(deadline) => {
+                    let alive = cluster.node(&node).is_some_and(has_kubelet);
+                    let left =
+                        cluster.pods.iter().filter(|pod| alive && node_of(pod) == node && stays(pod)).count();
+                    if left == 0 || deadline <= now {
+                        self.killed += left;
+                        shut_down(cluster, &node)?;
+                        std::fs::remove_file(self.folder.join(format!("{machine}.host")))?;
+                        continue;
+                    }
+                    host
+                }
+                waiting => waiting,
+            };
+            self.hosts.insert(machine, next);
+        }
+        self.end_pods(cluster, now)?;
+        // Last, so that a Drain is judged by a view of the pods that is newer than the call.
+        self.read_journal(cluster, now)
+    }
+
+    fn read_journal(&mut self, cluster: &Cluster, now: Instant) -> Result<()> {
+        let path = self.folder.join(cluster.id).join("hosts.jsonl");
+        let journal = if path.exists() { std::fs::read_to_string(path)? } else { String::new() };
+        for line in journal.split_inclusive('\n').skip(self.handled).filter(|line| line.ends_with('\n')) {
+            let call: Value =
+                serde_json::from_str(line).with_context(|| format!("a boot command wrote {line}"))?;
+            let machine = call["machine"].as_str().context("a boot command without a machine")?;
+            let host = if call["operation"] == "Configure" {
+                self.joins += 1;
+                Host::Booting(now + BOOT_STAGE / self.speed, self.node_object(machine, &call)?)
+            } else {
+                // Not divided by the speed: the operator's deadline is not either.
+                Host::Draining(now + Duration::from_secs(call["grace"].as_u64().unwrap_or(0)))
+            };
+            self.hosts.insert(machine.to_owned(), host);
+            self.handled += 1;
+        }
+        Ok(())
+    }
+
+    fn node_object(&self, machine: &str, call: &Value) -> Result<Value> {
+        let class = self.classes.iter().find(|class| class.declared["instance_type"] == call["type"]);
+        let class = class.with_context(|| format!("no class has the instance type {}", call["type"]))?;
+        let name = format!("node-{machine}");
+        let mut labels = json!({
+            "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64", "kubernetes.io/hostname": name,
+            MACHINE_ID: machine,
+        });
+        for (key, value) in call["blob"]["labels"].as_object().context("the bootstrap blob has no labels")? {
+            labels[key] = value.clone();
+        }
+        let mut taints = class.taints.clone();
+        taints.extend(
+            call["blob"]["taints"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter(|t| !class.taints.contains(t))
+                .cloned(),
+        );
+        Ok(json!({
+            "apiVersion": "v1", "kind": "Node",
+            "metadata": {"name": name, "labels": labels, "annotations": {KWOK.0: KWOK.1, OFF: "yes"}},
+            "spec": {"providerID": format!("fakecloud:///host-{machine}"), "taints": taints},
+            "status": {
+                "allocatable": class.allocatable, "capacity": class.declared["resources"],
+                "conditions": [not_ready()],
+            },
+        }))
+    }
+
+    fn end_pods(&mut self, cluster: &Cluster, now: Instant) -> Result<()> {
+        for pod in &cluster.pods {
+            let Some(grace) = pod["metadata"]["deletionGracePeriodSeconds"].as_u64() else { continue };
+            if grace > 0 && Some(grace) < pod["spec"]["terminationGracePeriodSeconds"].as_u64() {
+                self.grace_cut.insert(uid(pod).to_owned());
+            }
+            let since = *self.terminating.entry(uid(pod).to_owned()).or_insert(now);
+            let ended = since + Duration::from_secs(grace) / self.speed <= now;
+            if ended && grace > 0 && cluster.node(node_of(pod)).is_some_and(has_kubelet) {
+                let namespace = pod["metadata"]["namespace"].as_str().unwrap_or_default();
+                let path = format!("/api/v1/namespaces/{namespace}/pods/{}", name(pod));
+                cluster.api.send("DELETE", &path, &json!({"gracePeriodSeconds": 0}))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+const MACHINE_ID: &str = "bigfleet.lucy.sh/machine-id";
+
+fn not_ready() -> Value {
+    json!({"type": "Ready", "status": "False", "reason": "KubeletNotReady"})
+}
+
+fn has_kubelet(node: &Value) -> bool {
+    let annotations = &node["metadata"]["annotations"];
+    annotations[KWOK.0] == KWOK.1 && annotations[OFF].is_null()
+}
+
+/// A kubelet that finds its Node leaves the taints and the cordon as they are.
+fn register(cluster: &Cluster, node: &str, object: &Value) -> Result<()> {
+    if cluster.node(node).is_none() {
+        cluster.api.send("POST", "/api/v1/nodes", object)?;
+    }
+    Ok(())
+}
+
+fn annotate(cluster: &Cluster, node: &str, annotations: &Value) -> Result<()> {
+    let patch = json!({"metadata": {"annotations": annotations}});
+    cluster.api.send("PATCH", &format!("/api/v1/nodes/{node}"), &patch).map(drop)
+}
+
+fn shut_down(cluster: &Cluster, node: &str) -> Result<()> {
+    annotate(cluster, node, &json!({OFF: "yes"}))?;
+    let patch = json!({"status": {"conditions": [not_ready()]}});
+    cluster.api.send("PATCH", &format!("/api/v1/nodes/{node}/status"), &patch).map(drop)
+}

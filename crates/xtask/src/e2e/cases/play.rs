@@ -1,0 +1,62 @@
+//! Plays the steps of a case file and judges the outcome.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+
+use super::super::world::name;
+use super::figure::Figure;
+use super::file::{Case, Step};
+use super::testbed::{OPERATOR_RIGHTS, Setup, Testbed};
+
+/// Returns the figure when the case has its right outcome.
+pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
+    Testbed::new(setup, &["e2e"], &case.fleet, OPERATOR_RIGHTS)?.run(|bed| {
+        for step in &case.steps {
+            bed.log(&format!("{step:?}"))?;
+            take(step, case, bed).with_context(|| format!("step {step:?}"))?;
+        }
+        let figure = judge(case, bed)?;
+        bed.check_rights()?;
+        Ok(figure.to_string())
+    })
+}
+
+fn take(step: &Step, case: &Case, bed: &mut Testbed) -> Result<()> {
+    let cluster = &bed.clusters[0];
+    match step {
+        Step::Start => bed.start(&case.flags),
+        Step::Apply(stage) => {
+            let (file, selector) = (case.path.to_string_lossy(), format!("stage={stage}"));
+            cluster.kubectl().run(&["apply", "--validate=false", "-f", &file, "-l", &selector]).map(drop)
+        }
+        Step::Running(count) => {
+            bed.until(&format!("{count} running pods"), |bed| Ok(bed.clusters[0].running().count() == *count))
+        }
+        Step::Settle(time) => bed.settle(*time),
+        Step::Wait(time) => bed.wait(*time),
+        Step::Kubectl(args) => {
+            let first = cluster.nodes.iter().map(name).min();
+            let args = args.iter().map(|arg| if arg == "NODE" { first } else { Some(arg.as_str()) });
+            let args: Vec<&str> = args.collect::<Option<_>>().context("there is no Node")?;
+            bed.log(&cluster.kubectl().run(&args)?)
+        }
+    }
+}
+
+/// A slow machine may need longer than the steps allow, so this waits until the expectations hold in a cluster that is
+/// as quiet as the last step required. A counter that is too high fails at once.
+fn judge(case: &Case, bed: &mut Testbed) -> Result<Figure> {
+    let quiet = if let Some(Step::Settle(time)) = case.steps.last() { *time } else { Duration::ZERO };
+    let mut figure = Figure::default();
+    let result = bed.until("the right outcome", |bed| {
+        figure = bed.figure(0)?;
+        if let Some(test) = case.expect.iter().find(|test| test.is_exceeded(&figure)) {
+            bail!("{test} can no longer hold");
+        }
+        Ok(case.expect.iter().all(|test| test.holds(&figure)) && bed.is_quiet_for(quiet))
+    });
+    let expected: Vec<String> = case.expect.iter().map(ToString::to_string).collect();
+    result.with_context(|| format!("{figure} (expected {})", expected.join(" ")))?;
+    Ok(figure)
+}

@@ -1,0 +1,153 @@
+//! Runs that a case file cannot describe: two clusters on one shard, and an operator that lacks rights.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+
+use super::super::kubectl::list;
+use super::super::world::{ensure, name};
+use super::catalogue::Class;
+use super::cluster::{Cluster, node_of, uid};
+use super::testbed::{OPERATOR_RIGHTS, Setup, Testbed};
+
+/// A run with checks of its own.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Scenario {
+    pub(super) name: &'static str,
+    /// Returns what it has shown.
+    pub(super) run: fn(&Setup<'_>) -> Result<String>,
+}
+
+pub(super) const ALL: [Scenario; 2] =
+    [Scenario { name: "two-clusters", run: two_clusters }, Scenario { name: "old-rights", run: old_rights }];
+
+/// Indexes of the two clusters.
+const A: usize = 0;
+const B: usize = 1;
+
+fn two_clusters(setup: &Setup<'_>) -> Result<String> {
+    let fleet = [Class::new(&json!({"count": 3}))?];
+    Testbed::new(setup, &["a", "b"], &fleet, OPERATOR_RIGHTS)?.run(|bed| {
+        bed.start(&[])?;
+        let shared = freed_machine_serves_the_other_cluster(bed).context("sharing a machine")?;
+        let preempted = least_harmful_node_is_preempted(bed).context("preemption")?;
+        returning_machine_is_schedulable(bed, &preempted).context("the machine's return")?;
+        bed.check_rights()?;
+        Ok(format!("{shared} moved without a purchase; {preempted} was preempted and returned"))
+    })
+}
+
+/// Two slots are still for sale when cluster b needs a machine. Returns the node's name.
+fn freed_machine_serves_the_other_cluster(bed: &mut Testbed) -> Result<String> {
+    let node = deploy(bed, A, "first", "7", 0)?;
+    let bought = hosts(bed)?;
+    bed.clusters[A].kubectl().run(&["delete", "deployment", "first"])?;
+    bed.until("the machine to be Idle", |bed| {
+        Ok(bed.figure(A)?.machines == 0 && machines(bed)?.iter().any(|machine| machine["state"] == "Idle"))
+    })?;
+    let reused = deploy(bed, B, "low-with-guest", "7", 0)?;
+    let now = hosts(bed)?;
+    ensure(reused == node && bought.len() == 1 && now == bought, || {
+        format!("expected {node} on the one host in {bought:?}; got {reused}, and the hosts are {now:?}")
+    })?;
+    Ok(node)
+}
+
+/// Cluster b holds the whole fleet. Two of its machines were bought for priority 0, but the first of them also runs a
+/// pod of priority 500, which only the node report tells the shard. Returns the preempted node's name.
+fn least_harmful_node_is_preempted(bed: &mut Testbed) -> Result<String> {
+    deploy(bed, B, "guest", "1", 500)?;
+    let victim = deploy(bed, B, "low", "7", 0)?;
+    deploy(bed, B, "medium", "7", 100)?;
+    bed.settle(Duration::from_secs(20))?;
+    let bystanders = |cluster: &Cluster| -> BTreeSet<String> {
+        cluster.running().filter(|pod| node_of(pod) != victim).map(|pod| uid(pod).to_owned()).collect()
+    };
+    let before = bystanders(&bed.clusters[B]);
+    let taken = deploy(bed, A, "urgent", "7", 1000)?;
+    ensure(taken == victim, || format!("{taken} was preempted; {victim} runs only a pod of priority 0"))?;
+    bed.until("a Warning on the pod that lost its machine", |bed| {
+        let figure = bed.figure(B)?;
+        Ok(figure.pending == 1 && figure.untold == 0)
+    })?;
+    let described = bed.clusters[B].kubectl().run(&["describe", "pod", "-l", "app=low"])?;
+    ensure(described.lines().any(|line| line.contains("Warning") && line.contains("bigfleet")), || {
+        format!("`kubectl describe pod` does not say why no machine is coming:\n{described}")
+    })?;
+    let figure = bed.figure(B)?;
+    ensure(before.len() == 3 && bystanders(&bed.clusters[B]) == before && figure.evictions <= 1, || {
+        format!("expected the three other pods of cluster b to stay: {figure}")
+    })?;
+    Ok(victim)
+}
+
+/// The machine finds the Node that it left behind in cluster b.
+fn returning_machine_is_schedulable(bed: &mut Testbed, node: &str) -> Result<()> {
+    ensure(bed.clusters[B].node(node).is_some(), || format!("{node} was not left behind"))?;
+    bed.clusters[A].kubectl().run(&["delete", "deployment", "urgent"])?;
+    let back = node_running(bed, B, "low")?;
+    let figure = bed.figure(B)?;
+    ensure(back == node && figure.running == 4 && figure.joins == 4, || {
+        format!("expected the pod back on {node} after one more join; it is on {back}: {figure}")
+    })
+}
+
+fn old_rights(setup: &Setup<'_>) -> Result<String> {
+    let fleet = [Class::new(&json!({}))?];
+    Testbed::new(setup, &["e2e"], &fleet, "e2e/rbac/operator-0.1.0.yaml")?.run(|bed| {
+        bed.start(&[])?;
+        deploy(bed, A, "web", "1", 0)?;
+        let forbidden = bed.clusters[A].forbidden()?;
+        let log = std::fs::read_to_string(setup.folder.join("operator-e2e.log"))?;
+        let named = |(verb, resource): &&(String, String)| {
+            log.lines().any(|line| [verb, resource, "deploy/rbac"].iter().all(|word| line.contains(word)))
+        };
+        let (verb, resource) = forbidden.iter().find(named).with_context(|| {
+            format!("no line of the operator's log names one of {forbidden:?} and deploy/rbac")
+        })?;
+        bed.clusters[A].kubectl().run(&["delete", "deployment", "web"])?;
+        bed.until("the machine to be released", |bed| Ok(bed.figure(A)?.machines == 0))?;
+        Ok(format!("a machine came and went; the log names `{verb} {resource}`"))
+    })
+}
+
+/// Creates a Deployment of one pod, and returns the name of its node once it runs.
+fn deploy(bed: &mut Testbed, at: usize, app: &str, cpu: &str, priority: i32) -> Result<String> {
+    bed.log(&format!("deploy {app} in {}", bed.clusters[at].id))?;
+    // In cluster b, where priorities meet, the scheduler must not move pods by preempting them itself.
+    let policy = if at == B { "Never" } else { "PreemptLowerPriority" };
+    let class = json!({
+        "apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": app}, "value": priority,
+        "preemptionPolicy": policy,
+    });
+    let container = json!({"name": "c", "image": "app:1", "resources": {"requests": {"cpu": cpu}}});
+    let spec = json!({"priorityClassName": app, "containers": [container]});
+    let deployment = super::super::suite::deployment("default", app, 1, &spec);
+    bed.clusters[at]
+        .kubectl()
+        .call(&["create", "--validate=false", "-f", "-"], &list(&[class, deployment]))?;
+    node_running(bed, at, app)
+}
+
+fn node_running(bed: &mut Testbed, at: usize, app: &str) -> Result<String> {
+    let mut node = None;
+    bed.until(&format!("a running pod of {app}"), |bed| {
+        let pod = bed.clusters[at].running().find(|pod| pod["metadata"]["labels"]["app"] == app);
+        node = pod.and_then(|pod| bed.clusters[at].node(node_of(pod))).map(|node| name(node).to_owned());
+        Ok(node.is_some())
+    })?;
+    node.context("the pod has no node")
+}
+
+fn machines(bed: &Testbed) -> Result<Vec<Value>> {
+    Ok(serde_json::from_str(&bed.ctl(&["--output", "json", "machines"])?)?)
+}
+
+/// The hosts that the provider has created and not deleted.
+fn hosts(bed: &Testbed) -> Result<BTreeSet<String>> {
+    let machines = machines(bed)?;
+    let hosts = machines.iter().filter_map(|machine| machine["host"].as_str());
+    Ok(hosts.filter(|host| !host.is_empty()).map(str::to_owned).collect())
+}

@@ -1,0 +1,293 @@
+//! Clusters, their hosts and BigFleet's programs, and waiting for them.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use serde_json::Value;
+
+use super::super::kubebox::Kubebox;
+use super::super::plane::free_ports;
+use super::super::process::Reaper;
+use super::super::program::{Launcher, Program};
+use super::super::world::ensure;
+use super::catalogue::Class;
+use super::cluster::Cluster;
+use super::figure::Figure;
+use super::hosts::{BOOT_SCRIPT, Hosts, TEMPLATE};
+
+/// The operator's rights as shipped.
+pub(super) const OPERATOR_RIGHTS: &str = "deploy/rbac/operator.yaml";
+/// The pause between two looks at the clusters.
+const TICK: Duration = Duration::from_millis(500);
+/// How long a condition may take. Generous, so that it decides nothing on a slow machine.
+const TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The timers that the speed divides: program, flag, default and minimum in seconds. Those that give up on Kubernetes
+/// have a high minimum, because Kubernetes does not get faster.
+const TIMERS: [(&str, &str, u32, u32); 8] = [
+    ("shard", "--cycle-interval", 10, 1),
+    ("shard", "--reclaim-after", 60, 1),
+    ("operator", "--rollup-interval", 10, 1),
+    ("operator", "--replace-after", 60, 1),
+    ("operator", "--scheduler-timeout", 30, 20),
+    ("operator", "--startup-taint-timeout", 60, 30),
+    ("operator", "--drain-stall-timeout", 120, 40),
+    ("operator", "--node-failure-timeout", 600, 60),
+];
+
+/// What every run starts from.
+#[derive(Debug)]
+pub(super) struct Setup<'a> {
+    pub(super) kubebox: &'a Kubebox,
+    pub(super) executable: &'a Path,
+    pub(super) reaper: &'a Reaper,
+    /// Empty, and for this run only.
+    pub(super) folder: &'a Path,
+    /// By how much timers and waits are divided.
+    pub(super) speed: u32,
+}
+
+/// Everything of one run. Dropping it kills its processes.
+#[derive(Debug)]
+pub(super) struct Testbed {
+    /// In the order of their start. They are dropped first, so that their logs do not end in connection errors.
+    programs: Vec<Program>,
+    pub(super) clusters: Vec<Cluster>,
+    /// One for each cluster.
+    hosts: Vec<Hosts>,
+    launcher: Launcher,
+    speed: u32,
+    provider: String,
+    shard: String,
+    transcript: File,
+    began: Instant,
+    /// Time as the waits count it. It stands still while the API servers are slow to answer.
+    clock: Duration,
+    /// The clusters' summaries, and the clock when they last changed.
+    summaries: Vec<String>,
+    changed: Duration,
+}
+
+impl Testbed {
+    /// Starts a control plane for each of `ids`, without BigFleet's programs.
+    pub(super) fn new(
+        setup: &Setup<'_>,
+        ids: &[&'static str],
+        classes: &[Class],
+        operator_rights: &str,
+    ) -> Result<Self> {
+        let folder = setup.folder;
+        let declared: Vec<&Value> = classes.iter().map(|class| &class.declared).collect();
+        std::fs::write(folder.join("machines.json"), serde_json::to_string_pretty(&declared)?)?;
+        std::fs::write(folder.join("boot.sh"), BOOT_SCRIPT)?;
+        std::fs::write(folder.join("bootstrap.tmpl"), TEMPLATE)?;
+        let launcher = Launcher::new(setup.executable, folder, setup.reaper);
+        let clusters = ids
+            .iter()
+            .map(|id| Cluster::start(id, setup, &launcher, operator_rights))
+            .collect::<Result<_>>()?;
+        let [provider, shard] = free_ports()?.map(|port: u16| format!("127.0.0.1:{port}"));
+        Ok(Self {
+            programs: Vec::new(),
+            clusters,
+            hosts: ids.iter().map(|_| Hosts::new(folder, classes, setup.speed)).collect(),
+            launcher,
+            speed: setup.speed,
+            provider,
+            shard,
+            transcript: File::create(folder.join("transcript.log"))?,
+            began: Instant::now(),
+            clock: Duration::ZERO,
+            summaries: vec![String::new(); ids.len()],
+            changed: Duration::ZERO,
+        })
+    }
+
+    /// Starts the provider, the shard, and each cluster's pod controller and operator. Each of `flags` is a program
+    /// followed by more flags for it.
+    pub(super) fn start(&mut self, flags: &[Vec<String>]) -> Result<()> {
+        let (provider, shard) = (self.provider.clone(), self.shard.clone());
+        let hosts =
+            ["--boot-command", "sh boot.sh", "--archetypes", "machines.json", "--state", "provider-state"];
+        self.launch(
+            "provider",
+            &[&["provider", "fakecloud", "--addr", &provider], &hosts[..]].concat(),
+            &[],
+            flags,
+        )?;
+        let files = ["--data-dir", "shard-data", "--audit-log", "audit.jsonl"];
+        let args = [&["shard", "--listen", &shard, "--provider-addr", &provider], &files[..]].concat();
+        self.launch("shard", &args, &[], flags)?;
+        // Without leader election: on a busy machine a program could lose its Lease, and would then have to exit.
+        for at in 0..self.clusters.len() {
+            let Cluster { id, operator_config, controller_config, .. } = &self.clusters[at];
+            let id = *id;
+            let [operator, controller] =
+                [operator_config, controller_config].map(|c| [("--kubeconfig", c.clone())]);
+            let args = ["pod-controller", "--leader-elect=false"];
+            self.launch(&format!("pod-controller-{id}"), &args, &controller, flags)?;
+            let template = "--bootstrap-template-file=bootstrap.tmpl";
+            let args =
+                ["operator", "--leader-elect=false", "--cluster-id", id, "--shard-addr", &shard, template];
+            self.launch(&format!("operator-{id}"), &args, &operator, flags)?;
+        }
+        Ok(())
+    }
+
+    fn launch(
+        &mut self,
+        name: &str,
+        args: &[&str],
+        paths: &[(&str, PathBuf)],
+        flags: &[Vec<String>],
+    ) -> Result<()> {
+        let more = more_flags(args[0], flags, self.speed);
+        let args: Vec<&str> = args.iter().copied().chain(more.iter().map(String::as_str)).collect();
+        let [port] = free_ports()?;
+        self.programs.push(self.launcher.run(name, &args, paths, format!("127.0.0.1:{port}"))?);
+        Ok(())
+    }
+
+    /// The output of `bigfleet ctl`.
+    pub(super) fn ctl(&self, args: &[&str]) -> Result<String> {
+        self.launcher.ctl(&self.shard, &self.provider, args)
+    }
+
+    /// Appends to `transcript.log`.
+    pub(super) fn log(&self, text: &str) -> Result<()> {
+        Ok(writeln!(&self.transcript, "{:5.1}s {}", self.began.elapsed().as_secs_f64(), text.trim_end())?)
+    }
+
+    /// Lets a moment pass, looks at every cluster, and lets the hosts act.
+    fn tick(&mut self) -> Result<()> {
+        let start = Instant::now();
+        std::thread::sleep(TICK);
+        self.programs.iter_mut().try_for_each(|program| program.process.check())?;
+        for at in 0..self.clusters.len() {
+            self.clusters[at].refresh()?;
+            self.hosts[at].advance(&self.clusters[at])?;
+            let summary = self.clusters[at].summary();
+            if summary != self.summaries[at] {
+                self.log(&summary)?;
+                (self.summaries[at], self.changed) = (summary, self.clock);
+            }
+        }
+        self.clock += start.elapsed().min(TICK * 3 / 2);
+        Ok(())
+    }
+
+    /// Waits until `done` returns true. An error from it ends the wait.
+    pub(super) fn until(&mut self, what: &str, done: impl FnMut(&Self) -> Result<bool>) -> Result<()> {
+        self.until_within(TIMEOUT, what, done)
+    }
+
+    fn until_within(
+        &mut self,
+        limit: Duration,
+        what: &str,
+        mut done: impl FnMut(&Self) -> Result<bool>,
+    ) -> Result<()> {
+        let end = self.clock + limit;
+        while self.clock < end {
+            self.tick()?;
+            if done(self)? {
+                return Ok(());
+            }
+        }
+        bail!("waited {} s for {what}; last seen {}", limit.as_secs(), self.summaries.join("; "))
+    }
+
+    /// Waits for `time` divided by the speed.
+    pub(super) fn wait(&mut self, time: Duration) -> Result<()> {
+        let end = self.clock + time / self.speed;
+        while self.clock < end {
+            self.tick()?;
+        }
+        Ok(())
+    }
+
+    /// Waits until nothing has changed for `time` divided by the speed.
+    pub(super) fn settle(&mut self, time: Duration) -> Result<()> {
+        let quiet = time / self.speed;
+        self.changed = self.clock;
+        self.until_within(TIMEOUT + quiet, "the clusters to settle", |bed| Ok(bed.is_quiet_for(time)))
+    }
+
+    /// Whether nothing has changed for `time` divided by the speed.
+    pub(super) fn is_quiet_for(&self, time: Duration) -> bool {
+        self.clock - self.changed >= time / self.speed
+    }
+
+    /// The figure of the cluster at this index.
+    pub(super) fn figure(&self, at: usize) -> Result<Figure> {
+        let (cluster, hosts) = (&self.clusters[at], &self.hosts[at]);
+        let cordoned = |node: &&Value| node["spec"]["unschedulable"] == true && !hosts.is_left_behind(node);
+        Ok(Figure {
+            running: cluster.running().count(),
+            pending: cluster.pending().count(),
+            untold: cluster.untold()?,
+            machines: hosts.count(),
+            joins: hosts.joins,
+            evictions: cluster.evictions()?,
+            killed: hosts.killed,
+            grace_cut: hosts.grace_cut.len(),
+            cordoned: cluster.nodes.iter().filter(cordoned).count(),
+        })
+    }
+
+    /// Fails when BigFleet asked an API server for something that its rights do not allow.
+    pub(super) fn check_rights(&self) -> Result<()> {
+        self.clusters.iter().try_for_each(|cluster| {
+            let forbidden = cluster.forbidden()?;
+            ensure(forbidden.is_empty(), || format!("deploy/rbac does not allow {forbidden:?}"))
+        })
+    }
+
+    /// Runs `steps`, and then adds BigFleet's Events and the shard's Needs to the transcript, also after a failure.
+    pub(super) fn run<T>(mut self, steps: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let result = steps(&mut self);
+        let logged = self.log_state().context("cannot record the final state");
+        result.and_then(|outcome| logged.map(|()| outcome))
+    }
+
+    fn log_state(&self) -> Result<()> {
+        for cluster in &self.clusters {
+            let mut events = cluster.events()?;
+            events.sort_by_cached_key(|event| event["reason"].to_string());
+            events.dedup_by_key(|event| event["reason"].clone());
+            for event in events {
+                let (kind, object) = (&event["type"], &event["involvedObject"]["name"]);
+                self.log(&format!("{kind} {} on {object}: {}", event["reason"], event["message"]))?;
+            }
+        }
+        self.log(&format!("bigfleet ctl needs\n{}", self.ctl(&["needs"])?))
+    }
+}
+
+/// The flags that the case gives a program, and the shortened timers that it does not set itself.
+fn more_flags(program: &str, flags: &[Vec<String>], speed: u32) -> Vec<String> {
+    let given = flags.iter().filter_map(|line| line.split_first()).filter(|(name, _)| *name == program);
+    let mut more: Vec<String> = given.flat_map(|(_, flags)| flags.iter().cloned()).collect();
+    for (_, flag, default, minimum) in TIMERS.into_iter().filter(|timer| timer.0 == program && speed > 1) {
+        if !more.iter().any(|given| given.split('=').next() == Some(flag)) {
+            more.push(format!("{flag}={}s", (default / speed).max(minimum)));
+        }
+    }
+    more
+}
+
+#[cfg(test)]
+mod tests {
+    use super::more_flags;
+
+    #[test]
+    fn timers_are_shortened_unless_the_case_sets_them() {
+        let flags = [["shard", "--reclaim-after=5m"].map(str::to_owned).to_vec()];
+        assert_eq!(more_flags("shard", &flags, 5), ["--reclaim-after=5m", "--cycle-interval=2s"]);
+        assert!(more_flags("operator", &flags, 5).contains(&"--scheduler-timeout=20s".to_owned()));
+        assert!(more_flags("operator", &flags, 1).is_empty());
+    }
+}

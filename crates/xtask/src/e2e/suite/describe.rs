@@ -1,0 +1,43 @@
+//! An operator with default flags answers where users look: in the Events of their pods.
+
+use anyhow::{Context, Result};
+use serde_json::json;
+
+use super::super::kubectl::list;
+use super::super::world::{World, ensure};
+use super::pods;
+
+const NAMESPACE: &str = "describe";
+
+pub(super) fn run(world: &mut World) -> Result<()> {
+    let fleet = world.fleet()?;
+    fleet.stop_cluster_side()?;
+    fleet.start_controller()?;
+    fleet.start_default_operator()?;
+    pods::namespace(world, NAMESPACE)?;
+    let deployment = |name: &str, cpu: &str| {
+        let container = json!({"name": "c", "image": "x:1", "resources": {"requests": {"cpu": cpu}}});
+        pods::deployment(NAMESPACE, name, 1, &json!({"containers": [container]}))
+    };
+    world.kubectl.apply(&list(&[deployment("fits", "1"), deployment("typo", "500")]))?;
+    let machine = world.until("the pod that fits to run", |world| {
+        let pods = world.kubectl.list(&["pods", "-n", NAMESPACE, "-l", "app=fits"])?;
+        let pod = pods.iter().find(|pod| pod["status"]["phase"] == "Running").context("it does not")?;
+        let machine = pod["spec"]["nodeName"].as_str().and_then(|node| node.strip_prefix("node-"));
+        Ok(machine.context("its node is not a machine's")?.to_owned())
+    })?;
+    until_described(world, "fits", &["Normal", &machine])?;
+    until_described(world, "typo", &["Warning", "cpu", "500"])?;
+    world.kubectl.run(&["delete", "namespace", NAMESPACE, "--wait=false"])?;
+    Ok(())
+}
+
+/// Waits until `kubectl describe pod` shows an Event of BigFleet's that contains all of `words`.
+fn until_described(world: &mut World, app: &str, words: &[&str]) -> Result<()> {
+    world.until(&format!("an Event with {words:?} on the pod of {app}"), |world| {
+        let text = world.kubectl.run(&["describe", "pod", "-n", NAMESPACE, "-l", &format!("app={app}")])?;
+        let events = text.split_once("\nEvents:").map_or("", |(_, events)| events);
+        let matches = |line: &str| line.contains("bigfleet") && words.iter().all(|word| line.contains(word));
+        ensure(events.lines().any(matches), || format!("its Events are {events}"))
+    })
+}
