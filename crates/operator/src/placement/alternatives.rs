@@ -133,7 +133,7 @@ impl Translator<'_> {
         };
         // A cluster's nodes share their region, so any node answers for it.
         let is_our_region = |one: &NodeCondition| {
-            one.key == REGION && self.cluster.all_nodes().any(|(node, _)| holds(one, node.label(REGION)))
+            one.key == REGION && self.cluster.label_values(REGION).any(|region| holds(one, Some(region)))
         };
         let (learned, rest): (Conditions, Conditions) = written.iter().cloned().partition(|one| {
             let needs_label =
@@ -173,8 +173,9 @@ impl Translator<'_> {
                 (false, true) => out.push(one.clone()),
             }
         } else if one.key == keys::HOSTNAME || one.key == keys::MACHINE_ID {
-            let exists =
-                |name: &String| self.cluster.all_nodes().any(|(node, _)| node.label(&one.key) == Some(name));
+            let exists = |name: &String| {
+                self.cluster.domains.get(&one.key).is_some_and(|values| values.contains_key(name))
+            };
             match one.operator.as_str() {
                 "In" if one.values.iter().all(exists) => {
                     return Err(format!(

@@ -20,6 +20,9 @@ use crate::io::{CoLocation, NodeCondition, NodeTerm};
 /// The most combinations of domains that are tried for one pod and alternative.
 const MAX_COMBINATIONS: usize = 64;
 
+/// One domain for each chosen topology key.
+type Domains<'a> = Vec<&'a str>;
+
 /// One way to list a pod.
 #[derive(Debug)]
 pub(super) struct Choice {
@@ -45,7 +48,7 @@ pub(super) struct Choices<'a> {
     same: Option<&'a str>,
     group: Group,
     /// By alternative and chosen domains.
-    cache: HashMap<(usize, Vec<&'a str>), Result<Rc<Choice>, String>>,
+    cache: HashMap<(usize, Domains<'a>), Result<Rc<Choice>, String>>,
 }
 
 impl<'a> Choices<'a> {
@@ -120,7 +123,7 @@ impl<'a> Choices<'a> {
     }
 
     /// The allowed domains, one for each chosen key, least populated first.
-    fn combinations(&self, at: usize, topology: &Topology<'a>) -> Result<Vec<Vec<&'a str>>, String> {
+    fn combinations(&self, at: usize, topology: &Topology<'a>) -> Result<Vec<Domains<'a>>, String> {
         let mut combinations = vec![Vec::new()];
         for key in &self.chosen_keys {
             let spread = || topology.spread.iter().filter(|spread| spread.constraint.topology_key == *key);

@@ -84,6 +84,8 @@ pub(super) struct Cluster {
     pub(super) nodes: BTreeMap<Arc<str>, NodeState>,
     /// Schedulable nodes with a free `pods` slot, by their free amount of each of [`INDEXED`].
     pub(super) room: [BTreeSet<(i64, Arc<str>)>; 2],
+    /// The names of the nodes by label key and value.
+    pub(super) domains: HashMap<String, BTreeMap<String, BTreeSet<Arc<str>>>>,
     /// Unbound pods that are neither gated nor being deleted.
     pub(super) pending: BTreeSet<Uid>,
     terminating: BTreeSet<Uid>,
@@ -189,6 +191,7 @@ impl Cluster {
             return false;
         }
         let schedulable = object.ready && !object.unschedulable && !status.deleting;
+        self.index_labels(&object.name, &object.labels);
         self.edit_node(&object.name.clone(), |node| {
             node.schedulable_since = schedulable.then(|| node.schedulable_since.unwrap_or(now));
             node.object = Some(object);
@@ -198,10 +201,37 @@ impl Cluster {
     }
 
     pub(super) fn remove_node(&mut self, name: &str) {
+        self.index_labels(name, &Labels::new());
         self.edit_node(name, |node| {
             node.object = None;
             node.schedulable_since = None;
         });
+    }
+
+    /// Replaces the entries of a node in `domains`, before its object is replaced.
+    fn index_labels(&mut self, name: &str, labels: &Labels) {
+        let before = self.nodes.get(name).and_then(|node| node.object.as_ref()).map(|node| &node.labels);
+        if before == Some(labels) {
+            return;
+        }
+        for (key, value) in before.into_iter().flatten() {
+            let Some(values) = self.domains.get_mut(key) else { continue };
+            if values.get_mut(value).is_some_and(|nodes| nodes.remove(name) && nodes.is_empty()) {
+                values.remove(value);
+            }
+            if values.is_empty() {
+                self.domains.remove(key);
+            }
+        }
+        let name: Arc<str> = name.into();
+        for (key, value) in labels {
+            self.domains.entry_ref(key).or_default().entry(value.clone()).or_default().insert(name.clone());
+        }
+    }
+
+    /// The values that a label has on the cluster's nodes.
+    pub(super) fn label_values(&self, key: &str) -> impl Iterator<Item = &String> {
+        self.domains.get(key).into_iter().flat_map(BTreeMap::keys)
     }
 
     /// A node has finished joining: it is new to every pod that was rejected before.

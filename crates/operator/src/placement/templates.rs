@@ -1,12 +1,14 @@
 //! Pod specs, interned so that replicas share one, with the number of bound pods per node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use bigfleet_types::{ResourceName, Resources};
 use hashbrown::HashMap;
 
 use super::objects::PodSpec;
+use crate::io::LabelSelector;
 
 /// The resource that limits the number of pods on a node.
 pub(super) const PODS: &str = "pods";
@@ -59,9 +61,8 @@ pub(super) struct Entry {
 pub(super) struct Templates {
     by_spec: HashMap<Arc<PodSpec>, u64>,
     entries: HashMap<u64, Entry>,
-    by_namespace: BTreeMap<String, BTreeSet<u64>>,
-    /// Those with anti-affinity or host ports: they constrain other pods.
-    exclusive: BTreeSet<u64>,
+    /// Template ids by the hash of a [`Key`]. A collision only adds a candidate that the caller then rejects.
+    index: HashMap<u64, BTreeSet<u64>>,
     next: u64,
 }
 
@@ -76,9 +77,8 @@ impl Templates {
         let id = self.next;
         let template = Arc::new(Template { id, spec: spec.clone(), size: with_slot(&spec.requests) });
         self.by_spec.insert(spec.clone(), id);
-        self.by_namespace.entry(spec.namespace.clone()).or_default().insert(id);
-        if is_exclusive(spec) {
-            self.exclusive.insert(id);
+        for key in keys(spec) {
+            self.index.entry(key.hashed()).or_default().insert(id);
         }
         self.entries.insert(id, Entry { template: template.clone(), nodes: BTreeMap::new(), pods: 1 });
         template
@@ -93,11 +93,9 @@ impl Templates {
         }
         self.entries.remove(&template.id);
         self.by_spec.remove(&template.spec);
-        self.exclusive.remove(&template.id);
-        if let Some(ids) = self.by_namespace.get_mut(&template.spec.namespace) {
-            ids.remove(&template.id);
-            if ids.is_empty() {
-                self.by_namespace.remove(&template.spec.namespace);
+        for key in keys(&template.spec).iter().map(Key::hashed) {
+            if self.index.get_mut(&key).is_some_and(|ids| ids.remove(&template.id) && ids.is_empty()) {
+                self.index.remove(&key);
             }
         }
     }
@@ -114,16 +112,66 @@ impl Templates {
         }
     }
 
-    /// The templates of the namespaces for which `wanted` holds.
-    pub(super) fn in_namespaces(&self, wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = &Entry> {
-        let ids = self.by_namespace.iter().filter(move |(name, _)| wanted(name)).flat_map(|(_, ids)| ids);
-        ids.filter_map(|id| self.entries.get(id))
+    /// A superset of the templates that a selector matches.
+    pub(super) fn selected_by(&self, selector: Option<&LabelSelector>) -> Vec<&Entry> {
+        match selector.map(anchors) {
+            None => Vec::new(),
+            Some(None) => self.entries.values().collect(),
+            Some(Some(labels)) => self.look_up(labels.into_iter().map(|(key, value)| Key::Label(key, value))),
+        }
     }
 
-    /// The templates with anti-affinity or host ports.
-    pub(super) fn exclusive(&self) -> impl Iterator<Item = &Entry> {
-        self.exclusive.iter().filter_map(|id| self.entries.get(id))
+    /// A superset of the templates whose anti-affinity or host ports conflict with a pod.
+    pub(super) fn repelling(&self, spec: &PodSpec) -> Vec<&Entry> {
+        let labels = spec.labels.iter().map(|(key, value)| Key::Repels(key, value));
+        let ports = spec.host_ports.iter().map(|port| Key::Port(port.port));
+        self.look_up(labels.chain(ports).chain([Key::RepelsAny]))
     }
+
+    fn look_up<'k>(&self, keys: impl Iterator<Item = Key<'k>>) -> Vec<&Entry> {
+        let ids: BTreeSet<&u64> = keys.filter_map(|key| self.index.get(&key.hashed())).flatten().collect();
+        ids.into_iter().filter_map(|id| self.entries.get(id)).collect()
+    }
+}
+
+/// What a template is indexed by, so that checking one pod does not read every template.
+#[derive(Hash)]
+enum Key<'a> {
+    /// It has this label.
+    Label(&'a str, &'a str),
+    /// Its anti-affinity may match pods with this label.
+    Repels(&'a str, &'a str),
+    /// Its anti-affinity may match pods with any labels.
+    RepelsAny,
+    /// It opens this host port.
+    Port(i32),
+}
+
+impl Key<'_> {
+    fn hashed(&self) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::default().hash_one(self)
+    }
+}
+
+fn keys(spec: &PodSpec) -> Vec<Key<'_>> {
+    let mut keys: Vec<_> = spec.labels.iter().map(|(key, value)| Key::Label(key, value)).collect();
+    keys.extend(spec.host_ports.iter().map(|port| Key::Port(port.port)));
+    for selector in spec.anti_affinity.iter().filter_map(|term| term.selector.as_ref()) {
+        match anchors(selector) {
+            Some(labels) => keys.extend(labels.into_iter().map(|(key, value)| Key::Repels(key, value))),
+            None => keys.push(Key::RepelsAny),
+        }
+    }
+    keys
+}
+
+/// Labels of which every pod that a selector matches has one; `None` when it requires no label value.
+fn anchors(selector: &LabelSelector) -> Option<Vec<(&str, &str)>> {
+    if let Some((key, value)) = selector.match_labels.first_key_value() {
+        return Some(vec![(key, value)]);
+    }
+    let (key, _, values) = selector.match_expressions.iter().find(|(_, operator, _)| operator == "In")?;
+    Some(values.iter().map(|value| (&**key, &**value)).collect())
 }
 
 /// Whether a pod keeps other pods away.

@@ -91,7 +91,7 @@ impl<'a> Topology<'a> {
         let repels = |other: &PodSpec| {
             ports_conflict(spec, other) || other.anti_affinity.iter().any(|term| matches(cluster, term, spec))
         };
-        for other in trial.exclusive_occupants(repels).filter(|other| !other.vacated) {
+        for other in trial.repelling(spec, repels).filter(|other| !other.vacated) {
             if let (Site::Node(node), true) = (&other.site, ports_conflict(spec, other.spec)) {
                 self.port_conflicts.insert(&node.name);
             }
@@ -175,7 +175,7 @@ impl<'a> Topology<'a> {
 }
 
 fn spread_counts<'a>(trial: &Trial<'a>, spec: &'a PodSpec, constraint: &'a Spread) -> SpreadCounts<'a> {
-    let selected = |other: &PodSpec| selects(constraint.selector.as_ref(), &other.labels);
+    let selector = constraint.selector.as_ref();
     // As in the scheduler, cordoned and unready nodes are domains too.
     let eligible = |node: &Node| {
         spec.spread.iter().all(|any| node.labels.contains_key(&any.topology_key))
@@ -183,12 +183,15 @@ fn spread_counts<'a>(trial: &Trial<'a>, spec: &'a PodSpec, constraint: &'a Sprea
             && (!constraint.honor_taints || tolerates(spec, &node.taints))
     };
     let (counts, histogram) = Default::default();
-    let mut spread = SpreadCounts { constraint, counts, histogram, counts_itself: selected(spec) };
+    let mut spread =
+        SpreadCounts { constraint, counts, histogram, counts_itself: selects(selector, &spec.labels) };
     let key = &constraint.topology_key;
-    for (_, node) in trial.cluster.all_nodes().filter(|(_, node)| eligible(node)) {
-        node.labels.get(key).into_iter().for_each(|domain| spread.add(domain, 0));
+    for (domain, nodes) in trial.cluster.domains.get(key).into_iter().flatten() {
+        if nodes.iter().filter_map(|name| trial.cluster.node(name)).any(|(_, node)| eligible(node)) {
+            spread.add(domain, 0);
+        }
     }
-    for other in trial.occupants(|namespace| namespace == spec.namespace, selected) {
+    for other in trial.occupants(selector, |namespace| namespace == spec.namespace) {
         let counted = match &other.site {
             Site::Node(node) => !other.vacated && node.object.as_deref().is_some_and(eligible),
             Site::Planned(_) => true,
@@ -204,10 +207,7 @@ fn term_occupants<'a, 't>(
     trial: &'t Trial<'a>,
     term: &'t PodTerm,
 ) -> impl Iterator<Item = Occupant<'a>> + 't {
-    trial.occupants(
-        |namespace| covers(trial.cluster, term, namespace),
-        |other| selects(term.selector.as_ref(), &other.labels),
-    )
+    trial.occupants(term.selector.as_ref(), |namespace| covers(trial.cluster, term, namespace))
 }
 
 fn covers(cluster: &Cluster, term: &PodTerm, namespace: &str) -> bool {

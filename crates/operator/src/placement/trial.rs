@@ -12,7 +12,7 @@ use super::matching;
 use super::objects::{Labels, PodSpec};
 use super::templates::{Entry, Template, is_exclusive};
 use super::topology::Topology;
-use crate::io::NodeTerm;
+use crate::io::{LabelSelector, NodeTerm};
 
 /// Where a pod is, or is expected to be.
 #[derive(Debug, Clone)]
@@ -99,31 +99,35 @@ impl<'a> Trial<'a> {
         })
     }
 
-    /// The bound and placed pods of some namespaces for which `wanted` holds.
+    /// The bound and placed pods that a selector matches in some namespaces.
     pub(super) fn occupants<'t>(
         &'t self,
+        selector: Option<&'t LabelSelector>,
         namespace: impl Fn(&str) -> bool + Copy + 't,
-        wanted: impl Fn(&PodSpec) -> bool + Copy + 't,
     ) -> impl Iterator<Item = Occupant<'a>> + 't {
-        let bound = self.cluster.templates.in_namespaces(namespace);
-        let bound =
-            bound.filter(move |entry| wanted(&entry.template.spec)).flat_map(|entry| self.bound(entry));
-        let placed = self.placed.iter().map(|(occupant, _)| occupant);
-        bound.chain(
-            placed.filter(move |other| namespace(&other.spec.namespace) && wanted(other.spec)).cloned(),
-        )
+        let wanted =
+            move |spec: &PodSpec| namespace(&spec.namespace) && matching::selects(selector, &spec.labels);
+        self.among(self.cluster.templates.selected_by(selector), 0..self.placed.len(), wanted)
     }
 
-    /// The bound and placed pods with anti-affinity or host ports for which `wanted` holds.
-    pub(super) fn exclusive_occupants<'t>(
+    /// Of the bound and placed pods that may keep a pod away, those for which `wanted` holds.
+    pub(super) fn repelling<'t>(
         &'t self,
+        spec: &PodSpec,
         wanted: impl Fn(&PodSpec) -> bool + Copy + 't,
     ) -> impl Iterator<Item = Occupant<'a>> + 't {
-        let bound = self.cluster.templates.exclusive();
-        let bound =
-            bound.filter(move |entry| wanted(&entry.template.spec)).flat_map(|entry| self.bound(entry));
-        let placed = self.exclusive.iter().map(|at| &self.placed[*at].0);
-        bound.chain(placed.filter(move |other| wanted(other.spec)).cloned())
+        self.among(self.cluster.templates.repelling(spec), self.exclusive.iter().copied(), wanted)
+    }
+
+    fn among<'t>(
+        &'t self,
+        bound: Vec<&'a Entry>,
+        placed: impl Iterator<Item = usize> + 't,
+        wanted: impl Fn(&PodSpec) -> bool + Copy + 't,
+    ) -> impl Iterator<Item = Occupant<'a>> + 't {
+        let bound = bound.into_iter().filter(move |entry| wanted(&entry.template.spec));
+        let placed = placed.map(|at| &self.placed[at].0).filter(move |other| wanted(other.spec));
+        bound.flat_map(|entry| self.bound(entry)).chain(placed.cloned())
     }
 
     fn bound<'t>(&'t self, entry: &'a Entry) -> impl Iterator<Item = Occupant<'a>> + 't {
