@@ -17,7 +17,7 @@ use crate::workload::{Changed, Emit, Workload};
 /// Before a workload's name, selects its variant with extensions.
 pub(crate) const PREFIX: &str = "placement-";
 
-/// One row in so many has units: about as many as lack a machine in the plain realistic fleets.
+/// One row in so many has units.
 const ROWS_PER_PENDING: usize = 25;
 /// The pending pods of such a row, unless it is a gang, which is pending whole.
 const PENDING_PODS: u64 = 20;

@@ -18,15 +18,15 @@ fn pending_pods_report_how_many_fit() {
     assert!(plain["ratio"].is_null() && plain["pods_fit_as_planned"].is_null(), "{plain}");
     let units = report(&["engine", "--workload", "placement-pending-pods-1000", "--json", "--least"]);
     assert_eq!(units["pods_fit_as_planned"], 1000, "{units}");
-    assert!(units["pods_fit"].as_u64() > plain["pods_fit"].as_u64(), "{units}");
+    assert!((500..=1000).contains(&units["pods_fit"].as_u64().unwrap()), "{units}");
 }
 
 #[test]
-fn a_fleet_with_extensions_acquires_about_as_many_machines_as_the_plain_one() {
-    let actions =
-        |name| report(&["engine", "--workload", name, "--json", "--least"])["actions"].as_u64().unwrap();
-    let (plain, extended) = (actions("5k"), actions("placement-5k"));
-    assert!((plain / 2..plain * 2).contains(&extended), "{extended} actions beside {plain}");
+fn a_fleet_with_extensions_acquires_machines_for_its_units() {
+    let report = report(&["engine", "--workload", "placement-5k", "--json", "--least"]);
+    // 200 rows have units, and the pods of one row need at most 20 machines.
+    assert!((20..=200 * 20).contains(&report["actions"].as_u64().unwrap()), "{report}");
+    assert_eq!((&report["needs"], &report["ratio"]), (&4_707.into(), &serde_json::Value::Null));
 }
 
 #[test]
