@@ -167,7 +167,7 @@ pub(crate) fn options() -> operator::Options {
     }
 }
 
-async fn page(addr: std::net::SocketAddr, path: &str) -> String {
+pub(crate) async fn page(addr: std::net::SocketAddr, path: &str) -> String {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let mut stream = tokio::net::TcpStream::connect(addr).await.unwrap();
     let ask = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use bigfleet_kubernetes::operator;
 use bigfleet_operator::io::Input;
-use bigfleet_operator::placement::Observation;
+use bigfleet_operator::placement::{Config, Observation};
 use bigfleet_operator::service::{ClusterShell as _, PlacementShell as _};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 
 use crate::fake_api::{Answer, Fake, status};
+use crate::leader;
 use crate::shell_watch::{Shell, limited_shell, metrics, put_node, request};
 
 const STATE: &str = "namespaces/default/configmaps/bigfleet-operator-state";
@@ -188,12 +190,7 @@ async fn missing_rights_are_named_and_placement_starts_once_they_are_granted() {
     assert_eq!(fake.calls("list", "pods").len(), 1, "pods are checked, but not listed in vain");
 
     fake.forget_answers();
-    let mut seen = until_verdict(&mut observations).await;
-    // The checks pass one after the other, which may shorten the list of missing rights.
-    while seen.last().unwrap() != "synced" {
-        seen = until_verdict(&mut observations).await;
-    }
-    assert_eq!(seen, ["pod p", "synced"]);
+    assert_eq!(until_verdict(&mut observations).await, ["pod p", "synced"]);
     assert!(shell.readiness.is_ready());
 }
 
@@ -230,4 +227,32 @@ async fn a_saved_state_that_cannot_be_read_does_not_stop_placement() {
     forbid(&fake, "GET", "configmaps", usize::MAX);
     let (_shell, mut observations) = start(&fake).await;
     assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", "synced"]);
+}
+
+/// Real time: the metrics listener is a real socket.
+#[tokio::test]
+async fn an_operator_with_placement_becomes_ready_and_exports_its_stats() {
+    let fake = Fake::default();
+    let stop = tokio_util::sync::CancellationToken::new();
+    let (send_addr, addr) = tokio::sync::oneshot::channel();
+    let running = tokio::spawn(operator::run_with_placement(
+        fake.client(),
+        leader::options(),
+        Config::default(),
+        |addr| send_addr.send(addr).unwrap(),
+        stop.clone(),
+    ));
+    let addr = addr.await.unwrap();
+    let ready = async {
+        while !leader::page(addr, "/readyz").await.starts_with("HTTP/1.1 200") {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(Duration::from_secs(60), ready).await.unwrap();
+    let metrics = leader::page(addr, "/metrics").await;
+    for line in ["bigfleet_operator_cache_synced{kind=\"Pod\"} 1", "bigfleet_operator_mass_node_failure 0"] {
+        assert!(metrics.lines().any(|found| found == line), "{line}\n{metrics}");
+    }
+    stop.cancel();
+    running.await.unwrap().unwrap();
 }

@@ -194,7 +194,11 @@ fn affinity_that_a_request_cannot_hold_requires_a_label_that_no_machine_has() {
         json!([term(&[("type", "In", &many)])]),
     ] {
         assert_eq!(decided(affinity(terms.clone()), &Rules::default()).notices, [], "{terms}");
-        assert_eq!(requirements(affinity(terms.clone())), ["bigfleet.lucy.sh/needs-placement Exists"], "{terms}");
+        assert_eq!(
+            requirements(affinity(terms.clone())),
+            ["bigfleet.lucy.sh/needs-placement Exists"],
+            "{terms}"
+        );
     }
     let pinned = decided(affinity(json!([by_name("In")])), &Rules::default());
     assert_eq!((pinned.action, pinned.outcome), (Action::Nothing, Outcome::PodExcluded));

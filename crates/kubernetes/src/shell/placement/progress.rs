@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_operator::placement::Observation;
 use k8s_openapi::api::core::v1::Node;
@@ -11,6 +12,9 @@ use tokio::sync::watch;
 use super::{rights, saved_state};
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
+
+/// The wait before a change in the missing rights is reported.
+const SETTLE: Duration = Duration::from_secs(2);
 
 /// How far the watch of one kind is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,6 +72,7 @@ impl Progress {
         let mut reported = Reported::Nothing;
         let mut has_synced = false;
         let mut state_is_read = false;
+        let mut settled = false;
         loop {
             let (nodes, requests) = {
                 let required = required.borrow_and_update();
@@ -80,8 +85,15 @@ impl Progress {
             if !missing.is_empty() {
                 let text = forbidden_text(&missing);
                 if !matches!(&reported, Reported::Forbidden(earlier) if *earlier == text) {
-                    let effect = if has_synced { "no roll-up is sent" } else { "plain roll-ups are sent" };
-                    tracing::warn!("{text}; until then {effect}");
+                    // When a role is applied, the checks pass one after the other: report only the result.
+                    if matches!(reported, Reported::Forbidden(_)) {
+                        if !std::mem::replace(&mut settled, true) {
+                            tokio::time::sleep(SETTLE).await;
+                            continue;
+                        }
+                        // The core logs only the first report.
+                        tracing::warn!(missing = text, "the missing rights have changed");
+                    }
                     sink.send(Observation::Forbidden(text.clone())).await?;
                     reported = Reported::Forbidden(text);
                 }
@@ -109,6 +121,7 @@ impl Progress {
                 // Plain roll-ups are working.
                 Reported::Forbidden(_) | Reported::Synced => None,
             });
+            settled = false;
             // This task holds both senders, so neither channel closes.
             tokio::select! {
                 _ = stages.changed() => {}
