@@ -58,6 +58,8 @@ struct Cluster<'a> {
     released: Set<StampIx>,
     /// Those of replacement rows.
     replacements: Set<StampIx>,
+    /// Joining machines that the later row they were acquired for does not need.
+    surplus: Set<Slot>,
     bins: Vec<Bin>,
 }
 
@@ -246,7 +248,7 @@ impl<'a> Cluster<'a> {
         let stamps = |wanted: fn(Mode) -> bool| {
             briefs.clone().filter(|(_, brief)| wanted(brief.mode)).map(|(_, brief)| brief.stamp).collect()
         };
-        Self {
+        let cluster = Self {
             offers,
             numbers: jobs.iter().enumerate().map(|(number, job)| (job.seat.at, number)).collect(),
             jobs,
@@ -255,8 +257,10 @@ impl<'a> Cluster<'a> {
             named: stamps(|_| true),
             released: stamps(|mode| mode == Mode::NoUnits),
             replacements: stamps(|mode| mode == Mode::Replacement),
+            surplus: Set::default(),
             bins: Vec::new(),
-        }
+        };
+        Self { surplus: cluster.find_surplus(), ..cluster }
     }
 
     /// The joining machine of a slot.

@@ -14,8 +14,7 @@ impl Pass<'_> {
     /// The terms that are enforced: none for a gang (engine.md 9, Same beats spread), never the hostname (5).
     pub(crate) fn spread_terms(&self, row: usize) -> Vec<&SpreadTerm> {
         let row = &self.rows[row];
-        let terms = row.profile.spread().iter().filter(|term| is_enforced(term));
-        if row.same_key().is_some() { Vec::new() } else { terms.collect() }
+        row.profile.spread().iter().filter(|term| row.same_key().is_none() && is_enforced(term)).collect()
     }
 
     /// Whether one more machine passes every term. `coming` (pending drains and earlier victims) counts as if it

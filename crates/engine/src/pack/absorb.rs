@@ -1,83 +1,78 @@
-//! Cancels acquisitions whose pods fit on joining machines that their row could not use in its turn.
+//! Lets a row use what later rows of its cluster do not need of the machines that were acquired for them.
 //!
-//! A row leaves the machines of later rows alone while others are available: taking them would make those rows buy again. Only
-//! when all rows are packed is it known which of these machines, and how much room on them, nobody needs.
+//! Taking such a machine outright would make its row buy again. Whole machines that their row can do without are found before
+//! packing. The room on the others is known only afterwards, and is then used to cancel purchases.
 
 use super::Cluster;
 use super::bin::{Bin, Load};
 use super::tiers::Tier;
+use crate::intern::{Map, Set, StampIx};
 use crate::pass::Pass;
+use crate::pools::Slot;
+use crate::roster::Member;
 use crate::turn::Turn;
 
 impl Cluster<'_> {
-    /// Moves the pods of new machines to such room, where all pods of a machine fit, and gives those machines back.
+    /// The joining machines that the row they were acquired for does not need, even if it gets room on no other.
+    pub(super) fn find_surplus(&self) -> Set<Slot> {
+        let mut surplus = Set::default();
+        let mut lines: Map<StampIx, Vec<&Member>> = Map::default();
+        for member in self.joining.iter().filter(|_| self.jobs.len() > 1) {
+            lines.entry(member.stamp).or_default().push(member);
+        }
+        for job in self.jobs.iter().skip(1).filter(|job| !job.is_gang() && !job.is_replacement()) {
+            let Some(line) = lines.get(&job.row.stamp) else { continue };
+            let mut stock = vec![0; job.catalog.kinds.len()];
+            line.iter().filter_map(|member| job.kind(member.class)).for_each(|kind| stock[kind] += 1);
+            let mut needed = job.catalog.plan(&stock, &job.left).used(stock.len());
+            for member in line {
+                match job.kind(member.class).filter(|kind| needed[*kind] > 0) {
+                    Some(kind) => needed[kind] -= 1,
+                    None => drop(surplus.insert(member.slot)),
+                }
+            }
+        }
+        surplus
+    }
+
+    /// Cancels all purchases of the cluster if their pods fit on joining machines, and otherwise none. A machine that is bought
+    /// is Idle for a moment, and pods whose purchase was cancelled would take it from its row.
     pub(super) fn absorb(&mut self, pass: &mut Pass<'_>) {
+        let is_purchase = |bin: &Bin| bin.tier == Tier::Speculative && !self.jobs[bin.owner].is_replacement();
         let is_movable =
             |load: &Load| !self.jobs[load.job].is_gang() && !self.jobs[load.job].is_replacement();
-        let is_new = |bin: &Bin| {
-            matches!(bin.tier, Tier::Idle | Tier::Speculative) && bin.loads.iter().all(is_movable)
-        };
-        let new: Vec<usize> = (0..self.bins.len()).rev().filter(|at| is_new(&self.bins[*at])).collect();
-        if new.is_empty() {
+        let loads = || self.bins.iter().filter(|bin| is_purchase(bin)).flat_map(|bin| &bin.loads);
+        if self.joining.is_empty() || loads().next().is_none() || !loads().all(is_movable) {
             return;
         }
-        let taken = self.bins.len();
+        let is_target = |bin: &Bin| {
+            matches!(bin.tier, Tier::Joining | Tier::Borrowed) && !self.jobs[bin.owner].is_replacement()
+        };
+        let mut targets: Vec<Bin> = self.bins.iter().filter(|bin| is_target(bin)).cloned().collect();
         for member in &self.joining {
             if member.claim.get() == Turn::NOBODY && !self.replacements.contains(&member.stamp) {
                 let offer = self.offers.of(pass, member.class).clone();
-                self.bins.push(Bin::new(member.slot, member.class, Tier::Joining, usize::MAX, offer));
+                targets.push(Bin::new(member.slot, member.class, Tier::Joining, usize::MAX, offer));
             }
         }
-        let is_target = |bin: &Bin| {
-            let job = self.jobs.get(bin.owner);
-            matches!(bin.tier, Tier::Joining | Tier::Borrowed)
-                && bin.owner > 0
-                && job.is_none_or(|job| !job.is_replacement())
-        };
-        let targets: Vec<usize> = (0..self.bins.len()).filter(|at| is_target(&self.bins[*at])).collect();
-        let mut failed: Option<usize> = None;
-        for at in new {
-            let (bin, last) = (&self.bins[at], failed.map(|failed| &self.bins[failed]));
-            if last.is_some_and(|last| (last.tier, &last.loads) == (bin.tier, &bin.loads)) {
-                continue;
-            }
-            // An Idle machine may be one that was just bought for these pods. It gives way only to an unused machine.
-            let first = if bin.tier == Tier::Idle { targets.partition_point(|at| *at < taken) } else { 0 };
-            if self.relocate(at, &targets[first..]) {
-                self.bins[at].loads.clear();
-                pass.unclaim(self.bins[at].slot);
-            } else {
-                failed = Some(at);
-            }
-        }
-        self.bins.retain(|bin| !bin.loads.is_empty());
-        for bin in self.bins.iter_mut().filter(|bin| matches!(bin.tier, Tier::Joining | Tier::Borrowed)) {
-            if bin.owner == usize::MAX || bin.loads.iter().any(|load| load.job < self.jobs[bin.owner].leader)
-            {
-                bin.owner = bin.loads.iter().map(|load| load.job).fold(bin.owner, usize::min);
-            }
-        }
-    }
-
-    /// Copies all pods of a bin to bins of later jobs, or changes nothing. Says which.
-    fn relocate(&mut self, from: usize, targets: &[usize]) -> bool {
-        let mut undo: Vec<(usize, Bin)> = Vec::new();
-        for Load { job: number, unit, mut pods } in self.bins[from].loads.clone() {
+        for Load { job: number, unit, mut pods } in loads().copied() {
             let job = &self.jobs[number];
-            for at in targets {
-                let bin = &mut self.bins[*at];
-                if pods > 0 && bin.owner > number && job.kind(bin.class).is_some() {
-                    let before = bin.clone();
-                    let moved = bin.take(number, job, unit, pods);
-                    pods -= moved;
-                    undo.extend((moved > 0).then_some((*at, before)));
-                }
+            for bin in targets.iter_mut().filter(|bin| bin.owner > number && job.kind(bin.class).is_some()) {
+                pods -= bin.take(number, job, unit, pods);
             }
             if pods > 0 {
-                undo.into_iter().rev().for_each(|(at, before)| self.bins[at] = before);
-                return false;
+                return;
             }
         }
-        true
+        self.bins.iter().filter(|bin| is_purchase(bin)).for_each(|bin| pass.unclaim(bin.slot));
+        self.bins.retain(|bin| !is_purchase(bin) && !is_target(bin));
+        for mut bin in targets {
+            let Some(first) = bin.loads.iter().map(|load| load.job).min() else { continue };
+            // The earliest row on a machine claims it, so that it is protected by that row's priority.
+            if self.jobs.get(bin.owner).is_none_or(|owner| first < owner.leader) {
+                bin.owner = first;
+            }
+            self.bins.push(bin);
+        }
     }
 }

@@ -129,6 +129,7 @@ impl<'a> Cluster<'a> {
                 Some(0) => (Tier::Joining, 0),
                 _ if self.replacements.contains(&member.stamp) => continue,
                 Some(rank) => (Tier::Joining, rank),
+                None if self.surplus.contains(&member.slot) => (Tier::Joining, 1),
                 None => (Tier::Borrowed, 1),
             };
             found.entry((member.class, tier, rank)).or_default().push(member.slot);

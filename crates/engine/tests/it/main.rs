@@ -14,6 +14,7 @@ mod effort;
 mod explained;
 mod incremental;
 mod invariants;
+mod packing;
 mod phase1;
 mod phase3;
 mod properties;

@@ -1,0 +1,10 @@
+//! Rows with units, and node reports.
+
+mod catalogue;
+mod cost;
+mod gangs;
+mod preemption;
+mod reports;
+mod rows;
+mod scene;
+mod stability;
