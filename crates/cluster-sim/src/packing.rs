@@ -15,7 +15,7 @@ pub struct Scheduled {
     pub running: usize,
     /// Pods that do not run.
     pub pending: usize,
-    /// Rounds of purchases. A round begins with the first machine that is bound after a node of the last became Ready.
+    /// Rounds of purchases. A round holds the machines that are bound before its first one can be Ready.
     pub rounds: u32,
     /// Machines bound to the cluster.
     pub machines: usize,
@@ -43,12 +43,11 @@ pub fn schedule_workloads(fleet: &[MachineClass], workloads: &[Workload], seed: 
         }
     }
     world.expect(0, "")?;
-    let (mut rounds, mut round_is_over) = (0, true);
+    let (mut rounds, mut began) = (0, None);
     for entry in world.history() {
-        match entry.event {
-            Event::Called { call: Call::Configure, .. } if std::mem::take(&mut round_is_over) => rounds += 1,
-            Event::Ready { .. } => round_is_over = true,
-            _ => {}
+        let is_purchase = matches!(entry.event, Event::Called { call: Call::Configure, .. });
+        if is_purchase && began.is_none_or(|at| entry.at >= at + boot_time) {
+            (rounds, began) = (rounds + 1, Some(entry.at));
         }
     }
     Ok(Scheduled {

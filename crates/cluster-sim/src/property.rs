@@ -5,16 +5,21 @@ mod monitor;
 mod scenario;
 mod settled;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
 use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
+use crate::history::Event;
 use crate::time::seconds;
-use crate::world::{Settings, World};
+use crate::world::{Mode, Settings, World};
 
-/// How long nothing must happen before the state is judged. Longer than the operator's first retry.
-const QUIET: Duration = seconds(330);
+/// How long nothing must happen before the state is judged. The operator asks again for a cheaper machine after ten
+/// minutes.
+const QUIET: Duration = seconds(690);
+/// How long the last restarts are watched: longer than a replacement or a reclaim takes to begin.
+const AFTER_RESTARTS: Duration = seconds(200);
 /// How long settling may take, including the hour for which a cancelled scale-down is not repeated.
 const SETTLE_LIMIT: Duration = seconds(4 * 3600);
 
@@ -62,19 +67,37 @@ fn violated(rule: Rule, message: String) -> Result<(), Violation> {
     Err(Violation { rule, message })
 }
 
-/// Runs the scenario of a seed.
+/// Runs the scenario of a seed, and returns how often each kind of event happened in it. The guarantees are promised
+/// only in [`Mode::Placement`].
 ///
 /// # Errors
 /// The first violation.
-pub fn check(seed: u64) -> Result<(), Violation> {
+pub fn check(seed: u64, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Violation> {
     let scenario = Scenario::generate(seed);
-    Run::new(&scenario.settings)?.play(&scenario.steps)
+    let mut run = Run::new(&Settings { mode, ..scenario.settings })?;
+    run.play(&scenario.steps)?;
+    let mut counts = BTreeMap::new();
+    for entry in run.world.history() {
+        let kind = match entry.event {
+            Event::Joined { .. } => "joins",
+            Event::Instructed { proposal: true, .. } => "reclaims",
+            Event::Instructed { proposal: false, .. } => "preemptions",
+            Event::Evicted { .. } => "evictions",
+            Event::Uncordoned { .. } => "uncordons",
+            Event::Told { warning: true, .. } => "warnings",
+            _ => continue,
+        };
+        *counts.entry(kind).or_default() += 1;
+    }
+    Ok(counts)
 }
 
 /// The scenario of a seed, its timeline and its result, for people. With `shrink`, a failing scenario first loses every
 /// step that the violation does not need.
-#[must_use]
-pub fn explain(seed: u64, shrink: bool) -> String {
+///
+/// # Errors
+/// The same text, if it ends with a violation.
+pub fn explain(seed: u64, shrink: bool) -> Result<String, String> {
     let mut scenario = Scenario::generate(seed);
     let broken_rule =
         |settings: &Settings, steps: &[Step]| Some(Run::new(settings).ok()?.play(steps).err()?.rule);
@@ -86,13 +109,11 @@ pub fn explain(seed: u64, shrink: bool) -> String {
             }
         }
     }
-    let mut run = match Run::new(&Settings { trace: true, ..scenario.settings.clone() }) {
-        Ok(run) => run,
-        Err(violation) => return format!("{scenario}seed {seed}: {violation}"),
-    };
-    let result =
-        run.play(&scenario.steps).map_or_else(|violation| violation.to_string(), |()| "passed".to_owned());
-    format!("{scenario}\n{}\n{}\nseed {seed}: {result}", run.world.timeline(), run.world.summary())
+    let settings = Settings { trace: true, ..scenario.settings.clone() };
+    let mut run = Run::new(&settings).map_err(|violation| format!("{scenario}seed {seed}: {violation}"))?;
+    let result = run.play(&scenario.steps);
+    let text = format!("{scenario}\n{}\n{}\nseed {seed}", run.world.timeline(), run.world.summary());
+    result.map(|()| format!("{text}: passed")).map_err(|violation| format!("{text}: {violation}"))
 }
 
 struct Run {
@@ -114,7 +135,7 @@ impl Run {
             self.step(&Step::Restart(process, 5))?;
             self.wait(seconds(20))?;
         }
-        self.wait(QUIET)?;
+        self.wait(AFTER_RESTARTS)?;
         match self.world.history()[settled..].iter().find(|entry| entry.event.is_action()) {
             Some(entry) => violated(Rule::SteadyDemandIsQuiet, format!("after restarts alone: {entry}")),
             None => Ok(()),
@@ -184,11 +205,10 @@ impl Run {
             }
             self.wait(seconds(30))?;
             let now = self.world.now;
-            // A broken machine counts as failed after ten minutes, so it gets more time than `QUIET`.
+            // A broken machine counts as failed ten minutes after its node was last seen, and so may its replacement.
             let broken = settled::broken_machine(&self.world);
             broken_since = broken.map(|_| broken_since.unwrap_or(now));
-            if settled::work_is_under_way(&self.world)
-                || broken_since.is_some_and(|at| now.since(at) < seconds(1200))
+            if settled::work_is_under_way(&self.world) || broken_since.is_some_and(|at| now.since(at) < QUIET)
             {
                 busy = now;
             }

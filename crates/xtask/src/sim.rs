@@ -41,15 +41,18 @@ enum Other {
         /// Run this seed alone and print its timeline.
         #[arg(long)]
         seed: Option<u64>,
+        /// With --seed: first drop every step that the failure does not need.
+        #[arg(long, requires = "seed")]
+        shrink: bool,
     },
 }
 
 /// Runs the tests with these sizes.
 pub(crate) fn run(options: &Options) -> Result<()> {
-    if let Some(Other::Pods { seeds, first, seed }) = options.other {
+    if let Some(Other::Pods { seeds, first, seed, shrink }) = options.other {
         let mut pods = cargo(["run", "-p", "bigfleet-cluster-sim", "--locked", "--release", "--", "pods"]);
         match seed {
-            Some(seed) => pods.arg(format!("--seed={seed}")),
+            Some(seed) => pods.arg(format!("--seed={seed}")).args(shrink.then_some("--shrink")),
             None => pods.args([format!("--seeds={seeds}"), format!("--first={first}")]),
         };
         return workspace::run(&mut pods);

@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc;
 
 use anyhow::{Context, Result, anyhow};
-use bigfleet_cluster_sim::property::{self, Violation};
-use bigfleet_cluster_sim::{Case, mix};
+use bigfleet_cluster_sim::property;
+use bigfleet_cluster_sim::{Case, Mode, mix};
 use clap::Parser;
+
+const PROGRESS_EVERY: u64 = 100;
 
 /// BigFleet in a closed loop with in-memory Kubernetes clusters.
 #[derive(Debug, Parser)]
@@ -21,9 +24,12 @@ enum Command {
         /// The first of them.
         #[arg(long, default_value_t = 0)]
         first: u64,
-        /// Run this seed alone and print its timeline, reduced to the steps that a failure needs.
+        /// Run this seed alone and print its timeline.
         #[arg(long, conflicts_with_all = ["seeds", "first"])]
         seed: Option<u64>,
+        /// With --seed: first drop every step that the failure does not need.
+        #[arg(long, requires = "seed")]
+        shrink: bool,
     },
     /// Write generated case files, named mix-SEED.yaml.
     Mixes {
@@ -45,11 +51,11 @@ enum Command {
 
 fn main() -> Result<ExitCode> {
     let passed = match Command::parse() {
-        Command::Pods { seed: Some(seed), .. } => {
-            println!("{}", property::explain(seed, true));
-            property::check(seed).is_ok()
-        }
-        Command::Pods { seeds, first, seed: None } => run_seeds(first, seeds)?,
+        Command::Pods { seed: Some(seed), shrink, .. } => property::explain(seed, shrink)
+            .inspect(|text| println!("{text}"))
+            .inspect_err(|text| println!("{text}"))
+            .is_ok(),
+        Command::Pods { seeds, first, .. } => run_seeds(first, seeds)?,
         Command::Mixes { directory, count } => write_mixes(&directory, count).map(|()| true)?,
         Command::Play { file, seed } => {
             let text =
@@ -61,34 +67,36 @@ fn main() -> Result<ExitCode> {
 }
 
 fn run_seeds(first: u64, count: u64) -> Result<bool> {
-    let next = AtomicU64::new(first);
-    let work = || -> Vec<(u64, Violation)> {
-        let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        let failures = seeds.take_while(|seed| seed - first < count).filter_map(|seed| {
-            let result = std::panic::catch_unwind(|| property::check(seed));
-            Some((seed, result.unwrap_or_else(|_| Err(anyhow!("the run panicked").into())).err()?))
-        });
-        failures.inspect(|(seed, violation)| println!("seed {seed}: {violation}")).collect()
-    };
-    let cores = std::thread::available_parallelism()?.get();
-    let failures: BTreeMap<u64, Violation> = std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
-        workers
-            .into_iter()
-            .map(|worker| worker.join().map_err(|_| anyhow!("a worker panicked")))
-            .collect::<Result<Vec<_>>>()
-    })?
-    .into_iter()
-    .flatten()
-    .collect();
-    let mut by_rule = BTreeMap::new();
-    failures.values().for_each(|violation| *by_rule.entry(violation.rule).or_insert(0) += 1);
-    match failures.keys().next() {
-        None => println!("all {count} seeds passed"),
-        Some(seed) => {
-            println!("{} of {count} seeds failed: {by_rule:?}", failures.len());
-            println!("for a timeline, run: cargo xtask sim pods --seed {seed}");
+    let (next, cores) = (&AtomicU64::new(0), std::thread::available_parallelism()?.get());
+    let (sender, results) = mpsc::channel();
+    let (mut events, mut failures) = (BTreeMap::new(), BTreeMap::new());
+    std::thread::scope(|scope| {
+        for sender in std::iter::repeat_n(sender, cores) {
+            scope.spawn(move || {
+                let offsets = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                offsets.take_while(|offset| *offset < count).try_for_each(|offset| {
+                    let seed = first.wrapping_add(offset);
+                    let result = std::panic::catch_unwind(|| property::check(seed, Mode::Placement));
+                    sender.send((seed, result.unwrap_or_else(|_| Err(anyhow!("the run panicked").into()))))
+                })
+            });
         }
+        for (done, (seed, result)) in (1..).zip(results) {
+            match result {
+                Ok(counts) => counts.into_iter().for_each(|(kind, n)| *events.entry(kind).or_insert(0) += n),
+                Err(violation) => {
+                    println!("seed {seed}: {violation}");
+                    failures.insert(seed, violation);
+                }
+            }
+            if done % PROGRESS_EVERY == 0 {
+                eprintln!("{done} of {count} seeds run");
+            }
+        }
+    });
+    println!("{} of {count} seeds passed, with {events:?}", count - failures.len() as u64);
+    if let Some(seed) = failures.keys().next() {
+        println!("for a timeline, run: cargo xtask sim pods --seed {seed}");
     }
     Ok(failures.is_empty())
 }

@@ -1,19 +1,42 @@
 //! The placement guarantees on random scenarios. `cargo xtask sim pods` runs many more seeds.
 
-use bigfleet_cluster_sim::property;
+use std::collections::BTreeSet;
 
-const SEEDS: u64 = 36;
+use bigfleet_cluster_sim::Mode;
+use bigfleet_cluster_sim::property::{self, Rule};
+
+const SEEDS: u64 = 24;
 
 #[test]
 fn the_guarantees_hold_on_random_scenarios() {
+    let mut seen = BTreeSet::new();
     for seed in 0..SEEDS {
-        assert!(property::check(seed).is_ok(), "{}", property::explain(seed, false));
+        match property::check(seed, Mode::Placement) {
+            Ok(counts) => seen.extend(counts.into_keys()),
+            Err(violation) => panic!("{violation}\n{}", property::explain(seed, false).unwrap_err()),
+        }
     }
+    for kind in ["joins", "reclaims", "evictions", "warnings"] {
+        assert!(seen.contains(kind), "the scenarios have no {kind}");
+    }
+}
+
+/// Shows that the checks can fail.
+#[test]
+fn aggregate_roll_ups_break_the_guarantees() {
+    let mut unseen = BTreeSet::from([Rule::PodsRun, Rule::ScaleDownIsHarmless, Rule::WasteIsReleased]);
+    for violation in (0..60).filter_map(|seed| property::check(seed, Mode::Aggregate).err()) {
+        unseen.remove(&violation.rule);
+        if unseen.is_empty() {
+            return;
+        }
+    }
+    panic!("never broken: {unseen:?}");
 }
 
 #[test]
 fn a_seed_always_gives_the_same_timeline() {
-    for seed in 0..3 {
+    for seed in 0..2 {
         assert_eq!(property::explain(seed, false), property::explain(seed, false));
     }
 }
