@@ -289,7 +289,7 @@ impl Fleet {
 
     /// The hostname of a machine.
     pub(crate) fn host(&self, slot: Slot) -> &str {
-        self.hosts.get(&slot).map_or_else(|| self.ids.text(slot), |host| host)
+        self.hosts.get(&slot).map_or_else(|| self.ids.text(slot), Box::as_ref)
     }
 
     /// How a machine is paid for.

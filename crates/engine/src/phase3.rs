@@ -33,7 +33,7 @@ pub(crate) struct Releases {
 impl Releases {
     /// Whether a wait is over; notes its end when it is not.
     fn is_due(&mut self, since: UnixNanos, wait: Duration, now: UnixNanos) -> bool {
-        let is_over = since == AT_ONCE || now.since(since) >= wait;
+        let is_over = now.since(since) >= wait;
         if !is_over {
             let end = since.after(wait);
             self.next_deadline = Some(self.next_deadline.map_or(end, |earliest| earliest.min(end)));
@@ -56,7 +56,8 @@ pub(crate) fn run(
     for (earliest, cluster) in excess.in_order() {
         // Where the first is not due no other is, nor any of the clusters that follow. But those that are taken do not wait.
         let is_later = |deadline| deadline <= earliest.after(policy.reclaim_after);
-        if (taken.is_empty() || releases.next_deadline.is_some_and(is_later))
+        if earliest != AT_ONCE
+            && (taken.is_empty() || releases.next_deadline.is_some_and(is_later))
             && !releases.is_due(earliest, policy.reclaim_after, now)
         {
             break;
@@ -65,10 +66,10 @@ pub(crate) fn run(
         releases.looked_at += slots.len() as u64;
         for slot in slots {
             // A clock that does not seem to run was started at the very time that means never.
-            let since = fleet.excess_since(*slot).filter(|_| !goes_at_once(fleet, *slot)).unwrap_or(AT_ONCE);
+            let since = fleet.excess_since(*slot).unwrap_or(UnixNanos(i64::MIN));
             if fleet.releasable(*slot)
                 && !taken.has(*slot)
-                && releases.is_due(since, policy.reclaim_after, now)
+                && (goes_at_once(fleet, *slot) || releases.is_due(since, policy.reclaim_after, now))
             {
                 reclaims.push(*slot);
             }

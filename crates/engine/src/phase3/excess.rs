@@ -12,7 +12,7 @@ use crate::fleet::Fleet;
 use crate::intern::ClusterIx;
 use crate::pools::Slot;
 
-/// Stands for the start of a wait that is over, however long it is.
+/// Sorts a cluster that has a machine which does not wait in front of all others.
 pub(super) const AT_ONCE: UnixNanos = UnixNanos(i64::MIN);
 
 /// Whether an excess machine is reclaimed without delay.
