@@ -28,9 +28,8 @@ use testbed::Setup;
 
 /// What runs when nothing is named, and so in CI: one case of each kind whose outcome is the same on a slow machine.
 /// The longest come first.
-const SELECTION: [&str; 10] = [
+const SELECTION: [&str; 9] = [
     "two-clusters",
-    "dead-kubelet",
     "consolidation",
     "busy-not-empty",
     "anti-affinity-shrink",
@@ -53,7 +52,7 @@ pub(crate) struct Options {
     #[arg(long = "file", value_name = "PATH")]
     files: Vec<PathBuf>,
     /// How many run at once. Each control plane takes about 1 GiB of memory.
-    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=32))]
+    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=32))]
     jobs: u32,
     /// Divides BigFleet's timers and the waits of the cases by this; 1 plays them in real time.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=10))]

@@ -284,7 +284,8 @@ impl Plane {
     }
 
     fn run(&mut self, name: &'static str, mut command: Command) -> Result<()> {
-        command.current_dir(&self.folder);
+        // Fewer garbage collections while the parts start: memory is cheaper here than CPU.
+        command.current_dir(&self.folder).env("GOGC", "200");
         let process = Process::start(name, command, &self.folder, &self.reaper)?;
         self.running.push((name, process));
         Ok(())

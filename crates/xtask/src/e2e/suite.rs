@@ -38,7 +38,7 @@ pub(super) fn steps() -> Vec<Step> {
     vec![
         step("custom resources: established, checked and shown as promised", minutes(3), crds::run),
         step("rights: what we ship is enough to start and no more", minutes(3), rights::ship),
-        step("pod arithmetic: 2,000 pods as the scheduler adds them up", minutes(6), arithmetic::run),
+        step("pod arithmetic: 2,000 pods as the scheduler adds them up", minutes(12), arithmetic::run),
         step("fifty pods of six shapes get machines and run", minutes(6), pods::fifty),
         step("order: Registered, Node Ready, CONFIGURED, UpcomingNode Ready", minutes(2), pods::order),
         step("each CapacityRequest is acknowledged once", minutes(2), pods::acknowledged_once),

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::super::kubectl::list;
 use super::super::world::{World, ensure};
-use super::pods;
+use super::{capacity, pods};
 
 const NAMESPACE: &str = "describe";
 
@@ -29,7 +29,8 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     until_described(world, "fits", &["Normal", &machine])?;
     until_described(world, "typo", &["Warning", "cpu", "500"])?;
     world.kubectl.run(&["delete", "namespace", NAMESPACE, "--wait=false"])?;
-    Ok(())
+    // A node with room would keep the pod of the next steps from getting a machine.
+    capacity::back_to_idle(world)
 }
 
 /// Waits until `kubectl describe pod` shows an Event of BigFleet's that contains all of `words`.
