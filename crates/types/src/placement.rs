@@ -92,7 +92,12 @@ impl NodeUsage {
     /// A node without pods; set the other fields for one that has some.
     #[must_use]
     pub fn new(node_use: NodeUse) -> Self {
-        Self { node_use, priority: i32::MIN, interruption: PenaltyBucket::ZERO, reclamation: PenaltyBucket::ZERO }
+        Self {
+            node_use,
+            priority: i32::MIN,
+            interruption: PenaltyBucket::ZERO,
+            reclamation: PenaltyBucket::ZERO,
+        }
     }
 }
 

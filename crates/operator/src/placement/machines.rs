@@ -151,6 +151,13 @@ impl Machines {
         self.of_node(node).is_some_and(|(_, machine)| machine.health == Health::Joining)
     }
 
+    pub(super) fn joining_nodes(&self) -> impl Iterator<Item = &Arc<str>> {
+        let unsettled = self.unsettled.iter().filter_map(|id| self.all.get(id));
+        unsettled
+            .filter(|machine| machine.health == Health::Joining)
+            .filter_map(|machine| machine.node.as_ref())
+    }
+
     /// Whether so many nodes are unready that the cause is probably not in the machines: over 20 %, and more than two.
     pub(super) fn is_mass_failure(&self) -> bool {
         let unsettled = self.unsettled.iter().filter_map(|id| self.all.get(id));

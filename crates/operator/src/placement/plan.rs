@@ -85,6 +85,10 @@ impl Placement {
             .vacated
             .extend(removal.evacuations.keys().filter_map(|name| Some(&*cluster.nodes.get(name)?.name)));
 
+        trial
+            .joining
+            .extend(machines.joining_nodes().filter_map(|name| Some(&*cluster.nodes.get(name)?.name)));
+
         let moving = removal.moving(now);
         let (outcomes, mut listed) =
             pending.plan(now, &mut trial, (translator, machines), settled, moving.clone());

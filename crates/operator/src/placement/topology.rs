@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bigfleet_types::keys;
+
 use super::cluster::Cluster;
 use super::matching::{selects, selects_node, tolerates};
 use super::objects::{HostPort, PodSpec, PodTerm, Spread};
@@ -187,7 +189,9 @@ fn spread_counts<'a>(trial: &Trial<'a>, spec: &'a PodSpec, constraint: &'a Sprea
         SpreadCounts { constraint, counts, histogram, counts_itself: selects(selector, &spec.labels) };
     let key = &constraint.topology_key;
     for (domain, nodes) in trial.cluster.domains.get(key).into_iter().flatten() {
-        if nodes.iter().filter_map(|name| trial.cluster.node(name)).any(|(_, node)| eligible(node)) {
+        // A joining host is about to be filled, so it does not hold the minimum down for the other new ones.
+        let counted = nodes.iter().filter(|name| key != keys::HOSTNAME || !trial.joining.contains(&***name));
+        if counted.filter_map(|name| trial.cluster.node(name)).any(|(_, node)| eligible(node)) {
             spread.add(domain, 0);
         }
     }

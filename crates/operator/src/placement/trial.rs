@@ -55,12 +55,14 @@ pub(super) struct Trial<'a> {
     taken: HashMap<&'a str, Resources>,
     /// Nodes whose pods count as gone, and that take no pod.
     pub(super) vacated: BTreeSet<&'a str>,
+    /// Nodes whose room the shard still counts.
+    pub(super) joining: BTreeSet<&'a str>,
 }
 
 impl<'a> Trial<'a> {
     pub(super) fn new(cluster: &'a Cluster) -> Self {
-        let (placed, exclusive, taken, vacated) = Default::default();
-        Self { cluster, placed, exclusive, taken, vacated }
+        let (placed, exclusive, taken, vacated, joining) = Default::default();
+        Self { cluster, placed, exclusive, taken, vacated, joining }
     }
 
     /// Puts a pod at a site, whether or not it fits.
