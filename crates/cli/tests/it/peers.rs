@@ -87,7 +87,12 @@ pub(crate) fn need(instance_type: &str, cpu: &str) -> CapacityNeed {
 
 /// A roll-up of these rows.
 pub(crate) fn rollup(cluster: &str, timestamp: i64, needs: Vec<CapacityNeed>) -> ClusterCapacityNeeds {
-    ClusterCapacityNeeds { cluster_id: cluster.into(), timestamp_unix_nanos: timestamp, needs }
+    ClusterCapacityNeeds {
+        cluster_id: cluster.into(),
+        timestamp_unix_nanos: timestamp,
+        needs,
+        ..Default::default()
+    }
 }
 
 /// The shard's verdicts about all Needs, and the cycle in which they were computed. `None` while nobody answers.
