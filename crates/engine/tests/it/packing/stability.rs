@@ -93,7 +93,6 @@ fn sequel(case: Case) -> Sequel {
         total += first.iter().map(|id| machine(id).price.nano()).sum::<i64>();
     }
     sequel.extra = (sequel.extra * 1000).unsigned_abs().div_ceil(total.unsigned_abs() / 1000).cast_signed();
-    println!("{case:?}: {sequel:?}");
     sequel
 }
 
