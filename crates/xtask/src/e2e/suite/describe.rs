@@ -3,6 +3,7 @@
 use anyhow::{Context, Result};
 use serde_json::json;
 
+use super::super::fleet;
 use super::super::kubectl::list;
 use super::super::world::{World, ensure};
 use super::pods;
@@ -28,6 +29,10 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     })?;
     until_described(world, "fits", &["Normal", &machine])?;
     until_described(world, "typo", &["Warning", "cpu", "500"])?;
+    // The step on rights expects this write.
+    world.until("the operator to save what it learned of the instance type", |world| {
+        world.kubectl.get(&["configmap", "bigfleet-operator-state", "-n", fleet::NAMESPACE])
+    })?;
     world.kubectl.run(&["delete", "namespace", NAMESPACE, "--wait=false"])?;
     // A node with room would keep the pod of the next steps from getting a machine.
     world.until("the machine's Node to go", |world| {
