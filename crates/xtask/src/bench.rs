@@ -11,6 +11,13 @@ use crate::workspace::{self, cargo};
 /// What to measure.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Bench {
+    /// CPU time and memory of a real shard and provider under load over loopback gRPC. Fails when a target is missed.
+    #[command(disable_help_flag = true)]
+    Fleet {
+        /// Passed to the load client; `--help` lists them.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        flags: Vec<String>,
+    },
     /// Decisions of the engine on realistic fleets, the published workloads beside their recorded numbers, and pending
     /// pods from request to decision.
     Engine(Engine),
@@ -91,18 +98,10 @@ pub(crate) struct All {
 
 /// Builds the benchmark and runs it.
 pub(crate) fn run(bench: &Bench) -> Result<()> {
-    if matches!(bench, Bench::Provider(_)) {
-        // The program that is measured stands beside the one that measures.
-        workspace::run(&mut cargo([
-            "build",
-            "--quiet",
-            "--release",
-            "--locked",
-            "-p",
-            "bigfleet",
-            "--bin",
-            "bigfleet",
-        ]))?;
+    match bench {
+        Bench::Fleet { flags } => return fleet(flags),
+        Bench::Provider(_) => build_executable()?,
+        _ => {}
     }
     let mut command = cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-bench", "--"]);
     if !matches!(bench, Bench::Instructions { .. } | Bench::Operator) {
@@ -110,6 +109,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
     }
     match bench {
+        Bench::Fleet { .. } => {}
         Bench::Engine(engine) => {
             command.arg("engine");
             for (flag, value) in [("--profile", &engine.profile), ("--workload", &engine.workload)] {
@@ -151,4 +151,29 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         }
     }
     workspace::run(&mut command)
+}
+
+/// Builds the program that is measured. It then stands beside the one that measures.
+fn build_executable() -> Result<()> {
+    workspace::run(&mut cargo([
+        "build",
+        "--quiet",
+        "--release",
+        "--locked",
+        "-p",
+        "bigfleet",
+        "--bin",
+        "bigfleet",
+    ]))
+}
+
+fn fleet(flags: &[String]) -> Result<()> {
+    let needs_no_build =
+        |flag: &String| matches!(flag.split('=').next(), Some("--exe" | "--no-run" | "--help" | "-h"));
+    if !flags.iter().any(needs_no_build) {
+        build_executable()?;
+    }
+    let mut command = cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-load", "--"]);
+    // Paths in the flags are relative to where the user is.
+    workspace::run(command.args(flags).current_dir(std::env::current_dir()?))
 }

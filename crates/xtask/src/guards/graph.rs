@@ -15,7 +15,7 @@ const LEVELS: &[&[&str]] = &[
     &["bigfleet-provider-kit", "bigfleet-shard", "bigfleet-operator", "bigfleet-consensus"],
     &["bigfleet-coordinator", "bigfleet-kubernetes"],
     &["bigfleet-conformance", "bigfleet-sim", "bigfleet-cluster-sim", "bigfleet-dashboard"],
-    &["bigfleet-bench"],
+    &["bigfleet-bench", "bigfleet-load"],
     &["bigfleet"],
     &["xtask", "bigfleet-scripted-shard"],
 ];

@@ -1,0 +1,37 @@
+//! The stages of `cargo xtask bench fleet` on a tiny fleet. No test looks at a time.
+
+use std::time::Duration;
+
+use bigfleet_load::fleet::{Setup, Size};
+use bigfleet_load::operator;
+use bigfleet_load::stages::{Ramp, soak, steady};
+
+const SIZE: Size = Size { machines: 200, sessions: 4 };
+
+async fn run_every_stage(reports: bool) {
+    let setup = Setup {
+        exe: env!("CARGO_BIN_EXE_bigfleet").into(),
+        shard_flags: ["--reclaim-after=0", "--reclaim-cap-fraction=0"].map(str::to_owned).into(),
+        operator: operator::Options {
+            reports,
+            rollup_interval: Duration::from_millis(100),
+            ..Default::default()
+        },
+        warm_up: Duration::ZERO,
+        limit: Duration::from_secs(60),
+    };
+    let ramp = Ramp { size: SIZE, bound_percent: 50, binds: 40 }.run(&setup).await.unwrap();
+    assert!(ramp.complete && ramp.binds == 40 && ramp.cycles > 0.0, "{ramp:?}");
+
+    let steady = steady(&setup, SIZE, Duration::from_millis(300)).await.unwrap();
+    assert!(steady.shard_rss > 1e6 && steady.provider_rss > 1e6 && steady.ctl_peak_rss > 0.0, "{steady:?}");
+
+    // Each cluster ends with one machine more than it began with.
+    let soak = soak(&setup, SIZE, Duration::from_millis(1_500), Duration::from_secs(1)).await.unwrap();
+    assert!(soak.binds >= SIZE.sessions && soak.first_rss > 1e6 && soak.last_rss > 1e6, "{soak:?}");
+}
+
+#[tokio::test]
+async fn every_stage_of_the_fleet_benchmark_ends_with_the_machines_asked_for() {
+    tokio::join!(Box::pin(run_every_stage(false)), Box::pin(run_every_stage(true)));
+}

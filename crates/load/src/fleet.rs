@@ -1,0 +1,238 @@
+//! A provider, a shard and an operator for each cluster.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use bigfleet_net::{channel, limits};
+use bigfleet_proto::v1alpha1::{ListFilter, MachineState};
+use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::codegen::http::uri::PathAndQuery;
+
+use crate::cluster::{Counts, Need, SEEDED_TYPE, TYPES, wanted};
+use crate::operator::{self, Operator, Status};
+use crate::process::Server;
+
+/// Sessions that connect at once; more would overflow the listener's backlog.
+const CONNECT_BATCH: usize = 100;
+/// Over how many Needs a cluster's initial machines are divided.
+const INITIAL_NEEDS: u32 = 5;
+
+/// The size of a fleet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Size {
+    /// Machines, bound or idle.
+    pub machines: u32,
+    /// Clusters, each with one session.
+    pub sessions: u32,
+}
+
+impl Size {
+    /// 5,000 machines and 50 sessions.
+    pub const SMALL: Self = Self { machines: 5_000, sessions: 50 };
+    /// 50,000 machines and 500 sessions.
+    pub const MEDIUM: Self = Self { machines: 50_000, sessions: 500 };
+    /// 500,000 machines and 5,000 sessions.
+    pub const LARGE: Self = Self { machines: 500_000, sessions: 5_000 };
+}
+
+impl fmt::Display for Size {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}K/{}", f64::from(self.machines) / 1e3, crate::table::thousands(self.sessions))
+    }
+}
+
+/// What is measured, and how patiently.
+#[derive(Debug, Clone)]
+pub struct Setup {
+    /// The `bigfleet` executable.
+    pub exe: PathBuf,
+    /// Flags for the shard, in addition to its addresses and data directory.
+    pub shard_flags: Vec<String>,
+    /// How the operators behave.
+    pub operator: operator::Options,
+    /// The time between the last session's start and the first measurement, for the initial capacity hints.
+    pub warm_up: Duration,
+    /// How long any one step may take: the start, a ramp, a check.
+    pub limit: Duration,
+}
+
+/// A running fleet. Dropping it kills the processes.
+#[derive(Debug)]
+pub struct Fleet {
+    /// One for each cluster.
+    pub operators: Vec<Operator>,
+    /// The shard.
+    pub shard: Server,
+    /// The provider.
+    pub provider: Server,
+    limit: Duration,
+    _folder: TempDir,
+}
+
+impl Fleet {
+    /// Starts a fleet in which `bound_percent` of the machines serve clusters, and every cluster asks for what it has.
+    ///
+    /// # Errors
+    /// When a process or session does not start within the limit.
+    pub async fn start(setup: &Setup, size: Size, bound_percent: u32) -> Result<Self> {
+        let each = size.machines / size.sessions * bound_percent / 100;
+        let started = timeout(setup.limit, Self::start_processes(setup, size, each)).await;
+        let mut fleet =
+            started.with_context(|| format!("the processes are not ready after {:?}", setup.limit))??;
+        let needs: Vec<Need> = (0..INITIAL_NEEDS)
+            .zip(2_000..)
+            .map(|(n, priority)| Need {
+                instance_type: SEEDED_TYPE,
+                priority,
+                machines: (each + n) / INITIAL_NEEDS,
+            })
+            .filter(|need| need.machines > 0)
+            .collect();
+        let deadline = Instant::now() + setup.limit;
+        for n in 0..size.sessions {
+            let (cluster, phase) = (format!("kwok-cluster-{n}"), f64::from(n) / f64::from(size.sessions));
+            fleet.operators.push(Operator::start(
+                &fleet.shard.addr,
+                cluster,
+                needs.clone(),
+                &setup.operator,
+                phase,
+            ));
+            if fleet.operators.len().is_multiple_of(CONNECT_BATCH) || n + 1 == size.sessions {
+                let connected = fleet.settle_by(deadline).await?;
+                ensure!(connected, "fewer than {} sessions are up after {:?}", n + 1, setup.limit);
+            }
+        }
+        sleep(setup.warm_up).await;
+        Ok(fleet)
+    }
+
+    async fn start_processes(setup: &Setup, size: Size, each: u32) -> Result<Self> {
+        let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
+        let idle = size.machines - each * size.sessions;
+        let args = format!(
+            "provider fakecloud --addr 127.0.0.1:0 --seed-machines {idle} --seed-configured-per-cluster {each} \
+             --seed-cluster-total {}",
+            size.sessions
+        );
+        let args: Vec<&str> = args.split(' ').collect();
+        let provider = Server::start(&setup.exe, &args, folder.path().join("provider.log")).await?;
+        let data = folder.path().join("data");
+        let data = data.to_str().context("the temporary folder's name is not UTF-8")?;
+        let mut args = vec!["shard", "--listen", "127.0.0.1:0", "--data-dir", data];
+        args.extend(["--provider-addr", &provider.addr]);
+        args.extend(setup.shard_flags.iter().map(String::as_str));
+        let shard = Server::start(&setup.exe, &args, folder.path().join("shard.log")).await?;
+        Ok(Self { operators: Vec::new(), shard, provider, limit: setup.limit, _folder: folder })
+    }
+
+    /// Waits until every cluster has exactly the machines that it asks for. Returns false when the limit passes first.
+    ///
+    /// # Errors
+    /// When a session has ended.
+    pub async fn settle(&self) -> Result<bool> {
+        self.settle_by(Instant::now() + self.limit).await
+    }
+
+    async fn settle_by(&self, deadline: Instant) -> Result<bool> {
+        while !self.status()?.settled {
+            if Instant::now() > deadline {
+                return Ok(false);
+            }
+            sleep(Duration::from_millis(20)).await;
+        }
+        Ok(true)
+    }
+
+    /// The status of all operators together.
+    ///
+    /// # Errors
+    /// When a session has ended.
+    pub fn status(&self) -> Result<Status> {
+        let mut total = Status { settled: true, ..Status::default() };
+        for operator in &self.operators {
+            let status = operator.status();
+            if let Some(error) = status.error {
+                bail!("the session of {} failed: {error}\n{}", operator.cluster, self.shard.log_tail());
+            }
+            total.settled &= status.settled;
+            total.binds += status.binds;
+            total.reclaims += status.reclaims;
+            total.rollups += status.rollups;
+        }
+        Ok(total)
+    }
+
+    /// Checks that the provider has bound exactly the machines that each cluster asks for, that the shard reclaimed at most
+    /// `withdrawn` machines, and that no decision audit found a difference.
+    ///
+    /// # Errors
+    /// Names the first thing that is wrong.
+    pub async fn check(&self, withdrawn: u32) -> Result<()> {
+        let listed = timeout(self.limit, self.bound_machines()).await;
+        let mut bound =
+            listed.with_context(|| format!("the provider's List took over {:?}", self.limit))??;
+        for operator in &self.operators {
+            let (has, wants) =
+                (bound.remove(&operator.cluster).unwrap_or_default(), wanted(&operator.needs()));
+            ensure!(has == wants, "{} has {has:?} machines by type and asks for {wants:?}", operator.cluster);
+        }
+        ensure!(bound.is_empty(), "machines are bound to unknown clusters: {bound:?}");
+        let reclaims = self.status()?.reclaims;
+        ensure!(reclaims <= withdrawn, "{reclaims} machines were reclaimed, but demand fell by {withdrawn}");
+        let divergences = self.shard.metrics().await?.sum("bigfleet_shard_decision_divergences_total")?;
+        ensure!(divergences == 0.0, "{divergences} decisions differed from a full pass");
+        Ok(())
+    }
+
+    async fn bound_machines(&self) -> Result<BTreeMap<String, Counts>> {
+        use MachineState::{Configured, Configuring, Creating, Draining, Failed};
+        let channel = channel::connect_lazy(&self.provider.addr, &channel::Options::default())?;
+        let mut client = tonic::client::Grpc::new(channel).max_decoding_message_size(limits::LIST_BYTES);
+        client.ready().await?;
+        let states = [Creating, Configuring, Configured, Draining, Failed].map(i32::from).into();
+        let filter = tonic::Request::new(ListFilter { states, ..ListFilter::default() });
+        let path = PathAndQuery::from_static("/bigfleet.v1alpha1.CapacityProvider/List");
+        let list: BriefList =
+            client.unary(filter, path, tonic_prost::ProstCodec::default()).await?.into_inner();
+        let mut bound = BTreeMap::<String, Counts>::new();
+        for BriefMachine { id, state, instance_type, cluster } in list.machines {
+            let state = MachineState::try_from(state)?;
+            ensure!(state == Configured, "machine {id} is {state:?}");
+            let index = TYPES.iter().position(|known| known.name == instance_type);
+            bound.entry(cluster).or_default()
+                [index.with_context(|| format!("unknown type {instance_type}"))?] += 1;
+        }
+        Ok(bound)
+    }
+
+    /// Ends the processes and waits for them.
+    pub async fn stop(self) {
+        self.shard.stop().await;
+        self.provider.stop().await;
+    }
+}
+
+/// `MachineList` with only the fields that the check reads. Decoding the maps of 400,000 machines would take a gigabyte.
+#[derive(Clone, prost::Message)]
+struct BriefList {
+    #[prost(message, repeated, tag = "1")]
+    machines: Vec<BriefMachine>,
+}
+
+#[derive(Clone, prost::Message)]
+struct BriefMachine {
+    #[prost(string, tag = "1")]
+    id: String,
+    #[prost(int32, tag = "2")]
+    state: i32,
+    #[prost(string, tag = "4")]
+    instance_type: String,
+    #[prost(string, tag = "14")]
+    cluster: String,
+}

@@ -1,0 +1,19 @@
+//! Loads a real `bigfleet shard` and `bigfleet provider fakecloud` over loopback gRPC, and measures the processes.
+//!
+//! The crate knows the product only by its command line and wire schema, so it can measure an older executable too, and it
+//! builds without the engine or Kubernetes. It reads `/proc`, so it needs Linux.
+//!
+//! * [`cluster`]: one cluster's demand and nodes, and the roll-ups that describe them.
+//! * [`operator`]: a session that speaks for such a cluster.
+//! * [`process`]: a server process, its CPU time, memory and metrics.
+//! * [`fleet`]: a provider, a shard and their operators, and the check of the result.
+//! * [`stages`]: the workloads.
+//! * [`results`] and [`table`]: measurements, and their comparison with the targets.
+
+pub mod cluster;
+pub mod fleet;
+pub mod operator;
+pub mod process;
+pub mod results;
+pub mod stages;
+pub mod table;

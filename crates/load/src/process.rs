@@ -1,0 +1,182 @@
+//! Child processes, and what the kernel and their metrics say about them.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use http_body_util::BodyExt;
+use hyper::{Request, StatusCode};
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::process::{Child, Command};
+
+/// The unit of the times in `/proc/PID/stat`, which Linux fixes at 100 Hz.
+const TICK: Duration = Duration::from_millis(10);
+
+/// A shard or provider. Dropping it kills the process.
+#[derive(Debug)]
+pub struct Server {
+    /// Its gRPC address.
+    pub addr: String,
+    metrics_addr: String,
+    pid: u32,
+    child: Child,
+    log: PathBuf,
+}
+
+impl Server {
+    /// Starts `exe` with `args` and its log in the file `log`, and waits without a time limit until it is ready.
+    ///
+    /// # Errors
+    /// When it cannot be started or ends early.
+    pub async fn start(exe: &Path, args: &[&str], log: PathBuf) -> Result<Self> {
+        let mut child = Command::new(exe)
+            .args(args)
+            .args(["--metrics-addr", "127.0.0.1:0"])
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(File::create(&log).with_context(|| format!("cannot create {}", log.display()))?)
+            .kill_on_drop(true)
+            .spawn()
+            .with_context(|| format!("cannot start {}", exe.display()))?;
+        let mut lines = BufReader::new(child.stdout.take().context("no standard output")?).lines();
+        let pid = child.id().context("no process id")?;
+        let mut server = Self { addr: String::new(), metrics_addr: String::new(), pid, child, log };
+        while server.addr.is_empty() || server.metrics_addr.is_empty() {
+            let line = lines.next_line().await?.unwrap_or_default();
+            match line.split(' ').collect::<Vec<_>>()[..] {
+                ["ready", name, addr] if name.contains("metrics") => {
+                    addr.clone_into(&mut server.metrics_addr)
+                }
+                ["ready", _, addr] => addr.clone_into(&mut server.addr),
+                _ => bail!("`{}` did not start: {}", args.join(" "), server.log_tail()),
+            }
+        }
+        while server.get("/readyz").await?.0 != StatusCode::OK {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        Ok(server)
+    }
+
+    /// Kills the process and waits for its end, so that its memory is free for the next one.
+    pub async fn stop(mut self) {
+        // An error means that it has ended already.
+        drop(self.child.kill().await);
+    }
+
+    /// The last lines of its log.
+    #[must_use]
+    pub fn log_tail(&self) -> String {
+        let log = fs::read_to_string(&self.log).unwrap_or_default();
+        let lines: Vec<&str> = log.lines().collect();
+        lines[lines.len().saturating_sub(5)..].join("\n")
+    }
+
+    /// User and system CPU time of all its threads so far, in steps of 10 ms.
+    ///
+    /// # Errors
+    /// When the process is gone.
+    pub fn cpu(&self) -> Result<Duration> {
+        let path = format!("/proc/{}/stat", self.pid);
+        let text = fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
+        // The name in brackets may hold spaces; `utime` and `stime` are the 12th and 13th word after it.
+        let after = text.rsplit_once(')').map_or("", |(_, after)| after);
+        let ticks = |at| after.split_whitespace().nth(at).and_then(|word| word.parse::<u32>().ok());
+        let (user, system) = ticks(11).zip(ticks(12)).with_context(|| format!("{path} has no CPU times"))?;
+        Ok(TICK * (user + system))
+    }
+
+    /// Resident memory in bytes.
+    ///
+    /// # Errors
+    /// When the process is gone.
+    pub fn rss(&self) -> Result<f64> {
+        memory(self.pid, "VmRSS:").with_context(|| format!("the process has ended: {}", self.log_tail()))
+    }
+
+    /// Scrapes its metrics.
+    ///
+    /// # Errors
+    /// When it does not answer.
+    pub async fn metrics(&self) -> Result<Metrics> {
+        Ok(Metrics(self.get("/metrics").await?.1))
+    }
+
+    async fn get(&self, path: &str) -> Result<(StatusCode, String)> {
+        let exchange = async {
+            let stream = TokioIo::new(TcpStream::connect(&self.metrics_addr).await?);
+            let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
+            tokio::spawn(connection);
+            let request = Request::get(path).header("host", &self.metrics_addr).body(String::new())?;
+            let (head, body) = sender.send_request(request).await?.into_parts();
+            anyhow::Ok((head.status, String::from_utf8(body.collect().await?.to_bytes().into())?))
+        };
+        exchange.await.with_context(|| format!("cannot get {path}: {}", self.log_tail()))
+    }
+}
+
+/// One scrape, in the text format.
+#[derive(Debug)]
+pub struct Metrics(String);
+
+impl Metrics {
+    /// The sum of all series with this name.
+    ///
+    /// # Errors
+    /// When there is none: a renamed metric must not pass for zero.
+    pub fn sum(&self, name: &str) -> Result<f64> {
+        let series = self.0.lines().filter_map(|line| line.strip_prefix(name));
+        let values = series.filter(|rest| rest.starts_with([' ', '{']));
+        let values = values.filter_map(|rest| rest.rsplit(' ').next()?.parse::<f64>().ok());
+        values.reduce(|sum, value| sum + value).with_context(|| format!("there is no metric {name}"))
+    }
+}
+
+/// A line of `/proc/PID/status`, in bytes.
+fn memory(pid: u32, key: &str) -> Option<f64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let kib = status.lines().find_map(|line| line.strip_prefix(key))?.split_whitespace().next()?;
+    Some(kib.parse::<f64>().ok()? * 1024.0)
+}
+
+/// The peak resident memory of a command, in bytes. Blocks the thread.
+///
+/// The kernel drops the high-water mark when a process ends, so it is polled. A short command can end between two polls;
+/// it is therefore repeated for half a second, and the largest value counts.
+///
+/// # Errors
+/// When the command fails or takes longer than `limit`.
+pub fn peak_rss(exe: &Path, args: &[String], limit: Duration) -> Result<f64> {
+    let (start, shown, mut peak) = (Instant::now(), args.join(" "), 0.0_f64);
+    while peak == 0.0 || start.elapsed() < Duration::from_millis(500) {
+        let errors = tempfile::NamedTempFile::new()?;
+        let mut child = std::process::Command::new(exe)
+            .args(args)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(errors.reopen()?)
+            .spawn()
+            .with_context(|| format!("cannot start {}", exe.display()))?;
+        let status = loop {
+            peak = peak.max(memory(child.id(), "VmHWM:").unwrap_or(0.0));
+            if let Some(status) = child.try_wait()? {
+                break status;
+            }
+            if start.elapsed() > limit {
+                child.kill()?;
+                child.wait()?;
+                bail!("`{shown}` did not end within {limit:?}");
+            }
+            std::thread::sleep(Duration::from_micros(200));
+        };
+        ensure!(
+            status.success(),
+            "`{shown}` failed ({status}): {}",
+            fs::read_to_string(errors.path())?.trim()
+        );
+    }
+    Ok(peak)
+}
