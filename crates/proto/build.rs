@@ -7,7 +7,7 @@ use prost::Message as _;
 use tonic_prost_build::manual::{Builder, Method, Service};
 
 /// Order does not matter; a file that is not listed here is not part of the protocol.
-const FILES: [&str; 5] = ["capacity", "provider", "shard", "shardread", "coordinator"];
+const FILES: [&str; 6] = ["capacity", "provider", "shard", "shardread", "shardinspect", "coordinator"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new("proto");
@@ -34,7 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .route_name("Session")
         .input_type("crate::frames::OperatorFrame")
         .output_type("crate::v1alpha1::ShardMessage")
-        .codec_path("tonic_prost::ProstCodec")
+        .codec_path("crate::frames::SessionCodec")
         .client_streaming()
         .server_streaming()
         .build();

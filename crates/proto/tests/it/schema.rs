@@ -33,7 +33,17 @@ const FIRST_EXTENSION: i32 = 100;
 
 fn is_public(subject: &Subject) -> bool {
     let extension = matches!(subject, Subject::Field(_, number) if *number >= FIRST_EXTENSION);
-    !extension && !OURS.contains(&subject.owner())
+    !extension && !OURS.contains(&subject.owner()) && !is_inspection(subject.owner())
+}
+
+/// Whether the name is declared in `shardinspect.proto`, all of which is ours.
+fn is_inspection(owner: &str) -> bool {
+    let file = include_str!("../../proto/bigfleet/v1alpha1/shardinspect.proto");
+    let declarations = file
+        .lines()
+        .filter(|line| ["service ", "message ", "enum "].iter().any(|word| line.starts_with(word)));
+    let mut names = declarations.filter_map(|line| line.split(' ').nth(1));
+    names.any(|name| owner.strip_prefix("bigfleet.v1alpha1.") == Some(name))
 }
 
 #[test]
