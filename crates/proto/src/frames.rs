@@ -4,8 +4,10 @@
 //! decode all of it, and the gate judges the rest.
 
 use bytes::Bytes;
+use tonic::codec::{BufferSettings, Codec};
+use tonic_prost::{ProstDecoder, ProstEncoder};
 
-use crate::v1alpha1::{BootstrapBlobResponse, Hello, NodeObservation, ReclaimAck};
+use crate::v1alpha1::{BootstrapBlobResponse, Hello, NodeObservation, ReclaimAck, ShardMessage};
 
 /// `OperatorMessage`.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -33,6 +35,35 @@ pub enum Payload {
     /// What the cluster sees of a node.
     #[prost(message, tag = "100")]
     NodeObservation(NodeObservation),
+}
+
+/// The usual protobuf codec with small buffers. A stream keeps its buffers for life and a shard has thousands of streams.
+#[derive(Debug, Default)]
+struct SessionCodec;
+
+impl SessionCodec {
+    const INITIAL_BYTES: usize = 512;
+    /// Frames are handed to the transport once this many bytes are encoded.
+    const BATCH_BYTES: usize = 1024;
+
+    fn buffers() -> BufferSettings {
+        BufferSettings::new(Self::INITIAL_BYTES, Self::BATCH_BYTES)
+    }
+}
+
+impl Codec for SessionCodec {
+    type Encode = ShardMessage;
+    type Decode = OperatorFrame;
+    type Encoder = ProstEncoder<ShardMessage>;
+    type Decoder = ProstDecoder<OperatorFrame>;
+
+    fn encoder(&mut self) -> Self::Encoder {
+        ProstEncoder::new(Self::buffers())
+    }
+
+    fn decoder(&mut self) -> Self::Decoder {
+        ProstDecoder::new(Self::buffers())
+    }
 }
 
 #[allow(

@@ -11,10 +11,10 @@
 //! * The way back is `From`: a Need to its row, a machine to its record, a vector to its strings.
 
 use std::fmt;
+use std::hash::RandomState;
 use std::sync::Arc;
 
 use bigfleet_types::{IdError, QuantityError, ResourceName};
-use foldhash::quality::RandomState;
 use hashbrown::HashSet;
 
 mod amounts;

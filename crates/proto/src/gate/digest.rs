@@ -1,86 +1,82 @@
-//! Digests by which what was read before is known again. Their keys are the process's own and never leave it, so nobody can
-//! make two things look alike on purpose.
+//! Digests by which bytes that were read before are recognised: SipHash-1-3 under a random key that never leaves the
+//! process, so that a peer cannot construct two inputs with one digest.
 
-use std::hash::{BuildHasher as _, Hasher, RandomState};
+use std::hash::{BuildHasher as _, RandomState};
 
-use foldhash::SharedSeed;
-use foldhash::quality::{FoldHasher, SeedableRandomState};
+use siphasher::{sip, sip128};
 
-/// A key for digests of 64 bits, for what is only compared with one other.
-#[derive(Debug, Clone)]
-pub(super) struct Key(SeedableRandomState);
+fn random_key() -> (u64, u64) {
+    // The standard library seeds its keys from the operating system.
+    let state = RandomState::new();
+    (state.hash_one(0_u64), state.hash_one(1_u64))
+}
+
+/// A key for 64-bit digests, for input that is compared with one other input.
+#[derive(Clone)]
+pub(super) struct Key(sip::SipHasher13);
+
+/// A key for 128-bit digests, for input that is looked up by its digest.
+#[derive(Clone)]
+pub(super) struct WideKey(sip128::SipHasher13);
 
 impl Default for Key {
     fn default() -> Self {
-        // The standard library's keys come from the system's source of chance.
-        let seed = RandomState::new().hash_one(0_u64);
-        Self(SeedableRandomState::with_seed(seed, SharedSeed::global_random()))
+        let (low, high) = random_key();
+        Self(sip::SipHasher13::new_with_keys(low, high))
+    }
+}
+
+impl Default for WideKey {
+    fn default() -> Self {
+        let (low, high) = random_key();
+        Self(sip128::SipHasher13::new_with_keys(low, high))
     }
 }
 
 impl Key {
-    pub(super) fn hasher(&self) -> FoldHasher<'_> {
-        self.0.build_hasher()
+    pub(super) fn hasher(&self) -> sip::SipHasher13 {
+        self.0
     }
 
     pub(super) fn of(&self, bytes: &[u8]) -> u64 {
-        let mut hasher = self.hasher();
-        hasher.write(bytes);
-        hasher.finish()
+        self.0.hash(bytes)
     }
 }
 
-/// A key for digests of 128 bits, for what is looked up by its digest.
-#[derive(Debug, Clone, Default)]
-pub(super) struct WideKey([Key; 2]);
-
 impl WideKey {
-    pub(super) fn hasher(&self) -> Wide<'_> {
-        Wide(self.0[0].hasher(), self.0[1].hasher())
+    pub(super) fn hasher(&self) -> sip128::SipHasher13 {
+        self.0
     }
 
     pub(super) fn of(&self, bytes: &[u8]) -> u128 {
-        let mut hasher = self.hasher();
-        hasher.write(bytes);
-        hasher.digest()
+        self.0.hash(bytes).as_u128()
     }
 }
 
-/// Two hashers at once.
-#[derive(Clone)]
-pub(super) struct Wide<'a>(FoldHasher<'a>, FoldHasher<'a>);
-
-impl Wide<'_> {
-    pub(super) fn digest(&self) -> u128 {
-        u128::from(self.0.finish()) << 64 | u128::from(self.1.finish())
+// A derived `Debug` would print the key.
+impl std::fmt::Debug for Key {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Key")
     }
 }
 
-impl Hasher for Wide<'_> {
-    fn write(&mut self, bytes: &[u8]) {
-        self.0.write(bytes);
-        self.1.write(bytes);
+impl std::fmt::Debug for WideKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("WideKey")
     }
+}
 
-    fn write_u8(&mut self, number: u8) {
-        self.write_u64(u64::from(number));
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    fn write_u32(&mut self, number: u32) {
-        self.write_u64(u64::from(number));
-    }
-
-    fn write_u64(&mut self, number: u64) {
-        self.0.write_u64(number);
-        self.1.write_u64(number);
-    }
-
-    fn write_usize(&mut self, number: usize) {
-        self.0.write_usize(number);
-        self.1.write_usize(number);
-    }
-
-    fn finish(&self) -> u64 {
-        self.0.finish()
+    #[test]
+    fn digests_depend_on_the_key_and_on_every_byte() {
+        let (key, wide) = (Key::default(), WideKey::default());
+        assert_eq!((key.of(b"row"), wide.of(b"row")), (key.of(b"row"), wide.of(b"row")));
+        assert_ne!(key.of(b"row"), Key::default().of(b"row"));
+        assert_ne!(wide.of(b"row"), WideKey::default().of(b"row"));
+        assert_ne!(key.of(b"row"), key.of(b"row\0"));
+        assert_ne!(wide.of(b"row"), wide.of(b"row\0"));
     }
 }

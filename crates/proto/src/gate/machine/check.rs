@@ -113,7 +113,11 @@ fn binding(
     }
     let cluster = match wire.cluster {
         "" => None,
-        text => Some(ClusterId::parse(text).map_err(|error| structural("cluster", Problem::Id(error)))?),
+        text => {
+            ClusterId::parse(text).map_err(|error| structural("cluster", Problem::Id(error)))?;
+            // One copy for all machines of the cluster.
+            Some(ClusterId::trusted(texts.text(text)))
+        }
     };
     if cluster.is_none() {
         match state {

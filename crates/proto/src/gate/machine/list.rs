@@ -3,6 +3,7 @@
 //! Most records of a List are those of the one before. A record is known by a digest of its bytes; only others are read and
 //! taken through the gate. Digests are keyed, and a record is only ever compared with the last one of its id.
 
+use std::hash::RandomState;
 use std::sync::Arc;
 
 use bigfleet_types::{Machine, MachineId};
@@ -66,6 +67,10 @@ pub struct Known {
     by_id: HashTable<usize>,
     /// How many Lists there were.
     lists: u64,
+    /// The provider's revision as of the last List.
+    revision: Option<Bytes>,
+    /// The next List holds only the changes since `revision`.
+    is_delta: bool,
 }
 
 /// One id of the last List.
@@ -93,7 +98,7 @@ struct Walk<'k, 'a> {
     /// The slot that comes next, if the order is that of the List before.
     next: usize,
     /// Ids that are none.
-    bad: HashSet<&'a [u8]>,
+    bad: HashSet<&'a [u8], RandomState>,
     /// Whether an id came twice.
     repeated: bool,
 }
@@ -103,18 +108,43 @@ impl Known {
     /// begin with `machines[i]`.
     ///
     /// # Errors
-    /// The bytes are no List. Nothing is known then: the next one comes whole.
+    /// The bytes are no List. The next one has to be a full one then.
     pub fn read(&mut self, bytes: &[u8]) -> Result<Listing, Unreadable> {
-        if let Ok(listing) = self.walk(bytes) {
-            return Ok(listing);
+        let plain = || MachineList::decode(bytes).map(|list| list.encode_to_vec());
+        // A delta cannot start over from nothing, so it is brought into the usual form first.
+        if !self.is_delta {
+            if let Ok(listing) = self.walk(bytes) {
+                return Ok(listing);
+            }
+            // A walk that stopped half-way told nobody what it found.
+            *self = Self::default();
         }
-        let plain = MachineList::decode(bytes).map(|list| list.encode_to_vec());
-        // A walk that stopped half-way told nobody what it found.
-        *self = Self::default();
-        self.walk(&plain?).map_err(|Unusual| {
+        self.walk(&plain()?).map_err(|Unusual| {
             *self = Self::default();
             Unreadable::Unusual
         })
+    }
+
+    /// Says whether the next List is to be a delta, and returns whether it will be: that takes a revision. A delta changes
+    /// only the records that it has, and [`Difference::gone`] is its `removed_ids`.
+    pub fn expect_delta(&mut self, wanted: bool) -> bool {
+        self.is_delta = wanted && self.revision.is_some();
+        self.is_delta
+    }
+
+    /// The `since_revision` of the next List; `None` asks for all machines.
+    #[must_use]
+    pub fn since_revision(&self) -> Option<&Bytes> {
+        self.revision.as_ref().filter(|_| self.is_delta)
+    }
+
+    /// Keeps `machine` in place of an equal record, so that the caller's copy is the only one in memory.
+    pub fn share(&mut self, machine: &Arc<Machine>) {
+        if let Some(at) = self.find(machine.id.as_str().as_bytes())
+            && self.slots[at].machine.as_ref() == Some(machine)
+        {
+            self.slots[at].machine = Some(machine.clone());
+        }
     }
 
     /// Whether the last List had this id.
@@ -140,6 +170,7 @@ impl Known {
         records: Vec<R>,
         said: impl Fn(&R) -> Option<(&MachineId, Said<'_>)>,
     ) -> Difference<R> {
+        (self.revision, self.is_delta) = (None, false);
         let mut difference = self.begin();
         let mut last: HashMap<MachineId, usize> = HashMap::with_capacity(records.len());
         for (at, (id, _)) in records.iter().enumerate().filter_map(|(at, record)| Some((at, said(record)?))) {
@@ -169,7 +200,7 @@ impl Known {
     fn put(&mut self, id: &MachineId, digest: u64, said: Said<'_>) -> (bool, usize) {
         let Said { machine, always } = said;
         let digest = if always { 0 } else { digest };
-        let Self { digests, slots, by_id, lists } = self;
+        let Self { digests, slots, by_id, lists, .. } = self;
         let hash = |id: &MachineId| digests.of(id.as_str().as_bytes());
         match by_id.entry(hash(id), |slot| slots[*slot].id == *id, |slot| hash(&slots[*slot].id)) {
             hash_table::Entry::Occupied(found) => {
@@ -221,7 +252,7 @@ impl Known {
             difference,
             changed: Vec::new(),
             next: 0,
-            bad: HashSet::new(),
+            bad: HashSet::default(),
             repeated: false,
         };
         let (mut cursor, mut at) = (Cursor::new(bytes), 0);
@@ -242,6 +273,7 @@ impl Known {
             }
         }
         let mut records = walk.end();
+        records.gone = if self.is_delta { self.remove_all(&removed) } else { self.sweep() };
         let revision = match revision.len() {
             0 => None,
             1..=MAX_REVISION_BYTES => Some(Bytes::copy_from_slice(revision)),
@@ -250,6 +282,7 @@ impl Known {
                 None
             }
         };
+        (self.revision, self.is_delta) = (revision.clone(), false);
         Ok(Listing { records, revision, removed })
     }
 
@@ -268,18 +301,36 @@ impl Known {
                 at += 1;
                 continue;
             }
-            let hash = |id: &MachineId| self.digests.of(id.as_str().as_bytes());
-            let last = self.slots.len() - 1;
-            let moved = hash(&self.slots[last].id);
-            if let Ok(entry) = self.by_id.find_entry(hash(&self.slots[at].id), |slot| *slot == at) {
-                entry.remove();
-            }
-            if let Some(slot) = self.by_id.find_mut(moved, |slot| *slot == last) {
-                *slot = at;
-            }
-            gone.push(self.slots.swap_remove(at).id);
+            gone.push(self.remove(at));
         }
         gone
+    }
+
+    /// Takes out the `removed_ids` of a delta. An id that the same delta has a record of was added again.
+    fn remove_all(&mut self, ids: &[MachineId]) -> Vec<MachineId> {
+        let mut gone = Vec::new();
+        for id in ids {
+            if let Some(at) =
+                self.find(id.as_str().as_bytes()).filter(|at| self.slots[*at].seen != self.lists)
+            {
+                gone.push(self.remove(at));
+            }
+        }
+        gone
+    }
+
+    /// Takes out a slot; the last one moves into its place.
+    fn remove(&mut self, at: usize) -> MachineId {
+        let hash = |id: &MachineId| self.digests.of(id.as_str().as_bytes());
+        let last = self.slots.len() - 1;
+        let moved = hash(&self.slots[last].id);
+        if let Ok(entry) = self.by_id.find_entry(hash(&self.slots[at].id), |slot| *slot == at) {
+            entry.remove();
+        }
+        if let Some(slot) = self.by_id.find_mut(moved, |slot| *slot == last) {
+            *slot = at;
+        }
+        self.slots.swap_remove(at).id
     }
 }
 
@@ -333,14 +384,13 @@ impl<'a> Walk<'_, 'a> {
     }
 
     fn end(self) -> Difference<Record> {
-        let Self { known, mut difference, changed, repeated, .. } = self;
+        let Self { mut difference, changed, repeated, .. } = self;
         if repeated {
-            let mut later = HashSet::new();
+            let mut later: HashSet<&[u8], RandomState> = HashSet::default();
             let last: Vec<bool> = changed.iter().rev().map(|id| id.is_empty() || later.insert(*id)).collect();
             let mut last = last.into_iter().rev();
             difference.changed.retain(|_| last.next().unwrap_or(true));
         }
-        difference.gone = known.sweep();
         difference
     }
 }

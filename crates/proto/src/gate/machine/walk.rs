@@ -1,9 +1,9 @@
-//! Reads the answer to a List where it lies: one walk over its bytes, nothing copied.
+//! Parses a List response in place: one walk over its bytes, nothing copied.
 //!
 //! It reads what every usual encoder writes. Anything else is [`Unusual`], whether it is wrong or only rare (groups, a
 //! message in two parts, a key twice, labels apart from each other); the generated decoder judges that.
 
-use std::hash::Hasher as _;
+use std::hash::{Hasher as _, RandomState};
 
 use bigfleet_types::Labels;
 use hashbrown::HashMap;
@@ -79,8 +79,8 @@ pub(super) fn digest<'a>(digests: &Key, record: &'a [u8]) -> Read<(u64, &'a [u8]
 #[derive(Default)]
 pub(super) struct Reader<'a> {
     pub(super) texts: Texts,
-    vectors: HashMap<&'a [u8], Result<Supply, Error>>,
-    labels: HashMap<&'a [u8], Labels>,
+    vectors: HashMap<&'a [u8], Result<Supply, Error>, RandomState>,
+    labels: HashMap<&'a [u8], Labels, RandomState>,
 }
 
 impl<'a> Reader<'a> {

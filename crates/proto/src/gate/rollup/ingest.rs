@@ -1,16 +1,16 @@
 //! Roll-ups of one stream, one after the other: only what differs from the one before goes on.
 //!
 //! Most rows of a roll-up are, byte for byte, those of the one before. A row is known by a digest of its bytes; what
-//! passed the gate once is not looked at again. Digests are keyed, 128 bits wide and never leave the process, so nobody can
-//! make two rows look alike.
+//! passed the gate once is not looked at again. Digests are keyed, 128 bits wide and never leave the process.
 
-use std::hash::{Hash, Hasher};
+use std::hash::{Hash, Hasher, RandomState};
 use std::sync::Arc;
 
 use bigfleet_types::{ClusterId, Fingerprint, Group, Need, Profile};
 use hashbrown::hash_map::Entry;
 use hashbrown::{HashMap, HashSet};
 use prost::Message as _;
+use siphasher::sip128::Hasher128 as _;
 
 use super::{
     Error, MAX_NEEDS, Problem, Report, Row, Texts, Update, accept_profile, accept_row, limit, of_session,
@@ -25,6 +25,9 @@ use crate::v1alpha1::{
 
 /// What tells the rows of one cluster apart.
 pub type RowKey = (Fingerprint, Group);
+
+/// Peers cannot choose digests, so a fast hasher is safe here.
+type ByDigest<T> = HashMap<u128, T, foldhash::fast::RandomState>;
 
 /// What a roll-up says, as a difference from the one before it on its stream.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -143,9 +146,11 @@ pub struct Ingest {
     number: u64,
     profiles: Profiles,
     /// What each row as it came was found to be.
-    seen: HashMap<u128, Row>,
+    seen: ByDigest<Row>,
     /// One row per key.
-    rows: HashMap<RowKey, Row>,
+    rows: HashMap<RowKey, Row, RandomState>,
+    /// The digests of its rows, in their order.
+    digests: Vec<u128>,
     /// The last node report, and the digest of its bytes.
     report: Option<(u128, Arc<Report>)>,
 }
@@ -186,26 +191,47 @@ impl Ingest {
         limit("needs", message.rows.len(), MAX_NEEDS)?;
 
         let mut texts = Texts::default();
-        let mut seen: HashMap<u128, Row> = HashMap::with_capacity(message.rows.len());
-        let mut rows: HashMap<RowKey, Row> = HashMap::with_capacity(message.rows.len());
+        let digests: Vec<u128> = message.rows.iter().map(|row| self.profiles.key.of(row)).collect();
+        let (changed, removed) = if digests == self.digests {
+            self.report = self.report(message, &mut texts)?;
+            Default::default()
+        } else {
+            self.take_rows(message, digests, &mut texts)?
+        };
+        let whole = self.number == 0;
+        self.number += 1;
+        let report = self.report.as_ref().filter(|_| message.placement).map(|(_, report)| report.clone());
+        Ok(Update { number: self.number, whole, changed, removed, report })
+    }
+
+    /// Replaces rows and report, or neither. Returns the changed rows and the keys of the removed ones.
+    fn take_rows(
+        &mut self,
+        message: &Raw<'_>,
+        digests: Vec<u128>,
+        texts: &mut Texts,
+    ) -> Result<(Vec<Row>, Vec<RowKey>), Stop> {
+        let mut seen = ByDigest::with_capacity_and_hasher(message.rows.len(), Default::default());
+        let mut rows: HashMap<RowKey, Row, RandomState> = HashMap::default();
+        rows.reserve(message.rows.len());
         let mut order: Vec<RowKey> = Vec::new();
-        for (i, row) in message.rows.iter().enumerate() {
+        let mut kept = 0;
+        for (i, (row, &digest)) in message.rows.iter().zip(&digests).enumerate() {
             let at = |error: Error| error.within(format_args!("needs[{i}]"));
-            let digest = self.profiles.key.of(row);
             let row = match self.seen.get(&digest).or_else(|| seen.get(&digest)) {
                 Some(row) => row.clone(),
                 None => {
                     let row = CapacityNeed::decode(*row).map_err(|_| Stop::Unusual)?;
-                    let profile = self.profiles.of(&row, &mut texts).map_err(at)?;
-                    accept_row(&row, profile, &mut texts).map_err(at)?
+                    let profile = self.profiles.of(&row, texts).map_err(at)?;
+                    accept_row(&row, profile, texts).map_err(at)?
                 }
             };
             seen.insert(digest, row.clone());
             match rows.entry(row_key(&row.need)) {
                 Entry::Vacant(new) => {
-                    let is_as_it_was =
-                        self.rows.get(new.key()).is_some_and(|old| Arc::ptr_eq(&old.need, &row.need));
-                    if !is_as_it_was {
+                    let old = self.rows.get(new.key());
+                    kept += usize::from(old.is_some());
+                    if !old.is_some_and(|old| Arc::ptr_eq(&old.need, &row.need)) {
                         order.push(new.key().clone());
                     }
                     new.insert(row);
@@ -217,10 +243,10 @@ impl Ingest {
             }
         }
 
-        let report = self.report(message, &mut texts)?;
+        let report = self.report(message, texts)?;
 
         let mut changed = Vec::new();
-        let mut told: HashSet<&RowKey> = HashSet::new();
+        let mut told: HashSet<&RowKey, RandomState> = HashSet::default();
         for key in order.iter().filter(|key| told.insert(key)) {
             let Some(new) = rows.get_mut(key) else { continue };
             match self.rows.get(key) {
@@ -229,16 +255,15 @@ impl Ingest {
                 _ => changed.push(new.clone()),
             }
         }
-        let mut removed: Vec<RowKey> =
-            self.rows.keys().filter(|key| !rows.contains_key(*key)).cloned().collect();
+        let mut removed: Vec<RowKey> = Vec::new();
+        if kept < self.rows.len() {
+            removed.extend(self.rows.keys().filter(|key| !rows.contains_key(*key)).cloned());
+        }
         removed.sort_unstable();
-        let whole = self.number == 0;
-        self.number += 1;
-        (self.seen, self.rows) = (seen, rows);
+        (self.seen, self.rows, self.digests) = (seen, rows, digests);
         self.profiles.forget_unused(self.rows.len());
         self.report = report;
-        let report = self.report.as_ref().filter(|_| message.placement).map(|(_, report)| report.clone());
-        Ok(Update { number: self.number, whole, changed, removed, report })
+        Ok((changed, removed))
     }
 
     /// The stream's report after this roll-up. Bytes that passed last time are not parsed again.
@@ -266,7 +291,7 @@ impl Ingest {
 pub(super) struct Profiles {
     key: WideKey,
     /// By the digest of the fields that make one.
-    known: HashMap<u128, Arc<Profile>>,
+    known: ByDigest<Arc<Profile>>,
 }
 
 impl Profiles {
@@ -274,7 +299,7 @@ impl Profiles {
     pub(super) fn of(&mut self, row: &CapacityNeed, texts: &mut Texts) -> Result<Arc<Profile>, Error> {
         let mut hasher = self.key.hasher();
         hash_profile(row, &mut hasher);
-        match self.known.entry(hasher.digest()) {
+        match self.known.entry(hasher.finish128().as_u128()) {
             Entry::Occupied(known) => Ok(known.get().clone()),
             Entry::Vacant(new) => Ok(new.insert(Arc::new(accept_profile(row, texts)?)).clone()),
         }
