@@ -6,6 +6,7 @@
 //! Inside, every change of a machine goes through `notify`, so that engine, operators, gauges and watchdog can never
 //! disagree; and a machine is in transition exactly as long as it has a `flight` that somebody will end.
 
+mod audit_trail;
 mod audits;
 mod board;
 mod bootstraps;
@@ -21,6 +22,7 @@ mod feed;
 mod flight;
 mod guard;
 mod hints;
+mod inspect;
 mod inventory;
 mod labels;
 mod laps;
@@ -38,6 +40,7 @@ mod reports;
 mod rows;
 mod schedule;
 mod sessions;
+mod settings;
 mod shapes;
 mod stock;
 mod tally;
@@ -55,8 +58,10 @@ use prometheus_client::registry::Registry;
 
 pub use board::WorkKey;
 pub use config::{Config, StuckAfter};
+pub(crate) use inspect::{MachineStanding, Sample, Scope, SessionQuery};
 pub use ledger::{Deficit, ProfileDeficit};
 pub(crate) use sessions::Position;
+pub use settings::Settings;
 
 use crate::io::{Input, Output, PlacementView};
 use crate::metrics::{Metrics, PlacementMetrics};
@@ -68,6 +73,7 @@ pub type Stopwatch = Box<dyn Fn() -> Duration + Send>;
 /// The control core of one shard.
 pub struct Control {
     config: Config,
+    settings: Settings,
     metrics: Metrics,
     placement_metrics: PlacementMetrics,
     chance: Box<dyn Chance>,
@@ -93,6 +99,8 @@ pub struct Control {
     fence: breaker::Fence,
     rails: rails::Rails,
     audits: audits::Audits,
+    trail: audit_trail::AuditTrail,
+    cycle_times: inspect::CycleTimes,
     /// Of the last decision.
     open: open::Open,
     ledger: ledger::Ledger,
@@ -121,6 +129,7 @@ impl Control {
         Self {
             feed: feed::Feed::new(config.policy.clone()),
             config,
+            settings: Settings::default(),
             metrics,
             placement_metrics: PlacementMetrics::register(&mut Registry::default()),
             chance,
@@ -145,6 +154,8 @@ impl Control {
             fence: breaker::Fence::default(),
             rails: rails::Rails::default(),
             audits: audits::Audits::default(),
+            trail: audit_trail::AuditTrail::default(),
+            cycle_times: inspect::CycleTimes::default(),
             open: open::Open::default(),
             ledger: ledger::Ledger::default(),
             hints: hints::Hints::default(),
@@ -159,6 +170,13 @@ impl Control {
             pause_file: false,
             stopping: false,
         }
+    }
+
+    /// Replaces the default settings. Call it before the first input.
+    #[must_use]
+    pub fn with_settings(mut self, settings: Settings) -> Self {
+        self.settings = settings;
+        self
     }
 
     /// Measures cycles and their phases with this clock. Without it these histograms stay empty.

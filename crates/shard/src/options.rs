@@ -31,6 +31,16 @@ pub struct Options {
     pub control: control::Config,
 }
 
+/// More settings of a shard, for [`crate::service::Shard::start_with`]. Start from [`Settings::default`].
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// Those of the core.
+    pub control: control::Settings,
+    /// Those of the audit log.
+    pub audit: crate::audit::Settings,
+}
+
 /// A value that makes no sense; nothing was started.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("--{flag} is {found}: {problem}")]

@@ -23,13 +23,13 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
-use crate::audit::{self, Audit, Reopen};
+use crate::audit::{self, Audit, Reopen, Ring};
 use crate::control::{self, Control};
 use crate::epoch::{self, Epoch, Superseded};
-use crate::inspect::ReadService;
+use crate::inspect::{InspectService, ReadService, Sources};
 use crate::io::Published;
 use crate::metrics::{Metrics, PlacementMetrics};
-use crate::options::{Invalid, Options};
+use crate::options::{Invalid, Options, Settings};
 use crate::provider_client::{self, ProviderClient};
 use crate::session::{SessionService, Sessions};
 use decide::{OsChance, Shell};
@@ -105,6 +105,14 @@ impl Shard {
     /// # Errors
     /// Every variant of [`StartError`]. A provider that cannot be reached is none: the shard stays unready.
     pub async fn start(options: Options) -> Result<Handle, StartError> {
+        Self::start_with(options, Settings::default()).await
+    }
+
+    /// [`Self::start`] with other than the default [`Settings`].
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub async fn start_with(options: Options, settings: Settings) -> Result<Handle, StartError> {
         options.validate()?;
         let chance = OsChance::new()?;
         let clock = SystemClock::start();
@@ -124,10 +132,10 @@ impl Shard {
             max_list_bytes: options.max_list_bytes,
         };
         let provider = ProviderClient::new(provider, metrics.clone())?;
-        let audit = options
-            .audit_log
-            .as_deref()
-            .map(|path| Audit::open(path, &options.id, epoch.value(), metrics.audit_records_lost.clone()));
+        let audit = options.audit_log.as_deref().map(|path| {
+            let lost = metrics.audit_records_lost.clone();
+            Audit::open_rotating(path, &options.id, epoch.value(), lost, settings.audit.max_bytes)
+        });
         let audit = audit.transpose()?;
         let reopen = audit.as_ref().map(Audit::reopener);
         let listener = listen::bind_addr(&options.listen).await?;
@@ -136,15 +144,26 @@ impl Shard {
         let (published, readers) = watch::channel(Arc::new(Published::default()));
         let (placement, placement_readers) = watch::channel(Arc::default());
         let sessions = Sessions::new(metrics.clone());
+        let (stops, ring) = (Stops::default(), Ring::default());
+        let needs = ReadService::new(readers.clone()).with_placement(placement_readers);
+        let sources = Sources {
+            clock,
+            epoch: epoch.value(),
+            needs: needs.clone(),
+            ring: ring.clone(),
+            sessions: sessions.clone(),
+            inputs: inputs.clone(),
+            stop: stops.streams.clone(),
+        };
         let server = grpc::Server::new(listener)
             .add_service(
                 SessionService::new(sessions.clone(), inputs.clone(), span.clone())
                     .into_server(options.max_rollup_bytes),
             )
-            .add_service(ReadService::new(readers.clone()).with_placement(placement_readers).into_server());
+            .add_service(needs.into_server())
+            .add_service(InspectService::start(sources, &options, &settings));
         let grpc_addr = server.dial_addr();
 
-        let stops = Stops::default();
         let paused = pause::Watch::begin(&options, inputs.clone(), readers).instrument(span.clone()).await;
         let readiness = Readiness::latched("first provider reconcile not yet complete");
         let config = control::Config { epoch: epoch.value(), ..options.control.clone() };
@@ -156,6 +175,7 @@ impl Shard {
             provider,
             sessions: sessions.clone(),
             audit,
+            ring,
             data_dir: options.data_dir.clone(),
             published,
             placement,
@@ -167,7 +187,9 @@ impl Shard {
         };
         let origin = Instant::now();
         let core = Control::new(config, Box::new(chance), metrics)
+            .with_settings(settings.control.clone())
             .with_placement_metrics(placement_metrics)
+            .with_audit_details()
             .measured_by(Box::new(move || origin.elapsed()));
         let decided =
             shell.spawn(core, incoming, stops.decisions.clone(), span.clone()).map_err(StartError::Thread)?;

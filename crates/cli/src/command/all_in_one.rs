@@ -8,7 +8,7 @@ use bigfleet_provider_kit::fakecloud::{self, FakeCloud, Profile};
 use bigfleet_shard::service::Shard;
 use bigfleet_types::ShardId;
 
-use super::shard::{RAILS, address, announce, options, serve};
+use super::shard::{RAILS, SETTINGS, address, announce, options, serve, settings};
 use super::{Failure, Outcome, TLS_LATER, block_on, ready};
 use crate::config::{Flag, Kind, Later, Program, Values};
 use crate::logging;
@@ -70,7 +70,7 @@ const LATER: &[Later] = &[
 pub(super) const PROGRAM: Program = Program {
     name: "all-in-one",
     about: "A shard beside a simulated provider, in one process",
-    flags: &[OWN, RAILS, logging::FLAGS],
+    flags: &[OWN, RAILS, SETTINGS, logging::FLAGS],
     later: LATER,
 };
 
@@ -82,6 +82,7 @@ pub(super) fn run(values: &Values) -> Outcome {
     let data_dir = Path::new(values.text("data-dir")).to_owned();
     // Looked at before anything starts, so that a bad flag has no side effect.
     options(values, "127.0.0.1:1")?;
+    let settings = settings(values)?;
     block_on(async {
         let signals = Signals::listen()?;
         let provider = match values.text("provider-addr") {
@@ -95,7 +96,7 @@ pub(super) fn run(values: &Values) -> Outcome {
         let mut options = options(values, &provider_addr)?;
         (options.id, options.listen, options.metrics_addr) = (id, listen, metrics_addr);
         options.data_dir = data_dir.join("shard");
-        let mut shard = Shard::start(options).await?;
+        let mut shard = Shard::start_with(options, settings).await?;
         announce(&shard)?;
         let outcome = serve(&mut shard, signals).await;
         if let Some(provider) = provider {

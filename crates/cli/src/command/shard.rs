@@ -1,5 +1,7 @@
 //! `bigfleet shard`.
 
+mod settings;
+
 use bigfleet_shard::options::Options;
 use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::ShardId;
@@ -9,6 +11,7 @@ use crate::command::{Failure, Outcome, TLS_LATER, block_on, ready};
 use crate::config::{Flag, Kind, Later, Program, Values};
 use crate::logging;
 use crate::stop::Signals;
+pub(crate) use settings::{SETTINGS, settings};
 
 /// The rails and timings of a shard: flags that `all-in-one` and `demo` share with it.
 pub(crate) const RAILS: &[Flag] = &[
@@ -34,7 +37,7 @@ pub(crate) const RAILS: &[Flag] = &[
         name: "execute-concurrency",
         kind: Kind::Count(1),
         default: Some("32"),
-        help: "How many actions run at once",
+        help: "How many calls that change machines may be at the provider at once",
     },
     Flag {
         name: "actuation-paused",
@@ -59,6 +62,12 @@ pub(crate) const RAILS: &[Flag] = &[
         kind: Kind::Duration,
         default: Some("60s"),
         help: "How long a machine must be excess before it is reclaimed",
+    },
+    Flag {
+        name: "reclaim-grace",
+        kind: Kind::PositiveDuration,
+        default: Some("10m"),
+        help: "How long the drain of a reclaimed machine may take; operators allow at most 24h",
     },
     Flag {
         name: "empty-rollup-guard",
@@ -164,7 +173,6 @@ const OWN: &[Flag] = &[
 const SEEDS: &str = "belongs to `bigfleet provider fakecloud`";
 const NO_COORDINATOR: &str =
     "this version has no coordinator yet; leave the flag out: a shard needs none to serve its clusters";
-const FULL_LIST: &str = "this version always reconciles by full List; leave the flag out";
 
 /// Flags of the public shard that this version refuses.
 pub(crate) const LATER: &[Later] = &[
@@ -174,8 +182,6 @@ pub(crate) const LATER: &[Later] = &[
     Later { name: "coordinator-addr", reason: NO_COORDINATOR },
     Later { name: "coordinator-heartbeat-interval", reason: NO_COORDINATOR },
     Later { name: "advertise-addr", reason: NO_COORDINATOR },
-    Later { name: "incremental-reconcile", reason: FULL_LIST },
-    Later { name: "full-reconcile-interval", reason: FULL_LIST },
     Later {
         name: "local-bootstrap",
         reason: "this version always asks the operator for the bootstrap blob; leave the flag out",
@@ -204,7 +210,7 @@ pub(crate) const LATER: &[Later] = &[
 pub(super) const PROGRAM: Program = Program {
     name: "shard",
     about: "Own machines and serve clusters",
-    flags: &[OWN, RAILS, logging::FLAGS],
+    flags: &[OWN, RAILS, SETTINGS, logging::FLAGS],
     later: LATER,
 };
 
@@ -220,6 +226,7 @@ pub(crate) fn options(values: &Values, provider_addr: &str) -> Result<Options, F
     options.max_rollup_bytes = values.count("max-rollup-bytes");
     let control = &mut options.control;
     control.policy.reclaim_after = duration("reclaim-after");
+    control.policy.reclaim_grace = duration("reclaim-grace");
     control.cycle_interval = duration("cycle-interval");
     control.cycle_min_gap = duration("cycle-min-gap");
     control.max_actions_per_cycle = count("max-actions-per-cycle")?;
@@ -256,9 +263,10 @@ pub(super) fn run(values: &Values) -> Outcome {
     options.listen = address(values, "listen")?;
     options.metrics_addr = address(values, "metrics-addr")?;
     options.data_dir = values.text("data-dir").into();
+    let settings = settings(values)?;
     block_on(async {
         let signals = Signals::listen()?;
-        let mut shard = Shard::start(options).await?;
+        let mut shard = Shard::start_with(options, settings).await?;
         announce(&shard)?;
         serve(&mut shard, signals).await
     })
