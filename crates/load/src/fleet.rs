@@ -174,6 +174,19 @@ impl Fleet {
     /// # Errors
     /// Names the first thing that is wrong.
     pub async fn check(&self, withdrawn: u32) -> Result<()> {
+        self.check_machines().await?;
+        let reclaims = self.status()?.reclaims;
+        ensure!(reclaims <= withdrawn, "{reclaims} machines were reclaimed, but demand fell by {withdrawn}");
+        let divergences = self.shard.metrics().await?.sum("bigfleet_shard_decision_divergences_total")?;
+        ensure!(divergences == 0.0, "{divergences} decisions differed from a full pass");
+        Ok(())
+    }
+
+    /// The part of [`Self::check`] that asks only the provider.
+    ///
+    /// # Errors
+    /// Names the first cluster or machine that is wrong.
+    pub async fn check_machines(&self) -> Result<()> {
         let listed = timeout(self.limit, self.bound_machines()).await;
         let mut bound =
             listed.with_context(|| format!("the provider's List took over {:?}", self.limit))??;
@@ -183,10 +196,6 @@ impl Fleet {
             ensure!(has == wants, "{} has {has:?} machines by type and asks for {wants:?}", operator.cluster);
         }
         ensure!(bound.is_empty(), "machines are bound to unknown clusters: {bound:?}");
-        let reclaims = self.status()?.reclaims;
-        ensure!(reclaims <= withdrawn, "{reclaims} machines were reclaimed, but demand fell by {withdrawn}");
-        let divergences = self.shard.metrics().await?.sum("bigfleet_shard_decision_divergences_total")?;
-        ensure!(divergences == 0.0, "{divergences} decisions differed from a full pass");
         Ok(())
     }
 

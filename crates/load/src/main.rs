@@ -7,11 +7,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::operator;
+use bigfleet_load::process::raise_open_file_limit;
 use bigfleet_load::results::{self, Measurement, Outcome, Variant};
 use bigfleet_load::stages::{self, CHURN_PERIOD, Ramp};
 use bigfleet_load::table::{BACKLOGS, Table};
 use clap::{Parser, ValueEnum};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Measures a real shard and provider under load over loopback gRPC. Fails when a target is missed.
@@ -149,9 +149,7 @@ fn built_executable() -> Result<PathBuf> {
 }
 
 async fn run(args: &Args) -> Result<()> {
-    // A session is a socket. The children inherit the limit, which an older shard does not raise itself.
-    let files = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files })?;
+    raise_open_file_limit()?;
     let mut measurements = args.results.as_deref().map(results::read).transpose()?.unwrap_or_default();
     let setups = if args.no_run { Vec::new() } else { args.setups()? };
     let mut failures = Vec::new();

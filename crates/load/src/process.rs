@@ -2,19 +2,31 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use http_body_util::BodyExt;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
+use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
 /// The unit of the times in `/proc/PID/stat`, which Linux fixes at 100 Hz.
 const TICK: Duration = Duration::from_millis(10);
+
+/// Raises this process's limit of open files as far as it may: a session is a socket. Children inherit the limit, which an
+/// older shard does not raise itself.
+///
+/// # Errors
+/// When the kernel refuses.
+pub fn raise_open_file_limit() -> Result<()> {
+    let files = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files })
+        .context("cannot raise the open-file limit")
+}
 
 /// A shard or provider. Dropping it kills the process.
 #[derive(Debug)]
@@ -59,6 +71,16 @@ impl Server {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         Ok(server)
+    }
+
+    /// Sends SIGTERM and waits, without a time limit, for the process to end.
+    ///
+    /// # Errors
+    /// When it has ended already.
+    pub async fn terminate(&mut self) -> Result<ExitStatus> {
+        let pid = self.child.id().and_then(|pid| Pid::from_raw(pid.cast_signed()));
+        kill_process(pid.context("the process has ended")?, Signal::TERM)?;
+        Ok(self.child.wait().await?)
     }
 
     /// Kills the process and waits for its end, so that its memory is free for the next one.

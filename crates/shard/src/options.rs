@@ -39,6 +39,22 @@ pub struct Settings {
     pub control: control::Settings,
     /// Those of the audit log.
     pub audit: crate::audit::Settings,
+    /// Those of operator sessions.
+    pub session: SessionSettings,
+}
+
+/// Settings of operator sessions.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct SessionSettings {
+    /// How long frames may wait without one being read before the session is closed. Default 60 s.
+    pub unread_timeout: Duration,
+}
+
+impl Default for SessionSettings {
+    fn default() -> Self {
+        Self { unread_timeout: Duration::from_secs(60) }
+    }
 }
 
 /// A value that makes no sense; nothing was started.

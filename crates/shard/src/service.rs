@@ -157,7 +157,7 @@ impl Shard {
         };
         let server = grpc::Server::new(listener)
             .add_service(
-                SessionService::new(sessions.clone(), inputs.clone(), span.clone())
+                SessionService::new(sessions.clone(), inputs.clone(), &settings.session, span.clone())
                     .into_server(options.max_rollup_bytes),
             )
             .add_service(needs.into_server())

@@ -159,14 +159,15 @@ fn drill10_bad_records() {
         reported(machines[7].clone()),
         reported(cheaper.clone()),
     ]);
-    world.seconds(15);
+    // One List.
+    world.seconds(10);
     assert_eq!(world.count(Configured), 8);
     assert_eq!(world.core.machine(&id("m000")), Some(&machines[0]), "the last good record stays");
     assert_eq!(world.core.machine(&id("m007")), Some(&cheaper), "the last record of an id counts");
-    assert!(world.metric(r#"machines_rejected_total{reason="price"}"#) >= 2.0);
-    assert!(world.metric(r#"machines_rejected_total{reason="interruption_probability"}"#) >= 1.0);
-    assert!(world.metric(r#"machines_rejected_total{reason="structural"}"#) >= 3.0);
-    assert!(world.metric(r#"provider_contract_violations_total{kind="duplicate_id"}"#) >= 1.0);
+    assert_eq!(world.metric(r#"machines_rejected_total{reason="price"}"#), 2.0);
+    assert_eq!(world.metric(r#"machines_rejected_total{reason="interruption_probability"}"#), 1.0);
+    assert_eq!(world.metric(r#"machines_rejected_total{reason="structural"}"#), 3.0);
+    assert_eq!(world.metric(r#"provider_contract_violations_total{kind="duplicate_id"}"#), 1.0);
 }
 
 /// Control: FENCED_LATCH = 1: one provider mistake stops the shard.

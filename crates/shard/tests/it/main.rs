@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
 mod core_audits;
+mod core_clocks;
+mod core_dispatch;
 mod core_drills;
 mod core_drills_operators;
 mod core_faults;
@@ -14,6 +16,7 @@ mod core_preempt;
 mod core_properties;
 mod core_proposals;
 mod core_proposals_random;
+mod core_provider_changes;
 mod core_random;
 mod core_regressions;
 mod core_reporter;
@@ -31,10 +34,13 @@ mod shell_epoch;
 mod shell_fake;
 mod shell_flow;
 mod shell_logs;
+mod shell_metrics;
 mod shell_operator;
 mod shell_outbox;
 mod shell_placement;
 mod shell_provider;
+mod shell_provider_records;
 mod shell_service;
 mod shell_session;
+mod shell_session_limits;
 mod shell_shard;

@@ -145,9 +145,7 @@ async fn drill10_bad_records() {
     }
     drill.cycles(3).await;
     assert_eq!((drill.calls(Method::Configure), drill.calls(Method::Drain)), (5, 0));
-    // One is missing by its id, which is too few to doubt the List.
-    let configured = drill.metric("inventory_machines", &["Configured"]).await.round();
-    assert!((4.0..=5.0).contains(&configured), "{configured}");
+    assert_eq!(drill.metric("inventory_machines", &["Configured"]).await, 5.0, "none is removed");
     drill.over().await;
 }
 
