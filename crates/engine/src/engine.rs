@@ -1,5 +1,8 @@
 //! The engine itself: events in, decisions out.
 
+pub(crate) mod query;
+
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_types::placement::{NodeReport, UnitDemand};
@@ -12,7 +15,7 @@ use crate::event::Event;
 use crate::explain::{Explainer, Explanation, Question};
 use crate::fleet::{Fleet, Handle, Transitions};
 use crate::fold::Forms;
-use crate::intern::{ClusterIx, Set, Symbols};
+use crate::intern::{ClusterIx, Symbols};
 use crate::ledger::Ledger;
 use crate::matching::Matching;
 use crate::observe::{Effort, Phase};
@@ -33,7 +36,7 @@ pub struct Engine {
     pub(crate) demand: Demand,
     forms: Forms,
     matching: Matching,
-    pub(crate) heard: Set<ClusterId>,
+    pub(crate) heard: BTreeSet<ClusterId>,
     /// The same by number, as of the last decision; empty when it has to be found again.
     heard_by: Vec<bool>,
     pub(crate) ledger: Ledger,
@@ -68,7 +71,7 @@ impl Engine {
             demand: Demand::default(),
             forms: Forms::default(),
             matching: Matching::default(),
-            heard: Set::default(),
+            heard: BTreeSet::new(),
             heard_by: Vec::new(),
             ledger: Ledger::default(),
             last: Last::default(),
@@ -224,7 +227,7 @@ impl Engine {
         let Self { fleet, demand, symbols, matching, ledger, policy, heard_by, .. } = self;
         let (claims, lookout) = (std::mem::take(&mut ledger.claims), std::mem::take(&mut ledger.lookout));
         let mut pass = Pass::new(fleet, demand, symbols, matching, claims, lookout);
-        let mut packer = Packer::default();
+        let mut packer = Packer::new(std::mem::take(&mut ledger.memo));
         let mut found = phase1::run(&mut pass, &mut packer, ledger, &stirred, explainer.is_some());
         ended(Phase::Phase1);
         if let Some(explainer) = &mut explainer {
@@ -243,7 +246,7 @@ impl Engine {
         if let Some(explainer) = &mut explainer {
             explainer.after_phase2(&mut pass, &packer, &found.outcomes, &actions, heard_by, policy);
         }
-        drop(packer);
+        ledger.memo = packer.into_memo();
         self.effort = Effort { needs: found.rows, machines: pass.looked_at() };
         (ledger.claims, ledger.lookout) = pass.into_parts();
         ledger.lookout.tidy();

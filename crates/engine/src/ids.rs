@@ -3,10 +3,10 @@
 use std::hash::BuildHasher;
 
 use bigfleet_types::MachineId;
-use rustc_hash::FxBuildHasher;
 
 use crate::ahead;
 use crate::index::Index;
+use crate::keyed::Keyed;
 use crate::pools::Slot;
 
 mod order;
@@ -129,6 +129,11 @@ impl Ids {
         self.order.iter()
     }
 
+    /// Those of them whose names sort after `name`.
+    pub(crate) fn in_order_after(&self, name: &str) -> impl Iterator<Item = &Slot> + use<'_> {
+        self.order.after(|slot| self.text(*slot) <= name).filter(|slot| **slot != Slot::NONE)
+    }
+
     /// By slot: numbers that ascend in the order of names, once settled.
     pub(crate) fn ranks(&self) -> &[u32] {
         self.order.ranks()
@@ -160,7 +165,7 @@ impl Ids {
 }
 
 fn hash(id: &str) -> u64 {
-    FxBuildHasher.hash_one(id)
+    Keyed.hash_one(id)
 }
 
 #[cfg(test)]

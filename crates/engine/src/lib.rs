@@ -24,6 +24,7 @@ mod fold;
 mod ids;
 mod index;
 mod intern;
+mod keyed;
 mod lanes;
 mod ledger;
 mod matching;
@@ -49,6 +50,7 @@ pub use decision::{
     Preemption, SameVerdict, Shared, Shortfall, UnitPacking, UnmetReason, Unserved, Verdict, Verdicts,
 };
 pub use engine::Engine;
+pub use engine::query::Standing;
 pub use event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purpose};
 pub use explain::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,

@@ -3,10 +3,16 @@
 //! Writing never holds anybody up: when the disk is slower than the decisions, or refuses, records are lost and
 //! counted.
 
+mod entry;
+mod line;
+mod ring;
+mod rotation;
+
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -14,14 +20,33 @@ use std::time::Duration;
 use bigfleet_net::log_limit::LogLimit;
 use bigfleet_types::{ShardId, UnixNanos};
 use prometheus_client::metrics::counter::Counter;
-use serde::Serialize;
 
 use crate::io::AuditRecord;
+pub(crate) use entry::{ALTERNATIVES, Entry, Offer, Started, cost_in_dollars, effective_cost, need_ref};
+pub use line::{Alternative, Cost, Line};
+pub(crate) use ring::Ring;
+#[cfg(test)]
+pub(crate) use ring::tests::filled as filled_ring;
+pub use rotation::{KEPT_FILES, rotated_path};
 
 /// Records that may wait for the disk.
 const QUEUE: usize = 8192;
 /// Pause between two log lines about a disk that refuses.
 const COMPLAINT_PAUSE: Duration = Duration::from_secs(60);
+
+/// Settings of the audit log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The size in bytes at which the file is rotated; 0 never rotates. 256 MiB by default.
+    pub max_bytes: u64,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self { max_bytes: 256 << 20 }
+    }
+}
 
 /// The file cannot be opened for appending.
 #[derive(Debug, thiserror::Error)]
@@ -51,21 +76,9 @@ pub struct Reopen(SyncSender<Message>);
 
 #[derive(Debug)]
 enum Message {
-    Record(UnixNanos, Box<AuditRecord>),
+    Record(Arc<Entry>),
     Reopen,
     Close,
-}
-
-/// A line: what the shard adds to the record, in the order in which people read it.
-#[derive(Serialize)]
-struct Line<'a> {
-    time: String,
-    level: &'static str,
-    msg: &'static str,
-    #[serde(flatten)]
-    record: &'a AuditRecord,
-    shard: &'a str,
-    epoch: i64,
 }
 
 impl Audit {
@@ -75,6 +88,21 @@ impl Audit {
     /// # Errors
     /// The file cannot be opened, or the thread cannot be started.
     pub fn open(path: &Path, shard: &ShardId, epoch: i64, lost: Counter) -> Result<Self, OpenError> {
+        Self::open_rotating(path, shard, epoch, lost, 0)
+    }
+
+    /// As [`Self::open`]. Before a line would take a regular file past `max_bytes`, the file becomes
+    /// [`rotated_path`] 1 and a new one is begun; [`KEPT_FILES`] older files are kept. 0 never rotates.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn open_rotating(
+        path: &Path,
+        shard: &ShardId,
+        epoch: i64,
+        lost: Counter,
+        max_bytes: u64,
+    ) -> Result<Self, OpenError> {
         let failed = |source| OpenError { path: path.to_owned(), source };
         let file = append(path).map_err(failed)?;
         let (queue, messages) = sync_channel(QUEUE);
@@ -82,6 +110,8 @@ impl Audit {
             path: path.to_owned(),
             file: Some(BufWriter::new(file)),
             unflushed: 0,
+            size: rotation::regular_size(path),
+            max_bytes,
             shard: shard.clone(),
             epoch,
             lost: lost.clone(),
@@ -96,8 +126,13 @@ impl Audit {
 
     /// Hands a record to the thread; never waits.
     pub fn record(&self, time: UnixNanos, record: Box<AuditRecord>) {
+        self.record_entry(Arc::new(Entry { sequence: 0, time, record: *record, action: None }));
+    }
+
+    /// As [`Self::record`], with the details of the action.
+    pub(crate) fn record_entry(&self, entry: Arc<Entry>) {
         if let Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) =
-            self.queue.try_send(Message::Record(time, record))
+            self.queue.try_send(Message::Record(entry))
         {
             self.lost.inc();
         }
@@ -138,6 +173,9 @@ struct Writer {
     file: Option<BufWriter<File>>,
     /// Records handed to the buffer since it last reached the file.
     unflushed: u64,
+    /// Bytes in the file and the buffer; `None` for a file that is not to be rotated.
+    size: Option<u64>,
+    max_bytes: u64,
     shard: ShardId,
     epoch: i64,
     lost: Counter,
@@ -160,7 +198,7 @@ impl Writer {
                 }
             };
             match message {
-                Message::Record(time, record) => self.write(time, &record),
+                Message::Record(entry) => self.write(&entry),
                 Message::Reopen => {
                     self.flush();
                     self.file = None;
@@ -175,30 +213,52 @@ impl Writer {
     fn open(&mut self) {
         if self.file.is_none() {
             match append(&self.path) {
-                Ok(file) => self.file = Some(BufWriter::new(file)),
+                Ok(file) => {
+                    self.file = Some(BufWriter::new(file));
+                    self.size = rotation::regular_size(&self.path);
+                }
                 Err(error) => self.complain(&error),
             }
         }
     }
 
-    fn write(&mut self, time: UnixNanos, record: &AuditRecord) {
-        self.open();
-        let line = Line {
-            time: jiff::Timestamp::from_nanosecond(i128::from(time.0)).unwrap_or_default().to_string(),
-            level: "INFO",
-            msg: "action",
-            record,
-            shard: self.shard.as_str(),
-            epoch: self.epoch,
+    fn write(&mut self, entry: &Entry) {
+        let Ok(mut line) = serde_json::to_vec(&Line::from(entry.to_wire(&self.shard, self.epoch))) else {
+            self.lost.inc();
+            return;
         };
+        line.push(b'\n');
+        self.open();
+        if self.is_full(self.size, line.len()) {
+            self.rotate(line.len());
+        }
         let Some(file) = &mut self.file else {
             self.lost.inc();
             return;
         };
         self.unflushed += 1;
-        let written = serde_json::to_writer(&mut *file, &line).map_err(io::Error::from);
-        if let Err(error) = written.and_then(|()| file.write_all(b"\n")) {
+        self.size = self.size.map(|size| size + line.len() as u64);
+        if let Err(error) = file.write_all(&line) {
             self.fail(&error);
+        }
+    }
+
+    /// Whether a file of this size has no room for another line. An empty file takes any line.
+    fn is_full(&self, size: Option<u64>, line: usize) -> bool {
+        self.max_bytes > 0 && size.is_some_and(|size| size > 0 && size + line as u64 > self.max_bytes)
+    }
+
+    fn rotate(&mut self, line: usize) {
+        self.flush();
+        self.file = None;
+        // Another program may have moved or truncated the file, so its real size decides.
+        let is_full = self.is_full(rotation::regular_size(&self.path), line);
+        let rotated = if is_full { rotation::rotate(&self.path) } else { Ok(()) };
+        self.open();
+        if let Err(error) = rotated {
+            let path = self.path.display();
+            tracing::error!(%path, %error, "cannot rotate the audit log; it keeps growing until the next attempt");
+            self.size = Some(0);
         }
     }
 

@@ -1,6 +1,19 @@
-//! `ShardRead.InspectNeeds`: what the last cycle made of each Need.
+//! Read-only services. This file is `ShardRead.InspectNeeds`, which streams every Need of the last cycle; the modules
+//! below are `ShardInspect`, which filters and pages.
 //!
-//! Readers share the cycle's own arrays; a row is put into words when it is sent.
+//! Needs are read from the cycle's own arrays, off the decision thread. Everything else is asked of that thread, in
+//! bounded slices.
+
+mod actions;
+mod domains;
+mod facets;
+mod filter;
+mod gateway;
+mod history;
+mod machines;
+mod needs;
+pub(crate) mod page;
+mod service;
 
 use std::cmp::Reverse;
 use std::pin::Pin;
@@ -21,6 +34,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::{Request, Response, Status};
 
 use crate::io::{Note, PlacementView, Published};
+pub(crate) use gateway::Question;
+pub(crate) use service::{InspectService, Sources};
 
 /// Readers served at once.
 const READERS: usize = 8;
@@ -124,17 +139,28 @@ fn frames(
         // A reader counts until its last frame is on its way.
         let _reading = &permit;
         let verdict = &published.decisions.verdicts[i];
-        let age = published.unmet_age.get(&verdict.key).copied().unwrap_or(0);
-        let mut row = view(verdict, age, published.notes.get(&verdict.key));
-        let undelivered = placement.undelivered.get(&verdict.key).copied().unwrap_or(0);
-        row.delivered_machine_count = Some(saturating_count(verdict.claimed.saturating_sub(undelivered)));
-        Frame::Need(match gang.and_then(|gang| verdict.gangs.get(gang)) {
-            None => with_units(row, &verdict.key, &placement),
-            Some(gang) => with_units(gang_view(row, &gang), &gang.key, &placement),
-        })
+        let gang = gang.and_then(|gang| verdict.gangs.get(gang));
+        Frame::Need(need_view(&published, &placement, verdict, gang.as_ref()))
     });
     let frames = std::iter::once(Frame::Header(header)).chain(needs);
     futures::stream::iter(frames.map(|frame| Ok(InspectNeedsResponse { frame: Some(frame) })))
+}
+
+/// The row of a verdict, or of one of its gangs.
+fn need_view(
+    published: &Published,
+    placement: &PlacementView,
+    verdict: &Verdict,
+    gang: Option<&GangVerdict>,
+) -> NeedView {
+    let age = published.unmet_age.get(&verdict.key).copied().unwrap_or(0);
+    let mut row = view(verdict, age, published.notes.get(&verdict.key));
+    let undelivered = placement.undelivered.get(&verdict.key).copied().unwrap_or(0);
+    row.delivered_machine_count = Some(saturating_count(verdict.claimed.saturating_sub(undelivered)));
+    match gang {
+        None => with_units(row, &verdict.key, placement),
+        Some(gang) => with_units(gang_view(row, gang), &gang.key, placement),
+    }
 }
 
 /// One row in words.

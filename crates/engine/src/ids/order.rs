@@ -27,6 +27,11 @@ impl Order {
         self.within(0..self.positions.len())
     }
 
+    /// The positions behind the last slot that `is_before`, gaps included.
+    pub(super) fn after(&self, is_before: impl Fn(&Slot) -> bool) -> std::slice::Iter<'_, Slot> {
+        self.positions[self.search(is_before)..].iter()
+    }
+
     pub(super) fn ranks(&self) -> &[u32] {
         &self.ranks
     }

@@ -96,6 +96,7 @@ impl Control {
         }
         laps.end(Lap::Other, self.stopwatch.as_ref());
         laps.observe(&self.metrics);
+        self.cycle_times.record(laps);
     }
 
     /// Paused or dry run: every action is counted and recorded, none is executed.
@@ -104,7 +105,7 @@ impl Control {
         self.posted.clear();
         for action in &decisions.actions {
             let labels = [("kind", action.kind.name())];
-            let work = Work { action: action.clone(), decided_cycle: self.cycle };
+            let work = Work { action: action.clone(), decided_cycle: self.cycle, started: None };
             if paused {
                 self.metrics.actions_suppressed.get_or_create(&labels).inc();
                 self.audit(&work, "suppressed", "", "");
@@ -153,7 +154,8 @@ impl Control {
             self.dirty = true;
         }
 
-        let work = |action: &&Action| Work { action: (*action).clone(), decided_cycle: self.cycle };
+        let work =
+            |action: &&Action| Work { action: (*action).clone(), decided_cycle: self.cycle, started: None };
         let waiting = self.board.replace(actions.iter().map(work).collect());
         self.posted.clear();
         for action in actions {

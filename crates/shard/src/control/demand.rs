@@ -21,7 +21,7 @@ use crate::metrics::FloatGauge;
 #[derive(Debug, Default)]
 pub(super) struct ClusterDemand {
     pub(super) rows: ClusterRows,
-    guard: Guard,
+    pub(super) guard: Guard,
     /// When the roll-up in force came.
     pub(super) accepted: Option<UnixNanos>,
     pub(super) heard: bool,

@@ -80,6 +80,7 @@ impl Control {
             return;
         }
         let machine = record.machine.clone();
+        let work = self.mark_started(now, work);
         match work.kind() {
             ActionKind::Provision => self.start_create(now, work, &machine),
             ActionKind::Bootstrap => self.start_bootstrap(now, work, &machine),

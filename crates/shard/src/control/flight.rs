@@ -45,6 +45,8 @@ impl Operation {
 pub(crate) struct Work {
     pub(crate) action: Action,
     pub(crate) decided_cycle: u64,
+    /// For its audit records; set when it starts.
+    pub(crate) started: Option<Arc<crate::audit::Started>>,
 }
 
 impl Work {

@@ -95,6 +95,11 @@ impl Laps {
         self.took[lap as usize] += time;
     }
 
+    /// The name and the time of each phase.
+    pub(super) fn phases(&self) -> impl Iterator<Item = (&'static str, Duration)> {
+        Lap::ALL.into_iter().map(Lap::name).zip(self.took)
+    }
+
     /// The cycle is over: each phase is observed once, and their sum as the cycle.
     pub(super) fn observe(&self, metrics: &Metrics) {
         if self.begun.is_none() {

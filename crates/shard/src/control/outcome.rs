@@ -254,7 +254,7 @@ impl Control {
     pub(super) fn audit(&mut self, work: &Work, outcome: &'static str, detail: &str, operation_id: &str) {
         let action = &work.action;
         let drains = matches!(action.kind, ActionKind::Reclaim | ActionKind::Preempt);
-        self.outputs.push_back(Output::Audit(Box::new(AuditRecord {
+        let record = AuditRecord {
             cycle: self.cycle,
             decided_cycle: work.decided_cycle,
             kind: action.kind.name(),
@@ -265,6 +265,7 @@ impl Control {
             outcome,
             detail: detail.to_owned(),
             operation_id: operation_id.to_owned(),
-        })));
+        };
+        self.emit_audit(work, record);
     }
 }

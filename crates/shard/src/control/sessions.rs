@@ -57,6 +57,11 @@ impl Sessions {
         self.by_cluster.get(cluster).map(|(_, at)| *at)
     }
 
+    /// When the cluster's last session ended, while it has none.
+    pub(super) fn closed(&self, cluster: &ClusterId) -> Option<UnixNanos> {
+        self.gone.get(cluster).map(|(since, _)| *since)
+    }
+
     /// The cluster that a session speaks for, as long as it is the newest of that cluster.
     pub(super) fn cluster_of(&self, session: SessionId) -> Option<&ClusterId> {
         self.by_session.get(&session).map(|(cluster, _)| cluster)

@@ -44,8 +44,8 @@ type Cell = (MachineState, CapacityType, usize);
 /// Counts and sums over all records.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
-    machines: BTreeMap<Cell, i64>,
-    price: BTreeMap<(MachineState, CapacityType), i128>,
+    pub(super) machines: BTreeMap<Cell, i64>,
+    pub(super) price: BTreeMap<(MachineState, CapacityType), i128>,
     risk: BTreeMap<CapacityType, i128>,
     failed: BTreeMap<&'static str, i64>,
     stuck: BTreeMap<&'static str, i64>,

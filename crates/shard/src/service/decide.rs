@@ -15,11 +15,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
-use crate::audit::Audit;
+use crate::audit::{Audit, Ring, Started};
 use crate::control::Control;
 use crate::decision_audit::DecisionAudit;
 use crate::epoch::{Epoch, Superseded};
-use crate::io::{Input, Output, PlacementView, Published};
+use crate::io::{AuditRecord, Input, Output, PlacementView, Published};
 use crate::provider_client::ProviderClient;
 use crate::session::{Message, Sessions};
 
@@ -35,6 +35,7 @@ pub(super) struct Shell {
     pub(super) provider: ProviderClient,
     pub(super) sessions: Sessions,
     pub(super) audit: Option<Audit>,
+    pub(super) ring: Ring,
     /// Where audits of decisions leave what they find.
     pub(super) data_dir: PathBuf,
     pub(super) published: watch::Sender<Arc<Published>>,
@@ -74,6 +75,7 @@ impl Shell {
             core.poll(now);
             self.placement.send_replace(core.placement_view());
             core.drain_outputs().for_each(|output| self.carry_out(output));
+            core.drain_audited().for_each(|(record, action)| self.record(record, Some(action)));
             if core.ready() {
                 self.readiness.set_ready();
             }
@@ -94,6 +96,14 @@ impl Shell {
         }
         if let Some(audit) = self.audit.take() {
             audit.close();
+        }
+    }
+
+    /// Hands an audit record to readers and to the log.
+    fn record(&self, record: AuditRecord, action: Option<Arc<Started>>) {
+        let entry = self.ring.push(self.clock.now(), record, action);
+        if let Some(audit) = &self.audit {
+            audit.record_entry(entry);
         }
     }
 
@@ -124,11 +134,7 @@ impl Shell {
             }
             Output::Send { session, lane, message } => self.sessions.send(session, lane, *message),
             Output::Close { session, reason } => self.sessions.close(session, reason),
-            Output::Audit(record) => {
-                if let Some(audit) = &self.audit {
-                    audit.record(self.clock.now(), record);
-                }
-            }
+            Output::Audit(record) => self.record(*record, None),
             Output::Publish(published) => {
                 // What readers made of the old one is as large as all demand, and not for this thread to free.
                 let old = self.published.send_replace(published);

@@ -13,6 +13,7 @@ pub(crate) enum Message {
     Input(Input),
     Rollup { position: Position, timestamp_unix_nanos: i64, update: Result<Update, String> },
     ReclaimAck { session: SessionId, ack: ReclaimAck },
+    Inspect(crate::inspect::Question),
 }
 
 impl From<Input> for Message {
@@ -29,6 +30,7 @@ impl Message {
                 core.rollup(now, position, timestamp_unix_nanos, update);
             }
             Self::ReclaimAck { session, ack } => core.handle_reclaim_ack(now, session, &ack),
+            Self::Inspect(question) => question.answer(core, now),
         }
     }
 }

@@ -152,6 +152,12 @@ impl Sessions {
         all.into_iter().for_each(|session| table.end(session, stopping()));
     }
 
+    /// How many frames wait to be sent on a session.
+    pub(crate) fn waiting_frames(&self, session: SessionId) -> usize {
+        let depth = self.table().open.get(&session).map(|open| open.outbox.depth());
+        depth.map_or(0, |depth| depth.fifo + depth.coalescing)
+    }
+
     /// Publishes how many frames wait.
     pub(crate) fn measure(&self) {
         let table = self.table();

@@ -1,0 +1,152 @@
+//! An audit record with the Need and the costs behind it, as the ring and the writer share it.
+
+use std::sync::Arc;
+
+use bigfleet_proto::v1alpha1 as wire;
+use bigfleet_types::{
+    CapacityType, EffectiveCost, Machine, MachineId, MachineState, NanoDollars, Need, NeedKey, ShardId,
+    UnixNanos,
+};
+
+use crate::io::AuditRecord;
+
+/// How many alternatives a record names at most.
+pub(crate) const ALTERNATIVES: usize = 3;
+
+/// A machine and what it costs.
+#[derive(Debug, Clone)]
+pub(crate) struct Offer {
+    machine: MachineId,
+    state: MachineState,
+    instance_type: Arc<str>,
+    zone: Arc<str>,
+    capacity_type: CapacityType,
+    price: NanoDollars,
+    cost: Option<EffectiveCost>,
+}
+
+/// What was known of an action when it started or, for one that never did, when it was recorded.
+#[derive(Debug)]
+pub(crate) struct Started {
+    /// Counts the actions of this process, from 1.
+    pub(crate) number: u64,
+    /// `None`: the action did not start.
+    pub(crate) at: Option<UnixNanos>,
+    pub(crate) need: Option<(NeedKey, Arc<Need>)>,
+    /// `None`: the machine is gone.
+    pub(crate) chosen: Option<Offer>,
+    pub(crate) victim_priority: Option<i32>,
+    /// The cheapest offerings for the Need, shared by its actions. The chosen one may be among them.
+    pub(crate) cheapest: Option<Arc<[Offer]>>,
+}
+
+/// One audit record.
+#[derive(Debug, Clone)]
+pub(crate) struct Entry {
+    /// Counts the records of this process, from 1.
+    pub(crate) sequence: u64,
+    pub(crate) time: UnixNanos,
+    pub(crate) record: AuditRecord,
+    pub(crate) action: Option<Arc<Started>>,
+}
+
+/// Dollars an hour; infinite for a pinned Need on a machine that may be interrupted.
+#[allow(clippy::cast_precision_loss, reason = "for display; nothing decides by it")]
+pub(crate) fn cost_in_dollars(cost: EffectiveCost) -> f64 {
+    if cost.infinite { f64::INFINITY } else { cost.half_nano as f64 / 2e9 }
+}
+
+/// What the machine costs the Need an hour.
+pub(crate) fn effective_cost(machine: &Machine, need: &Need) -> EffectiveCost {
+    EffectiveCost::new(machine.price, machine.interruption_probability, need.profile.interruption())
+}
+
+pub(crate) fn need_ref(key: &NeedKey) -> wire::NeedRef {
+    wire::NeedRef {
+        cluster_id: key.cluster.to_string(),
+        profile_fingerprint: key.fingerprint.to_string(),
+        group: key.group.as_str().to_owned(),
+    }
+}
+
+impl Offer {
+    pub(crate) fn new(machine: &Machine, need: Option<&Need>) -> Self {
+        Self {
+            machine: machine.id.clone(),
+            state: machine.state,
+            instance_type: machine.instance_type.clone(),
+            zone: machine.zone.clone(),
+            capacity_type: machine.capacity_type,
+            price: machine.price,
+            cost: need.map(|need| effective_cost(machine, need)),
+        }
+    }
+
+    fn offering(&self) -> (&str, &str, CapacityType, MachineState) {
+        (&self.instance_type, &self.zone, self.capacity_type, self.state)
+    }
+
+    fn to_wire(&self) -> wire::Offer {
+        wire::Offer {
+            machine_id: self.machine.to_string(),
+            state: wire::MachineState::from(self.state).into(),
+            instance_type: self.instance_type.to_string(),
+            zone: self.zone.to_string(),
+            capacity_type: wire::CapacityType::from(self.capacity_type).into(),
+            price_per_hour: self.price.dollars(),
+            effective_cost: self.cost.map(cost_in_dollars),
+        }
+    }
+}
+
+impl Started {
+    fn alternatives(&self) -> impl Iterator<Item = &Offer> {
+        let chosen = self.chosen.as_ref().map(Offer::offering);
+        let cheapest = self.cheapest.as_deref().unwrap_or_default().iter();
+        cheapest.filter(move |offer| Some(offer.offering()) != chosen).take(ALTERNATIVES)
+    }
+}
+
+impl Entry {
+    /// The key of the Need that the action serves.
+    pub(crate) fn need_key(&self) -> Option<&NeedKey> {
+        self.action.as_ref()?.need.as_ref().map(|(key, _)| key)
+    }
+
+    /// Unique over the restarts of a shard; empty when the record has no details.
+    pub(crate) fn action_id(&self, epoch: i64) -> String {
+        self.action.as_ref().map(|action| format!("{epoch}-{}", action.number)).unwrap_or_default()
+    }
+
+    pub(crate) fn to_wire(&self, shard: &ShardId, epoch: i64) -> wire::ActionRecord {
+        let (record, action) = (&self.record, self.action.as_deref());
+        let need = action.and_then(|action| action.need.as_ref()).map(|(_, need)| need);
+        let shape =
+            |need: &Need| if need.min_unit.is_empty() { &need.aggregate } else { &need.min_unit }.into();
+        let took = action.and_then(|action| action.at).map(|at| self.time.since(at));
+        wire::ActionRecord {
+            sequence: self.sequence,
+            time_unix_nanos: self.time.0,
+            shard_id: shard.to_string(),
+            epoch,
+            cycle: record.cycle,
+            decided_cycle: record.decided_cycle,
+            action_id: self.action_id(epoch),
+            kind: record.kind.to_owned(),
+            machine_id: record.machine.clone(),
+            cluster_id: record.cluster.clone(),
+            reason: record.reason.to_owned(),
+            grace_seconds: record.grace_seconds,
+            outcome: record.outcome.to_owned(),
+            detail: record.detail.clone(),
+            operation_id: record.operation_id.clone(),
+            need: self.need_key().map(need_ref),
+            priority: need.map(|need| need.profile.priority()),
+            shape: need.map(|need| shape(need)),
+            victim_priority: action.and_then(|action| action.victim_priority),
+            chosen: action.and_then(|action| action.chosen.as_ref()).map(Offer::to_wire),
+            alternatives: action.into_iter().flat_map(Started::alternatives).map(Offer::to_wire).collect(),
+            duration_ms: took.map(|took| u64::try_from(took.as_millis()).unwrap_or(u64::MAX)),
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Scans the inventory in slices, by id, and says why each machine is kept or withheld.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bigfleet_engine::Standing;
+use bigfleet_proto::v1alpha1::Disposition;
+use bigfleet_types::placement::NodeUse;
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, NeedKey, UnixNanos};
+
+use crate::control::Control;
+use crate::control::record::Record;
+
+/// The work of one slice, in units of one machine that is skipped by its state.
+const SLICE_BUDGET: usize = 65_536;
+/// What a machine costs whose record is read, in the same units.
+const VISIT_COST: usize = 32;
+/// A cluster's index cannot be entered in the middle, so larger clusters are found by the scan of all machines.
+const INDEXED_CLUSTER: usize = 16_384;
+
+/// The conditions that spare a scan from reading records.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Scope {
+    pub(crate) machine: Option<MachineId>,
+    pub(crate) cluster: Option<ClusterId>,
+    /// Empty: every state.
+    pub(crate) states: Vec<MachineState>,
+}
+
+impl Scope {
+    fn has_state(&self, state: MachineState) -> bool {
+        self.states.is_empty() || self.states.contains(&state)
+    }
+
+    fn contains(&self, machine: &Machine) -> bool {
+        self.has_state(machine.state) && (self.cluster.is_none() || self.cluster == machine.cluster)
+    }
+}
+
+/// Why a machine is kept, withheld or about to go.
+#[derive(Debug, Clone)]
+pub(crate) struct MachineStanding {
+    pub(crate) since: UnixNanos,
+    pub(crate) disposition: Disposition,
+    /// When the disposition ends, if that is scheduled.
+    pub(crate) until: Option<UnixNanos>,
+    /// The Need that claims it, or for which it is being acquired.
+    pub(crate) need: Option<(NeedKey, Arc<Need>)>,
+    pub(crate) node_use: Option<NodeUse>,
+}
+
+/// One machine of a scan.
+pub(crate) struct Scanned<'a> {
+    core: &'a Control,
+    record: &'a Record,
+    now: UnixNanos,
+}
+
+impl Scanned<'_> {
+    pub(crate) fn machine(&self) -> &Machine {
+        &self.record.machine
+    }
+
+    pub(crate) fn standing(&self) -> MachineStanding {
+        let (core, record, machine) = (self.core, self.record, self.machine());
+        let standing = core.feed.decided().standing(&machine.id);
+        let node_use =
+            machine.cluster.as_ref().and_then(|cluster| core.reports.node_use(cluster, &machine.id));
+        let (disposition, until) = match (machine.state, &standing) {
+            (MachineState::Failed, _) => (Disposition::Failed, None),
+            (state, _) if state.is_transitional() && record.stuck => (Disposition::Stuck, None),
+            (state, _) if state.is_transitional() => (Disposition::InTransition, None),
+            (_, None) => (Disposition::Unspecified, None),
+            (MachineState::Configured, Some(standing)) => self.of_configured(standing, node_use),
+            (_, Some(standing)) => self.of_free(standing),
+        };
+        let action = record.flight.as_ref().and_then(|flight| Some(&flight.work.as_ref()?.action));
+        let acquired_for = || action.and_then(|action| action.need_key.clone().zip(action.need.clone()));
+        let claimed_by = standing.and_then(|standing| standing.claimed_by);
+        let need = claimed_by.or_else(acquired_for).filter(|_| machine.state != MachineState::Failed);
+        MachineStanding { since: record.state_since, disposition, until, need, node_use }
+    }
+
+    fn of_configured(
+        &self,
+        standing: &Standing,
+        node_use: Option<NodeUse>,
+    ) -> (Disposition, Option<UnixNanos>) {
+        let (core, machine) = (self.core, self.machine());
+        let Some(cluster) = &machine.cluster else { return (Disposition::Unspecified, None) };
+        if core.proposals.is_open(cluster, &machine.id) {
+            (Disposition::Reclaiming, None)
+        } else if standing.claimed_by.is_some() {
+            (Disposition::Claimed, None)
+        } else if !core.feed.decided().heard(cluster) {
+            (Disposition::Protected, None)
+        } else if node_use == Some(NodeUse::Busy) {
+            (Disposition::Busy, None)
+        } else if self.record.is_cooling(self.now) {
+            (Disposition::CoolingDown, self.record.cool_until)
+        } else if standing.taken {
+            (Disposition::Chosen, None)
+        } else if !standing.eligibility.releasable {
+            (Disposition::Withheld, None)
+        } else if let Some(since) = standing.excess_since {
+            (Disposition::Excess, Some(since.after(core.config.policy.reclaim_after)))
+        } else {
+            (Disposition::Unspecified, None)
+        }
+    }
+
+    /// For an Idle or Speculative machine.
+    fn of_free(&self, standing: &Standing) -> (Disposition, Option<UnixNanos>) {
+        let (record, machine) = (self.record, self.machine());
+        let hold = self.core.config.policy.idle_hold(machine.capacity_type);
+        let hold = hold.filter(|_| machine.state == MachineState::Idle && standing.eligibility.releasable);
+        if record.is_cooling(self.now) {
+            (Disposition::CoolingDown, record.cool_until)
+        } else if record.node_failed {
+            (Disposition::NodeFailed, None)
+        } else if standing.claimed_by.is_some() || standing.taken {
+            (Disposition::Chosen, None)
+        } else if !standing.eligibility.acquirable {
+            (Disposition::Withheld, None)
+        } else if let Some(hold) = hold {
+            (Disposition::Held, Some(record.state_since.after(hold)))
+        } else {
+            (Disposition::Available, None)
+        }
+    }
+}
+
+impl Control {
+    /// Visits the next slice of the machines in `scope` whose ids sort after `after`. Returns the id to continue after;
+    /// `None` when there are no more, or `visit` has had enough.
+    pub(crate) fn scan_machines(
+        &mut self,
+        now: UnixNanos,
+        scope: &Scope,
+        after: &str,
+        mut visit: impl FnMut(&Scanned<'_>) -> ControlFlow<()>,
+    ) -> Option<String> {
+        // Hands the engine the transitions that wait, so that its states are those of the records.
+        self.feed.engine();
+        let core = &*self;
+        let is_empty = |state: &MachineState| core.fleet.tally().in_state(*state) == 0;
+        if !scope.states.is_empty() && scope.states.iter().all(is_empty) {
+            return None;
+        }
+        let mut budget = SLICE_BUDGET;
+        for (id, may_match) in core.scan_candidates(scope, after) {
+            if may_match
+                && let Some(record) = core.fleet.get(&MachineId::trusted(id))
+                && scope.contains(&record.machine)
+                && visit(&Scanned { core, record, now }).is_break()
+            {
+                return None;
+            }
+            budget = budget.saturating_sub(if may_match { VISIT_COST } else { 1 });
+            if budget == 0 {
+                return Some(id.to_owned());
+            }
+        }
+        None
+    }
+
+    /// Ids in order, each with whether its record is worth reading.
+    fn scan_candidates<'a>(
+        &'a self,
+        scope: &'a Scope,
+        after: &'a str,
+    ) -> Box<dyn Iterator<Item = (&'a str, bool)> + 'a> {
+        let later = move |id: &'a MachineId| (id.as_str() > after).then_some((id.as_str(), true));
+        match (&scope.machine, &scope.cluster) {
+            (Some(id), _) => Box::new(later(id).into_iter()),
+            (_, Some(cluster)) if self.fleet.configured(cluster) <= INDEXED_CLUSTER => {
+                Box::new(self.fleet.of(cluster).filter_map(later))
+            }
+            _ => Box::new(
+                self.feed.decided().machines_after(after).map(|(id, state)| (id, scope.has_state(state))),
+            ),
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The clusters of a shard: sessions, roll-ups and node reports.
+
+use std::collections::BTreeMap;
+
+use bigfleet_proto::gate::saturating_count;
+use bigfleet_proto::v1alpha1::{ListSessionsResponse, SessionRow};
+use bigfleet_types::ClusterId;
+
+use crate::control::Control;
+use crate::control::config::GUARD_ROLLUPS;
+use crate::inspect::page::{Text, count};
+use crate::io::SessionId;
+
+/// A page ends early once so many rows of demand and reported nodes have been counted for it.
+const PAGE_BUDGET: usize = 100_000;
+
+#[derive(Debug)]
+pub(crate) struct SessionQuery {
+    pub(crate) cluster: Option<ClusterId>,
+    pub(crate) text: Text,
+    pub(crate) disconnected_only: bool,
+    pub(crate) after: String,
+    pub(crate) size: usize,
+}
+
+impl Control {
+    /// Whether the cluster has a session, demand or machines.
+    pub(crate) fn knows_cluster(&self, cluster: &ClusterId) -> bool {
+        self.sessions.of(cluster).is_some()
+            || self.demand.get(cluster).is_some()
+            || self.fleet.of(cluster).next().is_some()
+    }
+
+    /// One page, and the session of each of its rows.
+    pub(crate) fn list_sessions(
+        &self,
+        query: &SessionQuery,
+    ) -> (ListSessionsResponse, Vec<Option<SessionId>>) {
+        let mut clusters: Vec<&ClusterId> = match &query.cluster {
+            Some(cluster) => Vec::from_iter(self.knows_cluster(cluster).then_some(cluster)),
+            None => {
+                let connected = self.sessions.clusters().map(|(cluster, _)| cluster);
+                connected
+                    .chain(self.demand.iter().map(|(cluster, _)| cluster))
+                    .chain(self.fleet.holders())
+                    .collect()
+            }
+        };
+        // Three sorted runs, which this sort merges.
+        clusters.sort();
+        clusters.dedup();
+        clusters.retain(|cluster| {
+            query.text.is_in([cluster.as_str()])
+                && !(query.disconnected_only && self.sessions.of(cluster).is_some())
+        });
+        let mut page =
+            ListSessionsResponse { total: count(clusters.len()), ..ListSessionsResponse::default() };
+        let (mut sessions, mut work) = (Vec::new(), 0);
+        for cluster in clusters.into_iter().filter(|cluster| cluster.as_str() > query.after.as_str()) {
+            if let Some(last) =
+                page.sessions.last().filter(|_| sessions.len() == query.size || work > PAGE_BUDGET)
+            {
+                page.next_page_token = last.cluster_id.clone();
+                break;
+            }
+            page.sessions.push(self.session_row(cluster, &mut work));
+            sessions.push(self.sessions.of(cluster));
+        }
+        (page, sessions)
+    }
+
+    fn session_row(&self, cluster: &ClusterId, work: &mut usize) -> SessionRow {
+        let demand = self.demand.get(cluster);
+        let rows = || demand.into_iter().flat_map(|demand| demand.rows.in_force.values());
+        let row_count = demand.map_or(0, |demand| demand.rows.in_force.len());
+        let report = self.reports.get(cluster).map(|known| &known.report.usage.nodes);
+        let mut nodes = BTreeMap::new();
+        for usage in report.into_iter().flat_map(BTreeMap::values) {
+            *nodes.entry(usage.node_use.name()).or_default() += 1;
+        }
+        *work += row_count + report.map_or(0, BTreeMap::len);
+        let since = self.sessions.opened(cluster).or_else(|| self.sessions.closed(cluster));
+        SessionRow {
+            cluster_id: cluster.to_string(),
+            connected: self.sessions.of(cluster).is_some(),
+            since_unix_nanos: since.unwrap_or_default().0,
+            reported: demand.is_some_and(|demand| demand.heard),
+            rollup_unix_nanos: demand.and_then(|demand| demand.accepted).unwrap_or_default().0,
+            rows: count(row_count),
+            pending_pods: count(
+                rows().filter_map(|row| Some(row.extension.as_ref()?.pending_pods)).sum::<u64>(),
+            ),
+            held_rollups: saturating_count(demand.map_or(0, |demand| demand.guard.held())),
+            held_rollups_limit: saturating_count(GUARD_ROLLUPS),
+            outbox_frames: 0,
+            configured_machines: self.ready().then(|| count(self.fleet.configured(cluster))),
+            reports_nodes: report.is_some(),
+            nodes: nodes.into_iter().map(|(name, nodes)| (name.to_owned(), nodes)).collect(),
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Runs readers' questions on the decision thread without starving it.
+//!
+//! One question is queued at a time, and after each the thread is left alone for four times as long as it took. However
+//! many readers there are, they get at most a fifth of the thread.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bigfleet_types::UnixNanos;
+use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::time::Instant;
+use tonic::Status;
+
+use crate::control::Control;
+use crate::session::Message;
+
+const REST_FACTOR: u32 = 4;
+
+type Work = Box<dyn FnOnce(&mut Control, UnixNanos) + Send>;
+
+/// A bounded piece of work for the decision thread.
+pub(crate) struct Question(Work);
+
+impl Question {
+    pub(crate) fn answer(self, core: &mut Control, now: UnixNanos) {
+        (self.0)(core, now);
+    }
+}
+
+impl fmt::Debug for Question {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Question")
+    }
+}
+
+/// Clones share the turn.
+#[derive(Debug, Clone)]
+pub(super) struct Gateway {
+    inputs: mpsc::Sender<Message>,
+    /// When the next question may be sent. The lock is fair, so a long scan takes turns with short questions.
+    next_turn: Arc<Mutex<Instant>>,
+}
+
+pub(super) fn stopping() -> Status {
+    Status::unavailable("the shard is stopping")
+}
+
+impl Gateway {
+    pub(super) fn new(inputs: mpsc::Sender<Message>) -> Self {
+        Self { inputs, next_turn: Arc::new(Mutex::new(Instant::now())) }
+    }
+
+    /// # Errors
+    /// UNAVAILABLE: the decision thread has ended.
+    pub(super) async fn ask<T: Send + 'static>(
+        &self,
+        question: impl FnOnce(&mut Control, UnixNanos) -> T + Send + 'static,
+    ) -> Result<T, Status> {
+        let mut turn = self.next_turn.clone().lock_owned().await;
+        if *turn > Instant::now() {
+            tokio::time::sleep_until(*turn).await;
+        }
+        let (reply, answer) = oneshot::channel();
+        // The turn travels with the question, so a reader who hangs up cannot pass it on early.
+        let work = move |core: &mut Control, now| {
+            let begun = Instant::now();
+            let answer = question(core, now);
+            *turn = Instant::now() + begun.elapsed() * REST_FACTOR;
+            // The reader may have gone.
+            let _ = reply.send(answer);
+        };
+        self.inputs.send(Message::Inspect(Question(Box::new(work)))).await.map_err(|_| stopping())?;
+        answer.await.map_err(|_| stopping())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use futures::FutureExt as _;
+
+    use super::*;
+    use crate::control::Config;
+    use crate::metrics::Metrics;
+
+    struct Zeros;
+
+    impl bigfleet_types::chance::Chance for Zeros {
+        fn next_u64(&mut self) -> u64 {
+            0
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn readers_queue_one_question_and_rest_four_times_as_long_as_it_took() {
+        let metrics = Metrics::register(&mut prometheus_client::registry::Registry::default());
+        let mut core = Control::new(Config::default(), Box::new(Zeros), metrics);
+        let (inputs, mut queue) = mpsc::channel(64);
+        let gateway = Gateway::new(inputs);
+        let readers = (0..10).map(|_| {
+            let gateway = gateway.clone();
+            // `advance` moves the clock when it is first polled.
+            let slow = |_: &mut Control, _| drop(tokio::time::advance(Duration::from_secs(1)).now_or_never());
+            tokio::spawn(async move { gateway.ask(slow).await })
+        });
+        let readers: Vec<_> = readers.collect();
+        let begun = Instant::now();
+        for reader in &readers {
+            let question = queue.recv().await.unwrap();
+            // A reader who hangs up does not free the turn.
+            reader.abort();
+            tokio::task::yield_now().await;
+            assert!(queue.is_empty());
+            question.deliver(&mut core, UnixNanos(0));
+        }
+        assert_eq!(begun.elapsed().as_secs(), 10 + 9 * 4);
+    }
+}

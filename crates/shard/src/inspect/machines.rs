@@ -1,0 +1,173 @@
+//! `ListMachines`: a page of machines, their facets, and each disposition in words.
+
+use std::ops::ControlFlow;
+
+use bigfleet_proto::v1alpha1::{Disposition, ListMachinesRequest, ListMachinesResponse, MachineRow};
+use bigfleet_types::{Machine, StampedPenalty};
+use tonic::Status;
+
+use super::facets::{Counter, Sum};
+use super::filter::{Collector, billed};
+use super::page;
+use crate::audit::{cost_in_dollars, effective_cost, need_ref};
+use crate::control::MachineStanding;
+
+const FACETS: [&str; 8] =
+    ["state", "disposition", "cluster", "instance_type", "zone", "capacity_type", "priority", "last_error"];
+
+#[derive(Debug)]
+pub(super) struct MachinePage {
+    after: String,
+    /// 0 for facets only.
+    size: usize,
+    /// One more than `size` tells that there is a next page.
+    rows: Vec<(Machine, MachineStanding)>,
+    facets: Option<(Sum, [Counter; FACETS.len()])>,
+}
+
+impl MachinePage {
+    pub(super) fn new(request: &ListMachinesRequest) -> Result<Self, Status> {
+        Ok(Self {
+            after: request.page_token.clone(),
+            size: if request.facets_only { 0 } else { page::size(request.page_size)? },
+            rows: Vec::new(),
+            facets: (request.facets || request.facets_only)
+                .then(|| (Sum::default(), FACETS.map(Counter::new))),
+        })
+    }
+
+    /// The id after which the scan begins. Facets count the earlier pages too.
+    pub(super) fn start(&self) -> String {
+        if self.facets.is_some() { String::new() } else { self.after.clone() }
+    }
+
+    pub(super) fn finish(self) -> ListMachinesResponse {
+        let (machines, more) =
+            page::fill(&self.rows, self.size, |(machine, standing)| row(machine, standing));
+        let last = self.rows[..machines.len()].last().filter(|_| more);
+        let (total, facets) = self.facets.unzip();
+        ListMachinesResponse {
+            freshness: None,
+            machines,
+            next_page_token: last.map(|(machine, _)| machine.id.to_string()).unwrap_or_default(),
+            total: total.map(|total| total.to_wire(String::new())),
+            facets: facets.into_iter().flatten().map(Counter::finish).collect(),
+        }
+    }
+}
+
+impl Collector for MachinePage {
+    fn collect<'a>(
+        &mut self,
+        machine: &Machine,
+        standing: impl Fn() -> &'a MachineStanding,
+    ) -> ControlFlow<()> {
+        if self.rows.len() <= self.size && machine.id.as_str() > self.after.as_str() {
+            self.rows.push((machine.clone(), standing().clone()));
+        }
+        let Some((total, facets)) = &mut self.facets else {
+            return if self.rows.len() > self.size {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            };
+        };
+        let priority = priority(machine, standing()).map(|priority| priority.to_string()).unwrap_or_default();
+        let values = [
+            machine.state.name(),
+            standing().disposition.as_str_name(),
+            machine.cluster.as_ref().map_or("", |cluster| cluster.as_str()),
+            &machine.instance_type,
+            &machine.zone,
+            machine.capacity_type.label().unwrap_or_default(),
+            &priority,
+            &machine.last_error,
+        ];
+        let sum = Sum::one(billed(machine));
+        total.add(sum);
+        facets.iter_mut().zip(values).for_each(|(facet, value)| facet.add(value, sum));
+        ControlFlow::Continue(())
+    }
+}
+
+fn priority(machine: &Machine, standing: &MachineStanding) -> Option<i32> {
+    standing.need.as_ref().map(|(_, need)| need.profile.priority()).or(machine.attribution.priority)
+}
+
+fn row(machine: &Machine, standing: &MachineStanding) -> MachineRow {
+    let penalty = |penalty| match penalty {
+        StampedPenalty::Finite(amount) => amount.dollars(),
+        StampedPenalty::Infinite => f64::INFINITY,
+    };
+    let (cause, remedy) = explain(standing.disposition);
+    MachineRow {
+        machine: Some(machine.into()),
+        since_unix_nanos: standing.since.0,
+        disposition: standing.disposition.into(),
+        cause: cause.to_owned(),
+        remedy: remedy.to_owned(),
+        until_unix_nanos: standing.until.unwrap_or_default().0,
+        need: standing.need.as_ref().map(|(key, _)| need_ref(key)),
+        priority: priority(machine, standing),
+        effective_cost: standing
+            .need
+            .as_ref()
+            .map(|(_, need)| cost_in_dollars(effective_cost(machine, need))),
+        interruption_penalty: machine.attribution.interruption.map(penalty),
+        reclamation_penalty: machine.attribution.reclamation.map(penalty),
+        node_use: standing.node_use.map_or("", |node_use| node_use.name()).to_owned(),
+    }
+}
+
+/// The cause, and the remedy if there is something to do.
+fn explain(disposition: Disposition) -> (&'static str, &'static str) {
+    match disposition {
+        Disposition::Unspecified => ("the machine or the demand changed after the last cycle", "ask again"),
+        Disposition::Claimed => {
+            ("a Need claims it", "to release it, scale down the workload behind that Need")
+        }
+        Disposition::Busy => (
+            "its cluster reports pods on it that cannot be moved",
+            "to release it, check its pods for disruption budgets, eviction protection and room on other nodes",
+        ),
+        Disposition::Protected => (
+            "its cluster has not reported its demand since the shard started, so nothing is reclaimed from it",
+            "start the cluster's operator, or check its connection with `bigfleet ctl sessions`",
+        ),
+        Disposition::Excess => (
+            "no Need claims it; it is reclaimed after --reclaim-after",
+            "if it stays, check that its cluster is connected, that the shard is not paused, and --reclaim-cap-fraction",
+        ),
+        Disposition::Reclaiming => (
+            "its cluster's operator was asked to empty its node",
+            "if this lasts, check the disruption budgets of the pods on the node",
+        ),
+        Disposition::Chosen => (
+            "it is chosen for a Need, and the action has not started yet",
+            "if this lasts, `bigfleet ctl explain --cluster` says what holds up the Need",
+        ),
+        Disposition::Held => ("no Need claims it; it is given back when its idle hold ends", ""),
+        Disposition::Available => ("no Need claims it; it stays available", ""),
+        Disposition::CoolingDown => (
+            "an operation on it failed, so it is not used for a while",
+            "see the error with `bigfleet ctl actions --machine`; the shard tries again by itself",
+        ),
+        Disposition::Withheld => (
+            "its offering is out of stock or keeps failing, or the provider lacks the operation",
+            "see the open breakers with `bigfleet ctl status`, and the errors with `bigfleet ctl actions`",
+        ),
+        Disposition::NodeFailed => (
+            "its node failed, so it is not given to another cluster",
+            "on-demand and spot hosts are deleted; repair any other at the provider",
+        ),
+        Disposition::InTransition => ("an operation on it is under way", ""),
+        Disposition::Stuck => (
+            "its operation has taken longer than its --stuck-*-after limit",
+            "look at the host in the provider's log; the provider has to finish or fail the operation",
+        ),
+        Disposition::Failed => (
+            "the provider reports it as Failed; the shard neither uses nor deletes it, and its host may still be billed",
+            "fix the cause in its last error, then repair it at the provider (`bigfleet provider repair` for the kit's)",
+        ),
+    }
+}
