@@ -42,7 +42,7 @@ impl Left {
 pub(crate) struct Claims {
     by_slot: Vec<Claim>,
     by_pool: Vec<Left>,
-    /// What was claimed of pools. Perhaps repeatedly, or given back.
+    /// What was claimed of pools or given back, in the order of events.
     pooled: Vec<(Slot, PoolIx)>,
 }
 
@@ -86,6 +86,11 @@ impl Claims {
         self.by_pool[pool.at()].free
     }
 
+    /// Every change of a claim on a machine of a pool in this pass, in order.
+    pub(crate) fn pool_log(&self) -> &[(Slot, PoolIx)] {
+        &self.pooled
+    }
+
     /// A position in a pool before which every member is claimed.
     pub(crate) fn cursor(&self, pool: PoolIx) -> usize {
         self.by_pool[pool.at()].cursor as usize
@@ -112,6 +117,7 @@ impl Claims {
     /// Gives a machine back to its pool.
     pub(crate) fn give_back(&mut self, fleet: &Fleet, slot: Slot, pool: PoolIx) {
         self.set(slot, Claim::NOBODY);
+        self.pooled.push((slot, pool));
         let Left { free, cursor } = &mut self.by_pool[pool.at()];
         let passed = &fleet.pools.get(pool).members()[..*cursor as usize];
         *cursor =

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys};
 use smallvec::SmallVec;
 
-use crate::intern::{KeyIx, Map, Symbols, ValueIx, index};
+use crate::intern::{KeyIx, Symbols, ValueIx, index};
+use crate::keyed::KeyedMap;
 use crate::lanes::Lanes;
 use crate::shape::Shape;
 
@@ -107,15 +108,16 @@ impl Class {
 /// All classes. They are only ever added, so that match results stay valid; a rebuild drops the empty ones.
 #[derive(Debug, Default)]
 pub(crate) struct Classes {
-    by_traits: Map<Arc<Traits>, ClassIx>,
+    by_traits: KeyedMap<Arc<Traits>, ClassIx>,
     all: Vec<Class>,
     /// By class, and apart from all else: most transitions change one.
     supplies: Vec<Supply>,
     /// Those of the traits, by key and class.
     attributes: Vec<Vec<ValueIx>>,
     capacities: Vec<Lanes>,
-    by_capacity: Map<Lanes, CapacityIx>,
+    by_capacity: KeyedMap<Lanes, CapacityIx>,
     empty: usize,
+    populated_version: u64,
 }
 
 impl Classes {
@@ -131,6 +133,7 @@ impl Classes {
         }
         let class = &mut self.all[ix.at()];
         self.empty -= usize::from(class.population == 0);
+        self.populated_version += u64::from(class.population == 0);
         class.population += 1;
         ix
     }
@@ -163,6 +166,12 @@ impl Classes {
         let class = &mut self.all[ix.at()];
         class.population -= 1;
         self.empty += usize::from(class.population == 0);
+        self.populated_version += u64::from(class.population == 0);
+    }
+
+    /// Changes whenever a class gets its first machine or loses its last one.
+    pub(crate) fn populated_version(&self) -> u64 {
+        self.populated_version
     }
 
     pub(crate) fn supply_mut(&mut self, ix: ClassIx) -> &mut Supply {

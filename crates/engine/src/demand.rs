@@ -10,7 +10,6 @@ use std::sync::Arc;
 use bigfleet_types::placement::UnitDemand;
 use bigfleet_types::{ClusterId, Fingerprint, Group, Need, NeedKey, UnixNanos};
 use hashbrown::HashTable;
-use rustc_hash::FxBuildHasher;
 
 pub(crate) use self::merge::earliest;
 use self::merge::merge;
@@ -18,7 +17,8 @@ use self::row::compile;
 pub(crate) use self::row::{Mode, Precedence, Row, compare_neighbours, precedence};
 use crate::ahead;
 use crate::fold::{Folding, Forms, GangSet};
-use crate::intern::{ClusterIx, Map, Set, Symbols, index};
+use crate::intern::{ClusterIx, Set, Symbols, index};
+use crate::keyed::{Keyed, KeyedMap, KeyedSet};
 use crate::lanes::Lanes;
 use crate::matching::Matching;
 
@@ -49,7 +49,7 @@ pub(crate) type Tables<'a> = (&'a mut Forms, &'a mut Symbols, &'a mut Matching);
 /// All rows.
 #[derive(Debug, Default)]
 pub(crate) struct Demand {
-    clusters: Map<ClusterId, Wants>,
+    clusters: KeyedMap<ClusterId, Wants>,
     /// Rows as they came, and what gangs may fold into.
     rows: Vec<Option<Row>>,
     /// By row: another number than any row had before, whenever anything about the row changes.
@@ -78,10 +78,11 @@ impl Demand {
         let located: Vec<_> =
             needs.into_iter().map(|need| (self.place_of(&wants, &need), need, None)).collect();
         let staying: Set<RowIx> = located.iter().filter_map(|(ix, ..)| *ix).collect();
-        let gone = match wants.rows.len() - staying.len() {
+        let mut gone = match wants.rows.len() - staying.len() {
             0 => Vec::new(),
             _ => wants.rows.iter().copied().filter(|ix| !staying.contains(ix)).collect(),
         };
+        gone.sort_unstable();
         self.take_out(&mut wants, &gone);
         self.take_in(cluster, wants, located, gone, at, tables)
     }
@@ -295,7 +296,7 @@ impl Demand {
         }
         gangs.retain(|ix| is_there(self, wants, *ix));
         let size = |demand: &Self, ix: RowIx| demand.row(ix).map(|row| (row.profile, row.aggregate.clone()));
-        let sizes: Set<_> = gangs.iter().map(|ix| size(self, *ix)).collect();
+        let sizes: KeyedSet<_> = gangs.iter().map(|ix| size(self, *ix)).collect();
         let mut folds = Vec::new();
         let sets = std::mem::take(&mut wants.sets);
         for set in sets {
@@ -377,41 +378,47 @@ impl Demand {
     /// Compiles every row anew, after `symbols` and `matching` were replaced.
     pub(crate) fn recompile(&mut self, forms: &mut Forms, symbols: &mut Symbols, matching: &mut Matching) {
         self.withdrawn = 0;
-        for (cluster, mut wants) in std::mem::take(&mut self.clusters) {
+        let mut clusters = Vec::from_iter(std::mem::take(&mut self.clusters));
+        clusters.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        for (cluster, mut wants) in clusters {
             for fold in wants.sets.drain(..).map(|set| set.fold).chain(wants.made.drain(..)) {
                 self.rows[fold.at()] = None;
                 self.free.push(fold);
             }
-            for ix in &wants.rows {
+            let mut fresh: Vec<RowIx> = wants.rows.iter().copied().collect();
+            fresh.sort_unstable();
+            for ix in &fresh {
                 if let Some(row) = &mut self.rows[ix.at()] {
                     *row = compile(row.need.clone(), row.units.take(), &cluster, symbols, matching);
                     self.renumber(*ix);
                 }
             }
             wants.plain.clear();
-            let fresh: Vec<RowIx> = wants.rows.iter().copied().collect();
             self.sort_out(&mut wants, &fresh, &Set::default(), forms, symbols, matching);
             self.clusters.insert(cluster, wants);
         }
     }
 
-    /// The clusters that want gangs of some of these profiles and sizes.
-    pub(crate) fn with_gangs<'d>(
-        &'d self,
-        sizes: &'d Set<(Fingerprint, Lanes)>,
-    ) -> impl Iterator<Item = ClusterIx> + 'd {
+    /// The clusters that want gangs of some of these profiles and sizes, in ascending order.
+    pub(crate) fn with_gangs(&self, sizes: &KeyedSet<(Fingerprint, Lanes)>) -> Vec<ClusterIx> {
         let is_it = |set: &&GangSet| sizes.contains(&(set.fingerprint, set.size.clone()));
-        self.clusters
-            .values()
-            .filter_map(move |wants| Some(self.row(wants.sets.iter().find(is_it)?.fold)?.cluster))
+        let cluster = |wants: &Wants| Some(self.row(wants.sets.iter().find(is_it)?.fold)?.cluster);
+        let mut clusters: Vec<ClusterIx> = self.clusters.values().filter_map(cluster).collect();
+        clusters.sort_unstable();
+        clusters
     }
 
     /// All rows as they came, by cluster.
     pub(crate) fn copy(&self) -> Vec<(ClusterId, Vec<Arc<Need>>)> {
         let rows = |wants: &Wants| {
-            wants.rows.iter().filter_map(|ix| self.row(*ix)).map(|row| row.need.clone()).collect()
+            let mut rows: Vec<RowIx> = wants.rows.iter().copied().collect();
+            rows.sort_unstable();
+            rows.into_iter().filter_map(|ix| self.row(ix)).map(|row| row.need.clone()).collect()
         };
-        self.clusters.iter().map(|(cluster, wants)| (cluster.clone(), rows(wants))).collect()
+        let mut all: Vec<_> =
+            self.clusters.iter().map(|(cluster, wants)| (cluster.clone(), rows(wants))).collect();
+        all.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        all
     }
 
     /// The units of all rows that are served by units.
@@ -446,5 +453,5 @@ impl Demand {
 }
 
 fn hash(fingerprint: Fingerprint, group: &Group) -> u64 {
-    FxBuildHasher.hash_one((fingerprint, group))
+    Keyed.hash_one((fingerprint, group))
 }

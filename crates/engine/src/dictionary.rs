@@ -2,11 +2,11 @@
 
 use std::hash::BuildHasher;
 
-use rustc_hash::FxBuildHasher;
 use smallvec::SmallVec;
 
 use crate::ahead;
 use crate::index::Index;
+use crate::keyed::Keyed;
 
 /// For how many texts [`Dictionary::intern_all`] allocates nothing.
 pub(crate) const AT_ONCE: usize = 64;
@@ -91,7 +91,7 @@ impl Dictionary {
 }
 
 fn hash(text: &[u8]) -> u64 {
-    FxBuildHasher.hash_one(text)
+    Keyed.hash_one(text)
 }
 
 #[cfg(test)]

@@ -13,7 +13,8 @@ use crate::bits::has;
 use crate::class::ClassIx;
 use crate::demand::{Demand, Row, RowIx, Tables, Wants, earliest, precedence};
 use crate::fleet::Fleet;
-use crate::intern::{ClusterIx, Map, Set, StampIx, Symbols};
+use crate::intern::{ClusterIx, Map, StampIx, Symbols};
+use crate::keyed::{KeyedMap, KeyedSet};
 use crate::lanes::Lanes;
 use crate::matching::{Matching, ProfileIx, is_enforced};
 use crate::owner::Stamp;
@@ -77,7 +78,7 @@ struct Form {
 /// The forms of all folds, remembered because to make one takes two hashes.
 #[derive(Debug, Default)]
 pub(crate) struct Forms {
-    by_size: Map<(Fingerprint, Lanes), Form>,
+    by_size: KeyedMap<(Fingerprint, Lanes), Form>,
 }
 
 impl Forms {
@@ -128,7 +129,7 @@ impl Forms {
 /// Which gangs some free machine of the fleet holds whole, so that equal gangs ask once.
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
-    free: Map<(Fingerprint, Lanes), bool>,
+    free: KeyedMap<(Fingerprint, Lanes), bool>,
 }
 
 impl GangSet {
@@ -288,8 +289,8 @@ impl Reach {
         flipped: &[ClassIx],
         fleet: &Fleet,
         matching: &mut Matching,
-    ) -> Set<(Fingerprint, Lanes)> {
-        let mut changed = Set::default();
+    ) -> KeyedSet<(Fingerprint, Lanes)> {
+        let mut changed = KeyedSet::default();
         if flipped.is_empty() {
             return changed;
         }

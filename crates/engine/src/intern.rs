@@ -9,6 +9,7 @@ use hashbrown::{HashMap, HashSet};
 use rustc_hash::FxBuildHasher;
 
 use crate::dictionary::{Dictionary, Strings};
+use crate::keyed::KeyedMap;
 use crate::lanes::Dimensions;
 use crate::owner::{Owner, OwnerName, Stamp};
 
@@ -83,7 +84,7 @@ impl StampIx {
 /// A table of texts.
 #[derive(Debug, Default)]
 pub(crate) struct Interner {
-    numbers: Map<Arc<str>, u32>,
+    numbers: KeyedMap<Arc<str>, u32>,
     texts: Vec<Arc<str>>,
     /// Numbers below this were handed out by hand.
     reserved: u32,

@@ -3,12 +3,12 @@
 use bigfleet_types::{ResourceName, Resources, is_extended};
 use smallvec::SmallVec;
 
-use crate::intern::Map;
+use crate::keyed::KeyedMap;
 
 /// The resource names met so far, and which of them are extended resources.
 #[derive(Debug, Default)]
 pub(crate) struct Dimensions {
-    numbers: Map<ResourceName, usize>,
+    numbers: KeyedMap<ResourceName, usize>,
     names: Vec<(ResourceName, bool)>,
 }
 

@@ -22,6 +22,7 @@ use crate::fold::{Plan, Reach};
 use crate::intern::{ClusterIx, Set, Symbols};
 use crate::matching::Matching;
 use crate::owner::Owner;
+use crate::pack::Memo;
 use crate::phase1::{Bid, Listeners, Lookout};
 use crate::phase2::Taken;
 use crate::phase3::{Excess, Holds};
@@ -44,6 +45,7 @@ pub(crate) struct Ledger {
     had_unowned: bool,
     pub(crate) claims: Claims,
     pub(crate) lookout: Lookout,
+    pub(crate) memo: Memo,
     pub(crate) listeners: Listeners,
     pub(crate) holds: Holds,
     pub(crate) excess: Excess,
@@ -117,7 +119,7 @@ impl Ledger {
         let mut refolds = Vec::new();
         let sizes = self.reach.review(&changes.flipped, fleet, matching);
         if !sizes.is_empty() {
-            refolds.extend(demand.with_gangs(&sizes).map(|cluster| (cluster, None)));
+            refolds.extend(demand.with_gangs(&sizes).into_iter().map(|cluster| (cluster, None)));
         }
         for shifts in changes.shifts.chunk_by(|a, b| a.cluster == b.cluster) {
             let cluster = shifts[0].cluster;

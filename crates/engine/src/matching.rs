@@ -9,7 +9,8 @@ use smallvec::SmallVec;
 
 use crate::bits::has;
 use crate::class::{ClassIx, Classes, Traits};
-use crate::intern::{KeyIx, Map, Symbols, ValueIx, index};
+use crate::intern::{KeyIx, Symbols, ValueIx, index};
+use crate::keyed::KeyedMap;
 
 index! {
     /// A profile of some live Need.
@@ -133,7 +134,7 @@ impl Entry {
 /// The match memo, profile by class.
 #[derive(Debug, Default)]
 pub(crate) struct Matching {
-    by_fingerprint: Map<Fingerprint, ProfileIx>,
+    by_fingerprint: KeyedMap<Fingerprint, ProfileIx>,
     entries: Vec<Option<Entry>>,
     free: Vec<ProfileIx>,
     serials: Serial,

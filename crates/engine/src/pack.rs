@@ -1,4 +1,5 @@
-//! Packing: rows with units get machines for whole pods. It starts from scratch in every pass and keeps nothing.
+//! Packing: rows with units get machines for whole pods. Each pass deals the machines out again, because earlier
+//! rows may have taken others, but it reuses the plans whose inputs are unchanged (`memo.rs`).
 //!
 //! A row is packed in its turn among all rows of the fleet: into the room left on machines that earlier rows of its cluster
 //! took, then into machines tier by tier (`tiers.rs`), chosen by cost (`plan.rs`). Phase 2 adds victims for what is left.
@@ -7,19 +8,25 @@ mod absorb;
 mod attempt;
 mod bin;
 mod cost;
+mod domains;
 mod gang;
+mod groups;
 mod job;
 mod market;
+mod memo;
 mod offer;
 mod plan;
 mod result;
 mod source;
 mod tiers;
 
+use smallvec::SmallVec;
+
 use self::attempt::Attempt;
 use self::bin::Bin;
 use self::job::Job;
 use self::market::Market;
+pub(crate) use self::memo::Memo;
 use self::offer::Offers;
 pub(crate) use self::result::{Footprint, Machines, Packed};
 use self::source::{Gone, Source};
@@ -27,6 +34,7 @@ use self::tiers::Tier;
 use crate::class::ClassIx;
 use crate::demand::Mode;
 use crate::intern::{ClusterIx, Map, Set, StampIx};
+use crate::keyed::KeyedMap;
 use crate::ledger::Book;
 use crate::pass::Pass;
 use crate::phase2::Taken;
@@ -35,7 +43,6 @@ use crate::roster::Member;
 use crate::turn::{Round, Seat, Turn};
 
 /// The packings of one pass.
-#[derive(Default)]
 pub(crate) struct Packer<'a> {
     clusters: Map<ClusterIx, Cluster<'a>>,
     market: Market,
@@ -49,13 +56,11 @@ struct Cluster<'a> {
     /// The number of the job at each seat.
     numbers: Map<u32, usize>,
     /// By leader: the jobs that are packed together.
-    members: Vec<Vec<usize>>,
+    members: Vec<SmallVec<[usize; 2]>>,
     /// Its creditable, unreported machines, by id.
     joining: Vec<&'a Member>,
-    /// The stamps of all its rows.
-    named: Set<StampIx>,
-    /// Those of rows that need no joining machine any more: they were packed, or have no units.
-    released: Set<StampIx>,
+    /// The stamps of its rows that may still need their joining machines: plain ones, and those that are not packed yet.
+    unserved: Set<StampIx>,
     /// Those of replacement rows.
     replacements: Set<StampIx>,
     /// Joining machines that the later row they were acquired for does not need.
@@ -76,6 +81,17 @@ pub(crate) struct Preempted {
 }
 
 impl<'a> Packer<'a> {
+    /// `memo` is what the pass before left.
+    pub(crate) fn new(memo: Memo) -> Self {
+        Self { clusters: Map::default(), market: Market::new(memo) }
+    }
+
+    /// What outlives the pass.
+    pub(crate) fn into_memo(mut self) -> Memo {
+        self.market.memo.end_pass();
+        self.market.memo
+    }
+
     /// Packs the row of a turn, with its gang if it is the first of one. Claims machines of pools, and gives those of the
     /// roster for the turn to claim. `outcome`: the row's place among the outcomes of the pass.
     pub(crate) fn pack(
@@ -99,15 +115,17 @@ impl<'a> Packer<'a> {
         let (mut sources, is_open) = (Vec::new(), book.open_to(Turn::of(seat.at, Round::Second)));
         cluster.add_sources(gone, &mut self.market, &jobs, is_open, &mut sources);
         if cluster.jobs[number].is_gang() {
-            cluster.pack_gang(gone, &jobs, sources, false);
+            cluster.pack_gang(gone, &mut self.market, &jobs, sources, false);
         } else {
             let mut attempt = Attempt { sources, inherited: before, ..Attempt::default() };
             attempt.bins = std::mem::take(&mut cluster.bins);
-            cluster.jobs[number].left =
-                attempt.pack(gone, &mut cluster.offers, number, &cluster.jobs[number]);
+            let job = (number, &cluster.jobs[number]);
+            cluster.jobs[number].left = attempt.pack(gone, &mut cluster.offers, &mut self.market.memo, job);
             cluster.bins = attempt.bins;
         }
-        cluster.released.extend(jobs.iter().map(|job| cluster.jobs[*job].row.stamp));
+        for job in &jobs {
+            cluster.unserved.remove(&cluster.jobs[*job].row.stamp);
+        }
 
         let mut credited = Vec::new();
         for bin in &cluster.bins[before..] {
@@ -196,7 +214,7 @@ impl<'a> Packer<'a> {
             let jobs = cluster.members[number].clone();
             let is_open = |member: &Member| !pass.is_claimed(member.slot);
             cluster.add_sources(gone, &mut self.market, &jobs, is_open, &mut sources);
-            cluster.pack_gang(gone, &jobs, sources, true);
+            cluster.pack_gang(gone, &mut self.market, &jobs, sources, true);
         } else {
             let mut attempt = Attempt { sources, inherited: before, may_wait: true, ..Attempt::default() };
             attempt.bins = std::mem::take(&mut cluster.bins);
@@ -220,11 +238,15 @@ impl<'a> Cluster<'a> {
         let seats =
             book.turns.iter().filter(|turn| turn.round() == Round::Second).filter_map(|turn| turn.seat());
         let briefs = seats.map(|at| (Seat { cluster, at }, &book.briefs[at as usize]));
-        let packed = briefs.clone().filter(|(_, brief)| brief.mode.is_packed());
+        // Most rows of a cluster have no pending pod.
+        let briefs: Vec<_> = briefs.filter(|(_, brief)| brief.mode != Mode::NoUnits).collect();
+        let packed = briefs.iter().copied().filter(|(_, brief)| brief.mode.is_packed());
         let demands = packed.clone().filter_map(|(_, brief)| demand.row(brief.ix)?.units.as_deref());
         let mut offers = Offers::new(demands, fleet.reports.get(&cluster).map(|report| &**report));
 
-        let (mut jobs, mut members, mut leaders) = (Vec::new(), Vec::<Vec<usize>>::new(), Map::default());
+        let mut jobs = Vec::with_capacity(packed.clone().count());
+        let (mut members, mut leaders) =
+            (Vec::<SmallVec<_>>::with_capacity(jobs.capacity()), KeyedMap::default());
         for (seat, brief) in packed {
             let Some(mut job) = Job::new(pass, (market, &mut offers), seat, brief.ix, jobs.len()) else {
                 continue;
@@ -234,7 +256,7 @@ impl<'a> Cluster<'a> {
                 job.leader =
                     *leaders.entry((group, key, brief.mode == Mode::Replacement)).or_insert(job.leader);
             }
-            members.push(Vec::new());
+            members.push(SmallVec::new());
             members[job.leader].push(jobs.len());
             jobs.push(job);
         }
@@ -246,7 +268,7 @@ impl<'a> Cluster<'a> {
         joining.sort_unstable_by_key(|member| fleet.rank(member.slot));
         pass.looked(fleet.rosters.of(cluster).len());
         let stamps = |wanted: fn(Mode) -> bool| {
-            briefs.clone().filter(|(_, brief)| wanted(brief.mode)).map(|(_, brief)| brief.stamp).collect()
+            briefs.iter().filter(|(_, brief)| wanted(brief.mode)).map(|(_, brief)| brief.stamp).collect()
         };
         let cluster = Self {
             offers,
@@ -254,13 +276,12 @@ impl<'a> Cluster<'a> {
             jobs,
             members,
             joining,
-            named: stamps(|_| true),
-            released: stamps(|mode| mode == Mode::NoUnits),
+            unserved: stamps(|_| true),
             replacements: stamps(|mode| mode == Mode::Replacement),
             surplus: Set::default(),
             bins: Vec::new(),
         };
-        Self { surplus: cluster.find_surplus(), ..cluster }
+        Self { surplus: cluster.find_surplus(&mut market.memo), ..cluster }
     }
 
     /// The joining machine of a slot.

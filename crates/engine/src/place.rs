@@ -7,7 +7,8 @@ use std::hash::{Hash, Hasher};
 use bigfleet_types::{Machine, MachineState, NanoDollars, StampedPenalty};
 
 use crate::event::{Eligibility, Facts, Purpose};
-use crate::intern::{Map, index};
+use crate::intern::index;
+use crate::keyed::KeyedMap;
 
 index! {
     /// A place.
@@ -30,14 +31,14 @@ impl PlaceIx {
 /// All places that some machine is or was in. They are only ever added; a fresh start drops the empty ones.
 #[derive(Debug, Clone)]
 pub(crate) struct Places {
-    numbers: Map<Place, PlaceIx>,
+    numbers: KeyedMap<Place, PlaceIx>,
     all: Vec<Place>,
 }
 
 impl Default for Places {
     fn default() -> Self {
         Self {
-            numbers: Map::default(),
+            numbers: KeyedMap::default(),
             all: vec![Place::Idle, Place::Speculative, Place::Held, Place::CreatingForAnyone],
         }
     }

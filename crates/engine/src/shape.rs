@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use bigfleet_types::{CapacityType, Machine, NanoDollars, Probability, Resources, keys};
 use hashbrown::HashTable;
-use rustc_hash::FxBuildHasher;
 
 use crate::class::ClassIx;
-use crate::intern::{Set, index};
+use crate::intern::index;
+use crate::keyed::{Keyed, KeyedSet};
 
 index! {
     /// A shape.
@@ -85,12 +85,12 @@ fn labels_of(machine: &Machine) -> impl Iterator<Item = (&Arc<str>, &Arc<str>)> 
 }
 
 fn hash_of(machine: &Machine) -> u64 {
-    let mut hasher = FxBuildHasher.build_hasher();
+    let mut hasher = Keyed.build_hasher();
     machine.instance_type.hash(&mut hasher);
     machine.zone.hash(&mut hasher);
     (machine.capacity_type, machine.price, machine.interruption_probability).hash(&mut hasher);
-    machine.capacity().iter().for_each(|(_, amount)| amount.hash(&mut hasher));
-    labels_of(machine).for_each(|(_, value)| value.hash(&mut hasher));
+    machine.capacity().iter().for_each(|entry| entry.hash(&mut hasher));
+    labels_of(machine).for_each(|label| label.hash(&mut hasher));
     hasher.finish()
 }
 
@@ -101,16 +101,21 @@ pub(crate) struct Shapes {
     free: Vec<ShapeIx>,
     index: HashTable<ShapeIx>,
     /// Every text once, so that a shape costs no more than its own combination.
-    texts: Set<Arc<str>>,
+    texts: KeyedSet<Arc<str>>,
     /// How many texts there were after the last sweep.
     swept: usize,
+    /// The shape that was searched for last. Providers list equal machines together, and comparing is cheaper than hashing.
+    last: Option<ShapeIx>,
 }
 
 impl Shapes {
     /// The shape of a machine, which has to join a new one. `before`: what shape it had, which mostly stays.
     pub(crate) fn of(&mut self, machine: &Machine, before: Option<ShapeIx>) -> ShapeIx {
-        let stays = before.filter(|ix| self.get(*ix).is_some_and(|shape| shape.is_of(machine)));
-        stays.unwrap_or_else(|| self.find(machine))
+        let is_it = |ix: &ShapeIx| self.get(*ix).is_some_and(|shape| shape.is_of(machine));
+        before.or(self.last).filter(is_it).unwrap_or_else(|| {
+            let found = self.find(machine);
+            *self.last.insert(found)
+        })
     }
 
     /// One machine more.

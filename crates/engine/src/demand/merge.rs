@@ -2,11 +2,11 @@
 
 use bigfleet_types::{Fingerprint, Group, Need, UnixNanos};
 
-use crate::intern::Map;
+use crate::keyed::KeyedMap;
 
 /// One Need per key: aggregates add up, the larger minimum and the earliest known arrival count.
 pub(super) fn merge(rows: Vec<Need>) -> Vec<Need> {
-    let mut places: Map<(Fingerprint, Group), usize> = Map::default();
+    let mut places: KeyedMap<(Fingerprint, Group), usize> = KeyedMap::default();
     let mut merged: Vec<Need> = Vec::with_capacity(rows.len());
     for row in rows {
         let key = (row.profile.fingerprint(), row.group.clone());

@@ -5,7 +5,8 @@
 
 use super::Cluster;
 use super::bin::{Bin, Load};
-use super::tiers::Tier;
+use super::memo::Memo;
+use super::tiers::{Stock, Tier};
 use crate::intern::{Map, Set, StampIx};
 use crate::pass::Pass;
 use crate::pools::Slot;
@@ -14,7 +15,7 @@ use crate::turn::Turn;
 
 impl Cluster<'_> {
     /// The joining machines that the row they were acquired for does not need, even if it gets room on no other.
-    pub(super) fn find_surplus(&self) -> Set<Slot> {
+    pub(super) fn find_surplus(&self, memo: &mut Memo) -> Set<Slot> {
         let mut surplus = Set::default();
         let mut lines: Map<StampIx, Vec<&Member>> = Map::default();
         for member in self.joining.iter().filter(|_| self.jobs.len() > 1) {
@@ -22,9 +23,11 @@ impl Cluster<'_> {
         }
         for job in self.jobs.iter().skip(1).filter(|job| !job.is_gang() && !job.is_replacement()) {
             let Some(line) = lines.get(&job.row.stamp) else { continue };
-            let mut stock = vec![0; job.catalog.kinds.len()];
-            line.iter().filter_map(|member| job.kind(member.class)).for_each(|kind| stock[kind] += 1);
-            let mut needed = job.catalog.plan(&stock, &job.left).used(stock.len());
+            let (kinds, mut stock) = (job.catalog.kinds.len(), Stock::default());
+            let joining = &mut stock[Tier::Joining as usize];
+            joining.resize(kinds, 0);
+            line.iter().filter_map(|member| job.kind(member.class)).for_each(|kind| joining[kind] += 1);
+            let mut needed = memo.plan(&job.catalog, stock, &job.left).used(kinds);
             for member in line {
                 match job.kind(member.class).filter(|kind| needed[*kind] > 0) {
                     Some(kind) => needed[kind] -= 1,

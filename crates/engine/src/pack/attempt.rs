@@ -3,12 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use smallvec::SmallVec;
+
 use super::bin::Bin;
 use super::job::Job;
+use super::memo::Memo;
 use super::offer::Offers;
 use super::plan::{Plan, Pods};
 use super::source::{Gone, Source};
-use super::tiers::{self, Stock, Tier};
+use super::tiers::{Stock, Tier};
 use crate::pools::Slot;
 
 /// Machines to pack into, and the result so far.
@@ -34,17 +37,17 @@ impl Attempt<'_> {
         &mut self,
         gone: Gone<'_, '_>,
         offers: &mut Offers<'_>,
-        number: usize,
-        job: &Job<'_>,
+        memo: &mut Memo,
+        (number, job): (usize, &Job<'_>),
     ) -> Pods {
         let mut left = job.left.clone();
         if job.is_replacement() {
             // The machine bought for it stays its machine, whatever room appears elsewhere.
             let is_own = |source: &Source<'_>| (source.tier, source.rank) == (Tier::Joining, 0);
-            left = self.take_from(gone, offers, (number, job), &left, is_own);
+            left = self.take_from(gone, offers, memo, (number, job), &left, is_own);
         }
         self.share(number, job, &mut left);
-        self.take_from(gone, offers, (number, job), &left, |source| source.tier != Tier::Victim)
+        self.take_from(gone, offers, memo, (number, job), &left, |source| source.tier != Tier::Victim)
     }
 
     /// Puts pods into the room that is left on machines already taken.
@@ -67,6 +70,7 @@ impl Attempt<'_> {
         &mut self,
         gone: Gone<'_, '_>,
         offers: &mut Offers<'_>,
+        memo: &mut Memo,
         (number, job): (usize, &Job<'_>),
         pods: &Pods,
         is_allowed: impl Fn(&Source<'_>) -> bool,
@@ -75,7 +79,7 @@ impl Attempt<'_> {
             return pods.clone();
         }
         let kinds = job.catalog.kinds.len();
-        let (mut stock, mut usable) = (Stock::default(), Vec::new());
+        let (mut stock, mut usable) = (Stock::default(), SmallVec::<[_; 8]>::new());
         for (at, source) in self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)) {
             let Some(kind) = job.kind(source.class) else { continue };
             let limit = job
@@ -89,7 +93,7 @@ impl Attempt<'_> {
                 usable.push((kind, at));
             }
         }
-        let plan = tiers::plan(&job.catalog, &stock, pods);
+        let plan = memo.plan(&job.catalog, stock, pods);
         let used = plan.used(kinds);
         usable.retain(|(kind, _)| used[*kind] > 0);
         usable.sort_unstable();
@@ -99,7 +103,7 @@ impl Attempt<'_> {
             let picks = (0..used[kind]).map_while(|_| self.pop(gone, &mut queue)).collect();
             self.open(gone, offers, (number, job), (&plan, kind), picks);
         }
-        plan.left
+        plan.left.clone()
     }
 
     /// Packs pods into victims, the least harmful first, and gives those that remain.

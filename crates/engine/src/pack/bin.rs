@@ -41,6 +41,13 @@ impl Bin {
         self.tier >= Tier::Draining
     }
 
+    /// Whether it may take a pod that a job has left. [`Self::take`] has the last word.
+    pub(super) fn may_help(&self, job: &Job<'_>) -> bool {
+        let mut shapes = job.catalog.shapes.iter().zip(&job.left);
+        job.kind(self.class).is_some()
+            && shapes.any(|(shape, left)| *left > 0 && self.room.covers(&shape.request))
+    }
+
     /// Adds as many of some pods as fit, and says how many. `number` is that of the job.
     pub(super) fn take(&mut self, number: usize, job: &Job<'_>, unit: usize, pods: u64) -> u64 {
         let shape = &job.catalog.shapes[unit];

@@ -6,7 +6,7 @@ use std::ops::{Add, Mul};
 use crate::cost::AcquireKey;
 
 /// Ordered like the order of acquisition; fewer machines break ties. Sums saturate.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub(super) struct Cost {
     /// Half nano-dollars an hour, plus one each, of interruptible machines for a pinned row.
     infinite: u128,

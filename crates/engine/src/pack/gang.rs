@@ -2,66 +2,98 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::Cluster;
 use super::attempt::Attempt;
 use super::cost::Cost;
+use super::market::Market;
+use super::memo::Memo;
 use super::source::{Gone, Source};
 use super::tiers::{TIERS, Tier};
-use crate::intern::{Map, ValueIx};
-
-/// One domain and what is available there.
-#[derive(Default)]
-struct Candidate<'s> {
-    /// The rank of the machine's id if the domain is a host; otherwise 0.
-    host: u32,
-    name: Arc<str>,
-    attempt: Attempt<'s>,
-    /// Where its inherited bins are among those of the cluster.
-    places: Vec<usize>,
-}
+use crate::class::ClassIx;
+use crate::intern::KeyIx;
 
 /// Lower is better: the most harmful victim and the number of victims, the cost in each tier from the last one on, and how
 /// many joining machines were acquired for other rows.
 type Rank = ((usize, usize), [Cost; TIERS], usize);
 
-impl Cluster<'_> {
+/// The tier, harm and cost of one machine. They sort like the rank of a packing that takes only this machine.
+type Floor = (Tier, usize, Cost);
+
+/// That of room which is already paid for.
+fn free_of_charge() -> Floor {
+    (Tier::Joining, 0, Cost::default())
+}
+
+fn rank_of((tier, harm, cost): Floor) -> Rank {
+    let mut rank = Rank::default();
+    match tier {
+        Tier::Victim => rank.0 = (harm, 1),
+        tier => rank.1[TIERS - 1 - tier as usize] = cost,
+    }
+    rank
+}
+
+/// Breaks ties between domains: the rank of the machine's id if the domain is a host, then the name.
+type Name<'a> = (u32, &'a str);
+
+/// Room in a domain, by its place among the bins of the cluster or among the sources.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Part {
+    Bin(usize),
+    Source(usize),
+}
+
+/// A domain that holds the gang.
+struct Choice<'a, 's> {
+    rank: Rank,
+    name: Name<'a>,
+    attempt: Attempt<'s>,
+    /// Where its inherited bins are among those of the cluster.
+    places: SmallVec<[usize; 2]>,
+}
+
+/// The search for the domain of one gang.
+struct Search<'g, 'a, 's> {
+    gone: Gone<'g, 'a>,
+    /// The jobs in the order of packing.
+    jobs: SmallVec<[usize; 2]>,
+    /// `None`: a domain is a single host.
+    key: Option<KeyIx>,
+    may_wait: bool,
+    best: Option<Choice<'a, 's>>,
+}
+
+impl<'a> Cluster<'a> {
     /// Packs a gang if some domain holds it. With `may_wait` it also uses the victims among the sources.
-    pub(super) fn pack_gang(
+    pub(super) fn pack_gang<'s>(
         &mut self,
-        gone: Gone<'_, '_>,
+        gone: Gone<'_, 'a>,
+        market: &mut Market,
         jobs: &[usize],
-        sources: Vec<Source<'_>>,
+        sources: Vec<Source<'s>>,
         may_wait: bool,
-    ) {
+    ) where
+        'a: 's,
+    {
+        let key = self.jobs[jobs[0]].domain_key(gone.pass);
+        let mut search = Search { gone, jobs: jobs.into(), key, may_wait, best: None };
         // Pods without devices could otherwise fill the only machines that have some.
-        let mut order = jobs.to_vec();
-        order.sort_by_key(|job| {
+        search.jobs.sort_by_key(|job| {
             !(0..self.jobs[*job].left.len()).any(|unit| self.jobs[*job].needs_device(unit))
         });
-        let mut best: Option<(Rank, Candidate<'_>)> = None;
-        for mut candidate in self.candidates(gone, jobs[0], sources) {
-            let attempt = &mut candidate.attempt;
-            attempt.bins = candidate.places.iter().map(|at| self.bins[*at].clone()).collect();
-            (attempt.inherited, attempt.may_wait) = (attempt.bins.len(), may_wait);
-            let is_served = |number: &usize| {
-                let job = &self.jobs[*number];
-                let mut left = attempt.pack(gone, &mut self.offers, *number, job);
-                if may_wait {
-                    left = attempt.preempt(gone, &mut self.offers, (*number, job), &left);
-                }
-                left.iter().all(|pods| *pods == 0)
-            };
-            if !order.iter().all(is_served) {
-                continue;
-            }
-            let rank = self.rank(&candidate.attempt);
-            let key = (rank, candidate.host, &candidate.name);
-            if best.as_ref().is_none_or(|(rank, best)| key < (*rank, best.host, &best.name)) {
-                best = Some((rank, candidate));
-            }
+        let helps = |at: &usize| jobs.iter().any(|job| self.bins[*at].may_help(&self.jobs[*job]));
+        let bins: SmallVec<[usize; 4]> = (0..self.bins.len()).filter(helps).collect();
+        if let Some(key) = key {
+            self.search_domains(&mut search, market, key, &bins, sources);
+        } else {
+            // The machines of a source are alike, so its first one stands for all.
+            let firsts: Vec<_> = sources.into_iter().filter_map(|source| source.first(gone)).collect();
+            self.compare(&mut search, &mut market.memo, &bins, &firsts);
         }
-        let Some((_, Candidate { name, attempt, places, .. })) = best else { return };
-        let mut bins = attempt.bins.into_iter();
+        let Some(Choice { name: (_, name), attempt, places, .. }) = search.best else { return };
+        let (name, mut bins) = (Arc::<str>::from(name), attempt.bins.into_iter());
         places.iter().zip(bins.by_ref()).for_each(|(at, bin)| self.bins[*at] = bin);
         self.bins.extend(bins);
         for job in jobs {
@@ -70,46 +102,128 @@ impl Cluster<'_> {
         }
     }
 
-    /// Splits sources and bins by domain, in no particular order.
-    fn candidates<'s>(
-        &self,
-        gone: Gone<'_, '_>,
-        leader: usize,
-        sources: Vec<Source<'s>>,
-    ) -> Vec<Candidate<'s>> {
-        let pass = gone.pass;
-        let Some(key) = self.jobs[leader].domain_key(pass) else {
-            // The machines of a source are alike, so its first one stands for all.
-            let host = |slot| Candidate {
-                host: pass.fleet.rank(slot),
-                name: pass.fleet.host(slot).into(),
-                ..Candidate::default()
+    /// Compares the domains of some bins and sources, which are all unlike, and then one of each kind of other domain.
+    fn search_domains<'s>(
+        &mut self,
+        search: &mut Search<'_, 'a, 's>,
+        market: &mut Market,
+        key: KeyIx,
+        bins: &[usize],
+        mut sources: Vec<Source<'s>>,
+    ) where
+        'a: 's,
+    {
+        let (pass, profiles) = (search.gone.pass, self.profiles(&search.jobs));
+        let (layout, of_pool) =
+            (market.domains(pass, &profiles, key).layout.clone(), search.gone.pool_source());
+        let shared = |at: usize| layout.pools(pass, at).filter_map(|(_, tier, pool)| of_pool(pool, tier, 1));
+        let classes =
+            sources.iter().map(|source| source.class).chain(bins.iter().map(|at| self.bins[*at].class));
+        let mut own: SmallVec<[usize; 4]> =
+            classes.filter_map(|class| layout.position(pass.fleet.classes.domain(class, key)?)).collect();
+        own.sort_unstable();
+        own.dedup();
+        sources.extend(own.iter().copied().flat_map(shared));
+        self.compare(search, &mut market.memo, bins, &sources);
+
+        // No other domain can do in Phase 2 what it could not before, and each of them costs something.
+        let is_free = |best: &Choice<'_, '_>| (best.rank.0, best.rank.1) == Default::default();
+        if sources.iter().any(|source| source.tier == Tier::Victim)
+            || search.best.as_ref().is_some_and(is_free)
+        {
+            return;
+        }
+        let pods = search.jobs.iter().fold(0u64, |sum, job| sum.saturating_add(self.jobs[*job].pods_left()));
+        sources.clear();
+        sources.extend(market.domains(pass, &profiles, key).distinct(pass, &own, pods).flat_map(shared));
+        self.compare(search, &mut market.memo, &[], &sources);
+    }
+
+    /// Tries the domains of some bins and sources, the most promising first, until no other can be better than the best.
+    fn compare<'s>(
+        &mut self,
+        search: &mut Search<'_, 'a, 's>,
+        memo: &mut Memo,
+        bins: &[usize],
+        sources: &[Source<'s>],
+    ) {
+        let (gone, fleet, symbols) = (search.gone, search.gone.pass.fleet, search.gone.pass.symbols);
+        let host = |slot| (fleet.rank(slot), fleet.host(slot));
+        let domain =
+            |class: ClassIx, key| Some((0, &**symbols.value_text(fleet.classes.domain(class, key)?)?));
+        let of_bin = |at: &usize| {
+            let bin = &self.bins[*at];
+            let name = search.key.map_or_else(|| Some(host(bin.slot)), |key| domain(bin.class, key))?;
+            Some((name, free_of_charge(), Part::Bin(*at)))
+        };
+        let of_source = |(at, source): (usize, &Source<'_>)| {
+            let name = match search.key {
+                Some(key) => domain(source.class, key)?,
+                None => host(source.clone().peek(gone)?),
             };
-            let taken = self
-                .bins
-                .iter()
-                .enumerate()
-                .map(|(at, bin)| Candidate { places: vec![at], ..host(bin.slot) });
-            let new = sources.into_iter().filter_map(|source| source.first(gone)).map(|(slot, source)| {
-                Candidate { attempt: Attempt { sources: vec![source], ..Attempt::default() }, ..host(slot) }
-            });
-            return taken.chain(new).collect();
+            Some((name, self.floor(&search.jobs, source)?, Part::Source(at)))
         };
-        let mut domains: Map<ValueIx, Candidate<'s>> = Map::default();
-        for source in sources {
-            if let Some(value) = pass.fleet.classes.domain(source.class, key) {
-                domains.entry(value).or_default().attempt.sources.push(source);
+        let mut parts: Vec<(Name<'a>, Floor, Part)> = Vec::with_capacity(bins.len() + sources.len());
+        parts.extend(bins.iter().filter_map(of_bin).chain(sources.iter().enumerate().filter_map(of_source)));
+        parts.sort_unstable();
+        let mut domains: SmallVec<[_; 8]> = parts.chunk_by(|a, b| a.0 == b.0).collect();
+        domains.sort_by_key(|parts| parts[0].1);
+
+        for parts in domains {
+            // A packing takes at least one machine or some room, so it ranks no better than the best of these alone.
+            let (name, floor) = (parts[0].0, rank_of(parts[0].1));
+            if search.best.as_ref().is_some_and(|best| (best.rank, best.name) < (floor, name)) {
+                return;
+            }
+            let (mut attempt, mut places) = (Attempt::default(), SmallVec::new());
+            for (.., part) in parts {
+                match *part {
+                    Part::Bin(at) => {
+                        attempt.bins.push(self.bins[at].clone());
+                        places.push(at);
+                    }
+                    Part::Source(at) => attempt.sources.push(sources[at].clone()),
+                }
+            }
+            (attempt.inherited, attempt.may_wait) = (attempt.bins.len(), search.may_wait);
+            if !search.jobs.iter().all(|number| self.serves(gone, memo, &mut attempt, *number)) {
+                continue;
+            }
+            let rank = self.rank(&attempt);
+            debug_assert!(floor <= rank);
+            if search.best.as_ref().is_none_or(|best| (rank, name) < (best.rank, best.name)) {
+                search.best = Some(Choice { rank, name, attempt, places });
             }
         }
-        for (at, bin) in self.bins.iter().enumerate() {
-            if let Some(value) = pass.fleet.classes.domain(bin.class, key) {
-                domains.entry(value).or_default().places.push(at);
-            }
+    }
+
+    /// The least that one machine of a source adds to the rank; `None` if it holds no pod of these jobs.
+    fn floor(&self, jobs: &[usize], source: &Source<'_>) -> Option<Floor> {
+        let costs = jobs.iter().map(|job| &self.jobs[*job]).filter_map(|job| {
+            let kind = job.kind(source.class).filter(|kind| job.is_helped_by(*kind))?;
+            Some(job.catalog.kinds[kind].cost)
+        });
+        costs.min().map(|cost| match source.tier {
+            Tier::Joining => free_of_charge(),
+            Tier::Victim => (Tier::Victim, source.rank, Cost::default()),
+            tier => (tier, 0, cost),
+        })
+    }
+
+    /// Packs one job of a gang, and says whether all its pods have a machine.
+    fn serves(
+        &mut self,
+        gone: Gone<'_, '_>,
+        memo: &mut Memo,
+        attempt: &mut Attempt<'_>,
+        number: usize,
+    ) -> bool {
+        let job = (number, &self.jobs[number]);
+        let mut left = attempt.pack(gone, &mut self.offers, memo, job);
+        if attempt.may_wait {
+            left = attempt.preempt(gone, &mut self.offers, job, &left);
         }
-        let named = |(value, candidate)| {
-            Some(Candidate { name: pass.symbols.value_text(value)?.clone(), ..candidate })
-        };
-        domains.into_iter().filter_map(named).collect()
+        left.iter().all(|pods| *pods == 0)
     }
 
     fn rank(&self, attempt: &Attempt<'_>) -> Rank {

@@ -1,13 +1,14 @@
 //! One row with units during a pass.
 
-use std::rc::Rc;
 use std::sync::Arc;
 
 use bigfleet_types::placement::{Unit, UnitDemand};
 use bigfleet_types::{is_extended, keys};
+use smallvec::SmallVec;
 
 use super::cost::Cost;
-use super::market::{Groups, Market};
+use super::groups::Groups;
+use super::market::Market;
 use super::offer::Offers;
 use super::plan::{Catalog, Kind, Pods, Shape};
 use crate::class::ClassIx;
@@ -24,10 +25,10 @@ pub(super) struct Job<'a> {
     pub(super) ix: RowIx,
     pub(super) row: &'a Row,
     pub(super) demand: &'a UnitDemand,
-    pub(super) catalog: Catalog,
-    groups: Rc<Groups>,
+    pub(super) catalog: Arc<Catalog>,
+    groups: Arc<Groups>,
     /// By group.
-    kinds: Vec<usize>,
+    kinds: SmallVec<[usize; 4]>,
     pub(super) overhead: Lanes,
     /// The pods without a machine so far.
     pub(super) left: Pods,
@@ -55,14 +56,14 @@ impl<'a> Job<'a> {
         let requested = row.requested(dimensions);
 
         let groups = market.groups(pass, row.profile);
-        let kind = |ix: &ClassIx| {
+        let mut kind = |ix: &ClassIx| {
             let key = acquire_key(classes.get(*ix), row.need.profile.interruption(), &requested, dimensions);
             let mut offer = offers.of(pass, *ix).clone();
             offer.subtract(&overhead);
             Kind { cost: Cost::of(key), offer }
         };
-        let found: Vec<Kind> = groups.classes.iter().map(kind).collect();
-        let mut sorted = found.clone();
+        let found: SmallVec<[Kind; 4]> = groups.classes.iter().map(|classes| kind(&classes[0])).collect();
+        let mut sorted = found.to_vec();
         sorted.sort_unstable();
         sorted.dedup();
         let kinds = found.iter().map(|kind| sorted.partition_point(|other| other < kind)).collect();
@@ -76,7 +77,7 @@ impl<'a> Job<'a> {
             ix,
             row,
             demand,
-            catalog: Catalog::new(demand.units.iter().map(shape).collect(), sorted),
+            catalog: market.memo.catalog(demand.units.iter().map(shape).collect(), sorted),
             groups,
             kinds,
             overhead,
@@ -100,6 +101,11 @@ impl<'a> Job<'a> {
     /// Whether a machine of a kind holds a pod that has no machine yet.
     pub(super) fn is_helped_by(&self, kind: usize) -> bool {
         self.catalog.holds_any(kind, &self.left)
+    }
+
+    /// How many pods have no machine yet.
+    pub(super) fn pods_left(&self) -> u64 {
+        self.left.iter().fold(0, |sum, pods| sum.saturating_add(*pods))
     }
 
     pub(super) fn is_served(&self) -> bool {

@@ -18,7 +18,7 @@ pub(super) type Pods = SmallVec<[u64; 4]>;
 const TAIL: usize = 8;
 
 /// The pods of one unit.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Shape {
     pub(super) request: Lanes,
     /// How many may share a machine.
@@ -38,7 +38,7 @@ impl Shape {
 }
 
 /// Machines that cost a row the same and offer it the same.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Kind {
     pub(super) cost: Cost,
     pub(super) offer: Lanes,
@@ -97,6 +97,8 @@ impl Plan {
 /// The shapes of one row and all kinds that match it, whether available or not.
 #[derive(Debug)]
 pub(super) struct Catalog {
+    /// Stands for the shapes and kinds in the keys of kept plans.
+    pub(super) id: u64,
     pub(super) shapes: Vec<Shape>,
     /// Sorted, so that their numbers do not depend on the order of events.
     pub(super) kinds: Vec<Kind>,
@@ -109,7 +111,7 @@ pub(super) struct Catalog {
 }
 
 impl Catalog {
-    pub(super) fn new(shapes: Vec<Shape>, kinds: Vec<Kind>) -> Self {
+    pub(super) fn new(id: u64, shapes: Vec<Shape>, kinds: Vec<Kind>) -> Self {
         let alone: Vec<Pods> =
             kinds.iter().map(|kind| shapes.iter().map(|shape| shape.fit(&kind.offer)).collect()).collect();
         let value = |shape: usize| {
@@ -121,7 +123,7 @@ impl Catalog {
         let values: Vec<f64> = (0..shapes.len()).map(value).collect();
         let mut order: Vec<usize> = (0..shapes.len()).collect();
         order.sort_by_key(|shape| Reverse((rounded(values[*shape]), &shapes[*shape].request)));
-        Self { shapes, kinds, alone, values, order }
+        Self { id, shapes, kinds, alone, values, order }
     }
 
     /// Whether a machine of a kind holds one pod of a shape.

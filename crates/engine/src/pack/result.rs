@@ -110,11 +110,12 @@ impl Cluster<'_> {
             () if job.is_gang() => Unserved::NoDomain,
             () => Unserved::OutOfCapacity,
         });
-        let mut largest = Lanes::default();
+        let mut largest = Resources::EMPTY;
         if reason == Some(Unserved::TooLarge) {
-            kinds.iter().for_each(|kind| largest.raise(&kind.offer));
+            let mut amounts = Lanes::default();
+            kinds.iter().for_each(|kind| amounts.raise(&kind.offer));
+            largest = self.offers.resources(&amounts, &unit.resources);
         }
-        let largest = self.offers.resources(&largest, &unit.resources);
         UnitPacking { unit, unserved: job.left[at], reason, largest, machines }
     }
 }
@@ -156,8 +157,15 @@ impl Packer<'_> {
 
     /// What became of every row with units, sorted by key.
     pub(crate) fn results(&self, pass: &Pass<'_>) -> Vec<Packed> {
-        let mut all: Vec<Packed> = self.clusters.values().flat_map(|cluster| cluster.results(pass)).collect();
-        all.sort_unstable_by(|a, b| a.packing.key.cmp(&b.packing.key));
+        let mut clusters: Vec<_> = self.clusters.iter().collect();
+        clusters.sort_unstable_by_key(|(ix, _)| pass.symbols.rank(**ix));
+        let mut all = Vec::with_capacity(clusters.iter().map(|(_, cluster)| cluster.jobs.len()).sum());
+        for (_, cluster) in clusters {
+            let first = all.len();
+            all.extend(cluster.results(pass));
+            all[first..].sort_unstable_by(|a: &Packed, b| a.packing.key.cmp(&b.packing.key));
+        }
+        debug_assert!(all.is_sorted_by_key(|packed| &packed.packing.key));
         all
     }
 }

@@ -2,12 +2,15 @@
 
 use std::borrow::Cow;
 
+use smallvec::SmallVec;
+
 use super::Cluster;
+use super::groups::Profiles;
 use super::job::Job;
-use super::market::{Market, Profiles};
+use super::market::Market;
 use super::tiers::Tier;
 use crate::class::ClassIx;
-use crate::intern::{Map, Set, StampIx};
+use crate::intern::{Map, StampIx};
 use crate::pass::Pass;
 use crate::phase2::Taken;
 use crate::place::{Drain, Place};
@@ -58,54 +61,59 @@ impl<'s> Source<'s> {
     }
 
     /// A source of its first machine only.
-    pub(super) fn first(mut self, gone: Gone<'_, '_>) -> Option<(Slot, Self)> {
+    pub(super) fn first(mut self, gone: Gone<'_, '_>) -> Option<Self> {
         let slot = self.peek(gone)?;
-        Some((slot, Self { free: 1, ..self }))
+        Some(Self::new(self.class, self.tier, self.rank, vec![slot].into()))
+    }
+}
+
+impl<'a> Gone<'_, 'a> {
+    /// Gives the source of a pool, if one of its machines is available.
+    pub(super) fn pool_source(self) -> impl Fn(PoolIx, Tier, usize) -> Option<Source<'a>> {
+        let (pass, mut reserved) = (self.pass, Map::<PoolIx, u64>::default());
+        for slot in self.taken.reserved.iter().filter(|slot| !pass.is_claimed(**slot)) {
+            *reserved.entry(pass.fleet.pool(*slot)).or_default() += 1;
+        }
+        move |pool, tier, rank| {
+            let free = u64::from(pass.free(pool)) - reserved.get(&pool).copied().unwrap_or(0);
+            let slots = &pass.fleet.pools.get(pool).members()[pass.claims.cursor(pool)..];
+            (free > 0)
+                .then(|| Source { free, ..Source::new(pass.fleet.class_of(pool), tier, rank, slots.into()) })
+        }
     }
 }
 
 impl<'a> Cluster<'a> {
-    /// Adds to `sources` all that some jobs may take without preempting. `sources` are the victims in Phase 2, and empty
-    /// before. `is_open`: whether no earlier turn claims a joining machine.
+    /// Adds to `sources` all that some jobs may take without preempting, but no shared machines for a gang with a domain key:
+    /// that takes them domain by domain. `is_open`: whether no earlier turn claims a joining machine.
     pub(super) fn add_sources<'s>(
         &self,
         gone: Gone<'_, 'a>,
         market: &mut Market,
-        jobs: &[usize],
+        numbers: &[usize],
         is_open: impl Fn(&Member) -> bool,
         sources: &mut Vec<Source<'s>>,
     ) where
         'a: 's,
     {
-        let (pass, jobs) = (gone.pass, Vec::from_iter(jobs.iter().map(|job| &self.jobs[*job])));
-        let has_victims = !sources.is_empty();
+        let jobs: SmallVec<[&Job<'_>; 2]> = numbers.iter().map(|job| &self.jobs[*job]).collect();
+        let of_pool = gone.pool_source();
         sources.extend(self.joining_sources(gone, &jobs, is_open));
-
-        let mut reserved: Map<PoolIx, u64> = Map::default();
-        for slot in gone.taken.reserved.iter().filter(|slot| !pass.is_claimed(**slot)) {
-            *reserved.entry(pass.fleet.pool(*slot)).or_default() += 1;
+        sources.extend(
+            self.drains(gone.pass, &jobs).filter_map(|(pool, rank)| of_pool(pool, Tier::Draining, rank)),
+        );
+        if jobs[0].domain_key(gone.pass).is_none() {
+            let most = if jobs[0].is_gang() { 1 } else { jobs[0].pods_left() };
+            sources.extend(market.first(gone, &self.profiles(numbers), most));
         }
-        let of_pool = |pool: PoolIx, tier: Tier, rank: usize| {
-            let free = u64::from(pass.free(pool)) - reserved.get(&pool).copied().unwrap_or(0);
-            let slots = &pass.fleet.pools.get(pool).members()[pass.claims.cursor(pool)..];
-            (free > 0)
-                .then(|| Source { free, ..Source::new(pass.fleet.class_of(pool), tier, rank, slots.into()) })
-        };
-        sources
-            .extend(self.drains(pass, &jobs).filter_map(|(pool, rank)| of_pool(pool, Tier::Draining, rank)));
+    }
 
-        let mut profiles: Profiles = jobs.iter().map(|job| job.row.profile).collect();
+    /// Those of some jobs.
+    pub(super) fn profiles(&self, jobs: &[usize]) -> Profiles {
+        let mut profiles: Profiles = jobs.iter().map(|job| self.jobs[*job].row.profile).collect();
         profiles.sort_unstable();
         profiles.dedup();
-        let pods = jobs.iter().flat_map(|job| &job.left).fold(0u64, |sum, pods| sum.saturating_add(*pods));
-        let Some(key) = jobs[0].domain_key(pass) else {
-            return sources.extend(market.first(gone, &profiles, if jobs[0].is_gang() { 1 } else { pods }));
-        };
-        // Domains where the cluster has something are all unlike. Of the others, none can do in Phase 2 what it could not before.
-        let classes = sources.iter().map(|source| source.class).chain(self.bins.iter().map(|bin| bin.class));
-        let wanted: Set<_> = classes.filter_map(|class| pass.fleet.classes.domain(class, key)).collect();
-        let lots = market.by_domain(pass, (&profiles, key), &wanted, (!has_victims).then_some(pods));
-        sources.extend(lots.into_iter().filter_map(|(_, tier, pool)| of_pool(pool, tier, 1)));
+        profiles
     }
 
     /// How a machine that is there for a stamp ranks for some jobs; `None`: another row may still need it.
@@ -113,7 +121,7 @@ impl<'a> Cluster<'a> {
         if jobs.iter().any(|job| job.row.stamp == stamp) {
             return Some(0);
         }
-        (self.released.contains(&stamp) || !self.named.contains(&stamp)).then_some(1)
+        (!self.unserved.contains(&stamp)).then_some(1)
     }
 
     fn joining_sources(

@@ -4,6 +4,8 @@
 //! differently and find a deficit in what was just bought. So a plan is always made over one set of machines without regard
 //! to their tiers, and the tiers only decide what the set is.
 
+use smallvec::SmallVec;
+
 use super::cost::Cost;
 use super::plan::{Catalog, Plan};
 
@@ -28,7 +30,7 @@ pub(super) enum Tier {
 pub(super) const TIERS: usize = Tier::Victim as usize;
 
 /// By tier and kind: how many machines are available. An empty list stands for none.
-pub(super) type Stock = [Vec<u64>; TIERS];
+pub(super) type Stock = [SmallVec<[u64; 4]>; TIERS];
 
 /// How often a set of machines is extended before the attempt to hold all pods is given up.
 const TOP_UPS: usize = 8;

@@ -5,7 +5,8 @@ use bigfleet_types::placement::{NodeUsage, NodeUse};
 
 use crate::class::{CapacityIx, ClassIx, Classes};
 use crate::cost::{KeepKey, keep_key};
-use crate::intern::{Map, index};
+use crate::intern::index;
+use crate::keyed::KeyedMap;
 use crate::place::{Binding, Place};
 
 index! {
@@ -66,7 +67,7 @@ impl Stake {
 #[derive(Debug, Default)]
 pub(super) struct AllTerms {
     all: Vec<Terms>,
-    numbers: Map<Terms, TermsIx>,
+    numbers: KeyedMap<Terms, TermsIx>,
 }
 
 impl AllTerms {

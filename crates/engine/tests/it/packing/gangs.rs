@@ -56,6 +56,27 @@ fn rows_of_one_group_share_a_domain_and_others_do_not() {
 }
 
 #[test]
+fn gangs_see_what_earlier_rows_left_in_each_of_many_equal_domains() {
+    let fleet: Vec<M> = (10..30).flat_map(|at| zone(&format!("z{at}-"), 3, 1.0)).collect();
+    let (mut scene, two) = (Scene::new(&fleet), [pods(2, "cpu=8")]);
+    scene.want("first", &gang(9, keys::ZONE), &two);
+    // A plain row takes the last machine of the first domain and two of the second.
+    scene.apply("plain", &crate::dsl::need(8, "cpu=24"), None);
+    scene.want("second", &gang(7, keys::ZONE), &two).want("third", &gang(6, keys::ZONE), &[pods(1, "cpu=8")]);
+    scene.decide();
+    assert_eq!(scene.placed("first", &gang(9, keys::ZONE), 0), ["z10-0:1", "z10-1:1"]);
+    assert_eq!(scene.placed("second", &gang(7, keys::ZONE), 0), ["z12-0:1", "z12-1:1"]);
+    assert_eq!(scene.placed("third", &gang(6, keys::ZONE), 0), ["z11-2:1"]);
+}
+
+#[test]
+fn the_domain_with_the_cheapest_machine_loses_if_the_gang_needs_many_of_them() {
+    let large = slot("large", 32, 3.0).zone("y");
+    let (mut scene, job) = (Scene::new(&[zone("x", 4, 1.0), vec![large]].concat()), gang(0, keys::ZONE));
+    assert_eq!(scene.want("a", &job, &[pods(4, "cpu=8")]).decide(), ["Provision large a"]);
+}
+
+#[test]
 fn the_same_hostname_means_one_machine() {
     let mut scene = Scene::new(&[slots(3, "s", 8, 1.0), slots(2, "l", 32, 9.0)].concat());
     let job = gang(0, keys::HOSTNAME);
