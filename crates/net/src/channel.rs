@@ -60,8 +60,8 @@ impl Default for Options {
     }
 }
 
-/// A channel to `addr`, `host:port` with an optional `http://` before it. Opens no connection yet; must run on a
-/// tokio runtime.
+/// A channel to `addr`, `host:port` with an optional `http://`, or gRPC's `dns:///`, before it. Opens no connection
+/// yet; must run on a tokio runtime.
 ///
 /// # Errors
 /// When `addr` cannot be an address.
@@ -70,7 +70,13 @@ pub fn connect_lazy(addr: &str, options: &Options) -> Result<Channel, Error> {
     if addr.starts_with("https://") {
         return Err(Error::Tls { addr: addr.to_owned() });
     }
-    let target = addr.strip_prefix("http://").unwrap_or(addr);
+    let target = ["http://", "dns:///"].iter().find_map(|scheme| addr.strip_prefix(scheme)).unwrap_or(addr);
+    if target.starts_with("dns://") {
+        return Err(syntax("a DNS server cannot be named (dns:///host:port uses the system's resolver)"));
+    }
+    if target.contains("://") {
+        return Err(syntax("its scheme is neither http:// nor dns:///"));
+    }
     let parsed = target.parse::<crate::listen::Addr>().map_err(|e| match e {
         crate::listen::Error::Syntax { problem, .. } => syntax(problem),
         _ => syntax("it cannot be read"),
@@ -112,7 +118,14 @@ mod tests {
 
     #[tokio::test]
     async fn addresses_are_checked_before_anything_is_dialled() {
-        for good in ["127.0.0.1:9000", "http://provider.example:9000", "[::1]:9000", "name_with.dots-9:1"] {
+        for good in [
+            "127.0.0.1:9000",
+            "http://provider.example:9000",
+            "[::1]:9000",
+            "name_with.dots-9:1",
+            "dns:///provider.example:9000",
+            "dns:///[::1]:9000",
+        ] {
             connect_lazy(good, &Options::default()).unwrap();
         }
         for (bad, problem) in [
@@ -121,7 +134,9 @@ mod tests {
             ("host", "no port"),
             ("host:0", "port 0"),
             ("https://host:1", "TLS"),
-            ("ftp://host:1", "needs brackets"),
+            ("ftp://host:1", "its scheme"),
+            ("dns://resolver/host:1", "a DNS server"),
+            ("dns:///host", "no port"),
             ("host:9000/path", "not a number"),
         ] {
             let shown = connect_lazy(bad, &Options::default()).unwrap_err().to_string();

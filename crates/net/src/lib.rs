@@ -8,6 +8,7 @@
 //! * [`admin`]: `/metrics`, `/healthz`, `/readyz`, `/buildinfo`.
 //! * [`backoff`], [`limits`], [`metrics`], [`ids`], [`clock`], [`log_limit`], [`core_dump`]: delays, message sizes,
 //!   histogram families, random ids, the process's clock, lines of the log that peers cause, memory that is not dumped.
+//! * [`open_files`]: the process's limit on descriptors.
 //!
 //! Nothing here decides anything about machines or demand.
 
@@ -22,4 +23,5 @@ pub mod limits;
 pub mod listen;
 pub mod log_limit;
 pub mod metrics;
+pub mod open_files;
 pub mod tls;

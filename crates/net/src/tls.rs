@@ -194,6 +194,9 @@ impl Tls {
     pub fn register(&self, registry: &mut Registry) {
         let help = "When the certificate in force ends, in seconds since 1970";
         register(registry, "bigfleet_tls_cert_not_after_seconds", help, self.not_after.clone());
+        for result in ["ok", "failed"] {
+            drop(self.reloads.get_or_create(&[("result", result)]));
+        }
         let help = "Changed TLS files by result: ok, or failed (the old ones stay in force)";
         register(registry, "bigfleet_tls_reload", help, self.reloads.clone());
     }

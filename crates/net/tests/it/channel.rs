@@ -39,7 +39,7 @@ async fn a_refused_request_is_sent_once() {
     let (fake, _dropped) = Fake::new();
     let calls = fake.calls.clone();
     let server = Server::new(listen::bind("127.0.0.1:0").await.unwrap()).add_service(fake);
-    let addr = server.dial_addr().to_string();
+    let addr = format!("dns:///{}", server.dial_addr());
     tokio::spawn(server.serve(CancellationToken::new(), LONG));
     let mut client = HealthClient::new(channel::connect_lazy(&addr, &Options::default()).unwrap());
     let refused = timeout(LONG, client.check(request())).await.unwrap().unwrap_err();
