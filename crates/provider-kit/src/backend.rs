@@ -6,6 +6,7 @@ use bigfleet_types::MachineId;
 
 use crate::blob::Blob;
 use crate::instance::{Host, Instance};
+use crate::kind::Kind;
 use crate::table::{Outcome, Work};
 
 /// Why work failed, in words for `last_error`. The kit removes secrets and cuts it to 4 KiB.
@@ -14,20 +15,41 @@ use crate::table::{Outcome, Work};
 pub struct Error {
     reason: String,
     untouched: bool,
+    unresumable: bool,
 }
 
 impl Error {
     /// An error that says `reason`.
     #[must_use]
     pub fn new(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), untouched: false }
+        Self { reason: reason.into(), untouched: false, unresumable: false }
     }
 
     /// An error of a Create that made nothing, such as a refused quota: the machine fails as after any other, and the
     /// next look at the back end that shows its slot without a host makes it Speculative again.
     #[must_use]
     pub fn untouched(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), untouched: true }
+        Self { untouched: true, ..Self::new(reason) }
+    }
+
+    /// The answer of [`Backend::resume`] for work that the back end cannot take up. The kit then goes by
+    /// [`Backend::describe`]: a Create whose host exists and a Delete whose host is gone have succeeded. Otherwise the
+    /// machine fails.
+    #[must_use]
+    pub fn unresumable(kind: Kind) -> Self {
+        Self {
+            unresumable: true,
+            ..Self::new(format!("{kind} was interrupted by a restart of the provider"))
+        }
+    }
+
+    pub(crate) fn is_unresumable(&self) -> bool {
+        self.unresumable
+    }
+
+    /// The back end has no way to check an interrupted join; `remedy` says how to give it one.
+    pub(crate) fn join_unknown(remedy: &str) -> Self {
+        Self::new(format!("the back end cannot tell whether the node joined ({remedy})"))
     }
 
     /// Whether nothing was made.
@@ -126,10 +148,25 @@ pub trait Backend: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Finishes what a restart of the provider interrupted: a Create, Drain or Delete, never a Configure (its blob
-    /// is gone). Must find out by the operation id how far the work came. By default the machine fails.
+    /// Finishes a Create, Drain or Delete that a restart of the provider interrupted. Must find out by the operation
+    /// id how far the work came. The default is [`Error::unresumable`].
     async fn resume(&self, work: &Work) -> Result<Outcome, Error> {
-        Err(Error::new(format!("{} was interrupted by a restart of the provider", work.kind)))
+        Err(Error::unresumable(work.kind))
+    }
+
+    /// Finishes a Configure that a restart interrupted. The blob is gone, and after a crash the host may never have
+    /// received it: return `Ok` only once the node is Ready in `operation.machine.cluster`. Where
+    /// [`Backend::confirm_node_ready`] checks that, call it. By default the machine fails.
+    async fn resume_configure(&self, operation: Operation<'_>) -> Result<(), Error> {
+        let _ = operation;
+        Err(Error::join_unknown("it does not implement resume_configure"))
+    }
+
+    /// Whether [`Backend::resume`], or for Configure [`Backend::resume_configure`], can finish work of this kind. A
+    /// planned stop waits for all other work, and always for [`Backend::configure`] to return. Default false.
+    fn can_resume(&self, kind: Kind) -> bool {
+        let _ = kind;
+        false
     }
 
     /// Whether [`Backend::describe`] knows which machines have a host now: where it does, a machine whose host it no

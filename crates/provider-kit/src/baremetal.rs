@@ -12,12 +12,13 @@
 //! `BIGFLEET_CLUSTER`, and `release` also `BIGFLEET_GRACE_SECONDS`. It ends with status 0 when the work is done; any
 //! other status fails the machine, with the hook's last line on standard error as the reason. At its time limit it is
 //! killed with its whole process group. After a restart of the provider an interrupted hook runs again, all but
-//! `boot`, whose blob is gone.
+//! `boot`, whose blob is gone: a planned stop waits for it, and after a crash `ready` decides whether the host joined.
 
 mod inventory;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bigfleet_proto::v1alpha1 as pb;
@@ -85,12 +86,16 @@ impl BareMetal {
         let mut environment = environment(name, &operation);
         environment
             .push(("BIGFLEET_ADDRESS", inventory.address(operation.id).unwrap_or_default().to_owned()));
+        let mut limit = hook.timeout;
         if name == "release" {
+            // The hook may spend the whole grace period waiting for pods.
+            let grace = Duration::from_secs(operation.grace_seconds.try_into().unwrap_or(0));
+            limit = limit.map(|limit| limit.saturating_add(grace));
             environment.push(("BIGFLEET_GRACE_SECONDS", operation.grace_seconds.to_string()));
         }
         let what = "hook";
         let running = hook.program.run(Run { what, environment, input, output: 0 });
-        let ended = match hook.timeout {
+        let ended = match limit {
             None => running.await?,
             Some(limit) => timeout(limit, running).await.map_err(|_| {
                 Error::new(format!("timeout: hook {name} took longer than {limit:?} and was killed"))
@@ -145,6 +150,17 @@ impl Backend for BareMetal {
             Kind::Delete => self.delete(operation).await.map(|()| Outcome::Deleted),
             Kind::Configure => Err(Error::new("a Configure cannot be resumed")),
         }
+    }
+
+    async fn resume_configure(&self, operation: Operation<'_>) -> Result<(), Error> {
+        if !self.can_resume(Kind::Configure) {
+            return Err(Error::join_unknown("the inventory has no ready hook"));
+        }
+        self.confirm_node_ready(operation).await
+    }
+
+    fn can_resume(&self, kind: Kind) -> bool {
+        kind != Kind::Configure || self.known().ready().is_some()
     }
 
     /// An inventory says which machines there are, but not which of them are switched on.

@@ -1,6 +1,6 @@
 //! Any program as a back end: one JSON request on its standard input, one JSON answer on its standard output.
 //!
-//! The program is started anew for each piece of work, up to [`CONCURRENT`] at one time, and killed with its whole
+//! The program is started anew for each piece of work, up to [`CONCURRENT`] at one time for each operation, and killed with its whole
 //! process group when the work is given up. What it prints on standard error is for people: its last line becomes the
 //! reason when it ends with a status other than 0. [`protocol`] has every field; [`schema`] is the same as JSON Schema.
 
@@ -23,7 +23,8 @@ use crate::program::{Program, Run, environment};
 use crate::table::{Outcome, Work};
 use protocol::{Answer, Described, Machine, Request, Task};
 
-/// Programs that run at one time at most; further work waits, within its time-out.
+/// Programs that run at one time for each operation; further work waits, within its time-out. The limit is per
+/// operation so that drains with a grace of hours cannot starve joins.
 pub const CONCURRENT: usize = 32;
 /// Longest answer, in bytes.
 const ANSWER: usize = 64 * 1024 * 1024;
@@ -53,7 +54,8 @@ pub struct Exec {
     seed_count: u64,
     fake: bool,
     abilities: Mutex<Abilities>,
-    slots: Semaphore,
+    /// By [`Task`].
+    slots: [Semaphore; 6],
 }
 
 impl Exec {
@@ -67,7 +69,7 @@ impl Exec {
             seed_count,
             fake,
             abilities: Mutex::default(),
-            slots: Semaphore::new(CONCURRENT),
+            slots: std::array::from_fn(|_| Semaphore::new(CONCURRENT)),
         }
     }
 
@@ -91,7 +93,10 @@ impl Exec {
             .map_err(|error| Error::new(format!("cannot write the request: {error}")))?;
         input.push(b'\n');
         // Closed by nobody: an error here cannot happen, and would fail the work visibly.
-        let _slot = self.slots.acquire().await.map_err(|error| Error::new(error.to_string()))?;
+        let _slot = self.slots[request.operation as usize]
+            .acquire()
+            .await
+            .map_err(|error| Error::new(error.to_string()))?;
         let run = Run { what: WHAT, environment, input: Some(&input), output: ANSWER };
         let ended = self.program.run(run).await?;
         // An answer that says why counts more than a status that does not.
@@ -139,6 +144,11 @@ impl Exec {
         Ok(Created { host: host.named(self.label()), resources, allocatable })
     }
 
+    async fn confirm(&self, operation: Operation<'_>, resumed: bool) -> Result<(), Error> {
+        let request = self.request(&operation, Task::ConfirmReady, resumed);
+        self.ask::<Answer>(&request, environment("confirm_ready", &operation)).await.map(|_| ())
+    }
+
     async fn leave(&self, operation: Operation<'_>, resumed: bool) -> Result<(), Error> {
         let mut request = self.request(&operation, Task::Drain, resumed);
         request.grace_seconds = Some(operation.grace_seconds);
@@ -178,8 +188,7 @@ impl Backend for Exec {
         if !self.abilities().confirms_ready {
             return Ok(());
         }
-        let request = self.request(&operation, Task::ConfirmReady, false);
-        self.ask::<Answer>(&request, environment("confirm_ready", &operation)).await.map(|_| ())
+        self.confirm(operation, false).await
     }
 
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error> {
@@ -196,7 +205,7 @@ impl Backend for Exec {
 
     async fn resume(&self, work: &Work) -> Result<Outcome, Error> {
         if !self.abilities().resumes {
-            return Err(Error::new(format!("{} was interrupted by a restart of the provider", work.kind)));
+            return Err(Error::unresumable(work.kind));
         }
         let operation = work.operation();
         match work.kind {
@@ -205,5 +214,18 @@ impl Backend for Exec {
             Kind::Delete => self.give_back(operation, true).await.map(|()| Outcome::Deleted),
             Kind::Configure => Err(Error::new("a Configure cannot be resumed")),
         }
+    }
+
+    async fn resume_configure(&self, operation: Operation<'_>) -> Result<(), Error> {
+        let abilities = self.abilities();
+        if !abilities.confirms_ready {
+            return Err(Error::join_unknown("its program does not say confirms_ready"));
+        }
+        self.confirm(operation, abilities.resumes).await
+    }
+
+    fn can_resume(&self, kind: Kind) -> bool {
+        let abilities = self.abilities();
+        if kind == Kind::Configure { abilities.confirms_ready } else { abilities.resumes }
     }
 }

@@ -21,6 +21,8 @@
 //! | `--stock-out-chance`, `--stock-out-period` | [`Options::stock_outs`] |
 //! | `--throttle-per-sec`, `--list-lag` | [`Options::calls_per_second`], [`Options::list_lag_ms`] |
 //! | `--boot-command` | [`Options::boot`] |
+//! | `--ready-command` | [`FakeCloud::ready_command`] |
+//! | `--async-stock-out` | [`FakeCloud::async_stock_out`] |
 //! | `--transition-timeout` | [`crate::Options::timeouts`] |
 //! | `--data-dir` | [`FakeCloud::store`] with a [`crate::FileStore`] |
 //! | `BIGFLEET_FAKE_CREATE_LATENCY` | [`Options::take_environment`] |
@@ -32,6 +34,7 @@ mod boot;
 mod catalogue;
 mod cloud;
 mod control;
+mod instances;
 mod knobs;
 mod market;
 mod options;
@@ -69,6 +72,8 @@ pub struct FakeCloud {
     options: Options,
     kit: server::Options,
     hook: Option<Arc<dyn NodeHook>>,
+    ready: Option<BootCommand>,
+    async_stock_outs: Vec<String>,
     store: Box<dyn Store>,
 }
 
@@ -94,13 +99,35 @@ impl FakeCloud {
             reconcile_interval: None,
             ..server::Options::default()
         };
-        Ok(Self { options, kit, hook: None, store: Box::new(MemStore) })
+        Ok(Self {
+            options,
+            kit,
+            hook: None,
+            ready: None,
+            async_stock_outs: Vec::new(),
+            store: Box::new(MemStore),
+        })
     }
 
     /// Calls `hook` when hosts join and leave, before the boot command if there is one too.
     #[must_use]
     pub fn hook(mut self, hook: Arc<dyn NodeHook>) -> Self {
         self.hook = Some(hook);
+        self
+    }
+
+    /// Runs `command` after the hook and the boot command, and again for a join that a restart interrupted. It has the
+    /// boot command's environment with `BIGFLEET_OPERATION=ConfirmReady`, and exits with 0 once the node is Ready.
+    #[must_use]
+    pub fn ready_command(mut self, command: BootCommand) -> Self {
+        self.ready = Some(command);
+        self
+    }
+
+    /// Starts with [`Control::async_stock_out`] set for `instance_type`.
+    #[must_use]
+    pub fn async_stock_out(mut self, instance_type: impl Into<String>) -> Self {
+        self.async_stock_outs.push(instance_type.into());
         self
     }
 
@@ -123,10 +150,14 @@ impl FakeCloud {
     /// # Errors
     /// See [`StartError`]; nothing is served then.
     pub async fn start(self, listener: Listener) -> Result<Handle, StartError> {
-        let (instances, bound) = self.options.seeds();
-        let cloud = Arc::new(cloud::Cloud::new(&self.options, self.hook, instances));
+        let cloud = Arc::new(cloud::Cloud::new(&self.options, self.hook, self.ready));
+        cloud.turn(|knobs| knobs.async_stock_outs.extend(self.async_stock_outs));
         let (backend, faults) = (Arc::clone(&cloud), Arc::clone(&cloud));
-        let kit = server::Provider::launch(listener, backend, faults, self.kit, self.store, &bound).await?;
+        let unbound = self.options.unbound().map(|instance| (instance, None));
+        let bound = self.options.bound().map(|(instance, binding)| (instance, Some(binding)));
+        let seeds: server::Seeds<'_> = Box::new(unbound.chain(bound));
+        let kit =
+            server::Provider::launch(listener, backend, faults, self.kit, self.store, Some(seeds)).await?;
         let control = Control::new(cloud, kit.provider().clone());
         background::start(&self.options, &control, kit.stop_token());
         Ok(Handle { kit, control })

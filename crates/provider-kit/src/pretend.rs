@@ -68,6 +68,14 @@ impl Backend for Pretend {
         }
     }
 
+    async fn resume_configure(&self, _operation: Operation<'_>) -> Result<(), Error> {
+        Ok(())
+    }
+
+    fn can_resume(&self, _kind: Kind) -> bool {
+        true
+    }
+
     /// Its hosts are as lasting as the kit's own memory of them.
     fn is_authoritative(&self) -> bool {
         false

@@ -15,8 +15,13 @@ const ZONES: [&str; 2] = ["zone-a", "zone-b"];
 /// hardware says 1 cpu and 2 GiB, what pods can use is more, so that whoever packs them must look at the right one.
 #[must_use]
 pub fn quarters(prefix: &str, count: u64) -> Vec<Instance> {
+    iter_quarters(prefix, count).collect()
+}
+
+/// As [`quarters`], one at a time.
+pub(crate) fn iter_quarters(prefix: &str, count: u64) -> impl Iterator<Item = Instance> + '_ {
     let kinds = KINDS.into_iter().flat_map(|kind| ZONES.map(|zone| (kind, zone))).cycle();
-    (0..count).zip(kinds).map(|(n, (kind, zone))| slot(format!("{prefix}-{n}"), kind, zone)).collect()
+    (0..count).zip(kinds).map(move |(n, (kind, zone))| slot(format!("{prefix}-{n}"), kind, zone))
 }
 
 /// As [`quarters`], of machines that somebody owns: bare metal, at no price.

@@ -1,5 +1,6 @@
 //! The provider at work: the table behind its journal, the back end behind its gates, the calls on the wire.
 
+pub mod cleanup;
 pub mod desk;
 mod gates;
 mod handle;
@@ -8,7 +9,9 @@ mod listing;
 mod metrics;
 mod policy;
 mod reconcile;
+mod scan;
 mod service;
+mod timeouts;
 mod turns;
 mod work;
 
@@ -22,6 +25,7 @@ use bigfleet_net::tls::Tls;
 use bigfleet_net::{admin, ids, limits};
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
+use bytes::Bytes;
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -31,10 +35,10 @@ use crate::backend::Backend;
 use crate::blob::Blob;
 use crate::defects::{Defect, Switch};
 use crate::faults::Faults;
-use crate::instance::Invalid;
+use crate::instance::{Instance, Invalid};
 use crate::kind::Kind;
 use crate::store::{self, Store};
-use crate::table::{Ack, Call, Checks, Refusal, Table, Unreadable, Work};
+use crate::table::{Ack, Call, Checks, Refusal, Table, Unreadable};
 use gates::Gates;
 use journal::Journal;
 use metrics::Metrics;
@@ -42,56 +46,9 @@ use work::Begin;
 
 pub use handle::{Failed, Handle};
 pub use journal::NotStored;
+pub(crate) use reconcile::Seeds;
 pub use reconcile::{DescribeError, Reconciled};
-
-/// How long work of each kind may take before the machine fails.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Timeouts {
-    /// Create; default 5 min.
-    pub create: Duration,
-    /// Configure and the node-ready check together; default 5 min.
-    pub configure: Duration,
-    /// Drain; default 10 min. A Drain always gets its grace period and then this limit or a minute, whichever is less.
-    pub drain: Duration,
-    /// Delete; default 5 min.
-    pub delete: Duration,
-}
-
-impl Default for Timeouts {
-    fn default() -> Self {
-        let minutes = |n: u64| Duration::from_secs(60 * n);
-        Self { create: minutes(5), configure: minutes(5), drain: minutes(10), delete: minutes(5) }
-    }
-}
-
-impl Timeouts {
-    /// One limit for every kind, in place of the defaults.
-    #[must_use]
-    pub fn all(limit: Duration) -> Self {
-        Self { create: limit, configure: limit, drain: limit, delete: limit }
-    }
-
-    /// The limit for one kind.
-    #[must_use]
-    pub fn of(&self, kind: Kind) -> Duration {
-        match kind {
-            Kind::Create => self.create,
-            Kind::Configure => self.configure,
-            Kind::Drain => self.drain,
-            Kind::Delete => self.delete,
-        }
-    }
-
-    /// The limit for one piece of work. A back end may use the whole grace period of a Drain, and failing the machine for
-    /// that would strand it.
-    fn limit(&self, kind: Kind, grace_seconds: i64) -> Duration {
-        if kind != Kind::Drain {
-            return self.of(kind);
-        }
-        let grace = Duration::from_secs(grace_seconds.try_into().unwrap_or(0));
-        self.drain.max(grace.saturating_add(self.drain.min(Duration::from_secs(60))))
-    }
-}
+pub use timeouts::Timeouts;
 
 /// How a provider runs.
 #[derive(Debug, Clone, PartialEq)]
@@ -202,10 +159,14 @@ pub(crate) struct Shared {
     metrics: Metrics,
     security: metrics::Security,
     tasks: TaskTracker,
+    /// Counts work that a restart would lose. Closed when the provider begins to stop.
+    unresumable: TaskTracker,
     policy: policy::Policy,
     turns: turns::Turns,
     running: Mutex<HashMap<MachineId, CancellationToken>>,
     reconciling: tokio::sync::Mutex<()>,
+    /// Held while Failed machines are brought back, so that a repair cannot put a host to use that a release deletes.
+    repairing: tokio::sync::Mutex<()>,
     stop: CancellationToken,
 }
 
@@ -230,17 +191,23 @@ pub struct Provider {
 
 impl Provider {
     /// Opens the store, adopts what the back end describes, and takes up interrupted work. Serves nothing yet.
+    /// `seeds` replace the first description.
     async fn open(
         backend: Arc<dyn Backend>,
         faults: Arc<dyn Faults>,
         options: Options,
         mut store: Box<dyn Store>,
+        seeds: Option<Seeds<'_>>,
         registry: &mut Registry,
     ) -> Result<Self, StartError> {
         let mut table = Table::new(options.operation_prefix.clone()).strict_epoch(options.strict_epoch);
         table.switch = options.switch();
         for change in store.load()? {
-            let change = table.read_back(change);
+            let mut change = table.read_back(change);
+            if let Some(stored) = &mut change.machine {
+                // A slice would keep the whole log in memory, history included.
+                stored.machine = Bytes::copy_from_slice(&stored.machine);
+            }
             table.apply(change)?;
         }
         table.audit()?;
@@ -257,44 +224,46 @@ impl Provider {
             metrics,
             security,
             tasks: TaskTracker::new(),
+            unresumable: TaskTracker::new(),
             policy,
             turns: turns::Turns::default(),
             running: Mutex::default(),
             reconciling: tokio::sync::Mutex::default(),
+            repairing: tokio::sync::Mutex::default(),
             stop: CancellationToken::new(),
         };
         let provider = Self { shared: Arc::new(shared) };
-        if let Err(error) = provider.prepare(&interrupted).await {
-            provider.close().await;
-            return Err(error);
-        }
-        for work in interrupted.into_iter().filter(|work| work.kind != Kind::Configure) {
-            tracing::info!(machine = %work.machine_id, kind = %work.kind, "taking up work that a restart interrupted");
-            let cancel = provider.register(&work);
-            provider.spawn_work(work, Begin::Resumed, cancel);
-        }
+        let described = match provider.prepare(seeds).await {
+            Ok(described) => described,
+            Err(error) => {
+                provider.close().await;
+                return Err(error);
+            }
+        };
+        provider.resume_all(interrupted, &described);
         Ok(provider)
     }
 
-    /// What must be true before anybody may ask: the table has an identity, what the back end has is known, and a
-    /// Configure that a restart interrupted has failed, because its blob is gone.
-    async fn prepare(&self, interrupted: &[Work]) -> Result<(), StartError> {
+    /// What must be true before anybody may ask: the table has an identity, and what the back end has is known.
+    /// Returns the back end's description; nothing when `seeds` replaced it.
+    async fn prepare(&self, seeds: Option<Seeds<'_>>) -> Result<Vec<Instance>, StartError> {
         let identity = ids::random_u64()?.max(1);
         let (_, durable) = self.shared.journal.plan(|table| ((), table.plan_identity(identity)));
         durable.wait().await.map_err(StartError::NotStored)?;
-        self.seed().await?;
-        for work in interrupted.iter().filter(|work| work.kind == Kind::Configure) {
-            tracing::warn!(machine = %work.machine_id, "a restart interrupted its Configure: it fails");
-            let failed = Err(work::INTERRUPTED_CONFIGURE.into());
-            let (_, durable) = self.shared.journal.plan(|table| ((), table.plan_end(work, failed)));
-            durable.wait().await.map_err(StartError::NotStored)?;
+        match seeds {
+            Some(seeds) => self.add_seeds(seeds).await.map(|()| Vec::new()).map_err(StartError::NotStored),
+            None => self.seed().await,
         }
-        Ok(())
     }
 
     /// One accepted call: judged, made durable, answered, and its work started.
     async fn dispatch(&self, call: Call, blob: Option<Blob>) -> Result<Ack, Status> {
         let shared = &self.shared;
+        // Taken before the check, so that a stop either waits for this call's work or refuses the call.
+        let token = shared.unresumable.token();
+        if shared.unresumable.is_closed() {
+            return Err(Status::unavailable("the provider is stopping and nothing was changed; try again"));
+        }
         let overlaps = self.overlaps(&call).await;
         let gate = shared.gates.hold(&call.machine).await;
         let (plan, durable) = shared.journal.plan(|table| {
@@ -317,13 +286,14 @@ impl Provider {
         }
         let mut ack = plan.answer?;
         if let Some((cancel, work)) = work {
+            let begin = Begin::Fresh { blob, token };
             if shared.options.settle_before_ack {
-                self.work(work, Begin::Fresh(blob), cancel).await;
+                self.work(work, begin, cancel).await;
                 if let Some(machine) = self.machine(call.machine.as_str()) {
                     ack.machine = machine;
                 }
             } else {
-                self.spawn_work(work, Begin::Fresh(blob), cancel);
+                self.spawn_work(work, begin, cancel);
             }
         }
         Ok(ack)
@@ -352,7 +322,8 @@ impl Provider {
     /// All machines in id order, likewise.
     #[must_use]
     pub fn machines(&self) -> Vec<Arc<pb::Machine>> {
-        self.shared.journal.read().records().map(|(_, record)| record.machine()).collect()
+        let encoded: Vec<_> = self.shared.journal.read().records().map(|(_, r)| r.encoded()).collect();
+        encoded.iter().map(|machine| Arc::new(machine.decode())).collect()
     }
 
     /// How many machines there are.
@@ -391,22 +362,5 @@ impl Checks for BackendChecks<'_> {
 
     fn in_stock(&self, machine: &pb::Machine) -> Result<(), String> {
         self.0.in_stock(machine)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_drain_may_take_longer_than_its_grace() {
-        let seconds = |timeouts: Timeouts, kind, grace| timeouts.limit(kind, grace).as_secs();
-        assert_eq!(
-            [0, 600, 3600].map(|grace| seconds(Timeouts::default(), Kind::Drain, grace)),
-            [600, 660, 3660]
-        );
-        let short = Timeouts::all(Duration::from_secs(2));
-        assert_eq!([0, 30].map(|grace| seconds(short, Kind::Drain, grace)), [2, 32]);
-        assert_eq!(seconds(short, Kind::Delete, 30), 2);
     }
 }

@@ -30,7 +30,8 @@ pub use settings::{Settings, Unusable};
 /// Why a provider ended that was not asked to, or never began.
 type Problem = Box<dyn std::error::Error + Send + Sync>;
 
-/// Runs a provider: reads the flags, makes the back end, serves until SIGINT or SIGTERM. The back end
+/// Runs a provider: reads the flags, makes the back end, serves until SIGINT or SIGTERM. It then waits for
+/// work that a restart could not resume; a second signal ends that wait. The back end
 /// is made on the runtime that serves it, so that clients of clouds can be opened there. `name` is lower-case letters,
 /// digits and `_`; metrics begin with it. Logs go to standard error, and core dumps are off. Status 0 after a signal, 1 when it fails, 2 for a flag that cannot be used.
 pub fn main(
@@ -57,6 +58,9 @@ pub fn main(
         .try_init();
     if let Err(error) = bigfleet_net::core_dump::disable() {
         tracing::warn!(%error, "core dumps cannot be switched off, and could hold keys");
+    }
+    if let Err(error) = bigfleet_net::open_files::raise_limit() {
+        tracing::warn!(%error, "cannot raise the open-file limit; connections beyond it will wait");
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let ended = runtime.map_err(Problem::from).and_then(|runtime| {
@@ -98,6 +102,11 @@ async fn serve(settings: &Settings, backend: Arc<dyn Backend>) -> Result<(), Pro
             ended?;
             return Err("the provider ended though nobody asked it to".into());
         }
+    }
+    tokio::select! {
+        () = provider.finish_work() => {}
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
     }
     provider.shutdown().await?;
     Ok(())

@@ -15,7 +15,8 @@ mod list;
 mod plan;
 mod record;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as pb;
@@ -46,13 +47,26 @@ pub struct Unreadable {
 /// What a revision stands for.
 #[derive(Debug, Clone, PartialEq)]
 enum Touched {
-    /// The machine as it is in its record, so that lists need not look it up.
+    /// The state is repeated here so that filtered lists look up only the records that match.
     Changed {
         id: MachineId,
         state: MachineState,
-        machine: Encoded,
     },
-    Removed(String),
+    Removed(MachineId),
+}
+
+/// How far [`Table::snapshot_chunk`] has come.
+#[derive(Debug)]
+pub(crate) enum SnapshotPosition {
+    /// Machines and removals from this revision are next.
+    Machines(Bound<u64>),
+    /// The marks after this one are next.
+    Marks(Option<Mark>),
+    End,
+}
+
+impl SnapshotPosition {
+    pub(crate) const START: Self = Self::Machines(Bound::Unbounded);
 }
 
 /// All machines, fencing marks and counters of one provider.
@@ -60,7 +74,9 @@ enum Touched {
 pub struct Table {
     records: BTreeMap<MachineId, Record>,
     revisions: BTreeMap<u64, Touched>,
-    tombstones: BTreeMap<String, u64>,
+    tombstones: BTreeMap<MachineId, u64>,
+    /// The revisions in `tombstones`, to find the oldest one.
+    removals: BTreeSet<u64>,
     /// Removals up to this revision are forgotten.
     horizon: u64,
     marks: fence::Marks,
@@ -88,6 +104,7 @@ impl Table {
             records: BTreeMap::new(),
             revisions: BTreeMap::new(),
             tombstones: BTreeMap::new(),
+            removals: BTreeSet::new(),
             horizon: 0,
             marks: fence::Marks::default(),
             head: 0,
@@ -124,18 +141,18 @@ impl Table {
                 self.revisions.remove(&old.revision);
             }
             self.marks.orphan(&removed);
-            self.bury(removed, revision);
+            self.bury(MachineId::trusted(removed), revision);
         }
         if let Some((id, record)) = record {
-            let (at, state, machine) = (record.revision, record.state, record.encoded());
-            if let Some(old) = self.tombstones.remove(id.as_str()) {
-                self.revisions.remove(&old);
-            }
+            let (at, state) = (record.revision, record.state);
+            // Both maps share one allocation of the id.
+            let id = self.records.get_key_value(&id).map_or(id, |(known, _)| known.clone());
+            self.forget_removal(&id);
             if let Some(old) = self.records.insert(id.clone(), record) {
                 self.revisions.remove(&old.revision);
             }
             self.marks.adopt(id.as_str());
-            self.revisions.insert(at, Touched::Changed { id, state, machine });
+            self.revisions.insert(at, Touched::Changed { id, state });
         }
         if identity != 0 {
             self.identity = identity;
@@ -147,41 +164,75 @@ impl Table {
         Ok(())
     }
 
-    fn bury(&mut self, id: String, revision: u64) {
-        if let Some(old) = self.tombstones.insert(id.clone(), revision) {
-            self.revisions.remove(&old);
-        }
+    fn bury(&mut self, id: MachineId, revision: u64) {
+        self.forget_removal(&id);
+        self.tombstones.insert(id.clone(), revision);
+        self.removals.insert(revision);
         self.revisions.insert(revision, Touched::Removed(id));
         if self.tombstones.len() > MAX_TOMBSTONES
-            && let Some((id, at)) = self.tombstones.iter().min_by_key(|(_, at)| **at)
+            && let Some(&oldest) = self.removals.first()
+            && let Some(Touched::Removed(id)) = self.revisions.get(&oldest).cloned()
         {
-            let (id, at) = (id.clone(), *at);
-            self.tombstones.remove(&id);
-            self.revisions.remove(&at);
-            self.horizon = self.horizon.max(at);
+            self.forget_removal(&id);
+            self.horizon = self.horizon.max(oldest);
+        }
+    }
+
+    fn forget_removal(&mut self, id: &MachineId) {
+        if let Some(revision) = self.tombstones.remove(id) {
+            self.removals.remove(&revision);
+            self.revisions.remove(&revision);
         }
     }
 
     /// Everything that must survive a restart, as changes that rebuild it in any empty table.
     pub fn snapshot(&self) -> impl Iterator<Item = Change> + '_ {
-        let counters = Change {
-            revision: self.head,
-            operations: self.operations,
-            horizon: self.horizon,
-            identity: self.identity,
-            ..Change::default()
-        };
-        let touched = self.revisions.iter().filter_map(|(revision, touched)| match touched {
+        let marks = self.marks.iter().map(|mark| Change { mark: Some(mark), ..Change::default() });
+        self.snapshot_machines(Bound::Unbounded).chain(marks).chain([self.snapshot_counters()])
+    }
+
+    /// The next `limit` or more changes of [`Table::snapshot`]; none at its end. No change may be applied between the
+    /// calls for one snapshot.
+    pub(crate) fn snapshot_chunk(&self, position: &mut SnapshotPosition, limit: usize) -> Vec<Change> {
+        let of_mark = |mark| Change { mark: Some(mark), ..Change::default() };
+        if let SnapshotPosition::Machines(from) = *position {
+            let chunk: Vec<Change> = self.snapshot_machines(from).take(limit).collect();
+            if let Some(last) = chunk.last() {
+                *position = SnapshotPosition::Machines(Bound::Excluded(last.revision));
+                return chunk;
+            }
+            *position = SnapshotPosition::Marks(None);
+        }
+        let SnapshotPosition::Marks(after) = position else { return Vec::new() };
+        let marks: Vec<Mark> = self.marks.known_after(after.as_ref()).take(limit).collect();
+        if let Some(last) = marks.last() {
+            *after = Some(last.clone());
+            return marks.into_iter().map(of_mark).collect();
+        }
+        *position = SnapshotPosition::End;
+        self.marks.ghosts().map(of_mark).chain([self.snapshot_counters()]).collect()
+    }
+
+    fn snapshot_machines(&self, from: Bound<u64>) -> impl Iterator<Item = Change> + '_ {
+        self.revisions.range((from, Bound::Unbounded)).filter_map(|(revision, touched)| match touched {
             Touched::Changed { id, .. } => {
                 let machine = self.records.get(id)?.store();
                 Some(Change { machine: Some(machine), revision: *revision, ..Change::default() })
             }
             Touched::Removed(id) => {
-                Some(Change { removed: id.clone(), revision: *revision, ..Change::default() })
+                Some(Change { removed: id.to_string(), revision: *revision, ..Change::default() })
             }
-        });
-        let marks = self.marks.iter().map(|mark| Change { mark: Some(mark), ..Change::default() });
-        touched.chain(marks).chain([counters])
+        })
+    }
+
+    fn snapshot_counters(&self) -> Change {
+        Change {
+            revision: self.head,
+            operations: self.operations,
+            horizon: self.horizon,
+            identity: self.identity,
+            ..Change::default()
+        }
     }
 
     /// One machine as callers see it.
@@ -283,4 +334,31 @@ impl Work {
 /// The state's number as wire messages carry it.
 pub(crate) fn wire_state(state: MachineState) -> i32 {
     i32::from(state.number())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_chunks_of_a_snapshot_add_up_to_it() {
+        let mut table = Table::new("op");
+        for id in ["a", "b", "c", "d", "e"] {
+            let change = table.plan_instance(&crate::instance::example(id, true), None).unwrap();
+            table.apply(change).unwrap();
+            for (shard, machine) in [("s1", id), ("s2", id), ("s2", "ghost")] {
+                let mark = Mark { shard_id: shard.into(), machine_id: machine.into(), epoch: 1, sequence: 1 };
+                table.apply(Change { mark: Some(mark), ..Change::default() }).unwrap();
+            }
+        }
+        let removal = table.plan_removal("b").unwrap();
+        table.apply(removal).unwrap();
+        let whole: Vec<Change> = table.snapshot().collect();
+        assert_eq!(whole.len(), 5 + 11 + 1);
+        for limit in [1, 2, 3, 100] {
+            let mut position = SnapshotPosition::START;
+            let chunks = std::iter::repeat_with(|| table.snapshot_chunk(&mut position, limit));
+            assert_eq!(chunks.take_while(|chunk| !chunk.is_empty()).flatten().collect::<Vec<_>>(), whole);
+        }
+    }
 }

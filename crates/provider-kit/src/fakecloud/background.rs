@@ -9,7 +9,6 @@ use tokio_util::sync::CancellationToken;
 use super::control::Control;
 use super::market;
 use super::options::{Options, Shed};
-use crate::table::wire_state;
 
 /// Starts what the options ask for.
 pub(super) fn start(options: &Options, control: &Control, stop: CancellationToken) {
@@ -46,15 +45,13 @@ pub(super) fn start(options: &Options, control: &Control, stop: CancellationToke
 async fn break_by_chance(control: Control, rate: f64, mut chance: Seeded) {
     loop {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let configured = wire_state(MachineState::Configured);
-        let mut machines = control.machines();
-        machines.retain(|machine| machine.state == configured);
+        let mut machines = control.ids_in(MachineState::Configured).await;
         let expected = rate * f64::from(u32::try_from(machines.len()).unwrap_or(u32::MAX));
         for _ in 0..poisson(expected, &mut chance) {
             let Ok(len @ 1..) = u64::try_from(machines.len()) else { break };
             let victim = machines.swap_remove(usize::try_from(chance.below(len)).unwrap_or(0));
-            if let Err(error) = control.fail_machine(&victim.id, "failed by chance").await {
-                tracing::warn!(%error, machine = victim.id, "a machine could not be failed");
+            if let Err(error) = control.fail_machine(victim.as_str(), "failed by chance").await {
+                tracing::warn!(%error, machine = %victim, "a machine could not be failed");
             }
         }
     }

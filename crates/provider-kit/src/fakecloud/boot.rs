@@ -16,7 +16,8 @@ use crate::program::{Run, environment};
 /// time-out the program is killed with its whole process group.
 ///
 /// After a restart of the provider an interrupted Drain runs again, perhaps beside what the killed provider left
-/// running: the program must bear that. An interrupted Configure never runs again.
+/// running: the program must bear that. An interrupted Configure never runs again: a planned stop waits for it, and
+/// after a crash [`super::FakeCloud::ready_command`] decides whether the host joined.
 pub use crate::program::Program as BootCommand;
 
 const WHAT: &str = "boot command";
@@ -30,6 +31,13 @@ impl NodeHook for BootCommand {
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error> {
         play(self, "Drain", operation, None).await
     }
+}
+
+/// Runs the command of [`super::FakeCloud::ready_command`].
+pub(super) async fn confirm_ready(command: &BootCommand, operation: Operation<'_>) -> Result<(), Error> {
+    let (what, name) = ("ready command", "ConfirmReady");
+    let run = Run { what, environment: environment(name, &operation), input: None, output: 0 };
+    command.run(run).await?.check(what, name)
 }
 
 async fn play(

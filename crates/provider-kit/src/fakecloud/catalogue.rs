@@ -150,18 +150,17 @@ impl Seeds {
         idle.chain(spec).chain(spot).map(move |instance| denser(instance, density))
     }
 
-    pub(super) fn bound(&self, density: u64) -> Vec<(Instance, Binding)> {
+    pub(super) fn bound(&self, density: u64) -> impl Iterator<Item = (Instance, Binding)> + '_ {
         let stride = self.cluster_stride.max(1);
-        let mut bound = Vec::new();
-        for cluster in (0..self.cluster_total).filter(|c| c % stride == self.ordinal % stride) {
-            for n in 0..self.configured_per_cluster {
+        let clusters = (0..self.cluster_total).filter(move |c| c % stride == self.ordinal % stride);
+        clusters.flat_map(move |cluster| {
+            (0..self.configured_per_cluster).map(move |n| {
                 let id = format!("conf-s{}-c{cluster}-i{n}", self.ordinal);
                 // One fixed shape: the first of the default ones with cpu and memory.
                 let instance = shaped(&id, 1, CapacityType::BareMetal, 0.0, 0.0);
-                bound.push((denser(instance, density), seeded_binding(format!("kwok-cluster-{cluster}"))));
-            }
-        }
-        bound
+                (denser(instance, density), seeded_binding(format!("kwok-cluster-{cluster}")))
+            })
+        })
     }
 }
 
@@ -370,7 +369,7 @@ mod tests {
             ordinal: 1,
             ..Seeds::default()
         };
-        let bound = seeds.bound(1);
+        let bound: Vec<_> = seeds.bound(1).collect();
         let ids: Vec<&str> = bound.iter().map(|(i, _)| i.id.as_str()).collect();
         assert_eq!(ids, ["conf-s1-c1-i0", "conf-s1-c1-i1", "conf-s1-c3-i0", "conf-s1-c3-i1"]);
         assert_eq!(bound[0].1.cluster, "kwok-cluster-1");

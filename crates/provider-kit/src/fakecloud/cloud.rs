@@ -13,7 +13,9 @@ use tokio::sync::Notify;
 use tonic::Status;
 
 use super::NodeHook;
+use super::boot::{BootCommand, confirm_ready};
 use super::control::{Actions, ClassKey};
+use super::instances::Instances;
 use super::knobs::{Knobs, take_next};
 use super::market::{Past, Throttle};
 use super::options::{Dwell, Options};
@@ -27,6 +29,7 @@ use crate::table::{Outcome, Work};
 /// The fake cloud's inside, shared by the kit and the knobs.
 pub(super) struct Cloud {
     hooks: Vec<Arc<dyn NodeHook>>,
+    ready: Option<BootCommand>,
     label: String,
     instant: bool,
     resumes: bool,
@@ -38,9 +41,10 @@ pub(super) struct Cloud {
     knobs: Mutex<Knobs>,
     /// Told whenever a knob was turned.
     turned: Notify,
-    instances: Mutex<BTreeMap<String, Instance>>,
+    instances: Mutex<Instances>,
     actions: Mutex<BTreeMap<MachineId, Actions>>,
-    calls: Mutex<BTreeMap<(String, Method), u64>>,
+    /// Counts by machine, in the order of [`Method::ALL`].
+    calls: Mutex<BTreeMap<Box<str>, [u32; Method::ALL.len()]>>,
 }
 
 impl fmt::Debug for Cloud {
@@ -54,10 +58,15 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Cloud {
-    pub(super) fn new(options: &Options, hook: Option<Arc<dyn NodeHook>>, instances: Vec<Instance>) -> Self {
+    pub(super) fn new(
+        options: &Options,
+        hook: Option<Arc<dyn NodeHook>>,
+        ready: Option<BootCommand>,
+    ) -> Self {
         let boot = options.boot.clone().map(|boot| Arc::new(boot) as Arc<dyn NodeHook>);
         Self {
             hooks: hook.into_iter().chain(boot).collect(),
+            ready,
             label: options.label.clone(),
             instant: options.instant,
             resumes: options.resume,
@@ -68,7 +77,7 @@ impl Cloud {
             lags: options.list_lag_ms > 0,
             knobs: Mutex::new(Knobs::new(options.can_delete, options.latency)),
             turned: Notify::new(),
-            instances: Mutex::new(instances.into_iter().map(|i| (i.id.clone(), i)).collect()),
+            instances: Mutex::new(options.unbound().collect()),
             actions: Mutex::default(),
             calls: Mutex::default(),
         }
@@ -81,7 +90,7 @@ impl Cloud {
         result
     }
 
-    pub(super) fn instances(&self) -> MutexGuard<'_, BTreeMap<String, Instance>> {
+    pub(super) fn instances(&self) -> MutexGuard<'_, Instances> {
         lock(&self.instances)
     }
 
@@ -89,12 +98,16 @@ impl Cloud {
         self.past.note(now, lag, machines);
     }
 
-    pub(super) fn actions(&self) -> BTreeMap<MachineId, Actions> {
-        lock(&self.actions).clone()
+    pub(super) fn actions(&self) -> MutexGuard<'_, BTreeMap<MachineId, Actions>> {
+        lock(&self.actions)
     }
 
-    pub(super) fn calls(&self) -> BTreeMap<(String, Method), u64> {
-        lock(&self.calls).clone()
+    pub(super) fn calls(&self, method: Method, machine: &str) -> u64 {
+        lock(&self.calls).get(machine).map_or(0, |counts| counts[method as usize].into())
+    }
+
+    pub(super) fn total_calls(&self, method: Method) -> u64 {
+        lock(&self.calls).values().map(|counts| u64::from(counts[method as usize])).sum()
     }
 
     /// Waits until a look at the knobs gives something.
@@ -136,8 +149,15 @@ impl Cloud {
         Ok(())
     }
 
-    async fn make(&self, id: &MachineId) -> Result<Created, Error> {
+    async fn make(&self, operation: Operation<'_>) -> Result<Created, Error> {
+        let (id, machine) = (operation.id, operation.machine);
         self.undergo(Kind::Create, id).await?;
+        if lock(&self.knobs).async_stock_outs.contains(&machine.instance_type) {
+            return Err(Error::untouched(format!(
+                "insufficient capacity: no {} left",
+                ClassKey::of(machine)
+            )));
+        }
         Ok(Created::host(self.label.clone(), format!("host-{id}")))
     }
 }
@@ -154,21 +174,34 @@ fn share(id: &MachineId, kind: Kind) -> u64 {
 #[async_trait]
 impl Backend for Cloud {
     async fn describe(&self) -> Result<Vec<Instance>, Error> {
-        Ok(self.instances().values().cloned().collect())
+        Ok(self.instances().iter().collect())
     }
 
     async fn create(&self, operation: Operation<'_>) -> Result<Created, Error> {
         self.count(Kind::Create, operation.id);
-        self.make(operation.id).await
+        self.make(operation).await
     }
 
     async fn configure(&self, operation: Operation<'_>, blob: &Blob) -> Result<(), Error> {
         self.count(Kind::Configure, operation.id);
-        self.undergo(Kind::Configure, operation.id).await?;
+        if !self.hooks.is_empty() {
+            self.undergo(Kind::Configure, operation.id).await?;
+        }
         for hook in &self.hooks {
             hook.configure(operation, blob).await?;
         }
         Ok(())
+    }
+
+    async fn confirm_node_ready(&self, operation: Operation<'_>) -> Result<(), Error> {
+        if self.hooks.is_empty() {
+            // Nothing needs the blob, so the time passes here, where a restart can resume it.
+            self.undergo(Kind::Configure, operation.id).await?;
+        }
+        match &self.ready {
+            Some(command) => confirm_ready(command, operation).await,
+            None => Ok(()),
+        }
     }
 
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error> {
@@ -192,16 +225,31 @@ impl Backend for Cloud {
 
     async fn resume(&self, work: &Work) -> Result<Outcome, Error> {
         if !self.resumes {
-            return Err(Error::new(format!("{} was interrupted by a restart of the provider", work.kind)));
+            return Err(Error::unresumable(work.kind));
         }
         let id = &work.machine_id;
         let operation = work.operation();
         match work.kind {
-            Kind::Create => Ok(self.make(id).await?.into()),
+            Kind::Create => Ok(self.make(operation).await?.into()),
             Kind::Drain => self.leave(operation).await.map(|()| Outcome::Drained),
             Kind::Delete => self.undergo(Kind::Delete, id).await.map(|()| Outcome::Deleted),
             Kind::Configure => Err(Error::new("a Configure cannot be resumed")),
         }
+    }
+
+    async fn resume_configure(&self, operation: Operation<'_>) -> Result<(), Error> {
+        if self.can_resume(Kind::Configure) {
+            return self.confirm_node_ready(operation).await;
+        }
+        Err(Error::join_unknown(if self.resumes {
+            "it has no --ready-command"
+        } else {
+            "it resumes no work"
+        }))
+    }
+
+    fn can_resume(&self, kind: Kind) -> bool {
+        self.resumes && (kind != Kind::Configure || self.hooks.is_empty() || self.ready.is_some())
     }
 
     /// Its hosts are as lasting as the kit's own memory of them.
@@ -213,7 +261,11 @@ impl Backend for Cloud {
 #[async_trait]
 impl Faults for Cloud {
     async fn before(&self, method: Method, machine: &str) -> Result<(), Status> {
-        *lock(&self.calls).entry((machine.to_owned(), method)).or_default() += 1;
+        {
+            let mut calls = lock(&self.calls);
+            let count = &mut calls.entry(machine.into()).or_default()[method as usize];
+            *count = count.saturating_add(1);
+        }
         let latency = lock(&self.knobs).rpc_latency.get(&method).copied();
         if let Some(latency) = latency {
             tokio::time::sleep(latency.at(share(&MachineId::trusted(machine), Kind::Create))).await;

@@ -16,7 +16,6 @@ use crate::faults::Method;
 use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::server::{NotStored, Provider};
-use crate::table::wire_state;
 
 /// Machines that are in or out of stock together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -117,19 +116,24 @@ impl Control {
     /// Work begun, by machine.
     #[must_use]
     pub fn all_actions(&self) -> BTreeMap<MachineId, Actions> {
-        self.cloud.actions()
+        self.cloud.actions().clone()
     }
 
     /// Calls of `method` that arrived for one machine (empty for List), however they were answered.
     #[must_use]
     pub fn calls(&self, method: Method, id: &str) -> u64 {
-        self.cloud.calls().get(&(id.to_owned(), method)).copied().unwrap_or(0)
+        self.cloud.calls(method, id)
     }
 
     /// Calls of `method` that arrived for any machine.
     #[must_use]
     pub fn total_calls(&self, method: Method) -> u64 {
-        self.cloud.calls().iter().filter(|((_, m), _)| *m == method).map(|(_, n)| n).sum()
+        self.cloud.total_calls(method)
+    }
+
+    /// The ids of the machines in `state`, in order.
+    pub(super) async fn ids_in(&self, state: MachineState) -> Vec<MachineId> {
+        self.provider.scan(|id, record| (record.state() == state).then(|| id.clone())).await
     }
 
     pub(super) fn note_past(&self, now: std::time::Instant, lag: std::time::Duration) {
@@ -160,7 +164,7 @@ impl Control {
     /// # Errors
     /// When the store refuses.
     pub async fn add(&self, instance: Instance) -> Result<bool, NotStored> {
-        self.cloud.instances().insert(instance.id.clone(), instance.clone());
+        self.cloud.instances().insert(instance.clone());
         self.provider.add(&instance).await
     }
 
@@ -170,7 +174,7 @@ impl Control {
     /// When the store refuses.
     pub async fn add_configured(&self, mut instance: Instance, cluster: &str) -> Result<bool, NotStored> {
         instance.host.get_or_insert_with(|| host(&instance.id));
-        self.cloud.instances().insert(instance.id.clone(), instance.clone());
+        self.cloud.instances().insert(instance.clone());
         self.provider.add_bound(&instance, &seeded_binding(cluster.to_owned())).await
     }
 
@@ -180,10 +184,14 @@ impl Control {
     /// # Errors
     /// When the store refuses.
     pub async fn edit(&self, id: &str, change: impl FnOnce(&mut Instance)) -> Result<bool, NotStored> {
-        let edited = self.cloud.instances().get_mut(id).map(|instance| {
-            change(instance);
-            instance.clone()
-        });
+        let edited = {
+            let mut instances = self.cloud.instances();
+            instances.get(id).map(|mut instance| {
+                change(&mut instance);
+                instances.insert(instance.clone());
+                instance
+            })
+        };
         match edited {
             Some(instance) => self.provider.add(&instance).await,
             None => Ok(false),
@@ -195,11 +203,10 @@ impl Control {
     /// # Errors
     /// When the store refuses; some may be gone by then.
     pub async fn shed_speculative(&self, fraction: f64) -> Result<usize, NotStored> {
-        let speculative = wire_state(MachineState::Speculative);
-        let slots: Vec<_> = self.machines().into_iter().filter(|m| m.state == speculative).collect();
+        let slots = self.ids_in(MachineState::Speculative).await;
         let count = floor_share(slots.len(), fraction);
         for slot in &slots[..count] {
-            self.remove_machine(&slot.id).await?;
+            self.remove_machine(slot.as_str()).await?;
         }
         Ok(count)
     }
@@ -258,6 +265,18 @@ impl Control {
                 knobs.out_of_stock.insert(class)
             } else {
                 knobs.out_of_stock.remove(&class)
+            };
+        });
+    }
+
+    /// Puts an instance type out of stock the way public clouds report it, or back: Create is accepted, and after its
+    /// latency the machine is Failed without a host.
+    pub fn async_stock_out(&self, instance_type: &str, out: bool) {
+        self.cloud.turn(|knobs| {
+            if out {
+                knobs.async_stock_outs.insert(instance_type.to_owned())
+            } else {
+                knobs.async_stock_outs.remove(instance_type)
             };
         });
     }

@@ -61,6 +61,8 @@ pub(super) struct Knobs {
     pub(super) released: BTreeSet<(Kind, String)>,
     pub(super) held: BTreeSet<(Kind, String)>,
     pub(super) out_of_stock: BTreeSet<ClassKey>,
+    /// Instance types whose Create is accepted and fails later.
+    pub(super) async_stock_outs: BTreeSet<String>,
     pub(super) can_delete: bool,
     pub(super) latency: Latencies,
 }
@@ -83,6 +85,7 @@ impl Knobs {
             released: BTreeSet::new(),
             held: BTreeSet::new(),
             out_of_stock: BTreeSet::new(),
+            async_stock_outs: BTreeSet::new(),
             can_delete,
             latency,
         }

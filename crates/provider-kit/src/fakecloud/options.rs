@@ -265,11 +265,10 @@ impl Options {
                 );
             }
         }
-        let (instances, bound) = self.seeds();
         let mut ids = std::collections::BTreeSet::new();
-        for instance in instances.iter().chain(bound.iter().map(|(instance, _)| instance)) {
+        for instance in self.unbound().chain(self.bound().map(|(instance, _)| instance)) {
             if !ids.insert(instance.validate(false)?) {
-                return Err(Invalid::Duplicate { id: instance.id.clone() }.into());
+                return Err(Invalid::Duplicate { id: instance.id }.into());
             }
         }
         Ok(())
@@ -288,18 +287,26 @@ impl Options {
         self
     }
 
-    pub(super) fn seeds(&self) -> (Vec<Instance>, Vec<(Instance, Binding)>) {
-        let mut instances = self.profile.instances();
-        instances.extend(seeds::quarters("seed", self.slots));
-        instances.extend(self.seeds.instances(self.density_multiplier));
-        instances.extend(self.classes.iter().flat_map(|class| class.instances(self.density_multiplier)));
-        let mut bound = self.seeds.bound(self.density_multiplier);
-        for instance in instances.iter_mut().chain(bound.iter_mut().map(|(instance, _)| instance)) {
-            if let Some(host) = &mut instance.host {
-                host.provider.clone_from(&self.label);
-            }
+    /// The seeded machines that serve no cluster.
+    pub(super) fn unbound(&self) -> impl Iterator<Item = Instance> + '_ {
+        let density = self.density_multiplier;
+        let instances = self.profile.instances().into_iter().chain(seeds::iter_quarters("seed", self.slots));
+        let classes = self.classes.iter().flat_map(move |class| class.instances(density));
+        instances.chain(self.seeds.instances(density)).chain(classes).map(|instance| self.labelled(instance))
+    }
+
+    /// The seeded machines that serve a cluster from the start.
+    pub(super) fn bound(&self) -> impl Iterator<Item = (Instance, Binding)> + '_ {
+        self.seeds
+            .bound(self.density_multiplier)
+            .map(|(instance, binding)| (self.labelled(instance), binding))
+    }
+
+    fn labelled(&self, mut instance: Instance) -> Instance {
+        if let Some(host) = &mut instance.host {
+            host.provider.clone_from(&self.label);
         }
-        (instances, bound)
+        instance
     }
 }
 

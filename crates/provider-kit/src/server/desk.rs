@@ -1,5 +1,5 @@
 //! The provider's own desk: a socket in the file system where its owner, and nobody on the network, brings a Failed
-//! machine back. One line of JSON in, one line out.
+//! machine back. A request is one line of JSON; so is the answer, except to those of [`super::cleanup`].
 
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -10,11 +10,12 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::{UnixListener, UnixStream};
 
 use super::Provider;
+use super::cleanup::Envelope;
 
 /// Longest path of a socket in the file system, in bytes.
 const LONGEST_SOCKET: usize = 100;
-/// Longest line, in bytes.
-const LINE: u64 = 64 * 1024;
+/// Longest line, in bytes: more than the ids that fit on a command line.
+const LINE: u64 = 8 * 1024 * 1024;
 
 /// What the owner asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +51,12 @@ pub struct Unanswered {
     source: std::io::Error,
 }
 
+impl Unanswered {
+    pub(super) fn new(path: &Path, source: std::io::Error) -> Self {
+        Self { path: path.to_owned(), source }
+    }
+}
+
 /// The socket of a provider that keeps its state in `folder`.
 #[must_use]
 pub fn socket_in(folder: &Path) -> PathBuf {
@@ -79,7 +86,7 @@ pub async fn ask(path: &Path, wish: &Wish) -> Result<Reply, Unanswered> {
         BufReader::new(stream.take(LINE)).read_line(&mut answer).await?;
         Ok(serde_json::from_str(&answer)?)
     };
-    asking.await.map_err(|source: std::io::Error| Unanswered { path: path.to_owned(), source })
+    asking.await.map_err(|source| Unanswered::new(path, source))
 }
 
 /// Binds the socket, for its owner only. One that a killed process left behind is taken over.
@@ -135,6 +142,9 @@ impl Provider {
         let (read, mut write) = stream.into_split();
         let mut line = String::new();
         BufReader::new(read.take(LINE)).read_line(&mut line).await?;
+        if let Ok(Envelope { cleanup }) = serde_json::from_str(&line) {
+            return self.clean_up(&cleanup, write).await;
+        }
         let reply = match serde_json::from_str::<Wish>(&line) {
             Err(error) => Reply::Refused(format!("the line cannot be read: {error}")),
             Ok(wish) => self.grant(&wish.repair).await,
@@ -144,12 +154,8 @@ impl Provider {
 
     async fn grant(&self, id: &str) -> Reply {
         let state = |id: &str| self.machine(id).and_then(|machine| MachineState::from_number(machine.state));
-        match state(id) {
-            None => return Reply::Refused(format!("there is no machine {id:?}")),
-            Some(MachineState::Failed) => {}
-            Some(other) => {
-                return Reply::Refused(format!("{id:?} is {other}, and only Failed machines are repaired"));
-            }
+        if let Err(reason) = self.check_failed(id) {
+            return Reply::Refused(reason);
         }
         match self.repair(id).await {
             Ok(true) => {

@@ -16,12 +16,10 @@ use tonic::server::NamedService as _;
 
 use super::listing::Lists;
 use super::service::Service;
-use super::{Options, Provider, StartError, desk};
+use super::{Options, Provider, Seeds, StartError, desk};
 use crate::backend::Backend;
 use crate::faults::{Faults, NoFaults};
-use crate::instance::Instance;
 use crate::store::Store;
-use crate::table::Binding;
 
 /// How often a provider that everybody may call says so.
 const WARN_EVERY: Duration = Duration::from_secs(60 * 60);
@@ -79,17 +77,17 @@ impl Provider {
         options: Options,
         store: Box<dyn Store>,
     ) -> Result<Handle, StartError> {
-        Self::launch(listener, backend, faults, options, store, &[]).await
+        Self::launch(listener, backend, faults, options, store, None).await
     }
 
-    /// As [`Provider::start_with_faults`], with machines that serve a cluster from the beginning.
+    /// As [`Provider::start_with_faults`], with `seeds` in place of the back end's first description.
     pub(crate) async fn launch(
         listener: Listener,
         backend: Arc<dyn Backend>,
         faults: Arc<dyn Faults>,
         options: Options,
         store: Box<dyn Store>,
-        bound: &[(Instance, Binding)],
+        seeds: Option<Seeds<'_>>,
     ) -> Result<Handle, StartError> {
         let mut registry = Registry::default();
         let build = BuildInfo::this("provider");
@@ -109,8 +107,7 @@ impl Provider {
             Some(tls) => tls.register(&mut registry),
             None => tracing::warn!("{NO_TLS}"),
         }
-        let provider = Self::open(backend, faults, options, store, &mut registry).await?;
-        provider.add_all_bound(bound).await?;
+        let provider = Self::open(backend, faults, options, store, seeds, &mut registry).await?;
 
         let (local, dial) = (listener.local_addr(), listener.dial_addr());
         let (health, health_service) = tonic_health::server::health_reporter();
@@ -260,8 +257,30 @@ impl Handle {
         Ok(())
     }
 
+    /// The first step of a planned stop: becomes unready, answers mutating calls with `UNAVAILABLE`, and waits for the
+    /// work that a restart could not resume ([`Backend::can_resume`]). Get and List are still answered. The wait is
+    /// bounded by the time-outs of that work; drop the future to give up earlier. Call [`Handle::shutdown`] next.
+    pub async fn finish_work(&self) {
+        let shared = &self.provider.shared;
+        self.readiness.set_unready("shutting down");
+        shared.unresumable.close();
+        let operations = shared.unresumable.len();
+        if operations > 0 {
+            tracing::info!(
+                operations,
+                "waiting for work that a restart could not resume; signal again to stop now"
+            );
+        }
+        let mut broken = shared.journal.broken();
+        tokio::select! {
+            () = shared.unresumable.wait() => {}
+            // No result can be stored any more.
+            _ = broken.wait_for(Option::is_some) => {}
+        }
+    }
+
     /// Stops: not ready, no new calls, a bounded time for those in flight, work abandoned for the next start to take
-    /// up, and the store closed.
+    /// up, and the store closed. Call [`Handle::finish_work`] first, or joins in progress may be lost.
     ///
     /// # Errors
     /// When the server had failed by itself and nobody was told yet.

@@ -10,7 +10,7 @@ use bigfleet_net::log_limit::LogLimit;
 use tokio::sync::{oneshot, watch};
 
 use crate::store::{Error, Store};
-use crate::table::{Change, Table};
+use crate::table::{Change, SnapshotPosition, Table};
 
 /// Changes in one append at most.
 const BATCH: usize = 4096;
@@ -179,13 +179,14 @@ impl Writer {
     }
 
     fn compact(&mut self) {
-        // Everything applied is durable and everything durable is applied: this thread does both. Taken whole, so that
-        // nobody who reads the table waits for the disk.
-        let snapshot: Vec<Change> = {
-            let table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
-            table.snapshot().collect()
-        };
-        if let Err(error) = self.store.compact(&mut snapshot.into_iter()) {
+        // Only this thread applies changes, so the chunks form one consistent snapshot. Readers wait for one chunk at
+        // most, and the fleet is never in memory twice.
+        let (table, mut position) = (&self.table, SnapshotPosition::START);
+        let chunks = std::iter::from_fn(|| {
+            let table = table.lock().unwrap_or_else(PoisonError::into_inner);
+            Some(table.snapshot_chunk(&mut position, BATCH)).filter(|chunk| !chunk.is_empty())
+        });
+        if let Err(error) = self.store.compact(&mut chunks.flatten()) {
             tracing::error!(%error, "the store could not be rewritten");
         }
         self.look_for_breaks();

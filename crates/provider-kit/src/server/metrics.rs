@@ -12,6 +12,22 @@ use tonic::Code;
 use crate::faults::Method;
 use crate::kind::Kind;
 
+/// Every `reason` of [`Rejected::count`].
+const REJECTIONS: [&str; 6] = ["none", "ambiguous", "malformed", "unreadable", "denied", "not_allowed"];
+/// Every status that the kit itself answers with.
+const CODES: [Code; 10] = [
+    Code::Ok,
+    Code::InvalidArgument,
+    Code::NotFound,
+    Code::PermissionDenied,
+    Code::ResourceExhausted,
+    Code::FailedPrecondition,
+    Code::Aborted,
+    Code::Unimplemented,
+    Code::Internal,
+    Code::Unavailable,
+];
+
 /// Calls refused for who made them. Not the provider's own: its name is the same in all programs.
 #[derive(Debug, Clone)]
 pub(super) struct Rejected(Family<Labels<3>, Counter>);
@@ -28,7 +44,7 @@ impl Rejected {
 pub(super) struct Security {
     pub(super) rejected: Rejected,
     pub(super) connections: Counter,
-    fenced: Family<Labels<1>, Counter>,
+    fenced: Counter,
 }
 
 impl Security {
@@ -37,16 +53,26 @@ impl Security {
         let help = "Calls refused for who made them, by call and reason; any is a security event";
         let rejected = Rejected(counters(registry, "bigfleet_identity_rejected", help));
         let help = "Calls of a superseded process, or seen before, by direction; any wants a look";
-        let fenced = counters(registry, "bigfleet_fenced", help);
+        let fenced: Family<Labels<1>, Counter> = counters(registry, "bigfleet_fenced", help);
+        let fenced = fenced.get_or_create(&[("direction", "shard_to_provider")]).clone();
         let limits: Family<Labels<1>, Counter> =
             counters(registry, "bigfleet_limit_hit", "What was turned away because there was too much of it");
         let connections = limits.get_or_create(&[("limit", "connections")]).clone();
+        for method in Method::ALL {
+            for reason in REJECTIONS {
+                drop(rejected.0.get_or_create(&[
+                    ("component", "provider"),
+                    ("rpc", method.name()),
+                    ("reason", reason),
+                ]));
+            }
+        }
         Self { rejected, connections, fenced }
     }
 
     /// A call was fenced.
     pub(super) fn fenced(&self) {
-        self.fenced.get_or_create(&[("direction", "shard_to_provider")]).inc();
+        self.fenced.inc();
     }
 }
 
@@ -65,7 +91,7 @@ impl Metrics {
     /// Registers everything under `bigfleet_<name>_`.
     pub(super) fn register(registry: &mut Registry, name: &str) -> Self {
         let name = |rest: &str| format!("bigfleet_{name}_{rest}");
-        Self {
+        let metrics = Self {
             requests: counters(registry, &name("grpc_requests"), "Calls by method and status code"),
             seconds: histograms(
                 registry,
@@ -89,6 +115,26 @@ impl Metrics {
                 &name("store_errors"),
                 "Changes refused because the store failed",
             ),
+        };
+        metrics.start_at_zero();
+        metrics
+    }
+
+    /// `increase()` misses the first event of a series that does not exist before it.
+    fn start_at_zero(&self) {
+        for method in Method::ALL {
+            drop(self.seconds.get_or_create(&[("method", method.name())]));
+            for code in CODES {
+                drop(self.requests.get_or_create(&[("method", method.name()), ("code", code_label(code))]));
+            }
+        }
+        for kind in Kind::ALL {
+            for outcome in ["started", "succeeded", "failed", "stale"] {
+                drop(self.transitions.get_or_create(&[("kind", kind.name()), ("outcome", outcome)]));
+            }
+        }
+        for outcome in ["ok", "partial", "error"] {
+            drop(self.reconciles.get_or_create(&[("outcome", outcome)]));
         }
     }
 

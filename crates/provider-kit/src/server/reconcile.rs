@@ -16,6 +16,10 @@ use crate::table::{Binding, Change, Table};
 /// Machines whose changes are stored together.
 const CHUNK: usize = 1024;
 
+/// Valid machines with distinct ids to start with, each with its binding if it has one. They are produced one at a
+/// time because an `Instance` is several times the size of a record.
+pub(crate) type Seeds<'a> = Box<dyn Iterator<Item = (Instance, Option<Binding>)> + Send + 'a>;
+
 /// Why the back end's machines are not known.
 #[derive(Debug, thiserror::Error)]
 pub enum DescribeError {
@@ -41,7 +45,7 @@ pub struct Reconciled {
 
 impl Provider {
     /// What the back end has. A panic in it is an answer like any other: the next look comes.
-    async fn described(&self) -> Result<Vec<Instance>, DescribeError> {
+    pub(super) async fn described(&self) -> Result<Vec<Instance>, DescribeError> {
         let limit = self.shared.options.reconcile_timeout;
         let describe = AssertUnwindSafe(async { self.shared.backend.describe().await }).catch_unwind();
         match timeout(limit, describe).await {
@@ -55,7 +59,7 @@ impl Provider {
     }
 
     /// The first look: any invalid instance stops the start.
-    pub(super) async fn seed(&self) -> Result<(), StartError> {
+    pub(super) async fn seed(&self) -> Result<Vec<Instance>, StartError> {
         let as_of = self.revision();
         let instances = self.described().await?;
         let mut ids = BTreeSet::new();
@@ -66,7 +70,7 @@ impl Provider {
             }
         }
         self.absorb(&instances, &ids, as_of).await.map_err(StartError::NotStored)?;
-        Ok(())
+        Ok(instances)
     }
 
     /// Looks at the back end's own list: adds what is new, refreshes facts, fails what vanished. Invalid instances
@@ -127,10 +131,7 @@ impl Provider {
             changed += self.change_all(&ids, plan).await?;
         }
         if backend.is_authoritative() {
-            let gone: Vec<MachineId> = {
-                let table = self.shared.journal.read();
-                table.records().map(|(id, _)| id).filter(|id| !named.contains(*id)).cloned().collect()
-            };
+            let gone = self.scan(|id, _| (!named.contains(id)).then(|| id.clone())).await;
             for ids in gone.chunks(CHUNK) {
                 changed += self.change_all(ids, |table, at| table.plan_vanished(&ids[at], as_of)).await?;
             }
@@ -174,7 +175,7 @@ impl Provider {
     }
 
     /// Plans a change of one machine and waits for it. Its work is stopped if it changed its state.
-    async fn change_one(
+    pub(super) async fn change_one(
         &self,
         id: &str,
         plan: impl FnOnce(&mut Table) -> Option<Change>,
@@ -209,14 +210,20 @@ impl Provider {
         self.change_one(&instance.id, |table| table.plan_bound(instance, binding)).await
     }
 
-    /// Adds many bound machines before anything is served; known ids are left as they are.
-    pub(super) async fn add_all_bound(&self, bound: &[(Instance, Binding)]) -> Result<(), StartError> {
-        for chunk in bound.chunks(CHUNK) {
+    /// Adds seeds before anything is served. Known machines keep their state and binding.
+    pub(super) async fn add_seeds(&self, mut seeds: Seeds<'_>) -> Result<(), NotStored> {
+        loop {
+            let chunk: Vec<_> = seeds.by_ref().take(CHUNK).collect();
+            if chunk.is_empty() {
+                return Ok(());
+            }
             let ids: Vec<MachineId> = chunk.iter().map(|(i, _)| MachineId::trusted(i.id.as_str())).collect();
-            let plan = |table: &mut Table, at: usize| table.plan_bound(&chunk[at].0, &chunk[at].1);
-            self.change_all(&ids, plan).await.map_err(StartError::NotStored)?;
+            let plan = |table: &mut Table, at: usize| match &chunk[at] {
+                (instance, None) => table.plan_instance(instance, None),
+                (instance, Some(binding)) => table.plan_bound(instance, binding),
+            };
+            self.change_all(&ids, plan).await?;
         }
-        Ok(())
     }
 
     /// Fails a machine, as when its host was taken away, and stops its work. False when it is unknown or Failed.
@@ -242,6 +249,7 @@ impl Provider {
     /// # Errors
     /// In words, when the back end does not answer, describes it wrongly, or the store refuses.
     pub async fn repair(&self, id: &str) -> Result<bool, String> {
+        let _exclusive = self.shared.repairing.lock().await;
         let described = self.described().await.map_err(|error| error.to_string())?;
         let Some(instance) = described.into_iter().find(|instance| instance.id == id) else {
             return Ok(false);
@@ -294,7 +302,7 @@ mod tests {
         let options = Options { reconcile_interval: None, ..Options::default() };
         let (backend, faults, store) = (Arc::new(Endless), Arc::new(NoFaults), Box::new(MemStore));
         let provider =
-            Provider::open(backend, faults, options, store, &mut Registry::default()).await.unwrap();
+            Provider::open(backend, faults, options, store, None, &mut Registry::default()).await.unwrap();
         let id = MachineId::trusted("m");
         let gate = provider.shared.gates.hold(&id).await;
         let call = Call {

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_proto::v1alpha1::capacity_provider_server::CapacityProvider;
+use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Response, Status};
 
 use super::Provider;
@@ -14,6 +15,11 @@ use crate::blob::Blob;
 use crate::faults::Method;
 use crate::shape::{self, Malformed};
 use crate::table::{Ack, Call, Page, Refusal};
+
+/// The response header that says whether a List continued from its cursor (`delta`) or not (`full`). The contract
+/// forbids an error for an unknown cursor, and the message cannot tell the two apart; a caller that took a full answer
+/// for a delta would miss removals.
+const LIST_KIND: &str = "bigfleet-list";
 
 /// The service over a provider.
 #[derive(Debug, Clone)]
@@ -163,11 +169,11 @@ impl CapacityProvider for Service {
         }
         let filter = request.into_inner();
         let provider = self.0.clone();
-        let page = self
+        let (page, continues) = self
             .serve(Method::List, String::new(), async move {
                 let (states, limit) = shape::filter(&filter)?;
                 if let Some(past) = provider.shared.faults.past() {
-                    return Ok(Page::of_past(&past, &states, limit));
+                    return Ok((Page::of_past(&past, &states, limit), false));
                 }
                 let cursor = &filter.since_revision;
                 if provider.shared.options.switch().on().is_some()
@@ -175,13 +181,13 @@ impl CapacityProvider for Service {
                 {
                     return Err(Status::invalid_argument("since_revision is no cursor"));
                 }
-                let list = |start| provider.shared.journal.read().list(&states, limit, cursor, start);
-                let rotates = limit > 0 && cursor.is_empty();
-                Ok(if rotates { provider.shared.turns.take(&states, list) } else { list(0) })
+                Ok(provider.list(&states, limit, cursor).await)
             })
             .await?;
+        let mut answer = Response::new(pb::MachineList::default());
+        let kind = if continues { "delta" } else { "full" };
+        answer.metadata_mut().insert(LIST_KIND, MetadataValue::from_static(kind));
         if !self.0.shared.faults.alters() && self.0.shared.options.switch().on().is_none() {
-            let mut answer = Response::new(pb::MachineList::default());
             answer.extensions_mut().insert(Listed::new(page)?);
             return Ok(answer);
         }
@@ -191,7 +197,8 @@ impl CapacityProvider for Service {
             revision: page.cursor.into(),
             removed_ids: page.removed,
         };
-        Ok(Response::new(self.0.shared.faults.list(list)))
+        *answer.get_mut() = self.0.shared.faults.list(list);
+        Ok(answer)
     }
 }
 

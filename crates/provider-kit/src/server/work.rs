@@ -1,6 +1,8 @@
 //! Background work: what the back end does after the caller was answered.
 
+use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bigfleet_types::MachineId;
@@ -8,11 +10,13 @@ use futures::FutureExt as _;
 use futures::future::FusedFuture as _;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::Provider;
-use crate::backend::{Backend, Error};
+use crate::backend::{Backend, Created, Error, Operation};
 use crate::blob::Blob;
 use crate::defects::Defect;
+use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::scrub::scrub;
 use crate::table::{Failure, Outcome, Work};
@@ -20,17 +24,13 @@ use crate::table::{Failure, Outcome, Work};
 /// Pause before the result of work is offered to a failing store again.
 const STORE_RETRY: Duration = Duration::from_secs(1);
 
-/// Why a Configure that a restart interrupted fails.
-pub(super) const INTERRUPTED_CONFIGURE: &str = "Configure was interrupted by a restart of the provider, which does not \
-     keep bootstrap blobs; replace the machine";
-
 /// How work begins.
 #[derive(Debug)]
 pub(super) enum Begin {
-    /// A call was accepted just now.
-    Fresh(Option<Blob>),
-    /// A restart interrupted it.
-    Resumed,
+    /// A call was accepted just now. A planned stop waits until `token` is dropped.
+    Fresh { blob: Option<Blob>, token: TaskTrackerToken },
+    /// A restart interrupted it. `described` is the outcome, if the back end's description shows that it was reached.
+    Resumed { described: Option<Outcome> },
 }
 
 impl Provider {
@@ -38,6 +38,25 @@ impl Provider {
     pub(super) fn spawn_work(&self, work: Work, begin: Begin, cancel: CancellationToken) {
         let provider = self.clone();
         self.shared.tasks.spawn(async move { provider.work(work, begin, cancel).await });
+    }
+
+    /// Takes up the work that a restart interrupted. `described` is what the back end said at this start.
+    pub(super) fn resume_all(&self, interrupted: Vec<Work>, described: &[Instance]) {
+        let trusted = !interrupted.is_empty() && self.shared.backend.knows_hosts();
+        let described = if trusted { described } else { &[] };
+        let hosts: HashMap<_, _> = described.iter().map(|i| (i.id.as_str(), i.host.as_ref())).collect();
+        for work in interrupted {
+            tracing::info!(machine = %work.machine_id, kind = %work.kind, "taking up work that a restart interrupted");
+            let described = match (work.kind, hosts.get(work.machine_id.as_str())) {
+                (Kind::Create, Some(Some(host))) => {
+                    Some(Created::host(&host.provider, &host.reference).into())
+                }
+                (Kind::Delete, Some(None)) => Some(Outcome::Deleted),
+                _ => None,
+            };
+            let cancel = self.register(&work);
+            self.spawn_work(work, Begin::Resumed { described }, cancel);
+        }
     }
 
     /// Makes work known, so that it can be stopped.
@@ -51,8 +70,11 @@ impl Provider {
     pub(super) async fn work(&self, work: Work, begin: Begin, cancel: CancellationToken) {
         let shared = &self.shared;
         shared.metrics.transition(work.kind, "started");
-        let limit = shared.options.timeouts.limit(work.kind, work.grace_seconds);
-        let did = AssertUnwindSafe(perform(&*shared.backend, &work, begin)).catch_unwind();
+        let limit = shared.options.timeouts.of_work(&work);
+        let rejoins = work.kind == Kind::Configure && matches!(begin, Begin::Resumed { .. });
+        // Outlives the work, so that a planned stop also waits until the result is stored.
+        let token = Mutex::new(None);
+        let did = AssertUnwindSafe(perform(&*shared.backend, &work, begin, &token)).catch_unwind();
         let mut did = std::pin::pin!(did.fuse());
         let performed = async {
             match timeout(limit, did.as_mut()).await {
@@ -64,11 +86,15 @@ impl Provider {
                 Err(_elapsed) => Err(format!("timeout: {} took longer than {limit:?}", work.kind).into()),
             }
         };
-        let result = tokio::select! {
+        let mut result = tokio::select! {
             result = performed => result,
             () = cancel.cancelled() => return,
             () = shared.stop.cancelled() => return,
         };
+        if rejoins && let Err(Failure { reason, .. }) = &mut result {
+            *reason =
+                scrub(&format!("Configure was interrupted by a restart of the provider: {reason}"), None);
+        }
         self.end(&work, result).await;
         if shared.options.switch().is(Defect::LateSuccessWins) && !did.is_terminated() {
             tokio::select! {
@@ -126,28 +152,54 @@ impl Provider {
     }
 }
 
-/// One piece of work. Errors come back fit for `last_error`.
-async fn perform(backend: &dyn Backend, work: &Work, begin: Begin) -> Result<Outcome, Failure> {
+/// One piece of work. Errors come back fit for `last_error`. `unresumable` holds the work's token for as long as a
+/// restart would lose it.
+async fn perform(
+    backend: &dyn Backend,
+    work: &Work,
+    begin: Begin,
+    unresumable: &Mutex<Option<TaskTrackerToken>>,
+) -> Result<Outcome, Failure> {
+    let operation = work.operation();
+    let hold = |token| *unresumable.lock().unwrap_or_else(PoisonError::into_inner) = token;
     let blob = match begin {
-        Begin::Fresh(blob) => blob.unwrap_or_default(),
-        Begin::Resumed if work.kind == Kind::Configure => {
-            return Err(INTERRUPTED_CONFIGURE.into());
+        Begin::Fresh { blob, token } => {
+            hold(Some(token));
+            blob.unwrap_or_default()
         }
-        Begin::Resumed => {
-            return backend.resume(work).await.map_err(|error| failure(&error, None));
+        Begin::Resumed { described } => {
+            return resume(backend, work, operation, described).await.map_err(|error| failure(&error, None));
         }
     };
-    let operation = work.operation();
     let clean = |error: Error| failure(&error, Some(&blob));
+    if work.kind == Kind::Configure {
+        // The blob is never stored, so no restart can repeat this step.
+        backend.configure(operation, &blob).await.map_err(clean)?;
+    }
+    if backend.can_resume(work.kind) {
+        hold(None);
+    }
     match work.kind {
-        Kind::Create => Ok(backend.create(operation).await.map_err(clean)?.into()),
-        Kind::Configure => {
-            backend.configure(operation, &blob).await.map_err(clean)?;
-            backend.confirm_node_ready(operation).await.map_err(clean)?;
-            Ok(Outcome::Configured)
-        }
-        Kind::Drain => backend.drain(operation).await.map(|()| Outcome::Drained).map_err(clean),
-        Kind::Delete => backend.delete(operation).await.map(|()| Outcome::Deleted).map_err(clean),
+        Kind::Create => backend.create(operation).await.map(Outcome::from),
+        Kind::Configure => backend.confirm_node_ready(operation).await.map(|()| Outcome::Configured),
+        Kind::Drain => backend.drain(operation).await.map(|()| Outcome::Drained),
+        Kind::Delete => backend.delete(operation).await.map(|()| Outcome::Deleted),
+    }
+    .map_err(clean)
+}
+
+async fn resume(
+    backend: &dyn Backend,
+    work: &Work,
+    operation: Operation<'_>,
+    described: Option<Outcome>,
+) -> Result<Outcome, Error> {
+    if work.kind == Kind::Configure {
+        return backend.resume_configure(operation).await.map(|()| Outcome::Configured);
+    }
+    match (backend.resume(work).await, described) {
+        (Err(error), Some(outcome)) if error.is_unresumable() => Ok(outcome),
+        (result, _) => result,
     }
 }
 

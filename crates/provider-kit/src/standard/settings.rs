@@ -65,7 +65,7 @@ impl Settings {
   --admin-socket PATH        socket for `bigfleet provider repair` [admin.sock in --state]
   --use-fake-backend         pretend only
   --seed-count N             how many machines to pretend to have [32]
-  --transition-timeout TIME  how long any transition may take [5m, Drain 10m; always more than its grace]
+  --transition-timeout TIME  how long any transition may take [5m, Drain 10m; bare metal 1h, Create 6h]
   --log-level LEVEL          error, warn, info, debug or trace, on standard error [info]
   --reflection               tell the schema to whoever asks
   --strict-epoch             fence a shard by its newest epoch on any machine
@@ -99,8 +99,8 @@ impl Settings {
             let (flag, given) = flag.split_once('=').map_or((flag, None), |(f, v)| (f, Some(v.to_owned())));
             let flag = flag.to_owned();
             let switch = || match given.as_deref() {
-                None | Some("true" | "1") => Ok(true),
-                Some("false" | "0") => Ok(false),
+                None | Some("true" | "True" | "TRUE" | "t" | "T" | "1") => Ok(true),
+                Some("false" | "False" | "FALSE" | "f" | "F" | "0") => Ok(false),
                 Some(value) => Err(bad(&flag, value, "is neither true nor false")),
             };
             match flag.as_str() {

@@ -227,7 +227,8 @@ impl Store for FileStore {
         self.usable()?;
         // Whatever comes of it, do not try again before the log has grown once more.
         self.base = self.len;
-        let mut bytes = HEADER.to_vec();
+        self.disk.write(TEMPORARY, HEADER).map_err(|source| self.io("write", TEMPORARY, source))?;
+        let (mut bytes, mut written) = (Vec::new(), HEADER.len());
         let mut batch: Vec<Change> = Vec::with_capacity(SNAPSHOT_BATCH);
         loop {
             batch.clear();
@@ -235,10 +236,12 @@ impl Store for FileStore {
             if batch.is_empty() {
                 break;
             }
+            bytes.clear();
             self.frame("encode a snapshot for", &mut bytes, &batch)?;
+            self.disk.append(TEMPORARY, &bytes).map_err(|source| self.io("write", TEMPORARY, source))?;
+            written += bytes.len();
         }
         let before = self.len;
-        self.disk.write(TEMPORARY, &bytes).map_err(|source| self.io("write", TEMPORARY, source))?;
         self.disk.sync(TEMPORARY).map_err(|source| self.io("sync", TEMPORARY, source))?;
         let placed = self.disk.rename(TEMPORARY, LOG).and_then(|()| self.disk.sync_names());
         if let Err(source) = placed {
@@ -247,7 +250,7 @@ impl Store for FileStore {
             self.broken = Some(error.to_string());
             return Err(error);
         }
-        self.len = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
+        self.len = u64::try_from(written).unwrap_or(u64::MAX);
         self.base = self.len;
         tracing::info!(path = %self.dir.join(LOG).display(), before, after = self.len, "rewrote the log");
         Ok(())

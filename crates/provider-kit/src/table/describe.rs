@@ -1,6 +1,7 @@
 //! Keeping up with the back end's own view: new machines, changed facts, vanished hosts, repairs.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
@@ -85,6 +86,21 @@ impl Table {
     pub fn plan_repair(&mut self, instance: &Instance) -> Option<Change> {
         self.records.get(instance.id.as_str()).filter(|record| record.state == MachineState::Failed)?;
         Some(self.change(described(instance), None))
+    }
+
+    /// Whether a machine is still in the failure that `earlier` recorded. Its price or labels may have changed.
+    pub(crate) fn has_same_failure(&self, id: &MachineId, earlier: &Record) -> bool {
+        let same = |now: &Record| now.state == MachineState::Failed && now.operations == earlier.operations;
+        self.records.get(id).is_some_and(same)
+    }
+
+    /// Plans the end of a release: the machine is unbound, and Idle with `host` or Speculative without one.
+    pub(crate) fn plan_release(&mut self, id: &MachineId, host: Option<pb::HostRef>) -> Option<Change> {
+        let state = if host.is_some() { MachineState::Idle } else { MachineState::Speculative };
+        let machine = Arc::unwrap_or_clone(self.records.get(id)?.machine());
+        let mut record = Record::new(pb::Machine { host, ..machine }, state);
+        record.unbind();
+        Some(self.change(record, None))
     }
 }
 

@@ -4,6 +4,7 @@
 //! answer. Those are bounded per shard, the least recently used one going first.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Bound;
 
 use super::change::Mark;
 
@@ -89,14 +90,32 @@ impl Marks {
 
     /// All marks; those of machines that do not exist in the order of their use.
     pub(super) fn iter(&self) -> impl Iterator<Item = Mark> + '_ {
-        self.shards.iter().flat_map(|(shard_id, shard)| {
-            let known = shard.marks.keys().filter(|id| !shard.ghosts.last_use.contains_key(*id));
-            known.chain(shard.ghosts.by_use.values()).filter_map(move |machine_id| {
-                let (epoch, sequence) = *shard.marks.get(machine_id)?;
-                Some(Mark { shard_id: shard_id.clone(), machine_id: machine_id.clone(), epoch, sequence })
-            })
+        self.known_after(None).chain(self.ghosts())
+    }
+
+    /// Marks of machines that exist, by shard and machine, beginning after the pair of `after`.
+    pub(super) fn known_after<'a>(&'a self, after: Option<&'a Mark>) -> impl Iterator<Item = Mark> + 'a {
+        let first = after.map_or(Bound::Unbounded, |mark| Bound::Included(mark.shard_id.as_str()));
+        self.shards.range::<str, _>((first, Bound::Unbounded)).flat_map(move |(shard_id, shard)| {
+            let resumed = after.filter(|mark| mark.shard_id == *shard_id);
+            let from = resumed.map_or(Bound::Unbounded, |mark| Bound::Excluded(mark.machine_id.as_str()));
+            let marks = shard.marks.range::<str, _>((from, Bound::Unbounded));
+            let known = marks.filter(|(id, _)| !shard.ghosts.last_use.contains_key(*id));
+            known.map(move |(id, token)| mark_of(shard_id, id, *token))
         })
     }
+
+    /// Marks of machines that do not exist, for each shard in the order of their use.
+    pub(super) fn ghosts(&self) -> impl Iterator<Item = Mark> + '_ {
+        self.shards.iter().flat_map(|(shard_id, shard)| {
+            let ids = shard.ghosts.by_use.values();
+            ids.filter_map(move |id| Some(mark_of(shard_id, id, *shard.marks.get(id)?)))
+        })
+    }
+}
+
+fn mark_of(shard: &str, machine: &str, (epoch, sequence): (i64, i64)) -> Mark {
+    Mark { shard_id: shard.to_owned(), machine_id: machine.to_owned(), epoch, sequence }
 }
 
 impl Ghosts {

@@ -12,11 +12,11 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as pb;
-use bigfleet_types::MachineState;
+use bigfleet_types::{MachineId, MachineState};
 
 use super::Encoded;
 use super::cursor::Cursor;
-use super::{Table, Touched};
+use super::{Record, Table, Touched};
 use crate::defects::Defect;
 
 /// One answer.
@@ -66,6 +66,26 @@ impl Table {
         }
     }
 
+    /// Whether [`Table::list`] continues from `cursor` rather than ignoring it.
+    pub(crate) fn accepts_cursor(&self, cursor: &[u8]) -> bool {
+        self.parse_cursor(cursor).is_some()
+    }
+
+    /// The cursor that leads to every change from now on.
+    pub(crate) fn head_cursor(&self) -> Vec<u8> {
+        Cursor::Since(self.head).write(self.identity)
+    }
+
+    /// Up to `limit` records whose ids follow `after`, in id order.
+    pub(crate) fn records_after(
+        &self,
+        after: Option<&MachineId>,
+        limit: usize,
+    ) -> impl Iterator<Item = (&MachineId, &Record)> + use<'_> {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        self.records.range::<MachineId, _>((from, Bound::Unbounded)).take(limit)
+    }
+
     /// Whether these bytes are an error where a rule is broken on purpose; they never are otherwise.
     pub(crate) fn refuses_cursor(&self, cursor: &[u8]) -> bool {
         self.switch.is(Defect::GarbageCursorIsAnError)
@@ -85,14 +105,14 @@ impl Table {
         for (revision, touched) in self.revisions.range((Bound::Excluded(since), Bound::Included(self.head)))
         {
             match touched {
-                Touched::Removed(id) => page.removed.push(id.clone()),
-                Touched::Changed { state, machine, .. } => {
+                Touched::Removed(id) => page.removed.push(id.to_string()),
+                Touched::Changed { state, id } => {
                     if states.is_empty() || states.contains(state) {
                         if limit > 0 && page.machines.len() == limit {
                             seen = page.last;
                             break;
                         }
-                        page.machines.push(machine.clone());
+                        page.machines.extend(self.records.get(id).map(Record::encoded));
                         page.last = *revision;
                     }
                 }
@@ -113,13 +133,13 @@ impl Table {
         let mut page = Page::default();
         let mut end = Cursor::Since(head);
         for (revision, touched) in first.chain(second) {
-            let Touched::Changed { state, machine, .. } = touched else { continue };
+            let Touched::Changed { state, id } = touched else { continue };
             if states.is_empty() || states.contains(state) {
                 if limit > 0 && page.machines.len() == limit {
                     end = Cursor::Walk { head, start, at: page.last };
                     break;
                 }
-                page.machines.push(machine.clone());
+                page.machines.extend(self.records.get(id).map(Record::encoded));
                 page.last = *revision;
             }
         }

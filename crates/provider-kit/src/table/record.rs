@@ -24,7 +24,8 @@ pub struct Record {
     shown: Shown,
     pub(super) state: MachineState,
     pub(super) revision: u64,
-    pub(super) operations: [Option<String>; 4],
+    /// At most one of each kind. Most machines have none or one, so this is smaller than an array by kind.
+    pub(super) operations: Box<[(Kind, Box<str>)]>,
     pub(super) grace_seconds: i64,
     /// Failed in a Create that made nothing.
     pub(super) untouched: bool,
@@ -38,7 +39,7 @@ impl Record {
             shown: Shown::Changing(Arc::new(machine)),
             state,
             revision: 0,
-            operations: [const { None }; 4],
+            operations: Box::default(),
             grace_seconds: 0,
             untouched: false,
         }
@@ -54,7 +55,7 @@ impl Record {
     }
 
     /// The same, encoded.
-    pub(super) fn encoded(&self) -> Encoded {
+    pub(crate) fn encoded(&self) -> Encoded {
         match &self.shown {
             Shown::Kept(machine) => machine.clone(),
             Shown::Changing(machine) => Encoded::of(machine),
@@ -67,10 +68,15 @@ impl Record {
         self.state
     }
 
+    /// The revision of its latest change.
+    pub(crate) fn revision(&self) -> u64 {
+        self.revision
+    }
+
     /// The id of the latest operation of a kind, as long as its target has not been left.
     #[must_use]
     pub fn operation(&self, kind: Kind) -> Option<&str> {
-        self.operations[usize::from(kind.number())].as_deref()
+        self.operations.iter().find(|(of, _)| *of == kind).map(|(_, id)| &**id)
     }
 
     /// The operation id that a repeat of `kind` gets: the machine is in, or has reached, the kind's target.
@@ -81,10 +87,9 @@ impl Record {
 
     /// Starts an operation. Those that led to the state now left lose their ids.
     pub(super) fn start(&mut self, kind: Kind, operation: String) {
-        for ended in Kind::ALL.into_iter().filter(|ended| ended.target() == self.state) {
-            self.operations[usize::from(ended.number())] = None;
-        }
-        self.operations[usize::from(kind.number())] = Some(operation);
+        let earlier = std::mem::take(&mut self.operations).into_iter();
+        let kept = earlier.filter(|(of, _)| *of != kind && of.target() != self.state);
+        self.operations = kept.chain([(kind, operation.into())]).collect();
         self.enter(kind.transitional());
     }
 
@@ -171,16 +176,17 @@ impl Record {
         let bad = |problem: String| Unreadable { machine: id.clone(), problem };
         let state =
             MachineState::from_number(number).ok_or_else(|| bad(format!("state {number} is unknown")))?;
-        let mut operations = [const { None }; 4];
+        let mut operations = Vec::with_capacity(stored.operations.len());
         for operation in stored.operations {
             let kind = Kind::from_number(operation.kind)
                 .ok_or_else(|| bad(format!("operation kind {} is unknown", operation.kind)))?;
-            operations[usize::from(kind.number())] = Some(operation.id);
+            operations.retain(|(of, _)| *of != kind);
+            operations.push((kind, operation.id.into()));
         }
         let record = Self {
             state,
             revision: stored.revision,
-            operations,
+            operations: operations.into(),
             grace_seconds: stored.grace_seconds,
             untouched: stored.untouched,
             shown: Shown::Kept(machine),

@@ -55,7 +55,7 @@ async fn everything_survives_a_restart() {
 }
 
 #[tokio::test]
-async fn interrupted_work_is_taken_up_and_an_interrupted_configure_fails() {
+async fn interrupted_work_of_every_kind_is_taken_up() {
     let dir = tempfile::tempdir().unwrap();
     let cloud = open(dir.path(), options()).await;
     cloud.client.configure("idle-1", "a").await.unwrap();
@@ -73,9 +73,8 @@ async fn interrupted_work_is_taken_up_and_an_interrupted_configure_fails() {
     cloud.settled("spec-0", Idle).await;
     assert_eq!(cloud.settled("idle-1", Idle).await.cluster, "");
     cloud.settled("idle-2", Speculative).await;
-    let failed = cloud.settled("idle-0", Failed).await;
-    assert!(failed.last_error.contains("restart"), "{}", failed.last_error);
-    assert_eq!((failed.cluster.as_str(), failed.shard_metadata), ("a", metadata()));
+    let joined = cloud.settled("idle-0", Configured).await;
+    assert_eq!((joined.cluster.as_str(), joined.shard_metadata), ("a", metadata()));
     let successor = Client::connect(&cloud.handle.dial_addr().to_string(), "shard-0", 2);
     assert_eq!(successor.create("spec-0").await.unwrap().operation_id, created, "the same operation");
     cloud.stop().await;
@@ -84,10 +83,15 @@ async fn interrupted_work_is_taken_up_and_an_interrupted_configure_fails() {
     let dir = tempfile::tempdir().unwrap();
     let cloud = open(dir.path(), options()).await;
     cloud.control().stage(Kind::Create, true);
+    cloud.control().stage(Kind::Configure, true);
     cloud.client.create("spec-0").await.unwrap();
+    cloud.client.configure("idle-0", "a").await.unwrap();
     cloud.stop().await;
     let cloud = open(dir.path(), Options { resume: false, ..options() }).await;
     cloud.settled("spec-0", Failed).await;
+    let failed = cloud.settled("idle-0", Failed).await;
+    assert!(failed.last_error.contains("restart"), "{}", failed.last_error);
+    assert_eq!((failed.cluster.as_str(), failed.shard_metadata), ("a", metadata()));
     cloud.stop().await;
 }
 

@@ -5,6 +5,7 @@
 mod baremetal;
 mod boot;
 mod crash;
+mod delta;
 mod dispatch;
 mod durable;
 mod exec;

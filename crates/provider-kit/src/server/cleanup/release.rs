@@ -1,0 +1,126 @@
+//! Releasing one Failed machine: Drain if it is bound, Delete if it has a host.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+use bigfleet_proto::v1alpha1 as pb;
+use bigfleet_types::{MachineId, MachineState};
+use futures::FutureExt as _;
+use tokio::time::timeout;
+
+use super::Request;
+use crate::instance::Instance;
+use crate::kind::Kind;
+use crate::scrub::scrub;
+use crate::server::Provider;
+use crate::table::{Record, Table, Work, wire_state};
+
+pub(super) const MOVED_ON: &str = "it changed during the clean-up; list the Failed machines again";
+
+impl Provider {
+    /// Releases the machine that was `failed` when it was selected. `instance` is the back end's description of it.
+    /// Returns the resulting state and the steps, in words.
+    pub(super) async fn release(
+        &self,
+        id: &MachineId,
+        failed: &Record,
+        instance: Option<&Instance>,
+        request: &Request,
+    ) -> Result<String, String> {
+        let backend = &self.shared.backend;
+        let unchanged = |table: &Table| table.has_same_failure(id, failed);
+        if instance.is_none() && backend.is_authoritative() {
+            if !request.dry_run {
+                let plan = |table: &mut Table| unchanged(table).then(|| table.plan_removal(id.as_str()))?;
+                self.change_one(id.as_str(), plan)
+                    .await
+                    .map_err(|e| e.to_string())?
+                    .then_some(())
+                    .ok_or(MOVED_ON)?;
+            }
+            return Ok("removed (the back end no longer has it)".to_owned());
+        }
+
+        let mut machine = Arc::unwrap_or_clone(failed.machine());
+        // A Create that timed out may have left a billed host that only the back end knows of.
+        let described = instance.and_then(|instance| instance.host.clone());
+        let described = described.map(|host| pb::HostRef { provider: host.provider, r#ref: host.reference });
+        machine.host = if backend.knows_hosts() { described } else { machine.host.or(described) };
+        let drains = machine.host.is_some() && !machine.cluster.is_empty() && !request.skip_drain;
+        let deletes = machine.host.is_some() && backend.can_delete(&machine);
+        let kept = machine.host.clone().filter(|_| !deletes);
+        let state = if kept.is_some() { MachineState::Idle } else { MachineState::Speculative };
+        let steps = match (drains, deletes, kept.is_some()) {
+            (true, true, _) => "drain, delete the host",
+            (false, true, _) => "delete the host",
+            (true, false, _) => "drain; the back end cannot delete the host",
+            (false, false, true) => "the back end cannot delete the host",
+            (false, false, false) => "no host",
+        };
+        if !request.dry_run {
+            if !unchanged(&self.shared.journal.read()) {
+                return Err(MOVED_ON.to_owned());
+            }
+            if drains {
+                let drained = self.release_step(Kind::Drain, id, failed, &machine, request).await;
+                drained.map_err(|reason| format!("{reason}; --skip-drain releases it without a drain"))?;
+            }
+            if deletes {
+                machine.cluster.clear();
+                machine.shard_metadata.clear();
+                self.release_step(Kind::Delete, id, failed, &machine, request).await?;
+            }
+            let plan = |table: &mut Table| unchanged(table).then(|| table.plan_release(id, kept))?;
+            self.change_one(id.as_str(), plan)
+                .await
+                .map_err(|e| e.to_string())?
+                .then_some(())
+                .ok_or(MOVED_ON)?;
+        }
+        Ok(format!("{state} ({steps})"))
+    }
+
+    /// Runs one Drain or Delete on the back end under the usual time-out.
+    async fn release_step(
+        &self,
+        kind: Kind,
+        id: &MachineId,
+        failed: &Record,
+        machine: &pb::Machine,
+        request: &Request,
+    ) -> Result<(), String> {
+        let (backend, options) = (&self.shared.backend, &self.shared.options);
+        let state = wire_state(kind.transitional());
+        let work = Work {
+            kind,
+            // No two records share a revision, and a repeated release of one record repeats the id.
+            operation_id: format!(
+                "{}-release-{}-{}",
+                options.operation_prefix,
+                failed.revision(),
+                kind.number()
+            ),
+            machine_id: id.clone(),
+            machine: Arc::new(pb::Machine { state, last_error: String::new(), ..machine.clone() }),
+            grace_seconds: request.grace_seconds.into(),
+        };
+        let limit = options.timeouts.of_work(&work);
+        let step = async {
+            if kind == Kind::Drain {
+                backend.drain(work.operation()).await
+            } else {
+                backend.delete(work.operation()).await
+            }
+        };
+        match timeout(limit, AssertUnwindSafe(step).catch_unwind()).await {
+            Ok(Ok(result)) => {
+                result.map_err(|error| format!("{kind} failed: {}", scrub(&error.to_string(), None)))
+            }
+            Ok(Err(_panic)) => {
+                self.shared.metrics.panics.inc();
+                Err(format!("the back end panicked in {kind}"))
+            }
+            Err(_elapsed) => Err(format!("timeout: {kind} took longer than {limit:?}")),
+        }
+    }
+}

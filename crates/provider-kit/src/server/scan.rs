@@ -1,0 +1,63 @@
+//! Reading the whole fleet without holding the table's lock for long.
+
+use std::collections::BTreeSet;
+
+use bigfleet_types::{MachineId, MachineState};
+
+use super::Provider;
+use crate::table::{Page, Record};
+
+/// Records read under one hold of the lock: a fraction of a millisecond.
+const CHUNK: usize = 2048;
+
+impl Provider {
+    /// Collects what `pick` returns for each machine, in id order. Other calls run between chunks, so this is not a
+    /// snapshot; but a machine that exists throughout is seen exactly once.
+    pub(crate) async fn scan<T>(&self, mut pick: impl FnMut(&MachineId, &Record) -> Option<T>) -> Vec<T> {
+        let (mut picked, mut after) = (Vec::new(), None);
+        loop {
+            let mut chunk = Vec::new();
+            after = {
+                let table = self.shared.journal.read();
+                let records = table.records_after(after.as_ref(), CHUNK);
+                records
+                    .inspect(|(id, record)| chunk.extend(pick(id, record)))
+                    .last()
+                    .map(|(id, _)| id.clone())
+            };
+            if after.is_none() {
+                return picked;
+            }
+            // Outside the lock, because growing a large vector may copy it.
+            picked.append(&mut chunk);
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Answers a List: at most `limit` machines (0: all) in one of `states` (empty: any). The flag says whether the
+    /// answer continues from `cursor`.
+    pub(super) async fn list(
+        &self,
+        states: &BTreeSet<MachineState>,
+        limit: usize,
+        cursor: &[u8],
+    ) -> (Page, bool) {
+        let shared = &self.shared;
+        if limit > 0 && cursor.is_empty() {
+            let list = |start| shared.journal.read().list(states, limit, cursor, start);
+            return (shared.turns.take(states, list), false);
+        }
+        let cursor = {
+            let table = shared.journal.read();
+            let continues = table.accepts_cursor(cursor);
+            if continues || limit > 0 {
+                return (table.list(states, limit, cursor, 0), continues);
+            }
+            // Taken before the scan, so that the next delta has whatever changes during it.
+            table.head_cursor()
+        };
+        let wanted = |record: &Record| states.is_empty() || states.contains(&record.state());
+        let machines = self.scan(|_, record| wanted(record).then(|| record.encoded())).await;
+        (Page { machines, cursor, ..Page::default() }, false)
+    }
+}

@@ -1,0 +1,102 @@
+//! Time limits of background work.
+
+use std::time::Duration;
+
+use bigfleet_proto::v1alpha1 as pb;
+
+use crate::kind::Kind;
+use crate::table::Work;
+
+const HOUR: Duration = Duration::from_secs(60 * 60);
+
+/// Commissioning, rebooting and wiping a physical machine take far longer than their counterparts in a cloud.
+const BARE_METAL: Timeouts =
+    Timeouts { create: HOUR.saturating_mul(6), configure: HOUR, drain: HOUR, delete: HOUR };
+
+/// How long work of each kind may take before the machine fails.
+///
+/// While all four limits are at their defaults, bare-metal machines get longer ones: 6 h for Create, 1 h for Configure
+/// and Delete, and the grace period plus 1 h for Drain. Any other value applies to every capacity type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timeouts {
+    /// Create; default 5 min.
+    pub create: Duration,
+    /// Configure and the node-ready check together; default 5 min.
+    pub configure: Duration,
+    /// Drain; default 10 min. A Drain always gets its grace period and then this limit or a minute, whichever is less.
+    pub drain: Duration,
+    /// Delete; default 5 min.
+    pub delete: Duration,
+}
+
+impl Default for Timeouts {
+    fn default() -> Self {
+        let minutes = |n: u64| Duration::from_secs(60 * n);
+        Self { create: minutes(5), configure: minutes(5), drain: minutes(10), delete: minutes(5) }
+    }
+}
+
+impl Timeouts {
+    /// One limit for every kind, in place of the defaults.
+    #[must_use]
+    pub fn all(limit: Duration) -> Self {
+        Self { create: limit, configure: limit, drain: limit, delete: limit }
+    }
+
+    /// The limit for one kind.
+    #[must_use]
+    pub fn of(&self, kind: Kind) -> Duration {
+        match kind {
+            Kind::Create => self.create,
+            Kind::Configure => self.configure,
+            Kind::Drain => self.drain,
+            Kind::Delete => self.delete,
+        }
+    }
+
+    /// The limit for one piece of work.
+    pub(super) fn of_work(&self, work: &Work) -> Duration {
+        self.limit(work.kind, work.machine.capacity_type(), work.grace_seconds)
+    }
+
+    /// A back end may use the whole grace period of a Drain, so the limit always exceeds it.
+    fn limit(&self, kind: Kind, capacity: pb::CapacityType, grace_seconds: i64) -> Duration {
+        let grace = Duration::from_secs(grace_seconds.try_into().unwrap_or(0));
+        let bare_metal = capacity == pb::CapacityType::BareMetal && *self == Self::default();
+        match (kind, bare_metal) {
+            (Kind::Drain, true) => grace.saturating_add(BARE_METAL.drain),
+            (Kind::Drain, false) => {
+                self.drain.max(grace.saturating_add(self.drain.min(Duration::from_secs(60))))
+            }
+            (_, true) => BARE_METAL.of(kind),
+            (_, false) => self.of(kind),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pb::CapacityType::{BareMetal, OnDemand};
+
+    use super::*;
+
+    #[test]
+    fn a_drain_may_take_longer_than_its_grace() {
+        let seconds = |timeouts: Timeouts, kind, grace| timeouts.limit(kind, OnDemand, grace).as_secs();
+        assert_eq!(
+            [0, 600, 3600, 86_400].map(|grace| seconds(Timeouts::default(), Kind::Drain, grace)),
+            [600, 660, 3660, 86_460]
+        );
+        let short = Timeouts::all(Duration::from_secs(2));
+        assert_eq!([0, 30].map(|grace| seconds(short, Kind::Drain, grace)), [2, 32]);
+        assert_eq!(seconds(short, Kind::Delete, 30), 2);
+    }
+
+    #[test]
+    fn bare_metal_gets_hours_unless_a_limit_is_set() {
+        let minutes =
+            |timeouts: Timeouts| Kind::ALL.map(|kind| timeouts.limit(kind, BareMetal, 7200).as_secs() / 60);
+        assert_eq!(minutes(Timeouts::default()), [360, 60, 180, 60]);
+        assert_eq!(minutes(Timeouts::all(Duration::from_secs(300))), [5, 5, 121, 5]);
+    }
+}
