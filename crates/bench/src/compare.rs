@@ -72,7 +72,7 @@ pub struct Comparison {
     pub recorded: &'static str,
     /// Theirs, in milliseconds, if it can be compared.
     pub recorded_ms: Option<f64>,
-    /// How many times faster ours is.
+    /// `recorded_ms` divided by `timed_ms`. Not a speed-up: the two come from different hardware, and often differ in scope.
     pub ratio: Option<f64>,
     /// What ours should be at most, in milliseconds.
     pub target_ms: Option<f64>,
@@ -81,27 +81,14 @@ pub struct Comparison {
 impl Comparison {
     /// The lines of a table, names and values.
     pub(crate) fn lines(&self) -> Vec<(String, String)> {
-        let mut theirs = self.recorded.to_owned();
-        if let Some(ratio) = self.ratio {
-            theirs = format!("{theirs}; ours is {}", in_words(ratio));
-        }
         let mut lines = vec![
             (self.timed.clone(), format!("{:.3} ms", self.timed_ms)),
-            ("recorded before".to_owned(), theirs),
+            ("recorded before".to_owned(), self.recorded.to_owned()),
         ];
         if let Some(target) = self.target_ms {
             lines.push(("target".to_owned(), format!("{target} ms")));
         }
         lines
-    }
-}
-
-/// How fast something is, given how many times faster it is.
-pub(crate) fn in_words(ratio: f64) -> String {
-    if ratio >= 1.0 {
-        format!("{} times as fast", digits(ratio))
-    } else {
-        format!("{} times as slow", digits(1.0 / ratio))
     }
 }
 

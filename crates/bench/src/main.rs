@@ -2,7 +2,8 @@
 //! caches as another left them.
 
 use std::fs;
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
 use anyhow::{Context, Result, bail};
@@ -10,7 +11,7 @@ use clap::{Parser, Subcommand};
 
 use bigfleet_bench::figures::Figures;
 use bigfleet_bench::measure::Effortful;
-use bigfleet_bench::page::rewritten;
+use bigfleet_bench::page::{TEMPLATE, rewritten};
 use bigfleet_bench::provider::{self, Setting, Size};
 use bigfleet_bench::results::Results;
 use bigfleet_bench::{
@@ -112,10 +113,10 @@ enum Run {
 #[derive(Debug, clap::Args)]
 struct Files {
     /// The numbers: one JSON object a row and line.
-    #[arg(long, default_value = "crates/bench/results.jsonl")]
+    #[arg(long, default_value = "target/bench/results.jsonl")]
     results: PathBuf,
-    /// The page with the tables.
-    #[arg(long, default_value = "docs/benchmarks.md")]
+    /// The page with the tables; a new one begins as `crates/bench/report.md`.
+    #[arg(long, default_value = "target/bench/report.md")]
     page: PathBuf,
 }
 
@@ -289,8 +290,7 @@ fn measure_provider(options: &Provider) -> Result<()> {
         results.put(row)?;
     }
     if options.write {
-        let file = &options.files.results;
-        fs::write(file, results.text()).with_context(|| format!("cannot write {}", file.display()))?;
+        write(&options.files.results, &results.text())?;
         write_page(&options.files, &results)?;
     }
     Ok(())
@@ -322,8 +322,7 @@ fn measure_all(all: &All) -> Result<()> {
         }
     }
     if all.write {
-        let file = &all.files.results;
-        fs::write(file, results.text()).with_context(|| format!("cannot write {}", file.display()))?;
+        write(&all.files.results, &results.text())?;
         write_page(&all.files, &results)?;
     } else {
         print!("{}", rewritten(&page_text(&all.files)?, &results)?);
@@ -335,10 +334,17 @@ fn measure_all(all: &All) -> Result<()> {
 }
 
 fn page_text(files: &Files) -> Result<String> {
-    fs::read_to_string(&files.page).with_context(|| format!("cannot read {}", files.page.display()))
+    match fs::read_to_string(&files.page) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(TEMPLATE.to_owned()),
+        text => text.with_context(|| format!("cannot read {}", files.page.display())),
+    }
 }
 
 fn write_page(files: &Files, results: &Results) -> Result<()> {
-    let page = rewritten(&page_text(files)?, results)?;
-    fs::write(&files.page, page).with_context(|| format!("cannot write {}", files.page.display()))
+    write(&files.page, &rewritten(&page_text(files)?, results)?)
+}
+
+fn write(file: &Path, text: &str) -> Result<()> {
+    let folder = file.parent().map_or(Ok(()), fs::create_dir_all);
+    folder.and_then(|()| fs::write(file, text)).with_context(|| format!("cannot write {}", file.display()))
 }

@@ -1,4 +1,4 @@
-//! The tables of `docs/benchmarks.md`, written from the rows that were measured. Everything else on the page is left as
+//! The tables of the detailed report, written from the rows that were measured. Everything else on the page is left as
 //! it is: a table stands between a line `<!-- bench: NAME -->` and the next line `<!-- bench: end -->`.
 
 mod churn;
@@ -10,8 +10,11 @@ use std::fmt::Write as _;
 use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 
-use crate::compare::{digits, in_words};
+use crate::compare::digits;
 use crate::results::Results;
+
+/// The report with empty tables.
+pub const TEMPLATE: &str = include_str!("../report.md");
 
 const BEGIN: &str = "<!-- bench: ";
 const END: &str = "<!-- bench: end -->";
@@ -42,7 +45,6 @@ struct Row {
     timed: Option<String>,
     timed_ms: Option<f64>,
     recorded: Option<String>,
-    ratio: Option<f64>,
     target_ms: Option<f64>,
     warm_full_p50_ms: Option<f64>,
     warm_full_p99_ms: Option<f64>,
@@ -103,10 +105,6 @@ impl Row {
             let _ = write!(text, ", {} as planned", grouped(planned));
         }
         Some(text)
-    }
-
-    fn against(&self) -> String {
-        self.ratio.map_or_else(|| DASH.to_owned(), in_words)
     }
 
     /// Bytes a record and what they may be.
@@ -203,7 +201,7 @@ fn machine(rows: &[Row]) -> String {
 
 fn fleets(rows: &[Row]) -> String {
     let header = "Workload | Records | Rows | Taking all events | First decision: median (fastest to slowest of runs) | Target | Recorded for a cycle | \
-                  Ours | Later ones: p50, p99 | Bytes a record";
+                  Later ones: p50, p99 | Bytes a record";
     table(header, rows, Kind::Fleet, |row| {
         let (cold, fastest, slowest) =
             (time(row.cold_full_ms), time(row.cold_full_min_ms), time(row.cold_full_max_ms));
@@ -214,7 +212,6 @@ fn fleets(rows: &[Row]) -> String {
             format!("{cold} ({fastest} to {slowest} of {})", row.cold_runs),
             row.target(),
             row.recorded.clone().unwrap_or_else(|| DASH.to_owned()),
-            row.against(),
             format!("{}, {}", optional(row.warm_full_p50_ms), optional(row.warm_full_p99_ms)),
             row.memory(),
         ]
@@ -242,7 +239,7 @@ fn phases(rows: &[Row]) -> String {
 }
 
 fn published(rows: &[Row]) -> String {
-    let header = "Workload | Records | Rows | Timed | Decoded | Ours, median | Recorded | Ours | Target";
+    let header = "Workload | Records | Rows | Timed | Decoded | Ours, median | Recorded | Target";
     table(header, rows, Kind::Other, |row| {
         vec![
             grouped(row.records),
@@ -251,7 +248,6 @@ fn published(rows: &[Row]) -> String {
             row.decoded.clone(),
             optional(row.timed_ms),
             row.recorded.clone().unwrap_or_else(|| DASH.to_owned()),
-            row.against(),
             row.target(),
         ]
     })

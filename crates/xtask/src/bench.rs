@@ -35,10 +35,9 @@ pub(crate) enum Bench {
     },
     /// The operator's memory and CPU time at 25,000 and 250,000 pods. Fails when a limit is missed.
     Operator,
-    /// Every row, one after the other; writes the numbers to `crates/bench/results.jsonl` and the tables of
-    /// `docs/benchmarks.md`.
+    /// Every workload of `engine`, as a detailed report; with --write in `target/bench/report.md`.
     All(All),
-    /// Writes the tables of `docs/benchmarks.md` anew from the numbers of the last `all --write`.
+    /// Writes `target/bench/report.md` again from the numbers of the last `all --write`.
     Page,
     /// Counts the instructions of four small benches and fails when one grew by more than 3 % (needs valgrind).
     Instructions {

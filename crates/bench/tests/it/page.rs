@@ -59,7 +59,7 @@ fn tables_are_written_and_all_else_is_left() {
     assert_eq!(
         line,
         "| 50k | 238,946 | 47,073, 94 % gangs | 812 ms | 30.0 ms (25.1 ms to 12.3 s of 11) | 20.0 ms, 1.50 times that | some seconds | \
-         68.3 times as fast | 1.50 ms, 0.250 ms | 261 (at most 300, met) |"
+         1.50 ms, 0.250 ms | 261 (at most 300, met) |"
     );
     assert!(text.contains("| 50k | phase1 28.5, settle 1.00, fold 0.500 |"), "{text}");
     // Writing twice changes nothing.
@@ -88,7 +88,7 @@ fn each_row_stands_in_its_table() {
     assert_eq!(table("incremental"), ["incremental-5k-10"]);
     assert_eq!(table("published"), ["inv-snapshot", "cold-start-5k"]);
     assert_eq!(table("parts"), ["cold-start-5k"]);
-    assert!(text.contains("| 15.0 ms | some seconds | 2.00 times as slow | 20.0 ms, met |"), "{text}");
+    assert!(text.contains("| 15.0 ms | some seconds | 20.0 ms, met |"), "{text}");
     assert!(
         text.contains("| a shard that starts | phase1 28.5, settle 1.00, fold 0.500 | 7.34 MB | - |"),
         "{text}"
@@ -188,10 +188,27 @@ fn the_provider_has_tables_of_its_own() {
 
 /// The committed page shows the committed numbers; nobody wrote into its tables by hand.
 #[test]
-fn the_committed_page_is_written_from_the_committed_numbers() {
-    let page = include_str!("../../../../docs/benchmarks.md");
-    let results = Results::parse(include_str!("../../results.jsonl")).unwrap();
-    assert_eq!(rewritten(page, &results).unwrap(), page, "run `cargo xtask bench page`");
+fn a_page_that_does_not_exist_begins_as_the_template() {
+    let folder = tempfile::tempdir().unwrap();
+    let (numbers, report) = (folder.path().join("results.jsonl"), folder.path().join("new/report.md"));
+    fs::write(&numbers, format!("{}\n", row("5k"))).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_bigfleet-bench"));
+    assert!(
+        command
+            .arg("page")
+            .arg("--results")
+            .arg(&numbers)
+            .arg("--page")
+            .arg(&report)
+            .status()
+            .unwrap()
+            .success()
+    );
+    let written = fs::read_to_string(&report).unwrap();
+    assert!(
+        written.starts_with("# Detailed benchmark report") && written.contains("| 5k | 238,946 |"),
+        "{written}"
+    );
 }
 
 #[test]
