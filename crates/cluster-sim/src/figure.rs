@@ -21,6 +21,7 @@ use crate::world::World;
 /// | `untold` | Pending pods without a Warning from BigFleet |
 /// | `machines` | machines bound to the cluster; Nodes that were left behind do not count |
 /// | `cordoned` | cordoned Nodes, again without those left behind |
+/// | `upcoming` | UpcomingNodes |
 /// | `joins` | kubelet registrations |
 /// | `creates` | Create calls, in the whole fleet |
 /// | `evictions` | accepted evictions |
@@ -72,6 +73,7 @@ impl World {
             ("untold", self.pending_pods(cluster).filter(|pod| pod.warned.is_none()).count()),
             ("machines", self.provider.bound_to(cluster).count()),
             ("cordoned", self.nodes_in_use(cluster).filter(|node| node.is_cordoned()).count()),
+            ("upcoming", self.sites[cluster].stored.upcoming.len()),
             ("joins", count(|event| matches!(event, Event::Joined { .. }))),
             ("creates", count(|event| matches!(event, Event::Called { call: Call::Create, .. }))),
             ("evictions", count(|event| matches!(event, Event::Evicted { .. }))),

@@ -48,6 +48,17 @@ fn a_restart_during_a_drain_still_releases_the_node_without_harm() {
 }
 
 #[test]
+fn a_restart_just_after_a_release_shows_no_upcoming_node() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("web", 1, "5"), 1);
+    sim.kubectl("delete deployment web");
+    sim.until(300, |world| world.expect(0, "machines==0 upcoming==0").is_ok());
+    sim.restart(Process::Operator(0));
+    sim.wait(30);
+    sim.expect("upcoming==0");
+}
+
+#[test]
 fn a_process_that_is_down_for_an_hour_causes_no_action() {
     for process in PROCESSES {
         let mut sim = Sim::new();

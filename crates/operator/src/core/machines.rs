@@ -66,7 +66,11 @@ impl Core {
             _ => Belongs::Another,
         };
         let stored = self.upcoming(&id).map(|object| object.phase);
-        let verdict = verdict(stored, state, belongs);
+        // A shard with placement names these states only to end a binding, and repeats them after a reconnect. Other shards
+        // also name them for a machine that is on its way.
+        let ends_binding = matches!(state, MachineState::Idle | MachineState::Speculative)
+            && self.session.as_ref().is_some_and(|session| session.placement);
+        let verdict = if ends_binding { Verdict::Release } else { verdict(stored, state, belongs) };
         let known = self.machines.contains_key(&id);
         if !known && !matches!(verdict, Verdict::Put(_)) {
             return bump(&mut self.counters.frames_ignored, "not_ours");

@@ -138,6 +138,19 @@ fn ex46_idle_without_an_object_is_launched() {
 }
 
 #[test]
+fn the_end_of_a_binding_leaves_no_object_in_any_phase() {
+    for state in [MachineState::Idle, MachineState::Speculative] {
+        let mut rig = Rig::new();
+        rig.input(stored("made", Phase::Provisioning, ""));
+        rig.input(stored("launched", Phase::Launched, ""));
+        rig.input(Input::Synced);
+        rig.connect_placing_without_resync();
+        ["made", "launched", "released-earlier"].iter().for_each(|machine| rig.state(machine, state));
+        assert_eq!(rig.phases(), [deleted("made"), deleted("launched")], "{state:?}");
+    }
+}
+
+#[test]
 fn ex47_the_same_again_writes_nothing() {
     let mut rig = Rig::running();
     let with = |cpu: &str| {

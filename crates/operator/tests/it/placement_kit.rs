@@ -46,13 +46,17 @@ impl Rig {
     }
 
     pub(crate) fn connect_placing(&mut self) {
+        self.connect_placing_without_resync();
+        self.ack("resync");
+    }
+
+    pub(crate) fn connect_placing_without_resync(&mut self) {
         self.input(Input::Connected);
         self.frame(Down::Ack(Acknowledgement {
             echo: "hello".to_owned(),
             placement: true,
             ..Default::default()
         }));
-        self.ack("resync");
     }
 
     pub(crate) fn observe(&mut self, observation: Observation) {

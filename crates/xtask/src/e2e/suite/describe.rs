@@ -6,7 +6,7 @@ use serde_json::json;
 use super::super::fleet;
 use super::super::kubectl::list;
 use super::super::world::{World, ensure};
-use super::pods;
+use super::{capacity, pods};
 
 const NAMESPACE: &str = "describe";
 
@@ -35,10 +35,7 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     })?;
     world.kubectl.run(&["delete", "namespace", NAMESPACE, "--wait=false"])?;
     // A node with room would keep the pod of the next steps from getting a machine.
-    world.until("the machine's Node to go", |world| {
-        let nodes = world.kubectl.list(&["nodes", "-l", "bigfleet.lucy.sh/machine-id"])?;
-        ensure(nodes.is_empty(), || format!("{} are left", nodes.len()))
-    })
+    capacity::back_to_idle(world)
 }
 
 /// Waits until `kubectl describe pod` shows an Event of BigFleet's that contains all of `words`.
