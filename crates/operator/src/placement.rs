@@ -37,6 +37,7 @@ mod rollup;
 mod saved;
 mod scale_down;
 mod scale_up;
+mod search;
 mod supply;
 mod templates;
 mod topology;

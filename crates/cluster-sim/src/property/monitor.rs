@@ -6,10 +6,9 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 
 use super::scenario::HOPELESS;
-use super::settled::protection;
 use super::{Rule, Violation, violated};
 use crate::history::{Call, Event};
-use crate::kube::objects::Pod;
+use crate::kube::objects::{Pod, annotation};
 use crate::provider::Slot;
 use crate::time::{START, seconds};
 use crate::world::World;
@@ -275,4 +274,21 @@ impl Monitor {
 
 fn slot_of<'a>(world: &'a World, node: &str) -> Option<&'a Slot> {
     world.provider.slots.values().find(|slot| slot.node().as_deref() == Some(node))
+}
+
+/// Why scale-down must not evict a pod.
+pub(super) fn protection(pod: &Pod) -> Option<&'static str> {
+    let says = |key: &str, value: &str| annotation(pod.meta(), key) == Some(value);
+    let safe_to_evict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+    if says("karpenter.sh/do-not-disrupt", "true") || says(safe_to_evict, "false") {
+        Some("an annotation protects it")
+    } else if says("bigfleet.lucy.sh/reclamation-penalty", "10000000") {
+        Some("it is pinned")
+    } else if says(safe_to_evict, "true") {
+        None
+    } else if pod.owner_uid().is_none() {
+        Some("it has no controller")
+    } else {
+        pod.is_owned_by("Job").then_some("it belongs to a running Job")
+    }
 }

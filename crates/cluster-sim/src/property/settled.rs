@@ -5,36 +5,19 @@ use std::time::Duration;
 
 use bigfleet_types::{MachineState, keys};
 
-use super::monitor::Monitor;
+use super::monitor::{Monitor, protection};
 use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{affinity_terms, term_matches};
-use crate::kube::objects::{Labels, Node, Phase, Pod, ZONE, annotation};
+use crate::kube::objects::{Labels, Node, Phase, Pod, ZONE};
 use crate::provider::Slot;
 use crate::time::seconds;
 use crate::world::World;
 
 /// From Unschedulable to the Warning: 30 s after the verdict, which takes up to a roll-up period.
 const WARNING_LIMIT: Duration = seconds(40);
-
-/// Why scale-down must not evict a pod.
-pub(super) fn protection(pod: &Pod) -> Option<&'static str> {
-    let says = |key: &str, value: &str| annotation(pod.meta(), key) == Some(value);
-    let safe_to_evict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
-    if says("karpenter.sh/do-not-disrupt", "true") || says(safe_to_evict, "false") {
-        Some("an annotation protects it")
-    } else if says("bigfleet.lucy.sh/reclamation-penalty", "10000000") {
-        Some("it is pinned")
-    } else if says(safe_to_evict, "true") {
-        None
-    } else if pod.owner_uid().is_none() {
-        Some("it has no controller")
-    } else {
-        pod.is_owned_by("Job").then_some("it belongs to a running Job")
-    }
-}
 
 /// Whether a machine is in transition, a pod terminates or a Job runs.
 pub(super) fn work_is_under_way(world: &World) -> bool {

@@ -128,6 +128,15 @@ fn a_cheaper_replacement_is_ready_before_the_first_eviction() {
 }
 
 #[test]
+fn a_refused_replacement_is_asked_for_again_as_soon_as_the_pods_are_fewer() {
+    let mut sim = Sim::on(&[MachineClass::default(), MachineClass::new("small", 4, "2", "8Gi", 0.11)]);
+    sim.run(&Workload::deployment("web", 8, "1"), 8);
+    sim.wait(120);
+    sim.kubectl("scale deployment web --replicas=1");
+    sim.next(120, |event| matches!(event, Event::Ready { .. }));
+}
+
+#[test]
 fn daemon_set_pods_keep_no_node() {
     let mut sim = Sim::new();
     sim.apply(&Workload::daemon_set("agent", "500m"));

@@ -10,7 +10,8 @@ use super::attempts::Attempts;
 use super::cluster::{Cluster, NodeState, PodState};
 use super::listing::UnitKey;
 use super::machines::Machines;
-use super::trial::{Search, Site, Trial};
+use super::search::Search;
+use super::trial::{Site, Trial};
 
 /// A pod that no scheduler has looked at for this long keeps no node.
 const UNATTENDED_AFTER: Duration = Duration::from_secs(600);

@@ -1,7 +1,7 @@
 //! Asks for one machine that holds a node's pods at half its effective cost or less, one node at a time. Once that
 //! machine has joined, the ordinary scale-down moves the pods.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,9 +12,11 @@ use super::choices::{exclusion_conditions, profile};
 use super::cluster::{NodeState, PodState};
 use super::listing::{Row, UnitKey};
 use super::matching::{holds, selects};
+use super::requests::Penalties;
 use super::scale_down::{View, pods_to_move};
+use super::search::Search;
 use super::supply::Supply;
-use super::trial::{Search, Trial};
+use super::trial::Trial;
 
 /// The group of the replacement row.
 const GROUP: &str = "replacement";
@@ -36,20 +38,47 @@ pub(super) struct Request {
     answered: UnixNanos,
 }
 
-impl Request {
-    /// Whether the lack of a machine for this request implies the same for `other`.
-    fn is_easier_than(&self, other: &Self) -> bool {
-        self.key.fingerprint == other.key.fingerprint
-            && other.key.resources.covers(&self.key.resources)
-            && other.row.max_effective_cost <= self.row.max_effective_cost
+/// A request that got no machine.
+#[derive(Debug)]
+struct Refusal {
+    request: Request,
+    /// The nodes whose requests it answers too, and which had the same requirements then.
+    nodes: BTreeSet<Arc<str>>,
+}
+
+impl Refusal {
+    /// Whether it implies that no machine holds this load either, given equal requirements.
+    fn covers(&self, load: &Load<'_>) -> bool {
+        load.size.covers(&self.request.key.resources)
+            && Some(load.max_effective_cost) <= self.request.row.max_effective_cost
+    }
+}
+
+/// The part of a request that is cheap to find: it needs no look at other nodes.
+struct Load<'a> {
+    pods: Vec<&'a PodState>,
+    size: Resources,
+    penalties: Penalties,
+    max_effective_cost: NanoDollars,
+}
+
+impl<'a> Load<'a> {
+    /// `None` when the node is free of charge.
+    fn of(view: View<'a>, node: &'a NodeState) -> Option<Self> {
+        let penalties = view.penalties(node);
+        let cost = view.cost(&node.name, penalties.interruption).filter(|cost| cost.nano() > 0)?;
+        let pods = pods_to_move(view.cluster, node);
+        let size =
+            pods.iter().fold(Resources::EMPTY, |sum, pod| sum.add(&view.cluster.replacement_size(pod)));
+        Some(Self { pods, size, penalties, max_effective_cost: NanoDollars::from_nano(cost.nano() / 2) })
     }
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Replacement {
     pub(super) current: Option<Request>,
-    /// Requests that got no machine, oldest first.
-    unavailable: VecDeque<Request>,
+    /// Oldest first.
+    refusals: VecDeque<Refusal>,
 }
 
 impl Replacement {
@@ -65,7 +94,8 @@ impl Replacement {
             || now.since(request.answered) >= ANSWER_WITHIN;
         if ended {
             request.answered = now;
-            self.unavailable.extend(self.current.take());
+            let nodes = BTreeSet::from([request.node.clone()]);
+            self.refusals.extend(self.current.take().map(|request| Refusal { request, nodes }));
         }
         ended
     }
@@ -76,49 +106,56 @@ impl Replacement {
         trial: &mut Trial<'a>,
         view: View<'a>,
         translator: Translator<'a>,
-        nodes: impl Iterator<Item = &'a NodeState>,
+        mut nodes: impl Iterator<Item = &'a NodeState>,
     ) {
-        let excess = self.unavailable.len().saturating_sub(MAX_REMEMBERED);
-        self.unavailable.drain(..excess);
-        self.unavailable.retain(|request| view.now.since(request.answered) < UNAVAILABLE_FOR);
-        let mut requests = nodes.filter_map(|node| {
+        let refusals = &mut self.refusals;
+        refusals.drain(..refusals.len().saturating_sub(MAX_REMEMBERED));
+        refusals.retain(|refusal| view.now.since(refusal.request.answered) < UNAVAILABLE_FOR);
+        self.current = nodes.find_map(|node| {
+            let load = Load::of(view, node)?;
+            // Finding the requirements reads other nodes, so it is done once per node and refusal, not in every scan.
+            if refusals.iter().any(|refusal| refusal.nodes.contains(&node.name) && refusal.covers(&load)) {
+                return None;
+            }
             trial.vacated.insert(&node.name);
-            let request = request(trial, view, translator, node);
+            let request = request(trial, view, translator, node, &load);
             trial.vacated.remove(&*node.name);
-            request
+            let request = request?;
+            let answers = |refusal: &&mut Refusal| {
+                refusal.request.key.fingerprint == request.key.fingerprint && refusal.covers(&load)
+            };
+            let Some(refusal) = refusals.iter_mut().find(answers) else { return Some(request) };
+            refusal.nodes.insert(request.node);
+            None
         });
-        self.current =
-            requests.find(|request| !self.unavailable.iter().any(|known| known.is_easier_than(request)));
     }
 }
 
-/// `None` when the node is free of charge, or when its pods could not follow to any new machine.
+/// `None` when the node's pods could not follow to any new machine.
 fn request<'a>(
     trial: &Trial<'a>,
     view: View<'a>,
     translator: Translator<'a>,
     node: &'a NodeState,
+    load: &Load<'a>,
 ) -> Option<Request> {
-    let penalties = view.penalties(node);
-    let cost = view.cost(&node.name, penalties.interruption).filter(|cost| cost.nano() > 0)?;
-    let pods = pods_to_move(view.cluster, node);
+    let pods = &load.pods;
     let mut conditions = Conditions::new();
     for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {
-        for condition in pod_conditions(trial, translator, node, replicas[0], &pods)? {
+        for condition in pod_conditions(trial, translator, node, replicas[0], pods)? {
             if !conditions.contains(&condition) {
                 conditions.push(condition);
             }
         }
     }
-    let size = pods.iter().fold(Resources::EMPTY, |sum, pod| sum.add(&view.cluster.replacement_size(pod)));
     let priority = pods.iter().map(|pod| pod.pod.spec.priority).max()?;
     let row = Row {
         overhead: translator.types.overhead(view.cluster, super::alternatives::fixed_labels(&conditions)),
-        profile: profile(conditions, None, priority, penalties).ok()?,
+        profile: profile(conditions, None, priority, load.penalties).ok()?,
         group: Group::new(GROUP),
-        max_effective_cost: Some(NanoDollars::from_nano(cost.nano() / 2)),
+        max_effective_cost: Some(load.max_effective_cost),
     };
-    let key = Arc::new(row.unit(&size, 0));
+    let key = Arc::new(row.unit(&load.size, 0));
     Some(Request { node: node.name.clone(), row, key, machine: None, answered: view.now })
 }
 

@@ -12,7 +12,8 @@ use super::cluster::{Cluster, NodeState, PodState};
 use super::machines::{Binding, Health, Machines};
 use super::protection;
 use super::requests::Penalties;
-use super::trial::{Search, Trial};
+use super::search::Search;
+use super::trial::Trial;
 
 /// The most new candidates that one scan checks.
 const CHECKS_PER_SCAN: usize = 100;

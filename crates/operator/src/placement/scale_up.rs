@@ -14,7 +14,8 @@ use super::assign::{Outcome, Outcomes, Scope, are_alike};
 use super::choices::{Choice, Choices, exclusion};
 use super::cluster::{INDEXED, PodState};
 use super::listing::{Listing, UnitKey};
-use super::trial::{Search, Site, Trial};
+use super::search::Search;
+use super::trial::{Site, Trial};
 use crate::io::Uid;
 
 /// When there are many shapes, amounts are rounded up to this many significant bits: by at most 6.25 %.

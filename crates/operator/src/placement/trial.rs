@@ -1,18 +1,16 @@
 //! A scheduling simulation on top of the cluster. It binds nothing: it only finds out whether pods have room.
 
-use std::collections::{BTreeSet, btree_set};
+use std::collections::BTreeSet;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use bigfleet_types::Resources;
-use hashbrown::{HashMap, HashSet};
+use hashbrown::HashMap;
 
-use super::cluster::{Cluster, INDEXED, NodeState};
+use super::cluster::{Cluster, NodeState};
 use super::matching;
 use super::objects::{Labels, PodSpec};
-use super::templates::{Entry, Template, is_exclusive};
-use super::topology::Topology;
-use crate::io::{LabelSelector, NodeTerm};
+use super::templates::{Entry, is_exclusive};
+use crate::io::LabelSelector;
 
 /// Where a pod is, or is expected to be.
 #[derive(Debug, Clone)]
@@ -94,7 +92,7 @@ impl<'a> Trial<'a> {
         }
     }
 
-    fn has_room(&self, node: &NodeState, size: &Resources) -> bool {
+    pub(super) fn has_room(&self, node: &NodeState, size: &Resources) -> bool {
         let taken = self.taken.get(&*node.name);
         size.iter().all(|(name, amount)| {
             node.free.get(name.as_str()) - taken.map_or(0, |taken| taken.get(name.as_str())) >= amount
@@ -142,106 +140,5 @@ impl<'a> Trial<'a> {
                 moved: false,
             })
         })
-    }
-}
-
-/// Finds nodes for consecutive pods of one template, fullest node first. No other pod may be placed while it is in use.
-#[derive(Debug)]
-pub(super) struct Search<'a> {
-    template: &'a Template,
-    size: Resources,
-    volumes: Vec<&'a [NodeTerm]>,
-    pub(super) topology: Topology<'a>,
-    moves: bool,
-    /// The nodes with enough of each indexed resource. A node that fits is in both, so the shorter range ends the search.
-    ranges: [btree_set::Range<'a, (i64, Arc<str>)>; 2],
-    seen: HashSet<&'a str>,
-    /// Nodes that were seen and may still take a pod.
-    open: Vec<&'a NodeState>,
-}
-
-impl<'a> Search<'a> {
-    /// For pods that each take `size`; `moves` when they are bound elsewhere now.
-    ///
-    /// # Errors
-    /// Why the pods cannot be placed anywhere, and what to do, for their owner.
-    pub(super) fn new(
-        trial: &Trial<'a>,
-        template: &'a Template,
-        size: Resources,
-        moves: bool,
-    ) -> Result<Self, String> {
-        let cluster = trial.cluster;
-        if template.spec.resource_claims {
-            return Err(
-                "it has a DRA resource claim, and BigFleet cannot tell which machines have that device; \
-                        request an extended resource instead, or add the node yourself"
-                    .to_owned(),
-            );
-        }
-        Ok(Self {
-            template,
-            volumes: cluster.storage.node_terms(&template.spec)?,
-            topology: Topology::new(trial, &template.spec),
-            moves,
-            ranges: [0, 1].map(|at| cluster.room[at].range((size.get(INDEXED[at]), Arc::from(""))..)),
-            size,
-            seen: HashSet::new(),
-            open: Vec::new(),
-        })
-    }
-
-    /// The node terms of the pod's volumes.
-    pub(super) fn volumes(&self) -> &[&'a [NodeTerm]] {
-        &self.volumes
-    }
-
-    /// Places one pod on a node that `usable` accepts. `usable` must be the same in every call.
-    pub(super) fn place(
-        &mut self,
-        trial: &mut Trial<'a>,
-        usable: &impl Fn(&NodeState) -> bool,
-    ) -> Option<&'a NodeState> {
-        let mut at = 0;
-        loop {
-            if at == self.open.len() {
-                self.look_further(trial, usable)?;
-                continue;
-            }
-            let node = self.open[at];
-            let object = node.object.as_deref()?;
-            if !trial.has_room(node, &self.size) || self.topology.excludes(object) {
-                self.open.remove(at);
-            } else if self.topology.allows(object) {
-                self.put(trial, Site::Node(node));
-                return Some(node);
-            } else {
-                at += 1;
-            }
-        }
-    }
-
-    /// Puts one pod at a site, whether or not it fits.
-    pub(super) fn put(&mut self, trial: &mut Trial<'a>, site: Site<'a>) {
-        self.topology.add(&site);
-        trial.put(&self.template.spec, &self.size, site, self.moves);
-    }
-
-    /// Looks at the next node of each range; `None` when there are no more candidates.
-    fn look_further(&mut self, trial: &Trial<'a>, usable: &impl Fn(&NodeState) -> bool) -> Option<()> {
-        let [by_cpu, by_memory] = &mut self.ranges;
-        for (_, name) in [by_cpu.next()?, by_memory.next()?] {
-            let Some((node, object)) = trial.cluster.node(name) else { continue };
-            if node.free.covers(&self.size)
-                && self.seen.insert(name)
-                && !trial.vacated.contains(&**name)
-                && usable(node)
-                && matching::allows(&self.template.spec, object)
-                && self.volumes.iter().all(|terms| matching::meets_any(terms, object))
-            {
-                self.open.push(node);
-            }
-        }
-        Some(())
     }
 }
