@@ -13,7 +13,7 @@ mkdir -p "$root"
 describe() {
     count="${BIGFLEET_SEED_COUNT:-0}"
     [ "$count" -gt 0 ] || count=32
-    printf '{"can_delete":true,"resumes":true,"machines":['
+    printf '{"can_delete":true,"resumes":true,"confirms_ready":true,"machines":['
     n=0
     comma=''
     while [ "$n" -lt "$count" ]; do
@@ -43,6 +43,10 @@ configure)
     printf '%s\n' "$BIGFLEET_CLUSTER" >"$machine/cluster"
     rm -f "$machine/join"
     echo '{}'
+    ;;
+confirm_ready)
+    # Also asked after a crash of the provider, when the host may never have received its blob. A real check waits here.
+    if [ -e "$machine/cluster" ]; then echo '{}'; else echo '{"error":"the host has not joined"}'; fi
     ;;
 drain)
     rm -f "$machine/cluster" "$machine/join"

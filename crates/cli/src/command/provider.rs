@@ -162,6 +162,10 @@ fn serve(addr: listen::Addr, start: impl AsyncFnOnce(Listener) -> anyhow::Result
             }
         };
         ended?;
+        tokio::select! {
+            () = provider.finish_work() => {}
+            signal = signals.next() => tracing::warn!(signal, "stopping now; the next start takes up unfinished work"),
+        }
         provider.shutdown().await?;
         Ok(())
     })

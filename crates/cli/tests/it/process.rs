@@ -133,6 +133,11 @@ impl Program {
         (status, begin.elapsed())
     }
 
+    /// SIGTERM, without waiting for the end.
+    pub(crate) fn ask_to_stop(&self) {
+        kill_process(pid(&self.child), Signal::TERM).unwrap();
+    }
+
     /// Whether it still runs.
     pub(crate) fn runs(&mut self) -> bool {
         self.child.try_wait().unwrap().is_none()

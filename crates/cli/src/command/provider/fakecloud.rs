@@ -162,6 +162,12 @@ const FLAGS: &[Flag] = &[
         help: "How long such a period is",
     },
     Flag {
+        name: "async-stock-out",
+        kind: Kind::Text,
+        default: Some(""),
+        help: "Comma-separated instance types whose Create is accepted and later ends in FAILED without a host",
+    },
+    Flag {
         name: "throttle-per-sec",
         kind: Kind::Rate,
         default: Some("0"),
@@ -178,6 +184,12 @@ const FLAGS: &[Flag] = &[
         kind: Kind::Text,
         default: Some(""),
         help: "A program run when a machine joins (blob on standard input) and leaves; quotes keep blanks in an argument",
+    },
+    Flag {
+        name: "ready-command",
+        kind: Kind::Text,
+        default: Some(""),
+        help: "A program that exits with 0 once a joining node is Ready; also run for joins that a crash interrupted",
     },
     Flag { name: "random-seed", kind: Kind::Count(0), default: Some("1"), help: "Where chance begins" },
 ];
@@ -265,6 +277,11 @@ fn archetypes(path: &std::path::Path) -> Result<Vec<Class>, Failure> {
 pub(in crate::command) fn run(values: &Values) -> Outcome {
     let common = Common::read(values, "fakecloud")?;
     let mut cloud = FakeCloud::new(options(values)?).map_err(|error| Failure::Usage(error.to_string()))?;
+    if let Some(command) = command_line(values, "ready-command")? {
+        cloud = cloud.ready_command(command);
+    }
+    let stock_outs = values.text("async-stock-out").split(',').map(str::trim);
+    cloud = stock_outs.filter(|name| !name.is_empty()).fold(cloud, FakeCloud::async_stock_out);
     if let Some(store) = common.store()? {
         cloud = cloud.store(store);
     }

@@ -42,7 +42,7 @@ pub(super) const COMMON: &[Flag] = &[
         name: "transition-timeout",
         kind: Kind::Duration,
         default: Some("0"),
-        help: "How long any transition may take; 0 is 5 min, and 10 min for a Drain, which always gets more than its grace",
+        help: "How long any transition may take; 0 is 5 min (Drain 10 min), for bare metal 1 h (Create 6 h); a Drain always gets more than its grace",
     },
     Flag {
         name: "admin-socket",

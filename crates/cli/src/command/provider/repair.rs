@@ -1,26 +1,55 @@
-//! `bigfleet provider repair`: a Failed machine is brought back by the owner of its provider. No call on the network
-//! does that.
+//! `bigfleet provider repair`: the owner of a provider lists, repairs or releases its Failed machines. No call on the
+//! network does that.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use bigfleet_provider_kit::server::cleanup::{self, Action, Report, Request};
 use bigfleet_provider_kit::server::desk::{Reply, Wish, ask, socket_in};
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
+use comfy_table::{Table, presets};
 
-use crate::command::{Failure, Outcome, block_on, print};
+use crate::command::{Failure, Outcome, block_on, print, say};
+use crate::config::parse_duration;
 
 pub(super) fn command() -> Command {
+    let switch = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
+    let option = |name: &'static str, value| Arg::new(name).long(name).value_name(value);
+    let seconds = |text: &str| {
+        let grace = parse_duration(text)?;
+        u32::try_from(grace.as_secs()).map_err(|_| "is longer than 136 years".to_owned())
+    };
     Command::new("repair")
-        .about("Bring Failed machines of a provider on this machine back to what its back end says they are")
-        .arg(Arg::new("machine").required(true).num_args(1..).help("Ids of Failed machines"))
-        .arg(Arg::new("state").long("state").value_name("FOLDER").help("The --state of the provider"))
-        .arg(
-            Arg::new("admin-socket")
-                .long("admin-socket")
-                .value_name("PATH")
-                .conflicts_with("state")
-                .help("The --admin-socket of the provider"),
+        .about("List, repair or release the Failed machines of a provider that runs on this machine")
+        .after_help(
+            "Without --list or --release, the machines become what the back end describes (Idle with a host, \
+             Speculative without) and their hosts are not touched. Ids, --cluster and --cause narrow each other.",
         )
+        .arg(Arg::new("machine").num_args(1..).help("Ids of Failed machines"))
+        .arg(option("state", "FOLDER").help("The --state of the provider"))
+        .arg(option("admin-socket", "PATH").conflicts_with("state").help("The --admin-socket of the provider"))
+        .arg(
+            switch("list")
+                .conflicts_with_all(["release", "dry-run"])
+                .help("Show Failed machines with their host and cause; change nothing"),
+        )
+        .arg(switch("release").help("Drain the machines that are bound, then delete their hosts"))
+        .arg(switch("all").conflicts_with_all(["machine", "cluster", "cause"]).help("Select every Failed machine"))
+        .arg(option("cluster", "ID").help("Select the Failed machines bound to this cluster"))
+        .arg(option("cause", "TEXT").help("Select the Failed machines whose cause contains this text"))
+        .arg(switch("dry-run").help("Show what would be done; change nothing"))
+        .arg(switch("skip-drain").requires("release").help("Release without draining; pods on the hosts are lost"))
+        .arg(
+            option("grace", "DURATION")
+                .value_parser(seconds)
+                .requires("release")
+                .conflicts_with("skip-drain")
+                .help("The time that pods get when a released machine is drained [default: 10m]"),
+        )
+        .group(ArgGroup::new("selection").args(["machine", "all", "cluster", "cause", "list"]).multiple(true).required(true))
 }
+
+/// The default of `--grace`, in seconds: what a shard gives a reclaimed machine.
+const GRACE_SECONDS: u32 = 600;
 
 pub(super) fn run(matches: &ArgMatches) -> Outcome {
     let text = |name| matches.get_one::<String>(name);
@@ -29,15 +58,99 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     let socket = socket.ok_or_else(|| {
         Failure::Usage("name the provider by its --state folder or its --admin-socket".into())
     })?;
-    let machines: Vec<String> = matches.get_many("machine").into_iter().flatten().cloned().collect();
-    block_on(async {
-        let mut refused = Vec::new();
-        for machine in machines {
-            match ask(&socket, &Wish { repair: machine.clone() }).await? {
-                Reply::Repaired(state) => print(&format!("{machine} {state}\n"))?,
-                Reply::Refused(reason) => refused.push(format!("{machine}: not repaired: {reason}")),
-            }
+    // An unset shell variable must not select the whole fleet.
+    if let Some(name) = ["cluster", "cause"].into_iter().find(|name| text(name).is_some_and(String::is_empty))
+    {
+        return Err(Failure::Usage(format!("--{name}: is empty; use --all to select every Failed machine")));
+    }
+    let ids: Vec<String> = matches.get_many("machine").into_iter().flatten().cloned().collect();
+    let mut request = Request::default();
+    request.action = match (matches.get_flag("list"), matches.get_flag("release")) {
+        (true, _) => Action::List,
+        (false, true) => Action::Release,
+        (false, false) => Action::Repair,
+    };
+    request.machines = ids.iter().cloned().collect();
+    request.cluster = text("cluster").cloned();
+    request.cause = text("cause").cloned();
+    request.dry_run = matches.get_flag("dry-run");
+    request.skip_drain = matches.get_flag("skip-drain");
+    request.grace_seconds = matches.get_one("grace").copied().unwrap_or(GRACE_SECONDS);
+    let filtered = request.cluster.is_some() || request.cause.is_some();
+    if request.action == Action::Repair && !ids.is_empty() && !filtered && !request.dry_run {
+        return block_on(repair_by_id(&socket, ids));
+    }
+    block_on(clean_up(&socket, &request))
+}
+
+/// Uses the one request that providers built with any version of the kit understand.
+async fn repair_by_id(socket: &Path, machines: Vec<String>) -> Outcome {
+    let mut refused = Vec::new();
+    for machine in machines {
+        match ask(socket, &Wish { repair: machine.clone() }).await? {
+            Reply::Repaired(state) => print(&format!("{machine} {state}\n"))?,
+            Reply::Refused(reason) => refused.push(escaped(&format!("{machine}: not repaired: {reason}"))),
         }
-        if refused.is_empty() { Ok(()) } else { Err(Failure::Unmet(refused)) }
+    }
+    if refused.is_empty() { Ok(()) } else { Err(Failure::Unmet(refused)) }
+}
+
+async fn clean_up(socket: &Path, request: &Request) -> Outcome {
+    let verb = match request.action {
+        Action::List => "listed",
+        Action::Release => "released",
+        _ => "repaired",
+    };
+    let (mut done, mut refused, mut printed) = (Vec::new(), 0, Ok(()));
+    cleanup::run(socket, request, |report| match &report.result {
+        Err(reason) => {
+            refused += 1;
+            say(&escaped(&format!("{}: not {verb}: {reason}", report.machine)));
+        }
+        Ok(result) => {
+            if request.action != Action::List && printed.is_ok() {
+                let would = if request.dry_run { "would be " } else { "" };
+                printed = print(&(escaped(&format!("{} {would}{result}", report.machine)) + "\n"));
+            }
+            done.push(report);
+        }
     })
+    .await?;
+    printed?;
+    if request.action == Action::List {
+        list(&mut done)?;
+    } else if request.dry_run {
+        say(&format!("dry run: {} would be {verb}; nothing was changed", done.len()));
+    } else {
+        say(&format!("{} {verb}, {refused} not", done.len()));
+    }
+    if refused == 0 { Ok(()) } else { Err(Failure::Said(1)) }
+}
+
+fn list(machines: &mut [Report]) -> Outcome {
+    machines.sort_by(|a, b| a.machine.cmp(&b.machine));
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING);
+    table.set_header(["MACHINE", "HOST", "CLUSTER", "$/HOUR", "CAUSE"]);
+    for report in &*machines {
+        let price = format!("{:.4}", report.price_per_hour);
+        let cells = [&report.machine, &report.host, &report.cluster, &price, &report.cause];
+        table.add_row(cells.map(|text| if text.is_empty() { "\u{2014}".to_owned() } else { escaped(text) }));
+    }
+    for column in table.column_iter_mut() {
+        column.set_padding((0, 2));
+    }
+    print(&table.lines().map(|line| line.trim_end().to_owned() + "\n").collect::<String>())?;
+    let hosts = machines.iter().filter(|report| !report.host.is_empty());
+    let (count, cost) =
+        hosts.fold((0, 0.0), |(count, cost), report| (count + 1, cost + report.price_per_hour));
+    say(&format!("{} Failed; {count} with a host, at ${cost:.2} an hour", machines.len()));
+    Ok(())
+}
+
+/// Causes come from the output of hooks and may hold line breaks or terminal control sequences.
+fn escaped(text: &str) -> String {
+    text.chars()
+        .map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() })
+        .collect()
 }
