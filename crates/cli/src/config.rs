@@ -8,7 +8,7 @@ mod load;
 mod value;
 
 pub(crate) use load::{Values, load};
-pub(crate) use value::{Kind, Value};
+pub(crate) use value::{Kind, Value, parse_duration};
 
 /// One flag of a program.
 #[derive(Debug, Clone, Copy)]
@@ -71,7 +71,8 @@ impl Program {
                 .help(help)
         });
         let hidden = self.later.iter().map(|later| argument(later.name, true).hide(true));
-        base.args(shown).args(hidden)
+        // As with Go's flags, the last of a repeated flag wins: charts append overrides to their defaults.
+        base.args(shown).args(hidden).args_override_self(true)
     }
 }
 

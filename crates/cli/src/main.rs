@@ -18,6 +18,11 @@ fn main() -> ExitCode {
     if let Err(error) = bigfleet_net::core_dump::disable() {
         command::say(&format!("bigfleet: core dumps cannot be switched off, and could hold keys: {error}"));
     }
+    if let Err(error) = bigfleet_net::open_files::raise_limit() {
+        command::say(&format!(
+            "bigfleet: cannot raise the open-file limit; connections beyond it will wait: {error}"
+        ));
+    }
     let arguments = match arguments::normalise(std::env::args_os()) {
         Ok(arguments) => arguments,
         Err(message) => return command::usage(&message),

@@ -15,6 +15,8 @@ use crate::config::{Flag, Kind, Later, Program, Values};
 use crate::logging;
 
 const MINTED: &str = "the suite mints a certificate for each shard id; name the authority with --tls-ca and --tls-ca-key, or say --tls";
+/// Names the provider to test when no flag does, as it does for the public suite.
+const TARGET_VARIABLE: &str = "BIGFLEET_PROVIDER_TARGET";
 /// The status of a run that certifies nothing and saw nothing broken.
 const INCOMPLETE: u8 = 3;
 
@@ -23,7 +25,7 @@ const FLAGS: &[Flag] = &[
         name: "target",
         kind: Kind::Address,
         default: Some(""),
-        help: "Test the provider that runs at this address",
+        help: "Test the provider that runs at this address; without it and --exec, BIGFLEET_PROVIDER_TARGET",
     },
     Flag {
         name: "exec",
@@ -168,8 +170,12 @@ fn program(
 
 fn subject(values: &Values, out: &Path, authority: Option<&Authority>) -> Result<Subject, Failure> {
     let (target, exec, fault) = (values.text("target"), values.text("exec"), values.text("fault-exec"));
+    let fallback = std::env::var(TARGET_VARIABLE).unwrap_or_default();
+    let target = if target.is_empty() && exec.is_empty() { &fallback } else { target };
     match (target, exec) {
-        ("", "") => Err(Failure::Usage("--target or --exec: one of them says what to test".to_owned())),
+        ("", "") => Err(Failure::Usage(format!(
+            "--target or --exec: one of them says what to test, or else {TARGET_VARIABLE}"
+        ))),
         (addr, "") if fault.is_empty() => Ok(Subject::Address(addr.to_owned())),
         (_, "") => Err(Failure::Usage(
             "--fault-exec: goes with --exec; for a --target, run the profile fault against its address"

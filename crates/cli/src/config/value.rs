@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use bigfleet_types::duration;
+use bigfleet_types::duration::{self, DurationError};
 
 /// What a flag takes.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -77,8 +77,8 @@ impl Kind {
             Self::Address if text.is_empty() => as_text(),
             Self::Address | Self::AddressOrOff => address(text).and_then(|()| as_text()),
             Self::Bool => match text {
-                "true" | "1" => Ok(Value::Bool(true)),
-                "false" | "0" => Ok(Value::Bool(false)),
+                "true" | "True" | "TRUE" | "t" | "T" | "1" => Ok(Value::Bool(true)),
+                "false" | "False" | "FALSE" | "f" | "F" | "0" => Ok(Value::Bool(false)),
                 _ => Err("is neither true nor false".to_owned()),
             },
             Self::Duration => parse_duration(text).map(Value::Duration),
@@ -122,8 +122,29 @@ impl Value {
     }
 }
 
-fn parse_duration(text: &str) -> Result<Duration, String> {
-    duration::parse(text).map_err(|error| error.to_string())
+/// Reads a duration as Go's flags do: the forms of [`duration::parse`], and fractions such as `1.5m`.
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+    let text = text.replace(['\u{b5}', '\u{3bc}'], "u");
+    let parsed = if text.contains('.') { fractional_duration(&text) } else { duration::parse(&text) };
+    parsed.map_err(|error| error.to_string())
+}
+
+fn fractional_duration(text: &str) -> Result<Duration, DurationError> {
+    if text.starts_with('-') {
+        return Err(DurationError::Negative);
+    }
+    let numeric = |c: char| c.is_ascii_digit() || c == '.';
+    let (mut total, mut rest) = (Duration::ZERO, text);
+    while !rest.is_empty() {
+        let (number, after) = rest.split_at(rest.find(|c| !numeric(c)).ok_or(DurationError::Malformed)?);
+        let (unit, after) = after.split_at(after.find(numeric).unwrap_or(after.len()));
+        let number: f64 = number.parse().map_err(|_| DurationError::Malformed)?;
+        let seconds = number * duration::parse(&format!("1{unit}"))?.as_secs_f64();
+        total =
+            total.saturating_add(Duration::try_from_secs_f64(seconds).map_err(|_| DurationError::TooLong)?);
+        rest = after;
+    }
+    u64::try_from(total.as_nanos()).map(Duration::from_nanos).map_err(|_| DurationError::TooLong)
 }
 
 fn address(text: &str) -> Result<(), String> {
@@ -154,6 +175,11 @@ mod tests {
     fn values_are_read_by_kind() {
         for (kind, text, value) in [
             (Kind::Bool, "true", Value::Bool(true)),
+            (Kind::Bool, "True", Value::Bool(true)),
+            (Kind::Bool, "F", Value::Bool(false)),
+            (Kind::Duration, "1.5m", Value::Duration(Duration::from_secs(90))),
+            (Kind::Duration, "1h.5m0.1s", Value::Duration(Duration::from_millis(3_630_100))),
+            (Kind::Duration, "5\u{b5}s", Value::Duration(Duration::from_micros(5))),
             (Kind::Count(1), "32", Value::Count(32)),
             (Kind::Fraction, "0.05", Value::Number(0.05)),
             (Kind::Bytes(1 << 30), "64Mi", Value::Count(64 << 20)),
@@ -166,6 +192,12 @@ mod tests {
         }
         for (kind, text) in [
             (Kind::Bool, "yes"),
+            (Kind::Duration, "1.5"),
+            (Kind::Duration, ".s"),
+            (Kind::Duration, "1.2.3s"),
+            (Kind::Duration, "-1.5s"),
+            (Kind::Duration, "1.5d"),
+            (Kind::Duration, "99999999.5h"),
             (Kind::Count(1), "0"),
             (Kind::Count(0), "-1"),
             (Kind::Fraction, "1.01"),
