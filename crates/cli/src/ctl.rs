@@ -1,123 +1,87 @@
 //! `bigfleet ctl`: looking at a running fleet.
 //!
-//! `needs` asks a shard what became of every Need, `machines` asks a provider for its machines, `watch` asks both
-//! again and again and prints what changed.
+//! Most commands ask a shard's `ShardInspect` service page by page. `needs`, `explain` and `machines` fall back to
+//! `ShardRead` or the provider for a shard without it; `audit` reads files.
 
+mod actions;
+mod args;
+mod audit;
+mod client;
+mod domains;
+mod explain;
 pub(crate) mod fleet;
 mod machines;
+mod names;
 mod needs;
-mod table;
+mod output;
+mod remedy;
+mod sessions;
+mod status;
+mod time;
 mod units;
 mod watch;
 
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::ArgMatches;
+use clap::parser::ValueSource;
 
-use crate::command::{Failure, Outcome, block_on};
+use crate::command::{Failure, Outcome, block_on, told};
+pub(crate) use args::command;
+use output::Format;
 
 /// What every `ctl` command knows: whom to ask, how long to wait, how to print.
 struct Context {
     shard: String,
     provider: String,
+    /// `--provider` was given and `--shard` was not.
+    provider_only: bool,
+    provider_given: bool,
     timeout: Duration,
-    json: bool,
+    format: Format,
     headers: bool,
 }
 
-pub(crate) fn command() -> Command {
-    let text = |name: &'static str, default: &'static str, help: &'static str| {
-        Arg::new(name).long(name).default_value(default).help(help).global(true)
-    };
-    let filter = |name: &'static str, value: &'static str, help: &'static str| {
-        Arg::new(name).long(name).value_name(value).help(help)
-    };
-    let cluster = || filter("cluster", "ID", "Only this cluster");
-    Command::new("ctl")
-        .about("Look at a running fleet")
-        .subcommand_required(true)
-        .arg(text("shard", "127.0.0.1:7780", "The shard to ask").value_name("HOST:PORT"))
-        .arg(text("provider", "127.0.0.1:9000", "The provider to ask").value_name("HOST:PORT"))
-        .arg(
-            text("timeout", "10", "How long one question may take")
-                .value_name("SECONDS")
-                .value_parser(clap::value_parser!(u64).range(1..=600)),
-        )
-        .arg(text("output", "table", "How answers look").value_parser(["table", "json"]))
-        .arg(
-            Arg::new("no-headers")
-                .long("no-headers")
-                .action(ArgAction::SetTrue)
-                .global(true)
-                .help("Leave out the header row of tables"),
-        )
-        .subcommand(
-            Command::new("needs")
-                .about("What became of every Need: why does this one have no machine?")
-                .after_help(
-                    "NEED is the pods that need another machine, or else the largest pod. DECIDED counts the machines \
-                     chosen for the Need, DELIVERED those of them that the provider has configured, PENDING the pods \
-                     that are not bound to a node. Once a cluster reports on a node, that node leaves both counts.\n\n\
-                     STATUS: unmet (see WHY), waiting (chosen machines are held up), coming (they are on their way), \
-                     pending (pods wait for the scheduler), satisfied, or replacement (a cheaper machine is sought \
-                     for pods that already run).",
-                )
-                .arg(cluster())
-                .arg(
-                    Arg::new("unmet")
-                        .long("unmet")
-                        .action(ArgAction::SetTrue)
-                        .help("Only Needs that are not satisfied, or have pods that get no machine"),
-                ),
-        )
-        .subcommand(Command::new("machines").about("The provider's machines").arg(cluster()).arg(filter(
-            "state",
-            "STATE",
-            "Only machines in this state, such as Idle",
-        )))
-        .subcommand(
-            Command::new("watch")
-                .about("Print what changes: machines, Needs, dollars an hour")
-                .arg(
-                    Arg::new("interval")
-                        .long("interval")
-                        .value_name("SECONDS")
-                        .default_value("2")
-                        .value_parser(clap::value_parser!(u64).range(1..=3600))
-                        .help("How often to look"),
-                )
-                .arg(
-                    Arg::new("count")
-                        .long("count")
-                        .value_name("N")
-                        .value_parser(clap::value_parser!(u64).range(1..))
-                        .help("Stop after so many looks [default: never]"),
-                ),
-        )
+/// The value of a flag; empty when it is not given.
+fn text(matches: &ArgMatches, name: &str) -> String {
+    matches.get_one::<String>(name).cloned().unwrap_or_default()
 }
 
 pub(crate) fn run(matches: &ArgMatches) -> Outcome {
-    let text = |name: &str| matches.get_one::<String>(name).cloned().unwrap_or_default();
+    let given = |name| matches.value_source(name) == Some(ValueSource::CommandLine);
     let context = Context {
-        shard: text("shard"),
-        provider: text("provider"),
+        shard: text(matches, "shard"),
+        provider: text(matches, "provider"),
+        provider_only: given("provider") && !given("shard"),
+        provider_given: given("provider"),
         timeout: Duration::from_secs(matches.get_one::<u64>("timeout").copied().unwrap_or(10)),
-        json: text("output") == "json",
+        format: match text(matches, "output").as_str() {
+            "json" => Format::Json,
+            "yaml" => Format::Yaml,
+            _ => Format::Table,
+        },
         headers: !matches.get_flag("no-headers"),
     };
-    let optional = |m: &ArgMatches, name: &str| m.get_one::<String>(name).cloned();
-    match matches.subcommand() {
-        Some(("needs", m)) => {
-            block_on(needs::run(&context, optional(m, "cluster").unwrap_or_default(), m.get_flag("unmet")))
-        }
-        Some(("machines", m)) => {
-            block_on(machines::run(&context, optional(m, "cluster"), optional(m, "state")))
-        }
+    let outcome = match matches.subcommand() {
+        Some(("needs", m)) => block_on(needs::run(&context, m)),
+        Some(("explain", m)) => block_on(explain::run(&context, m)),
+        Some(("machines", m)) => block_on(machines::run(&context, m)),
+        Some(("actions", m)) => block_on(actions::run(&context, m)),
+        Some(("sessions", m)) => block_on(sessions::run(&context, m)),
+        Some(("domains", m)) => block_on(domains::run(&context, m)),
+        Some(("status", _)) => block_on(status::run(&context)),
+        Some(("audit", m)) => audit::run(&context, m),
         Some(("watch", m)) => {
             let seconds = m.get_one::<u64>("interval").copied().unwrap_or(2);
             let count = m.get_one::<u64>("count").copied();
             block_on(watch::run(&context, Duration::from_secs(seconds), count))
         }
-        _ => Err(Failure::Usage("ctl needs a command: needs, machines or watch".to_owned())),
-    }
+        _ => Err(Failure::Usage("ctl needs a command; see `bigfleet ctl --help`".to_owned())),
+    };
+    // Errors quote peers and files, too.
+    outcome.map_err(|failure| match failure {
+        Failure::Run(error) => Failure::Run(anyhow::Error::msg(output::printable(&told(&error)))),
+        Failure::Usage(message) => Failure::Usage(output::printable(&message)),
+        other => other,
+    })
 }

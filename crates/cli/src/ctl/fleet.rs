@@ -46,10 +46,20 @@ pub(crate) async fn needs(shard: &str, cluster: &str, timeout: Duration) -> anyh
 
 /// Asks a provider for all its machines, sorted by id.
 pub(crate) async fn machines(provider: &str, timeout: Duration) -> anyhow::Result<Vec<Machine>> {
+    machines_in(provider, Vec::new(), timeout).await
+}
+
+/// Asks a provider for its machines in these states, or in all for none; sorted by id.
+pub(super) async fn machines_in(
+    provider: &str,
+    states: Vec<i32>,
+    timeout: Duration,
+) -> anyhow::Result<Vec<Machine>> {
     let ask = async {
         let channel = channel::connect_lazy(provider, &channel::Options::default())?;
         let mut client = CapacityProviderClient::new(channel).max_decoding_message_size(limits::LIST_BYTES);
-        let mut machines = client.list(ListFilter::default()).await?.into_inner().machines;
+        let mut machines =
+            client.list(ListFilter { states, ..ListFilter::default() }).await?.into_inner().machines;
         machines.sort_by(|a, b| a.id.cmp(&b.id));
         Ok(machines)
     };
@@ -62,6 +72,7 @@ async fn within<T>(timeout: Duration, ask: impl Future<Output = anyhow::Result<T
     tokio::time::timeout(timeout, ask)
         .await
         .map_err(|_| anyhow!("no answer within {} s (--timeout)", timeout.as_secs()))?
+        .map_err(|error| error.downcast().map_or_else(|other| other, super::client::plain))
 }
 
 /// The name of a machine's state; the number where it is unknown.

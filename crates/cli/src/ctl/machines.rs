@@ -2,69 +2,250 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_proto::v1alpha1::{CapacityType, Machine};
+use anyhow::anyhow;
+use bigfleet_proto::v1alpha1::{
+    Disposition, ListMachinesRequest, ListMachinesResponse, Machine, MachineFilter, MachineRow,
+};
+use bigfleet_shard::audit::Cost;
+use bigfleet_types::{CapacityType, MachineState};
+use clap::ArgMatches;
 use serde::Serialize;
+use tonic::Code;
 
-use super::table::{or_dash, render};
-use super::{Context, fleet};
-use crate::command::{Outcome, print};
+use super::client::{self, NOT_COMPUTED, Shard};
+use super::output::{List, notice, optional, or_dash};
+use super::{Context, fleet, names, text, time};
+use crate::command::{Failure, Outcome, told};
 
-const HEADERS: [&str; 8] = ["MACHINE", "STATE", "CLUSTER", "TYPE", "ZONE", "CAPACITY", "$/H", "ERROR"];
+const WHAT: &str = "its machines";
+const HEADERS: [&str; 10] =
+    ["MACHINE", "STATE", "CLUSTER", "TYPE", "ZONE", "CAPACITY", "$/H", "AGE", "WHY", "ERROR"];
 
-/// One machine for a machine to read.
+/// One machine as JSON or YAML.
 #[derive(Serialize)]
-struct Row {
-    id: String,
-    state: String,
-    cluster: String,
-    instance_type: String,
-    zone: String,
-    capacity_type: &'static str,
-    price_per_hour: f64,
+pub(super) struct Row {
+    pub(super) id: String,
+    pub(super) state: String,
+    pub(super) cluster: String,
+    pub(super) instance_type: String,
+    pub(super) zone: String,
+    pub(super) capacity_type: String,
+    pub(super) price_per_hour: f64,
     interruption_probability: f64,
-    host: String,
+    pub(super) host: String,
     resources: BTreeMap<String, String>,
     allocatable: BTreeMap<String, String>,
     labels: BTreeMap<String, String>,
-    last_error: String,
+    pub(super) last_error: String,
+    /// `None` from a provider.
+    #[serde(flatten)]
+    pub(super) standing: Option<Standing>,
 }
 
-pub(super) async fn run(context: &Context, cluster: Option<String>, state: Option<String>) -> Outcome {
-    let machines = fleet::machines(&context.provider, context.timeout).await?;
-    let wanted = |row: &Row| {
-        cluster.as_ref().is_none_or(|cluster| row.cluster == *cluster)
-            && state.as_ref().is_none_or(|state| row.state.eq_ignore_ascii_case(state))
-    };
-    let rows = machines.into_iter().map(row).filter(wanted);
-    if context.json {
-        return print(&format!("{}\n", serde_json::to_string_pretty(&rows.collect::<Vec<_>>())?));
+/// What only the shard knows of a machine.
+#[derive(Serialize)]
+pub(super) struct Standing {
+    since: Option<String>,
+    pub(super) age_seconds: Option<u64>,
+    pub(super) why: String,
+    pub(super) cause: String,
+    pub(super) remedy: String,
+    pub(super) until: Option<String>,
+    pub(super) need: String,
+    pub(super) need_cluster: String,
+    pub(super) group: String,
+    pub(super) priority: Option<i32>,
+    pub(super) effective_cost: Option<Cost>,
+    interruption_penalty: Option<Cost>,
+    reclamation_penalty: Option<Cost>,
+    pub(super) node_use: String,
+}
+
+/// One line of `--summary`.
+#[derive(Serialize)]
+struct Count {
+    by: String,
+    value: String,
+    machines: i64,
+    dollars_per_hour: f64,
+}
+
+fn filter(matches: &ArgMatches) -> Result<MachineFilter, Failure> {
+    let states = names::choices(matches, "state", MachineState::ALL, |state| state.name().to_owned())?;
+    let capacity_types = (0..).map_while(CapacityType::from_number);
+    let capacity_types = names::choices(matches, "capacity", capacity_types, |known| known.to_string())?;
+    let dispositions = (0..).map_while(|number: i32| Disposition::try_from(number).ok());
+    let dispositions = names::choices(matches, "why", dispositions, names::disposition)?;
+    Ok(MachineFilter {
+        states: states.into_iter().map(|state| state.number().into()).collect(),
+        cluster_id: text(matches, "cluster"),
+        instance_type: text(matches, "type"),
+        zone: text(matches, "zone"),
+        capacity_types: capacity_types.into_iter().map(|known| known as i32).collect(),
+        dispositions: dispositions.into_iter().map(Into::into).collect(),
+        text: text(matches, "search"),
+        ..MachineFilter::default()
+    })
+}
+
+pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
+    let (filter, summary) = (filter(matches)?, matches.get_flag("summary"));
+    let needs_shard = summary || !filter.dispositions.is_empty();
+    if context.provider_only && needs_shard {
+        return Err(Failure::Usage(
+            "--why and --summary ask the shard: give --shard, or leave out --provider".into(),
+        ));
     }
-    let cells = rows.map(|row| {
-        [
-            row.id,
-            row.state,
-            or_dash(&row.cluster),
-            or_dash(&row.instance_type),
-            or_dash(&row.zone),
-            row.capacity_type.to_owned(),
-            row.price_per_hour.to_string(),
-            or_dash(&row.last_error),
-        ]
+    if context.provider_only {
+        return from_provider(context, matches, &filter).await;
+    }
+    let (shard, mut left) = (Shard::new(context)?, client::limit(matches));
+    let mut request = ListMachinesRequest {
+        page_size: client::page_size(left),
+        filter: Some(filter.clone()),
+        facets_only: summary,
+        ..ListMachinesRequest::default()
+    };
+    let first = shard.call(async |client| client.list_machines(request.clone()).await).await;
+    let is_early = |page: &ListMachinesResponse| !page.freshness.is_some_and(|freshness| freshness.computed);
+    let problem = match first {
+        Ok(page) if is_early(&page) && context.provider_given && !needs_shard => NOT_COMPUTED.to_owned(),
+        Err(status) if !needs_shard && !matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
+            told(&shard.error(WHAT, status))
+        }
+        Err(status) => return Err(shard.failure(WHAT, &filter.cluster_id, status).await),
+        Ok(page) if summary => return print_summary(context, page),
+        Ok(mut page) => {
+            let mut list = List::new(context, HEADERS);
+            loop {
+                let now = client::computed(page.freshness)?;
+                let rows = page.machines.into_iter().map(|machine| shard_row(machine, now));
+                let rows: Vec<Row> =
+                    rows.filter(|row| is_of_cluster(matches, &row.cluster)).take(left).collect();
+                list.page(&rows, cells)?;
+                left -= rows.len();
+                if left == 0 || page.next_page_token.is_empty() {
+                    return list.finish();
+                }
+                (request.page_token, request.page_size) = (page.next_page_token, client::page_size(left));
+                page =
+                    shard.ask(WHAT, "", async |client| client.list_machines(request.clone()).await).await?;
+            }
+        }
+    };
+    notice(&format!("{problem}. Asking the provider instead"));
+    from_provider(context, matches, &filter).await
+}
+
+/// `--cluster ""` selects the machines without a cluster, which the shard's filter cannot say.
+fn is_of_cluster(matches: &ArgMatches, cluster: &str) -> bool {
+    matches.get_one::<String>("cluster").is_none_or(|wanted| wanted == cluster)
+}
+
+/// A provider filters by state only, and may ignore even that.
+async fn from_provider(context: &Context, matches: &ArgMatches, filter: &MachineFilter) -> Outcome {
+    let machines = fleet::machines_in(&context.provider, filter.states.clone(), context.timeout).await?;
+    let cluster = &filter.cluster_id;
+    if !cluster.is_empty() && !machines.iter().any(|machine| machine.cluster == *cluster) {
+        // Listing the other states only to check the name would cost what the state filter saves.
+        if filter.states.is_empty() {
+            let problem = format!("has no machine of provider {}", context.provider);
+            let known = machines.iter().map(|machine| machine.cluster.as_str());
+            return Err(names::unknown_cluster(cluster, &problem, known));
+        }
+        notice(&format!(
+            "no machine in these states belongs to {cluster:?}; only a shard can check that name"
+        ));
+    }
+    let search = filter.text.to_ascii_lowercase();
+    let is_wanted = |machine: &Machine| {
+        let host = machine.host.as_ref().map_or("", |host| &host.r#ref);
+        let texts =
+            [&machine.id, host, &machine.cluster, &machine.instance_type, &machine.zone, &machine.last_error];
+        is_of_cluster(matches, &machine.cluster)
+            && (filter.states.is_empty() || filter.states.contains(&machine.state))
+            && (filter.capacity_types.is_empty() || filter.capacity_types.contains(&machine.capacity_type))
+            && (filter.instance_type.is_empty() || filter.instance_type == machine.instance_type)
+            && (filter.zone.is_empty() || filter.zone == machine.zone)
+            && texts.iter().any(|text| text.to_ascii_lowercase().contains(&search))
+    };
+    let rows: Vec<Row> =
+        machines.into_iter().filter(is_wanted).take(client::limit(matches)).map(row).collect();
+    let mut list = List::new(context, HEADERS);
+    list.page(&rows, cells)?;
+    list.finish()
+}
+
+fn print_summary(context: &Context, page: ListMachinesResponse) -> Outcome {
+    client::computed(page.freshness)?;
+    let total = page.total.ok_or_else(|| anyhow!("the shard's answer has no total"))?;
+    let mut values = vec![("total".to_owned(), total)];
+    for facet in page.facets {
+        let by = if facet.name == "disposition" { "why".to_owned() } else { facet.name };
+        let other = facet
+            .other
+            .map(|other| bigfleet_proto::v1alpha1::FacetValue { value: "(other)".into(), ..other });
+        values.extend(facet.values.into_iter().chain(other).map(|value| (by.clone(), value)));
+    }
+    let counts = values.into_iter().map(|(by, value)| Count {
+        value: Disposition::from_str_name(&value.value)
+            .filter(|_| by == "why")
+            .map_or(value.value, names::disposition),
+        by,
+        machines: value.count,
+        dollars_per_hour: value.dollars_per_hour,
     });
-    print(&render(context.headers.then_some(HEADERS), cells))
+    let mut list = List::new(context, ["BY", "VALUE", "MACHINES", "$/H"]);
+    list.page(&counts.collect::<Vec<_>>(), |count| {
+        let dollars = format!("{:.2}", count.dollars_per_hour);
+        [count.by.clone(), or_dash(&count.value), count.machines.to_string(), dollars]
+    })?;
+    list.finish()
+}
+
+fn cells(row: &Row) -> [String; HEADERS.len()] {
+    let standing = row.standing.as_ref();
+    [
+        row.id.clone(),
+        row.state.clone(),
+        or_dash(&row.cluster),
+        or_dash(&row.instance_type),
+        or_dash(&row.zone),
+        row.capacity_type.clone(),
+        row.price_per_hour.to_string(),
+        optional(standing.and_then(|standing| standing.age_seconds).map(time::span)),
+        optional(standing.map(|standing| &standing.why)),
+        or_dash(&row.last_error),
+    ]
+}
+
+/// `now` is the shard's time.
+pub(super) fn shard_row(machine: MachineRow, now: i64) -> Row {
+    let why = names::disposition(machine.disposition());
+    let need = machine.need.unwrap_or_default();
+    let standing = Standing {
+        since: time::timestamp(machine.since_unix_nanos),
+        age_seconds: time::seconds_since(machine.since_unix_nanos, now),
+        why,
+        cause: machine.cause,
+        remedy: machine.remedy,
+        until: time::timestamp(machine.until_unix_nanos),
+        need: need.profile_fingerprint,
+        need_cluster: need.cluster_id,
+        group: need.group,
+        priority: machine.priority,
+        effective_cost: machine.effective_cost.map(Cost),
+        interruption_penalty: machine.interruption_penalty.map(Cost),
+        reclamation_penalty: machine.reclamation_penalty.map(Cost),
+        node_use: machine.node_use,
+    };
+    Row { standing: Some(standing), ..row(machine.machine.unwrap_or_default()) }
 }
 
 fn row(machine: Machine) -> Row {
-    let capacity_type = match machine.capacity_type() {
-        CapacityType::Unspecified => "unspecified",
-        CapacityType::BareMetal => "bare-metal",
-        CapacityType::Reserved => "reserved",
-        CapacityType::OnDemand => "on-demand",
-        CapacityType::Spot => "spot",
-    };
     Row {
         state: fleet::state(&machine),
-        capacity_type,
+        capacity_type: CapacityType::from_number(machine.capacity_type).unwrap_or_default().to_string(),
         id: machine.id,
         cluster: machine.cluster,
         instance_type: machine.instance_type,
@@ -76,5 +257,6 @@ fn row(machine: Machine) -> Row {
         allocatable: machine.allocatable.map(|r| r.resources).unwrap_or_default(),
         labels: machine.labels,
         last_error: machine.last_error,
+        standing: None,
     }
 }

@@ -1,13 +1,17 @@
 //! `bigfleet ctl needs`.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
-use bigfleet_proto::v1alpha1::NeedView;
+use bigfleet_proto::v1alpha1::{ListNeedsRequest, NeedRow, NeedStatus, NeedView};
+use clap::ArgMatches;
 use serde::Serialize;
+use tonic::Code;
 
-use super::table::{or_dash, render};
-use super::{Context, fleet, units};
-use crate::command::{Outcome, print};
+use super::client::{self, NOT_COMPUTED, Shard};
+use super::output::{Format, List, notice, optional, or_dash};
+use super::{Context, fleet, names, text, time, units};
+use crate::command::{Failure, Outcome, print};
 
 /// DECIDED and DELIVERED count machines, PENDING counts pods.
 const HEADERS: [&str; 12] = [
@@ -25,32 +29,42 @@ const HEADERS: [&str; 12] = [
     "WHY",
 ];
 
-/// One Need for a machine to read.
+/// One Need as JSON or YAML.
 #[derive(Serialize)]
-struct Row<'a> {
-    cluster: &'a str,
-    fingerprint: &'a str,
-    group: String,
-    priority: i32,
-    requirements: String,
-    satisfied: bool,
-    claimed: i32,
+pub(super) struct Row<'a> {
+    pub(super) cluster: &'a str,
+    pub(super) fingerprint: &'a str,
+    pub(super) group: String,
+    pub(super) priority: i32,
+    pub(super) requirements: String,
+    pub(super) satisfied: bool,
+    pub(super) claimed: i32,
     bootstraps: i32,
     provisions: i32,
-    residual: BTreeMap<String, String>,
+    pub(super) residual: BTreeMap<String, String>,
     age_cycles_unmet: i32,
     unmet_reason: &'static str,
     note: &'a str,
-    explanation: String,
-    shape: String,
-    status: &'static str,
+    pub(super) explanation: String,
+    pub(super) shape: String,
+    pub(super) status: String,
     /// Of `claimed`; `None` from a shard that does not say.
-    delivered: Option<i32>,
-    pending_pods: i64,
+    pub(super) delivered: Option<i32>,
+    pub(super) pending_pods: i64,
     blocked_pods: i64,
     blocked_reason: &'a str,
     replacement: bool,
     units: Vec<UnitRow<'a>>,
+    obstacle: Option<Obstacle<'a>>,
+}
+
+/// Why decided machines are not being delivered.
+#[derive(Serialize)]
+struct Obstacle<'a> {
+    cause: &'a str,
+    message: &'a str,
+    since: Option<String>,
+    age_seconds: Option<u64>,
 }
 
 /// Pods of one shape that need another machine.
@@ -65,20 +79,102 @@ struct UnitRow<'a> {
     machines: Vec<&'a str>,
 }
 
-pub(super) async fn run(context: &Context, cluster: String, unmet: bool) -> Outcome {
-    let needs = fleet::needs(&context.shard, &cluster, context.timeout).await?;
-    if needs.header.cycle == 0 {
-        tracing::info!("the shard has not computed anything yet");
+/// The Needs that match a request, page by page. A shard without `ShardInspect` gives one page, filtered here.
+pub(super) struct Pages<'a> {
+    context: &'a Context,
+    shard: &'a Shard<'a>,
+    /// `None` after the last page.
+    request: Option<ListNeedsRequest>,
+    left: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Page {
+    pub(super) computed: bool,
+    pub(super) from_old_shard: bool,
+    /// The shard's time.
+    pub(super) now: i64,
+    /// The Needs that match, on all pages.
+    pub(super) total: i64,
+    pub(super) rows: Vec<NeedRow>,
+}
+
+impl<'a> Pages<'a> {
+    pub(super) fn new(
+        context: &'a Context,
+        shard: &'a Shard<'a>,
+        request: ListNeedsRequest,
+        limit: usize,
+    ) -> Self {
+        Self { context, shard, request: Some(request), left: limit }
     }
-    let views = needs.views.iter().filter(|view| !(unmet && view.satisfied));
-    if context.json {
-        let rows: Vec<_> = views.map(row).collect();
-        return print(&format!("{}\n", serde_json::to_string_pretty(&rows)?));
+
+    pub(super) async fn next(&mut self) -> Result<Option<Page>, Failure> {
+        let Some(mut request) = self.request.take() else { return Ok(None) };
+        request.page_size = client::page_size(self.left);
+        let page = match self.shard.call(async |client| client.list_needs(request.clone()).await).await {
+            Ok(page) => page,
+            Err(status) if status.code() == Code::Unimplemented => {
+                return self.stream(&request).await.map(Some);
+            }
+            Err(status) => return Err(self.shard.failure("its Needs", &request.cluster_id, status).await),
+        };
+        self.left = self.left.saturating_sub(page.needs.len());
+        if self.left > 0 && !page.next_page_token.is_empty() {
+            self.request = Some(ListNeedsRequest { page_token: page.next_page_token, ..request });
+        }
+        let freshness = page.freshness.unwrap_or_default();
+        let (computed, now) = (freshness.computed, freshness.now_unix_nanos);
+        Ok(Some(Page { computed, from_old_shard: false, now, total: page.total, rows: page.needs }))
     }
-    if needs.header.cycle == 0 {
-        return print("the shard has not computed anything yet\n");
+
+    async fn stream(&self, request: &ListNeedsRequest) -> Result<Page, Failure> {
+        let (Context { shard, timeout, .. }, cluster) = (self.context, &request.cluster_id);
+        let needs = fleet::needs(shard, cluster, *timeout).await?;
+        let computed = needs.header.cycle > 0;
+        if computed && needs.views.is_empty() && !cluster.is_empty() {
+            let all = fleet::needs(shard, "", *timeout).await?.views;
+            let known = all.iter().map(|view| view.cluster_id.as_str());
+            return Err(names::unknown_cluster(cluster, &format!("has no Need in shard {shard}"), known));
+        }
+        let views = needs.views.into_iter();
+        let views = views.filter(|view| view.profile_fingerprint.starts_with(&request.fingerprint_prefix));
+        let rows =
+            views.map(|view| NeedRow { status: status(&view).into(), view: Some(view), obstacle: None });
+        let mut rows: Vec<NeedRow> = rows
+            .filter(|row| request.statuses.is_empty() || request.statuses.contains(&row.status))
+            .collect();
+        let total = i64::try_from(rows.len()).unwrap_or(i64::MAX);
+        rows.truncate(self.left);
+        Ok(Page { computed, from_old_shard: true, now: 0, total, rows })
     }
-    print(&render(context.headers.then_some(HEADERS), views.map(|view| cells(&row(view)))))
+}
+
+pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
+    let known = (1..).map_while(|number: i32| NeedStatus::try_from(number).ok());
+    let statuses = match matches.get_flag("unmet") {
+        true => vec![NeedStatus::Unmet, NeedStatus::Waiting],
+        false => names::choices(matches, "status", known, names::need_status)?,
+    };
+    let request = ListNeedsRequest {
+        cluster_id: text(matches, "cluster"),
+        statuses: statuses.into_iter().map(Into::into).collect(),
+        fingerprint_prefix: names::fingerprint_prefix(matches)?,
+        ..ListNeedsRequest::default()
+    };
+    let (shard, mut list) = (Shard::new(context)?, List::new(context, HEADERS));
+    let mut pages = Pages::new(context, &shard, request, client::limit(matches));
+    while let Some(page) = pages.next().await? {
+        match (page.computed, context.format) {
+            (true, _) => {
+                list.page(&Vec::from_iter(page.rows.iter().map(|need| row(need, page.now))), cells)?
+            }
+            (false, Format::Table) => return print(&format!("{NOT_COMPUTED}\n")),
+            // Scripts poll this command while a shard starts, so it still prints a list.
+            (false, _) => notice(NOT_COMPUTED),
+        }
+    }
+    list.finish()
 }
 
 fn cells(row: &Row<'_>) -> [String; HEADERS.len()] {
@@ -88,9 +184,9 @@ fn cells(row: &Row<'_>) -> [String; HEADERS.len()] {
         or_dash(&row.requirements),
         or_dash(&row.group),
         row.priority.to_string(),
-        row.status.to_owned(),
+        row.status.clone(),
         row.claimed.to_string(),
-        or_dash(&row.delivered.map(|delivered| delivered.to_string()).unwrap_or_default()),
+        optional(row.delivered),
         row.pending_pods.to_string(),
         or_dash(&fleet::vector(&row.residual)),
         row.age_cycles_unmet.to_string(),
@@ -98,23 +194,35 @@ fn cells(row: &Row<'_>) -> [String; HEADERS.len()] {
     ]
 }
 
-fn status(view: &NeedView) -> &'static str {
+/// The status that a shard without `ShardInspect` does not send.
+fn status(view: &NeedView) -> NeedStatus {
     if units::is_replacement(view) {
-        "replacement"
+        NeedStatus::Replacement
     } else if !view.satisfied {
-        "unmet"
+        NeedStatus::Unmet
     } else if !view.note.is_empty() {
-        "waiting"
+        NeedStatus::Waiting
     } else if view.delivered_machine_count.is_some_and(|delivered| delivered < view.claimed_machine_count) {
-        "coming"
+        NeedStatus::Coming
     } else if view.need.as_ref().is_some_and(|need| need.pending_pods > 0) {
-        "pending"
+        NeedStatus::Pending
     } else {
-        "satisfied"
+        NeedStatus::Satisfied
     }
 }
 
-fn row(view: &NeedView) -> Row<'_> {
+/// `now` is the shard's time.
+pub(super) fn row(answer: &NeedRow, now: i64) -> Row<'_> {
+    static MISSING: LazyLock<NeedView> = LazyLock::new(NeedView::default);
+    let view = answer.view.as_ref().unwrap_or(&MISSING);
+    let obstacle = answer.obstacle.as_ref().map(|obstacle| Obstacle {
+        cause: &obstacle.cause,
+        message: &obstacle.message,
+        since: time::timestamp(obstacle.since_unix_nanos),
+        age_seconds: time::seconds_since(obstacle.since_unix_nanos, now),
+    });
+    let age = obstacle.as_ref().and_then(|obstacle| obstacle.age_seconds);
+    let age = age.map(|age| format!(" (for {})", time::span(age))).unwrap_or_default();
     let need = view.need.as_ref();
     let units = view.unit_verdicts.iter().filter_map(|verdict| {
         let unit = verdict.unit.as_ref()?;
@@ -142,15 +250,16 @@ fn row(view: &NeedView) -> Row<'_> {
         age_cycles_unmet: view.age_cycles_unmet,
         unmet_reason: view.unmet_reason().as_str_name(),
         note: &view.note,
-        explanation: fleet::explain(view),
+        explanation: fleet::explain(view) + &age,
         shape: need.map(units::shape).unwrap_or_default(),
-        status: status(view),
+        status: names::need_status(answer.status()),
         delivered: view.delivered_machine_count,
         pending_pods: need.map_or(0, |need| need.pending_pods),
         blocked_pods: need.map_or(0, |need| need.blocked_pods),
         blocked_reason: need.map_or("", |need| &need.blocked_reason),
         replacement: units::is_replacement(view),
         units: units.collect(),
+        obstacle,
     }
 }
 
@@ -182,8 +291,12 @@ mod tests {
         }
     }
 
+    fn answer(view: &NeedView) -> NeedRow {
+        NeedRow { view: Some(view.clone()), status: status(view).into(), obstacle: None }
+    }
+
     fn cell(view: &NeedView, header: &str) -> String {
-        cells(&row(view))[HEADERS.iter().position(|known| *known == header).unwrap()].clone()
+        cells(&row(&answer(view), 0))[HEADERS.iter().position(|known| *known == header).unwrap()].clone()
     }
 
     #[test]
@@ -214,7 +327,7 @@ mod tests {
             "1 x cpu 500: too large for every matching machine, which offer at most cpu 8; \
              no machine can help 2 pods: claim data is not bound"
         );
-        let json = serde_json::to_value(row(&view)).unwrap();
+        let json = serde_json::to_value(row(&answer(&view), 0)).unwrap();
         assert_eq!(json["units"][1]["reason"], "REASON_TOO_LARGE");
     }
 }

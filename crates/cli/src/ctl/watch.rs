@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use super::output::{self, Format, printable};
 use super::{Context, fleet};
 use crate::command::{Outcome, print};
 
@@ -34,7 +35,10 @@ pub(super) async fn run(context: &Context, interval: Duration, count: Option<u64
             look.changes = changes(last, &look);
         }
         if last.is_none() || !look.changes.is_empty() {
-            print(&if context.json { format!("{}\n", serde_json::to_string(&look)?) } else { text(&look) })?;
+            match context.format {
+                Format::Table => print(&text(&look))?,
+                format => output::event(format, &look)?,
+            }
         }
         last = Some(look);
         if let Some(left) = &mut left {
@@ -104,7 +108,7 @@ fn text(look: &Look) -> String {
         look.unmet,
         look.dollars_per_hour
     );
-    look.changes.iter().map(|change| format!("  {change}\n")).collect::<String>() + &summary
+    look.changes.iter().map(|change| format!("  {}\n", printable(change))).collect::<String>() + &summary
 }
 
 #[cfg(test)]

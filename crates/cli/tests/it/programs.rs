@@ -347,7 +347,7 @@ async fn all_in_one_answers_everybody_and_stops_when_told() {
         "{table}"
     );
     assert_eq!(ctl(&shard, &provider, &["needs", "--no-headers"]).lines().count(), 1);
-    assert_eq!(ctl(&shard, &provider, &["needs", "--cluster", "west", "--no-headers"]), "");
+    assert_eq!(ctl(&shard, &provider, &["needs", "--cluster", "east", "--no-headers"]).lines().count(), 1);
 
     let text = ctl(&shard, &provider, &["machines", "--output", "json"]);
     let machines: serde_json::Value = serde_json::from_str(&text).unwrap();

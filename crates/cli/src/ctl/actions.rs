@@ -1,0 +1,127 @@
+//! `bigfleet ctl actions`, and what `audit` shares with it: filters and columns.
+
+use std::time::Duration;
+
+use anyhow::anyhow;
+use bigfleet_engine::ActionKind;
+use bigfleet_proto::v1alpha1::{ActionFilter, FollowActionsRequest, ListActionsRequest};
+use bigfleet_shard::audit::Line;
+use bigfleet_types::duration;
+use clap::ArgMatches;
+
+use super::client::{self, NOT_COMPUTED, Shard};
+use super::output::{self, Format, List, notice, optional, or_dash};
+use super::{Context, names, text, time};
+use crate::command::{Failure, Outcome};
+
+const WHAT: &str = "its actions";
+const OUTCOMES: [&str; 14] = [
+    "success",
+    "failed",
+    "no_session",
+    "transition_error",
+    "blob_error",
+    "configure_error",
+    "ctx_canceled",
+    "fenced",
+    "refused",
+    "unanswered",
+    "called_off",
+    "preempted",
+    "suppressed",
+    "dryrun",
+];
+/// COST is the effective cost for the Need, NEXT that of the cheapest alternative.
+pub(super) const HEADERS: [&str; 12] = [
+    "TIME", "KIND", "MACHINE", "CLUSTER", "NEED", "PRIORITY", "OUTCOME", "$/H", "COST", "NEXT", "TOOK",
+    "DETAIL",
+];
+
+pub(super) fn filter(matches: &ArgMatches) -> Result<ActionFilter, Failure> {
+    let kinds = ActionKind::ALL.map(|kind| kind.name().to_owned());
+    Ok(ActionFilter {
+        cluster_id: text(matches, "cluster"),
+        machine_id: text(matches, "machine"),
+        kinds: names::choices(matches, "kind", kinds, |kind| kind)?,
+        outcomes: names::choices(matches, "outcome", OUTCOMES.map(str::to_owned), |outcome| outcome)?,
+        fingerprint_prefix: names::fingerprint_prefix(matches)?,
+        since_unix_nanos: time::flag(matches, "since")?,
+        until_unix_nanos: time::flag(matches, "until")?,
+        text: String::new(),
+    })
+}
+
+/// The time of a record, to the second.
+pub(super) fn clock(line: &Line) -> String {
+    or_dash(&time::parse(&line.time).and_then(time::timestamp).unwrap_or_default())
+}
+
+pub(super) fn cells(line: &Line) -> [String; HEADERS.len()] {
+    [
+        clock(line),
+        line.kind.clone(),
+        line.machine.clone(),
+        or_dash(&line.cluster),
+        or_dash(&line.need.chars().take(8).collect::<String>()),
+        optional(line.priority),
+        or_dash(&line.outcome),
+        optional(line.price),
+        optional(line.effective_cost),
+        optional(line.alternatives.first().and_then(|next| next.effective_cost)),
+        optional(line.duration_ms.map(|took| duration::print(Duration::from_millis(took)))),
+        or_dash(&line.detail),
+    ]
+}
+
+/// The newest `limit` records that match, oldest first, and the sequence number to follow from.
+pub(super) async fn newest(
+    shard: &Shard<'_>,
+    filter: &ActionFilter,
+    limit: usize,
+) -> Result<(Vec<Line>, u64), Failure> {
+    let mut request = ListActionsRequest { filter: Some(filter.clone()), ..ListActionsRequest::default() };
+    let (mut lines, mut last_sequence) = (Vec::new(), None);
+    loop {
+        request.page_size = client::page_size(limit - lines.len());
+        let page = shard
+            .ask(WHAT, &filter.cluster_id, async |client| client.list_actions(request.clone()).await)
+            .await?;
+        if !page.freshness.is_some_and(|freshness| freshness.computed) {
+            notice(NOT_COMPUTED);
+        }
+        let last_sequence = *last_sequence.get_or_insert(page.last_sequence);
+        lines.extend(page.actions.into_iter().map(Line::from));
+        request.page_token = page.next_page_token;
+        if lines.len() >= limit || request.page_token.is_empty() {
+            lines.reverse();
+            return Ok((lines, last_sequence));
+        }
+    }
+}
+
+pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
+    let (filter, shard) = (filter(matches)?, Shard::new(context)?);
+    let (lines, last_sequence) = newest(&shard, &filter, client::limit(matches)).await?;
+    let mut list = List::new(context, HEADERS);
+    if !matches.get_flag("follow") {
+        list.page(&lines, cells)?;
+        return list.finish();
+    }
+    let mut show = |lines: &[Line]| match context.format {
+        Format::Table => list.page(lines, cells),
+        format => lines.iter().try_for_each(|line| output::event(format, line)),
+    };
+    show(&lines)?;
+    let request = FollowActionsRequest { filter: Some(filter), after_sequence: Some(last_sequence) };
+    let mut frames = shard.ask(WHAT, "", async |client| client.follow_actions(request.clone()).await).await?;
+    while let Some(frame) = frames.message().await.map_err(|status| shard.error(WHAT, status))? {
+        if frame.missed > 0 {
+            notice(&format!(
+                "{} records were missed because this reader fell behind; see the audit log",
+                frame.missed
+            ));
+        }
+        show(&frame.actions.into_iter().map(Line::from).collect::<Vec<_>>())?;
+    }
+    Err(anyhow!("shard {} ended the stream of actions", context.shard).into())
+}

@@ -1,0 +1,142 @@
+//! The command line of `bigfleet ctl`.
+
+use std::path::PathBuf;
+
+use clap::{Arg, ArgAction, ArgGroup, Command, value_parser};
+
+fn option(name: &'static str, value: &'static str, help: &'static str) -> Arg {
+    Arg::new(name).long(name).value_name(value).help(help)
+}
+
+fn switch(name: &'static str, help: &'static str) -> Arg {
+    Arg::new(name).long(name).action(ArgAction::SetTrue).help(help)
+}
+
+fn limit(help: &'static str) -> Arg {
+    option("limit", "N", help).value_parser(value_parser!(u32).range(1..))
+}
+
+fn cluster() -> Arg {
+    option("cluster", "ID", "Only this cluster")
+}
+
+fn need() -> Arg {
+    option("need", "FINGERPRINT", "Only Needs whose fingerprint begins with these digits")
+}
+
+/// The filters that `actions` and `audit` share.
+fn record_filters() -> [Arg; 7] {
+    [
+        cluster(),
+        option("machine", "ID", "Only this machine"),
+        need(),
+        option("kind", "KINDS", "Only these kinds, such as Provision,Preempt"),
+        option("outcome", "OUTCOMES", "Only these outcomes, such as failed,blob_error"),
+        option("since", "TIME", "From this time on: RFC 3339, or an age such as 15m"),
+        option("until", "TIME", "Before this time: RFC 3339, or an age such as 15m"),
+    ]
+}
+
+pub(crate) fn command() -> Command {
+    let global = |name, value, default: &'static str, help| {
+        option(name, value, help).default_value(default).global(true)
+    };
+    Command::new("ctl")
+        .about("Look at a running fleet")
+        .subcommand_required(true)
+        .args([
+            global("shard", "HOST:PORT", "127.0.0.1:7780", "The shard to ask"),
+            global("provider", "HOST:PORT", "127.0.0.1:9000", "The provider to ask"),
+            global("timeout", "SECONDS", "10", "How long one call may take")
+                .value_parser(value_parser!(u64).range(1..=600)),
+            global("output", "FORMAT", "table", "How answers look").value_parser(["table", "json", "yaml"]),
+            switch("no-headers", "Leave out the header row of tables").global(true),
+        ])
+        .subcommands([
+            Command::new("status").about("The shard's cycles, safety limits, open breakers and totals"),
+            needs(),
+            Command::new("explain")
+                .about("The cause and the remedy for a cluster's Needs, or for one machine")
+                .args([
+                    option("cluster", "ID", "Explain this cluster's Needs that are not satisfied"),
+                    need()
+                        .conflicts_with("machine")
+                        .help("Explain the Needs whose fingerprint begins with these digits"),
+                    option("machine", "ID", "Explain this machine"),
+                ])
+                .group(ArgGroup::new("subject").args(["cluster", "machine"]).required(true)),
+            machines(),
+            Command::new("actions")
+                .about("The shard's most recent audit records")
+                .args(record_filters())
+                .args([
+                    limit("How many of the newest records to show").default_value("50"),
+                    switch("follow", "Then print records as they are written"),
+                ]),
+            Command::new("sessions")
+                .about("Every cluster's connection, roll-ups and nodes")
+                .args([cluster(), switch("disconnected", "Only clusters without a session")]),
+            Command::new("domains")
+                .about("Machines and gangs by zone, rack or another label")
+                .arg(option("key", "LABEL", "The topology key").default_value(bigfleet_types::keys::ZONE)),
+            Command::new("audit")
+                .about("Filter and print audit log files")
+                .arg(
+                    Arg::new("files")
+                        .value_name("FILE")
+                        .num_args(1..)
+                        .required(true)
+                        .value_parser(value_parser!(PathBuf)),
+                )
+                .args(record_filters())
+                .arg(switch("rotated", "First read FILE.8 to FILE.1, where they exist")),
+            Command::new("watch").about("Print what changes: machines, Needs, dollars an hour").args([
+                option("interval", "SECONDS", "How often to look")
+                    .default_value("2")
+                    .value_parser(value_parser!(u64).range(1..=3600)),
+                option("count", "N", "Stop after so many looks [default: never]")
+                    .value_parser(value_parser!(u64).range(1..)),
+            ]),
+        ])
+}
+
+fn needs() -> Command {
+    Command::new("needs")
+        .about("What became of every Need: why does this one have no machine?")
+        .after_help(
+            "NEED is the pods that need another machine, or else the largest pod. DECIDED counts the machines \
+             chosen for the Need, DELIVERED those of them that the provider has configured, PENDING the pods \
+             that are not bound to a node. Once a cluster reports on a node, that node leaves both counts. AGE counts \
+             the cycle intervals for which the Need has been unmet.\n\n\
+             STATUS: unmet (see WHY), waiting (chosen machines are held up), coming (they are on their way), \
+             pending (pods wait for the scheduler), satisfied, or replacement (a cheaper machine is sought \
+             for pods that already run).",
+        )
+        .args([
+            cluster(),
+            switch("unmet", "Only Needs that lack machines: --status unmet,waiting").conflicts_with("status"),
+            option("status", "STATUSES", "Only these statuses, such as coming,pending"),
+            need(),
+            limit("Show at most this many"),
+        ])
+}
+
+fn machines() -> Command {
+    Command::new("machines")
+        .about("Machines, their prices, and why each is kept or withheld")
+        .after_help(
+            "The shard is asked, unless only --provider is given. If the shard cannot answer, the provider is asked \
+             instead; AGE, WHY, --why and --summary are then not available.",
+        )
+        .args([
+            cluster(),
+            option("state", "STATES", "Only these states, such as Idle,Failed"),
+            option("type", "TYPE", "Only this instance type"),
+            option("zone", "ZONE", "Only this zone"),
+            option("capacity", "TYPES", "Only these capacity types, such as spot,on-demand"),
+            option("why", "REASONS", "Only machines with these values in the WHY column, such as excess,stuck"),
+            option("search", "TEXT", "Only machines with this text in id, host, cluster, type, zone or error"),
+            limit("Show at most this many"),
+            switch("summary", "Print counts and dollars an hour instead of machines").conflicts_with("limit"),
+        ])
+}

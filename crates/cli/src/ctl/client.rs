@@ -1,0 +1,139 @@
+//! Calls to a shard's `ShardInspect` service, with errors in plain words.
+
+use std::error::Error;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow};
+use bigfleet_net::{channel, limits};
+use bigfleet_proto::v1alpha1::shard_inspect_client::ShardInspectClient;
+use bigfleet_proto::v1alpha1::{Freshness, ListSessionsRequest};
+use tonic::transport::Channel;
+use tonic::{Code, Response, Status};
+
+use super::{Context, names};
+use crate::command::Failure;
+
+/// Rows to ask for at once; the shard's maximum.
+const PAGE_ROWS: u32 = 5000;
+/// The pause before a busy shard is asked again.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
+pub(super) const NOT_COMPUTED: &str =
+    "not computed yet: the shard has not had its first List from the provider; see `bigfleet ctl status`";
+
+/// The `page_size` for so many more rows.
+pub(super) fn page_size(wanted: usize) -> i32 {
+    u32::try_from(wanted).unwrap_or(u32::MAX).min(PAGE_ROWS).cast_signed()
+}
+
+/// `--limit`; without it, all rows.
+pub(super) fn limit(matches: &clap::ArgMatches) -> usize {
+    matches.get_one::<u32>("limit").map_or(usize::MAX, |limit| *limit as usize)
+}
+
+/// The shard's time.
+///
+/// # Errors
+/// It has not run a cycle yet.
+pub(super) fn computed(freshness: Option<Freshness>) -> Result<i64, Failure> {
+    let freshness = freshness.filter(|freshness| freshness.computed).ok_or_else(|| anyhow!(NOT_COMPUTED))?;
+    Ok(freshness.now_unix_nanos)
+}
+
+/// A status without tonic's dump of its fields.
+pub(super) fn plain(status: Status) -> anyhow::Error {
+    let root = std::iter::successors(status.source(), |error| (*error).source()).last();
+    match root {
+        Some(cause) => {
+            anyhow!("cannot reach it: {cause}; check that it is running and that the address is right")
+        }
+        None if status.message().is_empty() => anyhow!("{}", status.code().description().to_lowercase()),
+        None => anyhow!("{}", status.message()),
+    }
+}
+
+pub(super) struct Shard<'a> {
+    context: &'a Context,
+    client: ShardInspectClient<Channel>,
+}
+
+impl<'a> Shard<'a> {
+    /// Connects at the first call.
+    pub(super) fn new(context: &'a Context) -> anyhow::Result<Self> {
+        let channel =
+            channel::connect_lazy(&context.shard, &channel::Options::default()).context("--shard")?;
+        Ok(Self {
+            context,
+            client: ShardInspectClient::new(channel).max_decoding_message_size(limits::CALL_BYTES),
+        })
+    }
+
+    /// Makes one call within `--timeout`, and repeats it while the shard has too many readers.
+    pub(super) async fn call<T>(
+        &self,
+        call: impl AsyncFn(&mut ShardInspectClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<T, Status> {
+        let seconds = self.context.timeout.as_secs();
+        let mut last = Status::deadline_exceeded(format!("no answer within {seconds} s (--timeout)"));
+        let attempts = async {
+            loop {
+                match call(&mut self.client.clone()).await {
+                    Err(busy) if busy.code() == Code::ResourceExhausted => last = busy,
+                    answer => return answer.map(Response::into_inner),
+                }
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+        };
+        let answer = tokio::time::timeout(self.context.timeout, Box::pin(attempts)).await;
+        answer.unwrap_or(Err(last))
+    }
+
+    /// As [`Self::call`]. `what` and `cluster` say what was asked for.
+    pub(super) async fn ask<T>(
+        &self,
+        what: &str,
+        cluster: &str,
+        call: impl AsyncFn(&mut ShardInspectClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<T, Failure> {
+        match self.call(call).await {
+            Ok(answer) => Ok(answer),
+            Err(status) => Err(self.failure(what, cluster, status).await),
+        }
+    }
+
+    /// What to tell the user about a failed call. For an unknown cluster, that includes the nearest names.
+    pub(super) async fn failure(&self, what: &str, cluster: &str, status: Status) -> Failure {
+        if status.code() == Code::NotFound
+            && !cluster.is_empty()
+            && let Ok(known) = self.clusters().await
+            && !known.iter().any(|known| known == cluster)
+        {
+            let problem = format!("has no session, demand or machine in shard {}", self.context.shard);
+            return names::unknown_cluster(cluster, &problem, known.iter().map(String::as_str));
+        }
+        self.error(what, status).into()
+    }
+
+    pub(super) fn error(&self, what: &str, status: Status) -> anyhow::Error {
+        let cause = match status.code() {
+            Code::Unimplemented => {
+                anyhow!("it has no inspection service; check the address, or upgrade the shard")
+            }
+            _ => plain(status),
+        };
+        cause.context(format!("asking shard {} (--shard) for {what}", self.context.shard))
+    }
+
+    async fn clusters(&self) -> Result<Vec<String>, Status> {
+        let mut request = ListSessionsRequest { page_size: page_size(usize::MAX), ..Default::default() };
+        let mut clusters = Vec::new();
+        loop {
+            let page = self.call(async |client| client.list_sessions(request.clone()).await).await?;
+            clusters.extend(page.sessions.into_iter().map(|row| row.cluster_id));
+            request.page_token = page.next_page_token;
+            if request.page_token.is_empty() {
+                return Ok(clusters);
+            }
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Prints tables, JSON and YAML page by page, and keeps other programs' text from controlling the terminal.
+
+use std::fmt::Write as _;
+
+use comfy_table::{Table, presets};
+use serde::Serialize;
+
+use super::Context;
+use crate::command::{Outcome, print, say};
+
+/// `--output`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    Table,
+    Json,
+    Yaml,
+}
+
+/// Control characters, and those that break or reorder a line.
+fn is_unsafe(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Writes unsafe characters as JSON does, which leaves the meaning of a JSON string as it is.
+fn escape(text: &str, keep: impl Fn(char) -> bool) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        if is_unsafe(c) && !keep(c) {
+            // Writing to a String cannot fail.
+            let _ = write!(out, "\\u{:04x}", u32::from(c));
+        } else {
+            out.push(c);
+        }
+    }
+    out
+}
+
+/// The text on one line, safe for a terminal.
+pub(super) fn printable(text: &str) -> String {
+    escape(text, |_| false)
+}
+
+/// A remark on standard error.
+pub(super) fn notice(text: &str) {
+    say(&format!("bigfleet: {}", printable(text)));
+}
+
+/// An empty cell.
+pub(super) fn or_dash(text: &str) -> String {
+    if text.is_empty() { "\u{2014}".to_owned() } else { text.to_owned() }
+}
+
+/// A cell for a value that may be unknown.
+pub(super) fn optional(value: Option<impl ToString>) -> String {
+    or_dash(&value.map(|value| value.to_string()).unwrap_or_default())
+}
+
+fn encode(format: Format, value: &impl Serialize) -> anyhow::Result<String> {
+    let text = match format {
+        Format::Yaml => serde_saphyr::to_string(value)?,
+        Format::Json | Format::Table => serde_json::to_string_pretty(value)? + "\n",
+    };
+    Ok(escape(&text, |c| c == '\n'))
+}
+
+/// Prints one value as JSON or YAML, or else the lines of `text`.
+pub(super) fn document(
+    format: Format,
+    value: &impl Serialize,
+    text: impl FnOnce() -> Vec<String>,
+) -> Outcome {
+    match format {
+        Format::Table => print(&text().iter().map(|line| printable(line) + "\n").collect::<String>()),
+        _ => print(&encode(format, value)?),
+    }
+}
+
+/// Prints one value of an endless series: a line of JSON, or a YAML document.
+pub(super) fn event(format: Format, value: &impl Serialize) -> Outcome {
+    match format {
+        Format::Yaml => print(&format!("---\n{}", encode(format, value)?)),
+        _ => print(&(printable(&serde_json::to_string(value)?) + "\n")),
+    }
+}
+
+/// `Label:  value`, aligned; nothing for an empty value.
+pub(super) fn field(label: &str, value: impl AsRef<str>) -> Option<String> {
+    let label = if label.is_empty() { String::new() } else { format!("{label}:") };
+    (!value.as_ref().is_empty()).then(|| format!("{label:<12}{}", value.as_ref()))
+}
+
+/// One line for each value, with the label on the first.
+pub(super) fn fields(label: &str, values: impl IntoIterator<Item = String>) -> Vec<String> {
+    let labels = std::iter::once(label).chain(std::iter::repeat(""));
+    labels.zip(values).filter_map(|(label, value)| field(label, value)).collect()
+}
+
+/// Prints a list without holding it. Table columns are left-aligned and two spaces apart; a later page may widen them.
+pub(super) struct List<const N: usize> {
+    format: Format,
+    /// Until they are printed.
+    headers: Option<[&'static str; N]>,
+    widths: [usize; N],
+    is_empty: bool,
+}
+
+impl<const N: usize> List<N> {
+    pub(super) fn new(context: &Context, headers: [&'static str; N]) -> Self {
+        Self {
+            format: context.format,
+            headers: context.headers.then_some(headers),
+            widths: [0; N],
+            is_empty: true,
+        }
+    }
+
+    pub(super) fn page<T: Serialize>(&mut self, rows: &[T], cells: impl Fn(&T) -> [String; N]) -> Outcome {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let is_first = std::mem::take(&mut self.is_empty);
+        match self.format {
+            Format::Table => print(&self.table(rows.iter().map(cells))),
+            Format::Yaml => print(&encode(self.format, &rows)?),
+            Format::Json => {
+                let array = encode(self.format, &rows)?;
+                let items = array.trim_end().trim_start_matches('[').trim_end_matches(']').trim_end();
+                print(&format!("{}{items}", if is_first { "[" } else { "," }))
+            }
+        }
+    }
+
+    pub(super) fn finish(mut self) -> Outcome {
+        match self.format {
+            Format::Table => print(&self.table(std::iter::empty())),
+            _ if self.is_empty => print("[]\n"),
+            Format::Json => print("\n]\n"),
+            Format::Yaml => Ok(()),
+        }
+    }
+
+    fn table(&mut self, rows: impl Iterator<Item = [String; N]>) -> String {
+        let headers = self.headers.take().map(|headers| headers.map(str::to_owned));
+        let mut rows = headers.into_iter().chain(rows).map(|row| row.map(|cell| printable(&cell)));
+        let Some(first) = rows.next() else { return String::new() };
+        let mut table = Table::new();
+        table.load_style(presets::NOTHING);
+        // Padding one row keeps the columns as wide as on the pages before.
+        table.add_row(Vec::from_iter(
+            first.iter().zip(self.widths).map(|(cell, width)| format!("{cell:width$}")),
+        ));
+        table.add_rows(rows);
+        for (width, measured) in self.widths.iter_mut().zip(table.column_max_content_widths()) {
+            *width = measured.into();
+        }
+        for column in table.column_iter_mut() {
+            column.set_padding((0, 2));
+        }
+        table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOSTILE: &str = "a\u{1b}[2J\r\n\u{9b}31m\u{202e}\u{7f}z";
+
+    #[test]
+    fn control_characters_are_escaped_and_json_and_yaml_keep_their_meaning() {
+        assert_eq!(printable(HOSTILE), r"a\u001b[2J\u000d\u000a\u009b31m\u202e\u007fz");
+        let (json, yaml) =
+            (encode(Format::Json, &[HOSTILE]).unwrap(), encode(Format::Yaml, &[HOSTILE]).unwrap());
+        assert!(!(json.clone() + &yaml).chars().any(|c| c != '\n' && is_unsafe(c)), "{json:?} {yaml:?}");
+        assert_eq!(serde_json::from_str::<Vec<String>>(&json).unwrap(), [HOSTILE]);
+        assert_eq!(serde_saphyr::from_str::<Vec<String>>(&yaml).unwrap(), [HOSTILE]);
+    }
+
+    #[test]
+    fn later_pages_keep_the_columns_of_earlier_ones() {
+        let mut list =
+            List { format: Format::Table, headers: Some(["A", "B"]), widths: [0; 2], is_empty: true };
+        let mut page = |a: &str| list.table([[a.to_owned(), "x".to_owned()]].into_iter());
+        assert_eq!([page("long"), page("s")].concat(), "A     B\nlong  x\ns     x\n");
+    }
+}

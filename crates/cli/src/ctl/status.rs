@@ -1,0 +1,159 @@
+//! `bigfleet ctl status`.
+
+use std::collections::BTreeMap;
+
+use bigfleet_proto::v1alpha1::{FleetTotals, GetStatusRequest, GetStatusResponse};
+use bigfleet_types::MachineState;
+use serde::Serialize;
+
+use super::client::Shard;
+use super::output::{self, field, fields};
+use super::{Context, time};
+use crate::command::Outcome;
+
+/// The status as JSON or YAML. What is not known yet is `None`.
+#[derive(Serialize)]
+struct Status {
+    shard: String,
+    version: String,
+    epoch: i64,
+    uptime_seconds: u64,
+    config_digest: String,
+    provider: String,
+    list_age_seconds: Option<u64>,
+    cycle: Option<i64>,
+    cycle_age_seconds: Option<u64>,
+    cycle_seconds: Option<f64>,
+    phase_seconds: BTreeMap<String, f64>,
+    paused: bool,
+    dry_run: bool,
+    halted: String,
+    breakers: Vec<Breaker>,
+    queued_actions: i64,
+    operations_in_flight: i64,
+    sessions: i64,
+    totals: Option<Totals>,
+    audit_records_lost: u64,
+}
+
+#[derive(Serialize)]
+struct Breaker {
+    cause: String,
+    message: String,
+    age_seconds: Option<u64>,
+}
+
+#[derive(Serialize)]
+struct Totals {
+    machines: BTreeMap<&'static str, i64>,
+    dollars_per_hour: f64,
+    demand_rows: i64,
+    shortfalls: i64,
+    held_rollups: i64,
+    unreported_clusters: i64,
+}
+
+pub(super) async fn run(context: &Context) -> Outcome {
+    let shard = Shard::new(context)?;
+    let status = status(
+        shard.ask("its status", "", async |client| client.get_status(GetStatusRequest {}).await).await?,
+    );
+    output::document(context.format, &status, || lines(&status))
+}
+
+fn totals(totals: FleetTotals) -> Totals {
+    let mut machines = BTreeMap::new();
+    for cell in totals.machines {
+        let state = MachineState::from_number(cell.state).map_or("Unknown", MachineState::name);
+        *machines.entry(state).or_default() += cell.count;
+    }
+    Totals {
+        machines,
+        dollars_per_hour: totals.dollars_per_hour,
+        demand_rows: totals.demand_rows,
+        shortfalls: totals.shortfalls,
+        held_rollups: totals.held_rollups,
+        unreported_clusters: totals.unreported_clusters,
+    }
+}
+
+fn status(answer: GetStatusResponse) -> Status {
+    let freshness = answer.freshness.unwrap_or_default();
+    let age = |since| time::seconds_since(since, freshness.now_unix_nanos);
+    let breakers = answer.breakers.into_iter().map(|breaker| Breaker {
+        cause: breaker.cause,
+        message: breaker.message,
+        age_seconds: age(breaker.since_unix_nanos),
+    });
+    Status {
+        shard: answer.shard_id,
+        version: answer.version,
+        epoch: answer.epoch,
+        uptime_seconds: age(answer.started_unix_nanos).unwrap_or(0),
+        config_digest: answer.config_digest,
+        provider: answer.provider_address,
+        list_age_seconds: age(answer.listed_unix_nanos),
+        cycle: freshness.computed.then_some(freshness.cycle),
+        cycle_age_seconds: age(freshness.computed_at_unix_nanos),
+        cycle_seconds: answer.cycle_seconds,
+        phase_seconds: answer.phase_seconds,
+        paused: answer.paused,
+        dry_run: answer.dry_run,
+        halted: answer.halted,
+        breakers: breakers.collect(),
+        queued_actions: answer.queued_actions,
+        operations_in_flight: answer.operations_in_flight,
+        sessions: answer.sessions,
+        totals: answer.totals.map(totals),
+        audit_records_lost: answer.audit_records_lost,
+    }
+}
+
+fn lines(status: &Status) -> Vec<String> {
+    const UNKNOWN: &str = "not computed yet";
+    let Status { shard, version, epoch, provider, queued_actions, operations_in_flight, sessions, .. } =
+        status;
+    let ago = |seconds: Option<u64>| {
+        seconds.map_or("never".to_owned(), |seconds| format!("{} ago", time::span(seconds)))
+    };
+    let took =
+        status.cycle_seconds.map(|seconds| format!(", took {:.1} ms", seconds * 1e3)).unwrap_or_default();
+    let cycle = status.cycle.map(|cycle| format!("{cycle}, {}{took}", ago(status.cycle_age_seconds)));
+    let halted =
+        if status.halted.is_empty() { String::new() } else { format!("; halted: {}", status.halted) };
+    let totals = status.totals.as_ref();
+    let machines = totals.map(|totals| {
+        let states =
+            Vec::from_iter(totals.machines.iter().map(|(state, machines)| format!("{machines} {state}")));
+        let states = if states.is_empty() { "none".to_owned() } else { states.join(", ") };
+        format!("{states}; ${:.2} an hour", totals.dollars_per_hour)
+    });
+    let demand =
+        totals.map(|totals| format!("{} rows, {} shortfalls", totals.demand_rows, totals.shortfalls));
+    let clusters = totals.map(|totals| {
+        format!(
+            ", {} with a held roll-up, {} with machines and no report",
+            totals.held_rollups, totals.unreported_clusters
+        )
+    });
+    let lost = (status.audit_records_lost > 0).then(|| format!("{} records lost", status.audit_records_lost));
+    let breakers = status.breakers.iter().map(|breaker| match breaker.age_seconds {
+        Some(age) => format!("{} (for {})", breaker.message, time::span(age)),
+        None => breaker.message.clone(),
+    });
+    let lines = [
+        field(
+            "Shard",
+            format!("{shard}, version {version}, epoch {epoch}, up {}", time::span(status.uptime_seconds)),
+        ),
+        field("Provider", format!("{provider}, last List {}", ago(status.list_age_seconds))),
+        field("Cycle", cycle.as_deref().unwrap_or(UNKNOWN)),
+        field("Machines", machines.as_deref().unwrap_or(UNKNOWN)),
+        field("Demand", demand.as_deref().unwrap_or(UNKNOWN)),
+        field("Clusters", format!("{sessions} connected{}", clusters.unwrap_or_default())),
+        field("Actions", format!("{queued_actions} queued, {operations_in_flight} in flight{halted}")),
+        field("Audit log", lost.unwrap_or_default()),
+        field("Breakers", if status.breakers.is_empty() { "none open" } else { "" }),
+    ];
+    lines.into_iter().flatten().chain(fields("Breakers", breakers)).collect()
+}

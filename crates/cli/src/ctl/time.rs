@@ -1,0 +1,47 @@
+//! Times and ages, as people read and type them.
+
+use std::time::Duration;
+
+use bigfleet_types::{UnixNanos, duration};
+use clap::ArgMatches;
+use jiff::Timestamp;
+
+use crate::command::Failure;
+
+/// RFC 3339 in UTC, to the second; `None` for the wire's 0.
+pub(super) fn timestamp(unix_nanos: i64) -> Option<String> {
+    let time = Timestamp::from_second(unix_nanos / 1_000_000_000).ok()?;
+    (unix_nanos != 0).then(|| time.to_string())
+}
+
+/// Whole seconds from `since` to `now`; `None` for the wire's 0.
+pub(super) fn seconds_since(since: i64, now: i64) -> Option<u64> {
+    (since != 0).then(|| UnixNanos(now).since(UnixNanos(since)).as_secs())
+}
+
+/// `2m10s`; from an hour on without the seconds.
+pub(super) fn span(seconds: u64) -> String {
+    duration::print(Duration::from_secs(if seconds < 3600 { seconds } else { seconds / 60 * 60 }))
+}
+
+/// An RFC 3339 time in Unix nanoseconds, saturating.
+pub(super) fn parse(text: &str) -> Option<i64> {
+    text.parse().ok().map(nanos)
+}
+
+fn nanos(time: Timestamp) -> i64 {
+    i64::try_from(time.as_nanosecond()).unwrap_or(if time.as_second() < 0 { i64::MIN } else { i64::MAX })
+}
+
+/// `--since` or `--until` in Unix nanoseconds; 0 only when it is not given.
+pub(super) fn flag(matches: &ArgMatches, flag: &str) -> Result<i64, Failure> {
+    let Some(text) = matches.get_one::<String>(flag) else { return Ok(0) };
+    let ago =
+        |age: Duration| nanos(Timestamp::now()).saturating_sub(age.as_nanos().try_into().unwrap_or(i64::MAX));
+    let time = parse(text).or_else(|| duration::parse(text).ok().map(ago));
+    time.map(|time| time.max(1)).ok_or_else(|| {
+        Failure::Usage(format!(
+            "--{flag}: {text:?} is neither a time such as 2026-01-31T14:02:00Z nor an age such as 15m"
+        ))
+    })
+}
