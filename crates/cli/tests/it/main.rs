@@ -3,6 +3,8 @@
 
 mod bad_input;
 mod conformance;
+mod ctl;
+mod ctl_compatibility;
 mod decide;
 mod demo;
 mod fleet_bench;
