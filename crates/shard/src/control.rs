@@ -8,7 +8,6 @@
 
 mod audit_trail;
 mod audits;
-mod board;
 mod bootstraps;
 mod breaker;
 mod config;
@@ -18,6 +17,7 @@ mod demand;
 mod drain;
 mod endings;
 mod execute;
+mod failures;
 mod feed;
 mod flight;
 mod guard;
@@ -30,15 +30,23 @@ mod ledger;
 mod notes;
 mod notify;
 mod observe;
+mod obstacle;
 mod open;
 mod outcome;
+mod pace;
+mod probes;
 mod proposals;
+mod protection;
+mod queue;
 mod rails;
 mod reconcile;
 mod record;
+mod removals;
 mod reports;
+mod requests;
 mod rows;
 mod schedule;
+mod series;
 mod sessions;
 mod settings;
 mod shapes;
@@ -47,24 +55,26 @@ mod tally;
 mod verdicts;
 mod watch;
 mod watchdog;
+mod workers;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::chance::Chance;
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
+use bigfleet_types::{Attribution, Machine, MachineId, NeedKey, UnixNanos};
 use prometheus_client::registry::Registry;
 
-pub use board::WorkKey;
 pub use config::{Config, StuckAfter};
 pub(crate) use inspect::{MachineStanding, Sample, Scope, SessionQuery};
 pub use ledger::{Deficit, ProfileDeficit};
+pub(crate) use obstacle::{Cause, Obstacle};
+pub use queue::WorkKey;
 pub(crate) use sessions::Position;
 pub use settings::Settings;
 
 use crate::io::{Input, Output, PlacementView};
-use crate::metrics::{Metrics, PlacementMetrics};
+use crate::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
 use schedule::{Call, Timer};
 
 /// Reads a monotonic clock, for measurements only.
@@ -76,25 +86,39 @@ pub struct Control {
     settings: Settings,
     metrics: Metrics,
     placement_metrics: PlacementMetrics,
+    safety_metrics: SafetyMetrics,
+    series: series::ClusterSeries,
     chance: Box<dyn Chance>,
     stopwatch: Option<Stopwatch>,
     feed: feed::Feed,
     fleet: inventory::Inventory,
     shapes: shapes::Shapes,
     cool: cooldown::CoolDowns,
+    failures: failures::Failures,
+    protection: protection::Protection,
     lists: reconcile::Lists,
+    removals: removals::Removals,
     calls: schedule::Calls,
     gets: schedule::Gets,
     timers: schedule::Timers,
     sessions: sessions::Sessions,
+    requests: requests::Requests,
     demand: demand::Demand,
     reports: reports::Reports,
     proposals: proposals::Proposals,
     labels: labels::LabelIndex,
-    sent_updates: BTreeMap<ClusterId, verdicts::Sent>,
+    updates: verdicts::Updates,
     view: Arc<PlacementView>,
     bootstraps: bootstraps::Bootstraps,
-    board: board::Board,
+    queue: queue::Queue,
+    pace: pace::Pace,
+    /// The actions of the last cycle if they were not executed, and whether that was for a pause or else a dry run.
+    withheld: (bool, HashSet<WorkKey>),
+    /// Set from a call that did not reach the provider until one does.
+    outage: Option<Obstacle>,
+    /// As of the last cycle.
+    obstacles: BTreeMap<NeedKey, Obstacle>,
+    last_attribution: Attribution,
     breaker: breaker::Breaker,
     fence: breaker::Fence,
     rails: rails::Rails,
@@ -111,6 +135,8 @@ pub struct Control {
     posted: Vec<WorkKey>,
     cycle: u64,
     last_cycle: Option<UnixNanos>,
+    /// The last cycle that did the work for every cluster.
+    last_sweep: UnixNanos,
     /// When the engine has something to say without a change.
     deadline: Option<UnixNanos>,
     /// Something changed that a cycle should look at.
@@ -128,28 +154,39 @@ impl Control {
         metrics.begin_at_zero();
         Self {
             feed: feed::Feed::new(config.policy.clone()),
+            settings: Settings::default().defer_to(&config.stuck),
             config,
-            settings: Settings::default(),
             metrics,
             placement_metrics: PlacementMetrics::register(&mut Registry::default()),
+            safety_metrics: SafetyMetrics::register(&mut Registry::default()),
+            series: series::ClusterSeries::default(),
             chance,
             stopwatch: None,
             fleet: inventory::Inventory::default(),
             shapes: shapes::Shapes::default(),
             cool: cooldown::CoolDowns::default(),
+            failures: failures::Failures::default(),
+            protection: protection::Protection::default(),
             lists: reconcile::Lists::default(),
+            removals: removals::Removals::default(),
             calls: schedule::Calls::default(),
             gets: schedule::Gets::default(),
             timers: schedule::Timers::default(),
             sessions: sessions::Sessions::default(),
+            requests: requests::Requests::default(),
             demand: demand::Demand::default(),
             reports: reports::Reports::default(),
             proposals: proposals::Proposals::default(),
             labels: labels::LabelIndex::default(),
-            sent_updates: BTreeMap::new(),
+            updates: verdicts::Updates::default(),
             view: Arc::default(),
             bootstraps: bootstraps::Bootstraps::default(),
-            board: board::Board::default(),
+            queue: queue::Queue::default(),
+            pace: pace::Pace::default(),
+            withheld: Default::default(),
+            outage: None,
+            obstacles: BTreeMap::new(),
+            last_attribution: Attribution::default(),
             breaker: breaker::Breaker::default(),
             fence: breaker::Fence::default(),
             rails: rails::Rails::default(),
@@ -164,6 +201,7 @@ impl Control {
             posted: Vec::new(),
             cycle: 0,
             last_cycle: None,
+            last_sweep: UnixNanos(i64::MIN),
             deadline: None,
             dirty: false,
             reconcile_time: Duration::ZERO,
@@ -175,7 +213,7 @@ impl Control {
     /// Replaces the default settings. Call it before the first input.
     #[must_use]
     pub fn with_settings(mut self, settings: Settings) -> Self {
-        self.settings = settings;
+        self.settings = settings.defer_to(&self.config.stuck);
         self
     }
 
@@ -193,12 +231,25 @@ impl Control {
         self
     }
 
+    /// Feeds these metrics of repeated failures and undelivered demand. Without this call they are not exported.
+    #[must_use]
+    pub fn with_safety_metrics(mut self, metrics: SafetyMetrics) -> Self {
+        self.safety_metrics = metrics;
+        self
+    }
+
     /// Takes in what happened. Time never goes back.
     pub fn handle(&mut self, now: UnixNanos, input: Input) {
+        match &input {
+            Input::Listed { result, .. } => self.note_outage(now, result.as_ref().err()),
+            Input::Got { result, .. } => self.note_outage(now, result.as_ref().err()),
+            Input::Acked { result, .. } => self.note_outage(now, result.as_ref().err()),
+            _ => {}
+        }
         match input {
             Input::Listed { call, known, result } => {
-                if let Some(Call::List { generation }) = self.calls.close(call) {
-                    self.timed(|core| core.listed(now, generation, known, result));
+                if let Some(Call::List { generation, is_delta }) = self.calls.close(call) {
+                    self.timed(|core| core.listed(now, (generation, is_delta), known, result));
                 }
             }
             Input::Got { call, result } => match self.calls.close(call) {
@@ -209,7 +260,7 @@ impl Control {
                 _ => {}
             },
             Input::Acked { call, result } => {
-                if let Some(Call::Mutate(id)) = self.calls.close(call) {
+                if let Some(Call::Mutate { id, .. }) = self.calls.close(call) {
                     self.acked(now, call, &id, result);
                 }
             }
@@ -232,14 +283,14 @@ impl Control {
                 let before = self.is_paused();
                 self.pause_file = paused;
                 if self.is_paused() {
-                    self.board.clear();
+                    self.queue.clear();
                     self.abandon_waiting(now, "paused");
                 }
                 self.dirty |= before != self.is_paused();
             }
             Input::Stopping => {
                 self.stopping = true;
-                self.board.clear();
+                self.queue.clear();
                 self.abandon_waiting(now, "stopping");
             }
         }
@@ -247,6 +298,12 @@ impl Control {
 
     /// Does what is due at `now`: timers, and at most one decision cycle.
     pub fn poll(&mut self, now: UnixNanos) {
+        self.poll_decisions(now);
+        self.copy_for_audit();
+    }
+
+    /// [`Self::poll`] without the copy for a decision audit.
+    pub(crate) fn poll_decisions(&mut self, now: UnixNanos) {
         self.run_timers(now);
         if self.cycle_due().is_some_and(|at| at <= now) {
             self.run_cycle(now);
@@ -261,7 +318,8 @@ impl Control {
                 Timer::Stage(id) => self.stage_timed_out(now, &id),
                 Timer::Cool(id) => self.rested(now, &id),
                 Timer::Watchdog(id) => self.look_after(now, &id),
-                Timer::Stock => self.rejudge(now, |record| record.state() == MachineState::Speculative),
+                Timer::Stock(offering) => self.rejudge_offering(now, &offering),
+                Timer::Protection(cluster) => self.protection_expired(now, cluster),
                 Timer::Wake => self.dirty = true,
             }
         }
@@ -276,11 +334,14 @@ impl Control {
 
     /// When [`Control::poll`] has something to do if nothing else happens; may lie in the past.
     #[must_use]
-    pub fn next_wake(&self, _now: UnixNanos) -> Option<UnixNanos> {
+    pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
         if self.stopping {
             return None;
         }
-        [self.timers.first(), self.lists.at, self.gets.next(), self.cycle_due()].into_iter().flatten().min()
+        [self.timers.first(), self.lists.at, self.gets.next(), self.cycle_due(), self.queue_resumes(now)]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Takes what is to be done, in order.
@@ -339,7 +400,7 @@ impl Control {
     /// How many questions to operators wait for an answer: bootstrap requests and reclaim instructions.
     #[must_use]
     pub fn questions(&self) -> usize {
-        self.sessions.requests.len() + self.sessions.instructions.len()
+        self.requests.len()
     }
 
     /// The deficits that last, by key.

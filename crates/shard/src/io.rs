@@ -1,6 +1,7 @@
 //! What goes into the control core and what comes out of it. The core decides; the shell talks.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -176,6 +177,20 @@ pub enum CallError {
     },
 }
 
+impl fmt::Display for CallError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotFound => "NOT_FOUND",
+            Self::Unimplemented => "UNIMPLEMENTED",
+            Self::Fenced(message)
+            | Self::Exhausted(message)
+            | Self::Denied(message)
+            | Self::Rejected(message)
+            | Self::Ambiguous { message, .. } => message,
+        })
+    }
+}
+
 pub use crate::secret::Secret;
 
 /// What an operator rendered for one machine. Good for one attempt.
@@ -190,7 +205,7 @@ pub struct Blob {
 /// Something is to be done.
 #[derive(Debug)]
 pub enum Output {
-    /// Ask for all machines.
+    /// Ask for all machines, or for the changes since [`Known::since_revision`].
     List {
         /// Answered by [`Input::Listed`].
         call: CallId,

@@ -1,6 +1,7 @@
 //! The metrics of the shard: structs of typed handles; cloning shares them.
 
 mod placement;
+mod safety;
 
 use std::sync::atomic::AtomicU64;
 
@@ -8,6 +9,8 @@ use bigfleet_engine::ActionKind;
 use bigfleet_net::metrics::{
     Buckets, Labels, OwnedLabels, counter, counters, gauge, gauges, histogram, histograms, register,
 };
+use bigfleet_proto::gate::machine::Violation;
+use bigfleet_types::MachineState;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -16,6 +19,7 @@ use prometheus_client::registry::Registry;
 
 pub use placement::PlacementMetrics;
 pub(crate) use placement::{NODE_USES, UNSERVED_REASONS};
+pub use safety::SafetyMetrics;
 
 /// A gauge of fractions.
 pub type FloatGauge = Gauge<f64, AtomicU64>;
@@ -25,6 +29,23 @@ pub type Counters<const N: usize> = Family<Labels<N>, Counter>;
 pub type Gauges<const N: usize> = Family<Labels<N>, Gauge>;
 /// Histograms with `N` fixed labels.
 pub type Histograms<const N: usize> = Family<Labels<N>, Histogram, Buckets>;
+
+/// The outcomes that any action can have.
+const OUTCOMES: [&str; 7] =
+    ["success", "no_session", "transition_error", "blob_error", "configure_error", "ctx_canceled", "fenced"];
+/// Those of a Reclaim that was proposed and did not lead to a Drain.
+const PROPOSAL_OUTCOMES: [&str; 4] = ["refused", "unanswered", "called_off", "preempted"];
+const VIOLATIONS: [Violation; 9] = [
+    Violation::UnboundCluster,
+    Violation::UnboundMetadata,
+    Violation::FailedWithoutError,
+    Violation::ConfiguringWithoutCluster,
+    Violation::MalformedMetadata,
+    Violation::LongError,
+    Violation::DuplicateId,
+    Violation::LongRevision,
+    Violation::BadRemovedId,
+];
 
 macro_rules! metrics {
     ($($name:ident: $type:ty = $make:expr, $help:literal;)*) => {
@@ -85,16 +106,16 @@ metrics! {
     configure_phase_seconds: Histogram = seconds_b, "From the start of a Bootstrap to Configured, successes only";
     request_bootstrap_seconds: Histogram = seconds_b, "Round trip of a bootstrap request to the operator, successes only";
     drain_phase_seconds: Histogram = seconds_b, "From the start of a drain to Idle, successes only";
-    actions: Counters<1> = counters, "Actions decided for execution, without suppressed and dry-run ones";
+    actions: Counters<1> = counters, "Actions started; each ends in one outcome";
     action_execute_outcomes: Counters<2> = counters, "What became of executed actions";
     actions_deferred: Counter = counter, "Actions put off by the limit of actions in one cycle";
-    actions_dropped: Counter = counter, "Actions lost to a full queue; the board has none, so this stays 0";
+    actions_dropped: Counter = counter, "Actions lost to a full queue; the queue has no limit, so this stays 0";
     actions_deduped: Counter = counter, "Actions not started because the machine moved on or is already in work";
     action_queue_depth: Gauge = gauge, "Actions decided and not yet started";
-    execute_inflight: Gauge = gauge, "Actions in execution; compare with the execute concurrency";
+    execute_inflight: Gauge = gauge, "Calls that change machines and wait for the provider's answer; compare with the execute concurrency";
     reclaims_capped: Counter = counter, "Reclaims put off by the cap; 0 in a healthy fleet";
-    actions_suppressed: Counters<1> = counters, "Actions decided and not executed because actuation is paused";
-    actions_dryrun: Counters<1> = counters, "Actions decided and not executed because this is a dry run";
+    actions_suppressed: Counters<1> = counters, "Actions not executed because actuation is paused, each counted once";
+    actions_dryrun: Counters<1> = counters, "Actions not executed because this is a dry run, each counted once";
     actuation_paused: Gauge = gauge, "1 while actuation is paused";
     rollup_quarantined: Family<OwnedLabels<1>, Gauge> = gauges, "Consecutive suspicious roll-ups held";
     idle_releases: Counter = counter, "Idle machines given back";
@@ -146,6 +167,25 @@ impl Metrics {
             for counters in [&self.actions, &self.actions_suppressed, &self.actions_dryrun] {
                 drop(counters.get_or_create(&[("kind", kind)]));
             }
+            let of_proposals = PROPOSAL_OUTCOMES.into_iter().filter(|_| kind == ActionKind::Reclaim.name());
+            for outcome in OUTCOMES.into_iter().chain(of_proposals) {
+                drop(self.action_execute_outcomes.get_or_create(&[("kind", kind), ("outcome", outcome)]));
+            }
+        }
+        for kind in VIOLATIONS {
+            drop(self.provider_contract_violations.get_or_create(&[("kind", kind.label())]));
+        }
+        let states = || (1..).map_while(MachineState::from_number);
+        for from in states() {
+            for to in states().filter(|to| *to != from || from.is_bound()) {
+                let labels = [("from", from.name()), ("to", to.name()), ("class", from.observe(to).name())];
+                drop(self.observed_transitions.get_or_create(&labels));
+            }
+            if from.is_transitional() {
+                drop(self.stuck_transitions.get_or_create(&[("state", from.name())]));
+            }
+            let cause = if from == MachineState::Failed { "unknown" } else { from.name() };
+            drop(self.failed_machines.get_or_create(&[("cause", cause)]));
         }
         for reason in ["price", "interruption_probability", "structural"] {
             drop(self.machines_rejected.get_or_create(&[("reason", reason)]));

@@ -4,6 +4,7 @@
 //! The transport pulls: an operator that stops reading makes frames wait here, bounded, and stalls nobody.
 
 use std::collections::VecDeque;
+use std::hash::RandomState;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
@@ -64,7 +65,7 @@ struct Queue {
     fifo: VecDeque<ShardMessage>,
     /// Keys in order of their oldest waiting frame.
     order: VecDeque<Arc<str>>,
-    newest: HashMap<Arc<str>, ShardMessage>,
+    newest: HashMap<Arc<str>, ShardMessage, RandomState>,
     end: End,
     /// Since when frames wait and none was taken.
     stuck_since: Option<Instant>,
@@ -169,7 +170,7 @@ impl Queue {
     fn clear(&mut self) {
         self.fifo = VecDeque::new();
         self.order = VecDeque::new();
-        self.newest = HashMap::new();
+        self.newest = HashMap::with_hasher(self.newest.hasher().clone());
         self.stuck_since = None;
     }
 
@@ -187,7 +188,12 @@ impl Stream for Outgoing {
         let mut queue = held(&self.0);
         if let Some(frame) = queue.take() {
             let empty = queue.fifo.is_empty() && queue.order.is_empty();
-            queue.stuck_since = (!empty).then(Instant::now);
+            if empty {
+                // Thousands of sessions would otherwise each keep room for their largest burst.
+                queue.clear();
+            } else {
+                queue.stuck_since = Some(Instant::now());
+            }
             return Poll::Ready(Some(Ok(frame)));
         }
         match std::mem::replace(&mut queue.end, End::Ended) {

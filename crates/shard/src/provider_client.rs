@@ -17,12 +17,14 @@ use bigfleet_net::metrics::code_label;
 use bigfleet_net::{channel, limits};
 use bigfleet_proto::gate::{machine, metadata};
 use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
-use bigfleet_proto::v1alpha1::{ConfigureRequest, CreateRequest, DeleteRequest, DrainRequest, MachineRef};
+use bigfleet_proto::v1alpha1::{
+    ConfigureRequest, CreateRequest, DeleteRequest, DrainRequest, ListFilter, MachineRef,
+};
 use bigfleet_types::{MachineId, ShardId};
 use tokio::time::Instant;
 use tonic::client::Grpc;
 use tonic::transport::Channel;
-use tonic::{Code, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use crate::io::{Acknowledged, CallError, Known, Listing, Mutation, Reported};
 use crate::metrics::Metrics;
@@ -32,6 +34,9 @@ use dial::Dial;
 const CALL_DEADLINE: Duration = Duration::from_secs(30);
 /// How long a List may take.
 const LIST_DEADLINE: Duration = Duration::from_secs(120);
+
+/// How much earlier than this side a provider may find a deadline passed.
+const DEADLINE_SKEW: Duration = Duration::from_millis(100);
 
 /// Where the provider is and who calls it.
 #[derive(Debug, Clone)]
@@ -92,18 +97,24 @@ impl ProviderClient {
         })))
     }
 
-    /// Every machine that the provider has, compared with what is known of its last List. That comes back, whatever the
+    /// Every machine that the provider has, or its changes since [`Known::since_revision`], compared with what is known. That comes back, whatever the
     /// outcome.
     ///
     /// # Errors
     /// Why there is no answer.
     pub async fn list(&self, known: Box<Known>) -> (Box<Known>, Result<Listing, CallError>) {
         let mut lists = self.0.lists.clone();
+        let since_revision = known.since_revision().cloned().unwrap_or_default();
+        let filter = ListFilter { since_revision, ..ListFilter::default() };
         let mut held = Some(known);
         let place = &mut held;
-        let send = || async move {
-            let answer = list::call(&mut lists).await?;
+        let send = |left| async move {
+            let answer = list::call(&mut lists, within(left, filter)).await?;
             let mut known = place.take().unwrap_or_default();
+            if list::says_full(answer.metadata()) {
+                known.expect_delta(false);
+            }
+            let answer = answer.into_inner();
             // Half a million records are work of a second: not for a thread that also carries frames.
             let read = tokio::task::spawn_blocking(move || {
                 let listing = Listing::read(&mut known, &answer);
@@ -127,7 +138,9 @@ impl ProviderClient {
     pub async fn get(&self, id: &MachineId) -> Result<Reported, CallError> {
         let mut client = self.0.calls.clone();
         let request = MachineRef { id: id.to_string() };
-        let answer = self.call("Get", CALL_DEADLINE, || async move { client.get(request).await }).await?;
+        let answer = self
+            .call("Get", CALL_DEADLINE, |left| async move { client.get(within(left, request)).await })
+            .await?;
         Ok(machine::record(&answer).into())
     }
 
@@ -141,49 +154,65 @@ impl ProviderClient {
         let token = || self.0.token();
         let ack = match mutation {
             Mutation::Create => {
-                let send = || async move {
+                let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
-                    client.create(CreateRequest { machine_id, shard_id, shard_epoch, sequence_number }).await
+                    client
+                        .create(within(
+                            left,
+                            CreateRequest { machine_id, shard_id, shard_epoch, sequence_number },
+                        ))
+                        .await
                 };
                 self.call("Create", CALL_DEADLINE, send).await
             }
             Mutation::Configure { cluster, blob, attribution } => {
-                let send = || async move {
+                let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
                     client
-                        .configure(ConfigureRequest {
-                            machine_id,
-                            cluster_id: cluster.to_string(),
-                            bootstrap_blob: blob.into_bytes(),
-                            shard_id,
-                            shard_epoch,
-                            sequence_number,
-                            shard_metadata: metadata::encode(&attribution),
-                        })
+                        .configure(within(
+                            left,
+                            ConfigureRequest {
+                                machine_id,
+                                cluster_id: cluster.to_string(),
+                                bootstrap_blob: blob.into_bytes(),
+                                shard_id,
+                                shard_epoch,
+                                sequence_number,
+                                shard_metadata: metadata::encode(&attribution),
+                            },
+                        ))
                         .await
                 };
                 self.call("Configure", CALL_DEADLINE, send).await
             }
             Mutation::Drain { grace } => {
                 let grace_period_seconds = i64::try_from(grace.as_secs()).unwrap_or(i64::MAX);
-                let send = || async move {
+                let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
                     client
-                        .drain(DrainRequest {
-                            machine_id,
-                            grace_period_seconds,
-                            shard_id,
-                            shard_epoch,
-                            sequence_number,
-                        })
+                        .drain(within(
+                            left,
+                            DrainRequest {
+                                machine_id,
+                                grace_period_seconds,
+                                shard_id,
+                                shard_epoch,
+                                sequence_number,
+                            },
+                        ))
                         .await
                 };
                 self.call("Drain", CALL_DEADLINE, send).await
             }
             Mutation::Delete => {
-                let send = || async move {
+                let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
-                    client.delete(DeleteRequest { machine_id, shard_id, shard_epoch, sequence_number }).await
+                    client
+                        .delete(within(
+                            left,
+                            DeleteRequest { machine_id, shard_id, shard_epoch, sequence_number },
+                        ))
+                        .await
                 };
                 self.call("Delete", CALL_DEADLINE, send).await
             }
@@ -197,7 +226,7 @@ impl ProviderClient {
         &self,
         rpc: &'static str,
         limit: Duration,
-        send: impl FnOnce() -> F,
+        send: impl FnOnce(Duration) -> F,
     ) -> Result<T, CallError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -207,7 +236,15 @@ impl ProviderClient {
         let attempt = async {
             inner.dial.pause().await;
             let dialled = Instant::now();
-            let result = send().await;
+            let result = send(limit.saturating_sub(dialled - begun)).await;
+            // Either side may notice the deadline first, each with a code of its own.
+            if result
+                .as_ref()
+                .is_err_and(|status| matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled))
+                && begun.elapsed() + DEADLINE_SKEW >= limit
+            {
+                std::future::pending::<()>().await;
+            }
             inner.dial.learn(dialled, result.as_ref().err());
             result
         };
@@ -227,6 +264,13 @@ impl ProviderClient {
             .observe(begun.elapsed().as_secs_f64());
         result
     }
+}
+
+/// A request that tells the provider how much time is left for it.
+fn within<T>(left: Duration, message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.set_timeout(left);
+    request
 }
 
 impl Inner {

@@ -28,7 +28,7 @@ use crate::control::{self, Control};
 use crate::epoch::{self, Epoch, Superseded};
 use crate::inspect::{InspectService, ReadService, Sources};
 use crate::io::Published;
-use crate::metrics::{Metrics, PlacementMetrics};
+use crate::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
 use crate::options::{Invalid, Options, Settings};
 use crate::provider_client::{self, ProviderClient};
 use crate::session::{SessionService, Sessions};
@@ -122,6 +122,7 @@ impl Shard {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         let placement_metrics = PlacementMetrics::register(&mut registry);
+        let safety_metrics = SafetyMetrics::register(&mut registry);
         let build = BuildInfo::this("shard");
         build.register(&mut registry);
 
@@ -157,7 +158,7 @@ impl Shard {
         };
         let server = grpc::Server::new(listener)
             .add_service(
-                SessionService::new(sessions.clone(), inputs.clone(), &settings.session, span.clone())
+                SessionService::new(sessions.clone(), inputs.clone(), span.clone())
                     .into_server(options.max_rollup_bytes),
             )
             .add_service(needs.into_server())
@@ -174,6 +175,7 @@ impl Shard {
             runtime: tokio::runtime::Handle::current(),
             provider,
             sessions: sessions.clone(),
+            unread_timeout: settings.session.unread_timeout,
             audit,
             ring,
             data_dir: options.data_dir.clone(),
@@ -189,6 +191,7 @@ impl Shard {
         let core = Control::new(config, Box::new(chance), metrics)
             .with_settings(settings.control.clone())
             .with_placement_metrics(placement_metrics)
+            .with_safety_metrics(safety_metrics)
             .with_audit_details()
             .measured_by(Box::new(move || origin.elapsed()));
         let decided =

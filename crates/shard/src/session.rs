@@ -16,7 +16,7 @@ mod registry;
 mod rollup;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bigfleet_proto::frames::shard_server::{Shard, ShardServer};
 use bigfleet_proto::frames::{OperatorFrame, Payload};
@@ -30,7 +30,6 @@ use tracing::Instrument as _;
 
 use crate::control::Position;
 use crate::io::{Blob, Input, SessionId};
-use crate::options::SessionSettings;
 use crate::outbox::{Outbox, Outgoing};
 pub(crate) use message::Message;
 pub(crate) use registry::Sessions;
@@ -38,8 +37,6 @@ use rollup::Mailbox;
 
 /// How long an operator may take to say Hello.
 const HELLO_WITHIN: Duration = Duration::from_secs(10);
-/// How often a session is checked within its time-out for unread frames.
-const UNREAD_CHECKS: u32 = 12;
 /// Bytes of roll-ups that are decoded at once, over all sessions.
 const DECODE_BUDGET_KIB: usize = 2 * 1024 * 1024;
 /// Identifiers in answers are ours, so anything longer is none.
@@ -51,21 +48,15 @@ pub(crate) struct SessionService {
     sessions: Sessions,
     inputs: mpsc::Sender<Message>,
     decode_budget: Arc<Semaphore>,
-    unread_timeout: Duration,
     /// Marks what its tasks log.
     span: tracing::Span,
 }
 
 impl SessionService {
     /// A service that installs its streams in `sessions` and hands what they say to `inputs`.
-    pub(crate) fn new(
-        sessions: Sessions,
-        inputs: mpsc::Sender<Message>,
-        settings: &SessionSettings,
-        span: tracing::Span,
-    ) -> Self {
+    pub(crate) fn new(sessions: Sessions, inputs: mpsc::Sender<Message>, span: tracing::Span) -> Self {
         let decode_budget = Arc::new(Semaphore::new(DECODE_BUDGET_KIB));
-        Self { sessions, inputs, decode_budget, unread_timeout: settings.unread_timeout, span }
+        Self { sessions, inputs, decode_budget, span }
     }
 
     /// The gRPC service, taking frames of up to `max_frame_bytes`.
@@ -117,10 +108,8 @@ impl SessionService {
         let reader = Reader {
             session,
             cluster: &cluster,
-            outbox,
             inputs: &self.inputs,
             rollups: Mailbox::default(),
-            unread_timeout: self.unread_timeout,
             answers: 0,
             warned: false,
         };
@@ -155,10 +144,8 @@ async fn hello(stream: &mut Streaming<OperatorFrame>) -> Result<ClusterId, Statu
 struct Reader<'a> {
     session: SessionId,
     cluster: &'a ClusterId,
-    outbox: &'a Outbox,
     inputs: &'a mpsc::Sender<Message>,
     rollups: Mailbox,
-    unread_timeout: Duration,
     /// Bootstrap responses and reclaim acknowledgements handed on so far.
     answers: u64,
     warned: bool,
@@ -173,22 +160,10 @@ impl Reader<'_> {
     ) -> Status {
         let task = self.rollups.clone().serve(self.cluster.clone(), self.inputs.clone(), budget.clone());
         let _rollups = AbortOnDropHandle::new(tokio::spawn(task.in_current_span()));
-        let period = (self.unread_timeout / UNREAD_CHECKS).max(Duration::from_millis(1));
-        let mut check = tokio::time::interval(period);
         loop {
             let frame = tokio::select! {
                 // Whoever ended the session has put its status into the outbox already, where the first one counts.
                 () = ended.cancelled() => return Status::aborted("the session was ended"),
-                _ = check.tick() => {
-                    if self.outbox.stuck_for(Instant::now()) > self.unread_timeout {
-                        let seconds = self.unread_timeout.as_secs();
-                        tracing::warn!(cluster = %self.cluster, seconds, "operator does not read; its session ends");
-                        return Status::resource_exhausted(format!(
-                            "nothing was read from the session for {seconds} s"
-                        ));
-                    }
-                    continue;
-                }
                 frame = stream.message() => frame,
             };
             match frame {

@@ -9,7 +9,7 @@ use bigfleet_types::chance::Seeded;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos};
 use bytes::Bytes;
 
-use crate::control::{Config, Control, WorkKey};
+use crate::control::{Config, Control, Settings, WorkKey};
 use crate::io::{Acknowledged, Blob, CallError, Input, Mutation, Output, Reported, SessionId};
 use crate::metrics::Metrics;
 
@@ -95,7 +95,8 @@ impl<P: StepProvider> Stepper<P> {
         // Everything that a cycle decides is executed in it.
         config.execute_concurrency = u32::MAX;
         let step = config.cycle_interval;
-        let control = Control::new(config, Box::new(Seeded::new(0x00C0_FFEE)), metrics);
+        let control =
+            Control::new(config, Box::new(Seeded::new(0x00C0_FFEE)), metrics).with_settings(Settings::bare());
         Self { control, provider, now, step, sessions: BTreeMap::new(), frames: Vec::new() }
     }
 
@@ -146,6 +147,7 @@ impl<P: StepProvider> Stepper<P> {
         self.control.run_timers(self.now);
         self.carry_out();
         self.control.run_cycle(self.now);
+        self.control.copy_for_audit();
         self.carry_out();
         let mut actions: Vec<StepAction> = self.control.posted().iter().map(StepAction::from).collect();
         actions.sort();

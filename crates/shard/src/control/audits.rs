@@ -4,13 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_engine::{Content, Marks};
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 use tracing::error;
 
 use super::Control;
 use crate::decision_audit::{DecisionAudit, Divergence};
 use crate::io::{Output, Published};
+
+/// From this many machines on, an audit costs enough CPU to be spaced by the size of the fleet.
+const LARGE_FLEET: usize = 10_000;
+/// The shortest time between two audits of a large fleet, for each machine: 500 s at 500,000.
+const SPACING_PER_MACHINE: Duration = Duration::from_millis(1);
 
 /// The rhythm of audits. At most one is under way.
 #[derive(Debug, Default)]
@@ -19,58 +23,76 @@ pub(super) struct Audits {
     last: Option<UnixNanos>,
     /// Cycles since then.
     cycles: u32,
-
+    /// The engine's version then.
+    version: u64,
     running: bool,
+    /// The decision that is to be audited, until its state is copied.
+    chosen: Option<Chosen>,
     /// How many found something.
     #[cfg(feature = "faults")]
     noticed: u64,
 }
 
-impl Audits {
-    /// Whether the decision of this cycle is to be audited; then it counts as under way.
-    fn begin(&mut self, now: UnixNanos, interval: Duration, cycles: u32) -> bool {
-        self.cycles = self.cycles.saturating_add(1);
-        let last = *self.last.get_or_insert(now);
-        let due = self.cycles >= cycles || now.since(last) >= interval;
-        if !due || self.running {
-            return false;
-        }
-        (self.last, self.cycles, self.running) = (Some(now), 0, true);
-        true
-    }
+#[derive(Debug)]
+struct Chosen {
+    answer: Arc<Published>,
+    homes: BTreeMap<MachineId, ClusterId>,
+    version: u64,
 }
 
-/// What an audit needs of the time before the decision.
-pub(super) struct Copied {
-    content: Content,
-    homes: BTreeMap<MachineId, ClusterId>,
+impl Audits {
+    /// Counts a cycle and returns whether its decision is to be audited.
+    fn is_due(&mut self, now: UnixNanos, interval: Duration, cycles: u32) -> bool {
+        self.cycles = self.cycles.saturating_add(1);
+        let last = *self.last.get_or_insert(now);
+        !self.running && (self.cycles >= cycles || now.since(last) >= interval)
+    }
+
+    /// Whether the cost of an audit is justified: a large fleet is audited rarely, and not again while nothing changes.
+    fn is_affordable(&self, now: UnixNanos, machines: usize, version: u64) -> bool {
+        let spacing = SPACING_PER_MACHINE.saturating_mul(u32::try_from(machines).unwrap_or(u32::MAX));
+        machines < LARGE_FLEET
+            || (version != self.version && self.last.is_some_and(|last| now.since(last) >= spacing))
+    }
+
+    fn begin(&mut self, now: UnixNanos, version: u64) {
+        (self.last, self.cycles, self.version, self.running) = (Some(now), 0, version, true);
+    }
 }
 
 impl Control {
-    /// Copies what the engine knows, if the decision that it is about to take is to be audited.
-    pub(super) fn copy_for_audit(&mut self, now: UnixNanos) -> Option<Copied> {
+    /// Returns the clusters of the machines in transition if the decision just taken is to be audited.
+    pub(super) fn prepare_audit(&mut self, now: UnixNanos) -> Option<BTreeMap<MachineId, ClusterId>> {
         let (interval, cycles) = (self.config.decision_audit_interval, self.config.decision_audit_cycles);
-        if !self.audits.begin(now, interval, cycles) {
+        if !(self.audits.is_due(now, interval, cycles)
+            && self.audits.is_affordable(now, self.fleet.len(), self.feed.version()))
+        {
             return None;
         }
-        let moving = self.fleet.in_flight().filter_map(|(id, _)| self.fleet.get(id));
-        let homes = moving.filter_map(|record| {
-            let machine = &record.machine;
-            Some((machine.id.clone(), machine.cluster.clone()?))
-        });
-        Some(Copied { homes: homes.collect(), content: self.feed.engine().content() })
+        let moving = self.fleet.in_flight().filter_map(|(id, _)| self.machine(id));
+        Some(moving.filter_map(|machine| Some((machine.id.clone(), machine.cluster.clone()?))).collect())
     }
 
-    /// Has the decision audited that was taken on what was copied.
-    pub(super) fn audit_decision(
+    /// `answer` was decided at `version` of the engine and is to be audited.
+    pub(super) fn choose_for_audit(
         &mut self,
-        now: UnixNanos,
-        copied: Copied,
-        marks: Marks,
         answer: Arc<Published>,
+        homes: BTreeMap<MachineId, ClusterId>,
+        version: u64,
     ) {
-        let Copied { content, homes } = copied;
-        let audit = DecisionAudit { cycle: self.cycle, now, content, homes, marks, answer };
+        self.audits.chosen = Some(Chosen { answer, homes, version });
+    }
+
+    /// Copies the state behind the decision that was chosen for an audit, if any. The shell calls this after it has carried
+    /// out the cycle's outputs, in the gap before the next cycle, so that no decision or action waits for the copy. If the
+    /// engine has changed since the decision, the next decision is audited instead.
+    pub(crate) fn copy_for_audit(&mut self) {
+        let chosen = self.audits.chosen.take().filter(|chosen| chosen.version == self.feed.version());
+        let Some(Chosen { answer, homes, version }) = chosen else { return };
+        let (engine, now) = (self.feed.decided(), answer.computed_at);
+        let (content, marks) = (engine.content(), engine.marks());
+        self.audits.begin(now, version);
+        let audit = DecisionAudit { cycle: answer.cycle, now, content, homes, marks, answer };
         self.outputs.push_back(Output::AuditDecision(Box::new(audit)));
     }
 
@@ -130,7 +152,23 @@ mod tests {
     const MINUTE: Duration = Duration::from_secs(60);
 
     fn begins(audits: &mut Audits, second: i64) -> bool {
-        audits.begin(UnixNanos(second * 1_000_000_000), MINUTE, 100)
+        let now = UnixNanos(second * 1_000_000_000);
+        let is_due = audits.is_due(now, MINUTE, 100);
+        if is_due {
+            audits.begin(now, 0);
+        }
+        is_due
+    }
+
+    #[test]
+    fn a_large_fleet_is_audited_rarely_and_only_after_a_change() {
+        let at = |second: i64| UnixNanos(second * 1_000_000_000);
+        let mut audits = Audits::default();
+        audits.begin(at(0), 7);
+        assert!(audits.is_affordable(at(1), 9_999, 7));
+        assert!(!audits.is_affordable(at(499), 500_000, 8));
+        assert!(audits.is_affordable(at(500), 500_000, 8));
+        assert!(!audits.is_affordable(at(5000), 500_000, 7));
     }
 
     #[test]

@@ -9,12 +9,11 @@ use tracing::warn;
 
 use super::Control;
 use super::cooldown::Backoff;
+use super::obstacle;
 use super::schedule::Timer;
 
 const SILENT_LIMIT: u32 = 3;
 const LONGEST_REFUSAL: Duration = Duration::from_secs(600);
-/// How much of an operator's words is kept.
-const REASON_CHARS: usize = 200;
 
 #[derive(Debug, Default)]
 struct Silence {
@@ -68,7 +67,7 @@ impl Bootstraps {
             return before.until;
         }
         let pause = Backoff::next(before, now, Duration::from_secs(60), LONGEST_REFUSAL);
-        let reason = reason.chars().take(REASON_CHARS).collect::<String>().into();
+        let reason = obstacle::shortened(reason).into();
         self.refused.insert(key, Refusal { pause, reason });
         pause.until
     }
@@ -81,11 +80,6 @@ impl Bootstraps {
         }
     }
 
-    /// Whether any refusal is on record.
-    pub(super) fn has_refusals(&self) -> bool {
-        !self.refused.is_empty()
-    }
-
     /// Why the operator refused to bootstrap the profile when it was last asked. Known until it accepts.
     pub(super) fn refusal(&self, cluster: &ClusterId, fingerprint: Fingerprint) -> Option<&Arc<str>> {
         self.refused.get(&(cluster.clone(), fingerprint)).map(|refusal| &refusal.reason)
@@ -93,6 +87,11 @@ impl Bootstraps {
 
     pub(super) fn accepted(&mut self, cluster: &ClusterId, fingerprint: Fingerprint) {
         self.refused.remove(&(cluster.clone(), fingerprint));
+    }
+
+    /// Whether the cluster's operator has left several requests in a row unanswered.
+    pub(super) fn is_silent(&self, cluster: &ClusterId) -> bool {
+        self.silent.get(cluster).is_some_and(|silence| silence.pause.is_some())
     }
 
     /// Whether the cluster's operator is being left alone.
@@ -159,8 +158,8 @@ mod tests {
         assert_eq!(bootstraps.refuse(&a, profile, at(181 + 600), "no"), at(181 + 660), "long ago");
         let nothing = BTreeMap::<Fingerprint, ()>::new();
         bootstraps.demanded(&ClusterId::parse("b").unwrap(), &nothing);
-        assert!(bootstraps.has_refusals());
+        assert!(bootstraps.refusal(&a, profile).is_some());
         bootstraps.demanded(&a, &nothing);
-        assert!(!bootstraps.has_refusals());
+        assert!(bootstraps.refusal(&a, profile).is_none());
     }
 }

@@ -27,6 +27,11 @@ impl Breaker {
         self.open.is_some()
     }
 
+    /// Whether it is open and not yet time for a probe.
+    pub(crate) fn holds_back(&self, now: UnixNanos) -> bool {
+        self.until().is_some_and(|until| until > now)
+    }
+
     /// When a probe may go.
     pub(crate) fn until(&self) -> Option<UnixNanos> {
         self.open.map(|backoff| backoff.until)

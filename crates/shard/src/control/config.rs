@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bigfleet_engine::Policy;
+use bigfleet_types::MachineState;
 
 /// The core's configuration. Durations follow the clock whose time is handed in.
 #[derive(Debug, Clone, PartialEq)]
@@ -13,11 +14,11 @@ pub struct Config {
     pub policy: Policy,
     /// The longest time between two cycles, two Lists and two ticks of the shortfall ages.
     pub cycle_interval: Duration,
-    /// The shortest time between the starts of two cycles.
+    /// The shortest time between the starts of two cycles, for each 2,000 actions that wait.
     pub cycle_min_gap: Duration,
     /// Actions executed in one cycle; 0: no limit.
     pub max_actions_per_cycle: u32,
-    /// Actions in execution at once, not counting transitions that the provider has acknowledged. At least 1.
+    /// Calls that change machines and wait for the provider's acknowledgement at once. At least 1.
     pub execute_concurrency: u32,
     /// Reclaims of one cluster in 10 s, as a part of its Configured machines; at least one. 0: no limit.
     pub reclaim_cap_fraction: f64,
@@ -57,6 +58,18 @@ pub struct StuckAfter {
     pub drain: Duration,
     /// Deleting.
     pub delete: Duration,
+}
+
+impl StuckAfter {
+    /// The limit for a transitional state.
+    pub(super) fn of(&self, state: MachineState) -> Duration {
+        match state {
+            MachineState::Creating => self.create,
+            MachineState::Configuring => self.configure,
+            MachineState::Deleting => self.delete,
+            _ => self.drain,
+        }
+    }
 }
 
 impl Default for StuckAfter {
@@ -106,7 +119,7 @@ impl Config {
         }
     }
 
-    /// How many workers may wait for the operator of one cluster at once. Preempts are above it.
+    /// How many actions may wait for the operator of one cluster at once. Preempts are above it.
     #[must_use]
     pub fn waits_per_cluster(&self) -> usize {
         usize::try_from((self.execute_concurrency / 4).max(4)).unwrap_or(usize::MAX)

@@ -1,12 +1,14 @@
 //! Strikes, stock-outs and operations that a provider does not have.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{CapacityType, UnixNanos};
+use bigfleet_types::{CapacityType, Machine, UnixNanos};
 
 use super::flight::Operation;
-use super::record::StockClass;
+use super::obstacle::{self, Cause, Obstacle};
+use super::record::{StockClass, stock_class};
 
 /// How long a machine rests after its n-th failed operation in a row.
 pub(crate) fn after_strikes(strikes: u32) -> Duration {
@@ -35,22 +37,32 @@ impl Backoff {
     }
 }
 
+/// An offering for which the provider answered RESOURCE_EXHAUSTED.
+#[derive(Debug)]
+struct StockOut {
+    pause: Backoff,
+    since: UnixNanos,
+    machine: Arc<Machine>,
+}
+
 /// Cool-downs that are not those of one machine.
 #[derive(Debug, Default)]
 pub(crate) struct CoolDowns {
-    stock: BTreeMap<StockClass, Backoff>,
+    stock: BTreeMap<StockClass, StockOut>,
     unsupported: BTreeSet<(u8, CapacityType)>,
 }
 
 impl CoolDowns {
-    /// A class is out of stock. Gives the end of its cool-down, or `None` when it rests already.
-    pub(crate) fn out_of_stock(&mut self, class: StockClass, now: UnixNanos) -> Option<UnixNanos> {
-        let before = self.stock.get(&class).copied();
+    /// The machine's offering is out of stock. Gives the end of its cool-down, or `None` when it rests already.
+    pub(crate) fn out_of_stock(&mut self, machine: &Arc<Machine>, now: UnixNanos) -> Option<UnixNanos> {
+        let class = stock_class(machine);
+        let since = self.stock.get(&class).map_or(now, |out| out.since);
+        let before = self.stock.get(&class).map(|out| out.pause);
         if before.is_some_and(|backoff| backoff.until > now) {
             return None;
         }
         let backoff = Backoff::next(before, now, Duration::from_secs(30), Duration::from_secs(600));
-        self.stock.insert(class, backoff);
+        self.stock.insert(class, StockOut { pause: backoff, since, machine: machine.clone() });
         Some(backoff.until)
     }
 
@@ -60,12 +72,23 @@ impl CoolDowns {
     }
 
     pub(crate) fn is_out_of_stock(&self, class: &StockClass, now: UnixNanos) -> bool {
-        self.stock.get(class).is_some_and(|backoff| backoff.until > now)
+        self.stock.get(class).is_some_and(|out| out.pause.until > now)
+    }
+
+    /// The offerings that rest, each with one of its machines.
+    pub(super) fn stock_outs(&self, now: UnixNanos) -> impl Iterator<Item = (&Arc<Machine>, Obstacle)> {
+        self.stock.iter().filter(move |(_, out)| out.pause.until > now).map(|(class, out)| {
+            let message = format!(
+                "{} is out of stock; it is tried again with a growing pause",
+                obstacle::offering(class)
+            );
+            (&out.machine, Obstacle::new(Cause::OutOfStock, message, out.since))
+        })
     }
 
     /// How many classes rest.
     pub(crate) fn resting(&self, now: UnixNanos) -> usize {
-        self.stock.values().filter(|backoff| backoff.until > now).count()
+        self.stock.values().filter(|out| out.pause.until > now).count()
     }
 
     /// The provider does not have this operation for this capacity type. Gives whether that is news.
@@ -80,6 +103,8 @@ impl CoolDowns {
 
 #[cfg(test)]
 mod tests {
+    use bigfleet_types::{MachineId, MachineState};
+
     use super::*;
 
     #[test]
@@ -91,13 +116,13 @@ mod tests {
 
     #[test]
     fn stock_outs_of_one_burst_count_once() {
-        let class: StockClass = ("t".into(), "z".into(), CapacityType::Spot);
+        let slot = Arc::new(Machine::new(MachineId::trusted("m"), MachineState::Speculative));
         let mut cool = CoolDowns::default();
         let at = |s: u64| UnixNanos(0).after(Duration::from_secs(s));
-        assert_eq!(cool.out_of_stock(class.clone(), at(0)), Some(at(30)));
-        assert_eq!(cool.out_of_stock(class.clone(), at(1)), None);
-        assert_eq!(cool.out_of_stock(class.clone(), at(30)), Some(at(90)));
-        cool.in_stock(&class);
-        assert_eq!(cool.out_of_stock(class, at(200)), Some(at(230)));
+        assert_eq!(cool.out_of_stock(&slot, at(0)), Some(at(30)));
+        assert_eq!(cool.out_of_stock(&slot, at(1)), None);
+        assert_eq!(cool.out_of_stock(&slot, at(30)), Some(at(90)));
+        cool.in_stock(&stock_class(&slot));
+        assert_eq!(cool.out_of_stock(&slot, at(200)), Some(at(230)));
     }
 }

@@ -11,21 +11,13 @@ use super::Control;
 use super::flight::Work;
 use super::laps::{Lap, Laps};
 use super::ledger::ProfileDeficit;
-use super::proposals::ReclaimStep;
-use super::rails;
+use super::{queue, rails};
 use crate::io::{Output, Published};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// What a cycle has to say about an action that it does not hand on.
-enum Skip {
-    /// Silently: something is withheld that the engine does not see.
-    Quiet,
-    /// The machine is in work or not what it was.
-    Duplicate,
-    /// The operator is away.
-    NoSession,
-}
+/// Work for every cluster (hints, gauges) is done in at most one cycle in this time for each 100 sessions.
+const SWEEP_GAP: Duration = Duration::from_millis(100);
 
 impl Control {
     /// When the next cycle is due.
@@ -34,7 +26,7 @@ impl Control {
             return None;
         }
         let Some(last) = self.last_cycle else { return Some(UnixNanos(i64::MIN)) };
-        let soonest = last.after(self.config.cycle_min_gap);
+        let soonest = last.after(self.pace.gap(self.config.cycle_min_gap, self.fleet.in_flight_count()));
         let wanted = if self.dirty { Some(soonest) } else { self.deadline.map(|at| at.max(soonest)) };
         let latest = last.after(self.config.cycle_interval);
         Some(wanted.map_or(latest, |at| at.min(latest)))
@@ -46,23 +38,27 @@ impl Control {
         let mut laps = Laps::begin(self.stopwatch.as_ref(), reconciled);
         self.cycle += 1;
         self.last_cycle = Some(now);
-        self.dirty = false;
         let paused = self.is_paused();
         self.metrics.actuation_paused.set(i64::from(paused));
         self.apply_reports();
-        let copied = self.copy_for_audit(now);
+        self.review_failures(now);
+        self.dirty = false;
         #[cfg(feature = "faults")]
         self.plant_fault();
         laps.end(Lap::Other, self.stopwatch.as_ref());
 
         let clock = self.stopwatch.as_ref();
-        let decisions = self.feed.engine().decide_observed(now, &mut |phase| laps.end(phase.into(), clock));
-        self.deadline = self.feed.engine().next_deadline(now).filter(|at| *at > now);
-        let copied = copied.map(|copied| (copied, self.feed.engine().marks()));
+        let decisions = self.feed.decide(now, &mut |phase| laps.end(phase.into(), clock));
+        self.deadline = self.feed.decided().next_deadline(now).filter(|at| *at > now);
+        let audited = self.prepare_audit(now).map(|homes| (homes, self.feed.version()));
+        self.pace.decided(decisions.actions.len());
 
         self.open.take_in(&decisions.verdicts);
         self.fleet.sweep();
-        self.send_hints(now);
+        let hundreds = u32::try_from(self.sessions.len() / 100).unwrap_or(u32::MAX);
+        let sweep_gap = SWEEP_GAP.saturating_mul(hundreds).min(self.config.cycle_interval);
+        let sweeps = now.since(self.last_sweep) >= sweep_gap;
+        self.send_hints(now, sweeps);
         let notes = self.notes(now, &decisions);
         self.publish_verdicts(now, &notes.by_need);
         self.review_proposals(now, &decisions.actions);
@@ -85,25 +81,34 @@ impl Control {
             &self.open,
             &self.fleet,
         );
-        self.forget_the_long_gone(now);
+        if sweeps {
+            self.last_sweep = now;
+            self.forget_the_long_gone(now);
+            self.publish_demand(now);
+        }
         self.publish(now);
         let notes = notes.by_need;
         let published =
             Arc::new(Published { cycle: self.cycle, computed_at: now, decisions, unmet_age, notes });
         self.outputs.push_back(Output::Publish(published.clone()));
-        if let Some((copied, marks)) = copied {
-            self.audit_decision(now, copied, marks, published);
+        if let Some((homes, version)) = audited {
+            self.choose_for_audit(published, homes, version);
         }
         laps.end(Lap::Other, self.stopwatch.as_ref());
         laps.observe(&self.metrics);
         self.cycle_times.record(laps);
     }
 
-    /// Paused or dry run: every action is counted and recorded, none is executed.
+    /// Paused or dry run: nothing is executed. An action is counted and recorded in the first cycle that decides it.
     fn withhold(&mut self, decisions: &Decisions, paused: bool) {
-        self.board.clear();
+        self.queue.clear();
         self.posted.clear();
-        for action in &decisions.actions {
+        let (was_paused, mut recorded) = std::mem::take(&mut self.withheld);
+        if was_paused != paused {
+            recorded.clear();
+        }
+        self.withheld = (paused, decisions.actions.iter().map(queue::key).collect());
+        for action in decisions.actions.iter().filter(|action| !recorded.contains(&queue::key(action))) {
             let labels = [("kind", action.kind.name())];
             let work = Work { action: action.clone(), decided_cycle: self.cycle, started: None };
             if paused {
@@ -127,18 +132,10 @@ impl Control {
         let mut actions: Vec<&Action> = Vec::with_capacity(decisions.actions.len());
         // Proposals whose node is empty now. They counted against the reclaim cap when they were made.
         let mut drains: Vec<&Action> = Vec::new();
-        for action in &decisions.actions {
-            match self.fits(now, action) {
-                Ok(()) if self.proposals.continues(action) => drains.push(action),
-                Ok(()) => actions.push(action),
-                Err(Skip::Quiet) => {}
-                Err(Skip::Duplicate) => {
-                    self.metrics.actions_deduped.inc();
-                }
-                Err(Skip::NoSession) => {
-                    self.metrics.reclaims_deferred_no_session.inc();
-                }
-            }
+        self.withheld = Default::default();
+        let halted = self.breaker.holds_back(now) || self.fence.is_latched();
+        for action in decisions.actions.iter().filter(|action| !halted && self.fits(now, action)) {
+            if self.proposals.continues(action) { drains.push(action) } else { actions.push(action) }
         }
         self.order_proposals(now, &mut actions);
         let fleet = &self.fleet;
@@ -152,31 +149,19 @@ impl Control {
         if deferred > 0 {
             self.metrics.actions_deferred.inc_by(u64::try_from(deferred).unwrap_or(u64::MAX));
             self.dirty = true;
+            // The limit sets the pace: a longer gap would lower the rate that was asked for.
+            self.pace.decided(0);
         }
 
         let work =
             |action: &&Action| Work { action: (*action).clone(), decided_cycle: self.cycle, started: None };
-        let waiting = self.board.replace(actions.iter().map(work).collect());
-        self.posted.clear();
-        for action in actions {
-            let key = (action.machine.clone(), action.kind, action.cluster.clone());
-            if !waiting.contains(&key) && !self.proposals.continues(action) {
-                self.metrics.actions.get_or_create(&[("kind", action.kind.name())]).inc();
-            }
-            self.posted.push(key);
-        }
+        self.queue.replace(actions.iter().map(work));
+        self.posted = actions.into_iter().map(queue::key).collect();
     }
 
-    /// Whether an action still fits the machine and may begin now.
-    fn fits(&self, now: UnixNanos, action: &Action) -> Result<(), Skip> {
-        let held_back = self.breaker.is_open() && self.breaker.until().is_none_or(|until| until > now);
-        if held_back || self.fence.is_latched() {
-            return Err(Skip::Quiet);
-        }
-        let Some(record) = self.fleet.get(&action.machine) else { return Err(Skip::Quiet) };
-        if record.is_cooling(now) {
-            return Err(Skip::Quiet);
-        }
+    /// Whether an action still fits the machine and may begin now. Counts those that do not.
+    fn fits(&self, now: UnixNanos, action: &Action) -> bool {
+        let Some(record) = self.fleet.get(&action.machine) else { return false };
         let machine = &record.machine;
         let fits = match action.kind {
             ActionKind::Bootstrap | ActionKind::Delete => machine.state == MachineState::Idle,
@@ -186,36 +171,27 @@ impl Control {
             }
         };
         if !fits || record.flight.is_some() {
-            return Err(Skip::Duplicate);
+            self.metrics.actions_deduped.inc();
+            return false;
         }
-        let Some(cluster) = &action.cluster else { return Ok(()) };
-        match action.kind {
-            ActionKind::Reclaim if self.sessions.of(cluster).is_none() => Err(Skip::NoSession),
-            ActionKind::Reclaim if self.reclaim_step(now, cluster, &action.machine) == ReclaimStep::Wait => {
-                Err(Skip::Quiet)
-            }
-            ActionKind::Bootstrap if self.bootstraps.is_paused(cluster, now) => Err(Skip::Quiet),
-            ActionKind::Bootstrap | ActionKind::Provision
-                if action
-                    .need_key
-                    .as_ref()
-                    .is_some_and(|key| self.bootstraps.is_refused(cluster, key.fingerprint, now)) =>
-            {
-                Err(Skip::Quiet)
-            }
-            _ => Ok(()),
+        if action.kind == ActionKind::Reclaim
+            && action.cluster.as_ref().is_some_and(|cluster| self.sessions.of(cluster).is_none())
+        {
+            self.metrics.reclaims_deferred_no_session.inc();
+            return false;
         }
+        !self.is_held(now, record, action)
     }
 
     /// Gauges and the lines that repeat.
     fn publish(&mut self, now: UnixNanos) {
         self.ledger.publish(now, &self.open, &self.metrics);
-        self.publish_demand(now);
         self.fleet.publish(&self.metrics);
         let count = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
         let metrics = &self.metrics;
-        metrics.action_queue_depth.set(count(self.board.len()));
-        metrics.execute_inflight.set(count(self.fleet.in_flight().filter(|(_, f)| f.holds_slot()).count()));
+        metrics.action_queue_depth.set(count(self.queue.len()));
+        metrics.execute_inflight.set(count(self.calls.mutations()));
+        self.publish_failures();
         metrics.provider_circuit_open.set(i64::from(self.breaker.is_open()));
         metrics.cooled_down_machines.set(self.fleet.tally().cooling() + count(self.cool.resting(now)));
         if let Some(last) = self.lists.last {
@@ -229,8 +205,11 @@ impl Control {
             let lasting = report.iter().filter(|entry| entry.is_escalated()).count();
             warn!(shortfalls, lasting, profiles = top.join(" "), "demand that nothing here can meet");
         }
-        if self.feed.engine().demand_rows() > 1_000_000 && self.seldom.allows("rows", now, MINUTE) {
-            warn!(rows = self.feed.engine().demand_rows(), "more than a million rows of demand in one shard");
+        if self.feed.decided().demand_rows() > 1_000_000 && self.seldom.allows("rows", now, MINUTE) {
+            warn!(
+                rows = self.feed.decided().demand_rows(),
+                "more than a million rows of demand in one shard"
+            );
         }
     }
 

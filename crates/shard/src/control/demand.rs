@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use bigfleet_engine::{Engine, Event};
 use bigfleet_proto::gate::rollup::{Extension, Heading, Ingest, Row, Update};
-use bigfleet_types::{ClusterId, Need, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Need, NeedKey, Resources, UnixNanos};
 use bytes::Bytes;
 use tracing::{error, warn};
 
 use super::Control;
 use super::guard::{Guard, Judgement};
 use super::rows::{ClusterRows, RowChange};
+use super::series::{self, OTHERS};
 use super::sessions::Position;
 use super::tally::BUCKETS;
 use crate::io::{CloseReason, Output, SessionId};
-use crate::metrics::FloatGauge;
 
 /// One cluster's demand.
 #[derive(Debug, Default)]
@@ -27,8 +27,6 @@ pub(super) struct ClusterDemand {
     pub(super) heard: bool,
     /// A first, empty roll-up that came before the inventory: whether it is suspicious cannot be told yet.
     waiting: Option<(SessionId, i64)>,
-    /// The series of its age, once there is one.
-    age: Option<FloatGauge>,
 }
 
 /// How many rows there are in force.
@@ -113,13 +111,6 @@ impl Demand {
     pub(super) fn iter(&self) -> impl Iterator<Item = (&ClusterId, &ClusterDemand)> {
         self.clusters.iter()
     }
-
-    /// The series of a cluster are taken out.
-    pub(super) fn forget_series(&mut self, cluster: &ClusterId) {
-        if let Some(demand) = self.clusters.get_mut(cluster) {
-            demand.age = None;
-        }
-    }
 }
 
 impl Control {
@@ -152,8 +143,9 @@ impl Control {
         match rows {
             Err(reason) => {
                 error!(%cluster, "roll-up refused: {reason}; the demand before stays in force");
-                let labels = [("cluster", cluster.to_string())];
-                self.metrics.rollups_rejected.get_or_create(&labels).inc();
+                let label =
+                    if self.series.admit(&cluster, &self.metrics) { cluster.as_str() } else { OTHERS };
+                self.metrics.rollups_rejected.get_or_create(&series::labels(label)).inc();
                 self.acknowledge(session, "rollup_rejected", timestamp, reason);
             }
             Ok(change) => {
@@ -193,13 +185,15 @@ impl Control {
         let configured = self.fleet.configured(cluster);
         let demand = self.demand.clusters.entry(cluster.clone()).or_default();
         let (size, rows) = (demand.rows.size, demand.rows.size.rows());
+        let held_before = demand.guard.held();
         let judgement = match self.config.empty_rollup_guard {
             true => demand.guard.judge(size, configured),
             false => Judgement::Accept,
         };
-        let labels = [("cluster", cluster.to_string())];
-        let quarantined = self.metrics.rollup_quarantined.get_or_create_owned(&labels);
-        quarantined.set(i64::from(demand.guard.held()));
+        if self.series.admit(cluster, &self.metrics) && demand.guard.held() != held_before {
+            let labels = series::labels(cluster.as_str());
+            self.metrics.rollup_quarantined.get_or_create(&labels).set(i64::from(demand.guard.held()));
+        }
         let (accept, heard) = match judgement {
             Judgement::Accept => (true, true),
             Judgement::Confirmed => {
@@ -216,18 +210,35 @@ impl Control {
         };
         if heard && !std::mem::replace(&mut demand.heard, true) {
             self.feed.engine().apply(Event::Heard(cluster.clone()));
+            self.dirty = true;
         }
         if accept {
             demand.accepted = Some(now);
-            let age = || self.metrics.rollup_age_seconds.get_or_create_owned(&labels).clone();
-            demand.age.get_or_insert_with(age);
-            self.reports.accept(cluster, demand.rows.report.clone(), demand.rows.position);
+            let report_changed =
+                self.reports.accept(cluster, demand.rows.report.clone(), demand.rows.position);
             let changes = demand.rows.take_over();
+            // A proposal may have waited for any roll-up that follows the operator's acceptance.
+            self.dirty |= report_changed || !changes.is_empty() || self.proposals.any_open(cluster);
+            if report_changed {
+                self.updates.refresh(cluster);
+            }
             if !changes.is_empty() {
+                let total = |row: fn(&RowChange) -> &Option<Row>| {
+                    let rows = changes.iter().filter_map(|change| row(change).as_ref());
+                    rows.fold(Resources::EMPTY, |sum, row| sum.add(&row.need.aggregate))
+                };
+                if self.queue.len() > 0 {
+                    self.pace.demand_changed(
+                        cluster,
+                        &total(|change| &change.before),
+                        &total(|change| &change.after),
+                    );
+                }
+                self.hints.refresh(cluster);
                 self.bootstraps.demanded(cluster, &demand.rows.profiles);
                 self.demand.apply(now, cluster, changes, self.feed.engine());
             }
-            self.dirty = true;
+            self.set_reporting(now, cluster, true);
         }
         let held = if accept { String::new() } else { "held: far less than before".to_owned() };
         self.acknowledge(session, "rollup", timestamp, held);
@@ -235,12 +246,27 @@ impl Control {
 
     /// Writes the gauges of demand.
     pub(super) fn publish_demand(&self, now: UnixNanos) {
+        // The age and the held roll-ups of clusters without series of their own: the largest of each.
+        let mut others = None;
         for (cluster, demand) in &self.demand.clusters {
-            if let (Some(accepted), Some(age)) = (demand.accepted, &demand.age)
-                && !self.sessions.is_forgotten(cluster)
-            {
-                age.set(now.since(accepted).as_secs_f64());
+            let age = demand.accepted.map(|accepted| now.since(accepted));
+            if !self.series.has(cluster) {
+                if !self.sessions.is_forgotten(cluster) {
+                    let (oldest, held) = others.unwrap_or_default();
+                    others = Some((age.unwrap_or_default().max(oldest), demand.guard.held().max(held)));
+                }
+            } else if let Some(age) = age {
+                let labels = series::labels(cluster.as_str());
+                self.metrics.rollup_age_seconds.get_or_create(&labels).set(age.as_secs_f64());
             }
+        }
+        let labels = series::labels(OTHERS);
+        if let Some((oldest, held)) = others {
+            self.metrics.rollup_age_seconds.get_or_create(&labels).set(oldest.as_secs_f64());
+            self.metrics.rollup_quarantined.get_or_create(&labels).set(i64::from(held));
+        } else {
+            self.metrics.rollup_age_seconds.remove(&labels);
+            self.metrics.rollup_quarantined.remove(&labels);
         }
         let Rows { all, by_interruption } = &self.demand.rows;
         for (label, count) in BUCKETS.iter().zip(by_interruption) {

@@ -1,6 +1,7 @@
 //! From a Reclaim or Preempt to the provider's Drain.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_engine::{Action, ActionKind, PreemptedFor, Purpose};
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage, shard_message::Payload};
@@ -60,16 +61,17 @@ impl Control {
     /// Begins a drain with a deadline: through the operator of `session`, or without one.
     fn instruct(&mut self, now: UnixNanos, session: Option<SessionId>, work: Work) {
         let id = work.action.machine.clone();
+        let cluster = work.action.cluster.clone();
         let instruction = session.map(|session| self.send_instruction(session, &work.action, false));
         self.take_off(now, &id, Operation::Drain, work);
-        let Some(instruction) = instruction else { return self.drain(now, &id) };
+        let Some((instruction, cluster)) = instruction.zip(cluster) else { return self.drain(now, &id) };
         let deadline = now.after(RECLAIM_ACK_WAIT);
         if let Some(flight) = self.fleet.flight_mut(&id) {
             flight.deadline = deadline;
             flight.stage = Stage::Instructed { instruction: instruction.clone() };
         }
         self.timers.set(deadline, Timer::Stage(id.clone()));
-        self.sessions.instructions.insert(instruction, id);
+        self.requests.insert(now, instruction, cluster, id);
     }
 
     /// Sends a reclaim instruction and returns its id.
@@ -94,7 +96,7 @@ impl Control {
     pub(super) fn reclaim_acked(&mut self, now: UnixNanos, session: SessionId, instruction_id: &str) {
         self.proposal_accepted(session, instruction_id);
         let Some(cluster) = self.sessions.cluster_of(session) else { return };
-        let Some(id) = self.sessions.instructions.get(instruction_id).cloned() else { return };
+        let Some(id) = self.requests.machine(instruction_id, cluster).cloned() else { return };
         let ours = self.fleet.get(&id).is_some_and(|record| {
             let awaited = record.flight.as_deref().map(|flight| &flight.stage);
             record.machine.cluster.as_ref() == Some(cluster)
@@ -108,7 +110,7 @@ impl Control {
     /// Cordoned, or not in time: the provider's turn.
     pub(super) fn drain(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(flight) = self.fleet.flight_mut(id) else { return };
-        self.sessions.forget_question(&flight.stage);
+        self.requests.cancel(&flight.stage);
         let Some(work) = flight.work.as_deref().cloned() else { return };
         let live = self.fleet.get(id).is_some_and(|record| record.state() == MachineState::Configured);
         if !live || !self.breaker.allows(id, now) {
@@ -120,6 +122,11 @@ impl Control {
             );
         }
         let cluster = work.action.cluster.as_ref();
+        if work.kind() == ActionKind::Preempt
+            && cluster.is_some_and(|cluster| self.is_protected(now, cluster))
+        {
+            return self.abandon(now, id, "no_session", "the cluster stopped reporting");
+        }
         let failed_in = cluster.filter(|cluster| self.reports.node_use(cluster, id) == Some(NodeUse::Failed));
         if let (Some(cluster), Some(machine)) = (failed_in, self.machine(id)) {
             self.log_failed_node(machine, self.reports.reason(cluster, id));
@@ -135,10 +142,10 @@ impl Control {
         };
         self.change(now, id, |record| {
             record.machine = with_state(&record.machine, MachineState::Draining);
-            record.purpose = purpose;
-            record.node_failed = node_failed;
+            record.extra_mut().purpose = purpose;
+            record.extra_mut().node_failed = node_failed;
         });
-        self.call(now, id, Mutation::Drain { grace: work.action.grace });
+        self.call(now, id, Mutation::Drain { grace: work.action.grace }, Duration::MAX);
     }
 
     /// Tells people what becomes of a machine whose node failed.

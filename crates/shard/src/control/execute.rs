@@ -1,85 +1,40 @@
-//! From the board to the provider: each action goes through its stages, one call at a time and one action a machine.
+//! From the queue to the provider: each action goes through its stages, one call at a time and one action a machine.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_engine::ActionKind;
+use bigfleet_engine::{Action, ActionKind};
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage, shard_message::Payload};
-use bigfleet_types::{Attribution, Machine, MachineId, MachineState, Rollback, UnixNanos};
+use bigfleet_types::{Attribution, Machine, MachineId, MachineState, NeedKey, Rollback, UnixNanos};
 use bytes::Bytes;
 
 use super::Control;
-use super::board::{Busy, Limits};
 use super::config::BLOB_SAFETY;
 use super::flight::{Flight, Operation, Stage, Work};
 use super::notify::{node_key, node_labels};
+use super::proposals::ReclaimStep;
 use super::record::Record;
-use super::schedule::{Call, Timer};
+use super::schedule::Timer;
 use crate::io::{Blob, Lane, Mutation, Output, Secret, SessionId};
 
 impl Control {
-    /// Whether nothing new may begin.
-    pub(super) fn is_halted(&self) -> bool {
-        self.is_paused() || self.stopping || self.config.dry_run || self.fence.is_latched()
-    }
-
-    /// Gives free workers something to do.
-    pub(super) fn fill(&mut self, now: UnixNanos) {
-        if self.is_halted() || self.board.len() == 0 {
-            return;
-        }
-        let mut busy = Busy { slots: 0, releases: 0, waiting: BTreeMap::new() };
-        for (_, flight) in self.fleet.in_flight().filter(|(_, flight)| flight.holds_slot()) {
-            busy.slots += 1;
-            busy.releases += usize::from(flight.is_release());
-            if let Some(cluster) = flight.waits_for() {
-                *busy.waiting.entry(cluster.clone()).or_default() += 1;
-            }
-        }
-        let limits = Limits {
-            slots: usize::try_from(self.config.execute_concurrency.max(1)).unwrap_or(usize::MAX),
-            waiting: self.config.waits_per_cluster(),
-        };
-        loop {
-            if self.breaker.is_open() && self.breaker.until().is_none_or(|until| until > now) {
-                return;
-            }
-            // While a probe is under way nothing else begins, and nothing is taken from the board for it.
-            if self.breaker.is_probing() {
-                return;
-            }
-            let Some(work) = self.board.next(&busy, &limits) else { return };
-            let id = work.action.machine.clone();
-            self.breaker.begins(&id);
-            self.start(now, work);
-            match self.fleet.get(&id).and_then(|record| record.flight.as_deref()) {
-                Some(flight) if flight.holds_slot() => {
-                    busy.slots += 1;
-                    busy.releases += usize::from(flight.is_release());
-                    if let Some(cluster) = flight.waits_for() {
-                        *busy.waiting.entry(cluster.clone()).or_default() += 1;
-                    }
-                }
-                _ => self.breaker.ends(&id),
-            }
-        }
-    }
-
     /// Begins one action, if its machine still is what the engine saw.
-    fn start(&mut self, now: UnixNanos, work: Work) {
+    pub(super) fn start(&mut self, now: UnixNanos, work: Work) {
         let id = work.action.machine.clone();
         let Some(record) = self.fleet.get(&id) else {
+            self.count_action(&work);
             return self.conclude(&work, "transition_error", "inventory_miss", "");
         };
         if record.flight.is_some() {
             self.metrics.actions_deduped.inc();
             return;
         }
-        if self.is_withheld(now, record, work.kind()) {
+        if self.pace.is_outdated(&work.action) || self.is_held(now, record, &work.action) {
             return;
         }
         let machine = record.machine.clone();
+        self.count_action(&work);
+        self.begin_probes(&work.action, &machine);
         let work = self.mark_started(now, work);
         match work.kind() {
             ActionKind::Provision => self.start_create(now, work, &machine),
@@ -91,24 +46,52 @@ impl Control {
                 }
                 self.take_off(now, &id, Operation::Delete, work);
                 self.enter(now, &id, MachineState::Deleting);
-                self.call(now, &id, Mutation::Delete);
+                self.call(now, &id, Mutation::Delete, Duration::MAX);
             }
         }
     }
 
-    /// Whether something happened since the decision that keeps the machine from the engine.
-    fn is_withheld(&self, now: UnixNanos, record: &Record, kind: ActionKind) -> bool {
-        let operation = match kind {
+    /// Counts an action that will end in exactly one outcome.
+    fn count_action(&mut self, work: &Work) {
+        self.pace.started();
+        if !self.proposals.continues(&work.action) {
+            self.metrics.actions.get_or_create(&[("kind", work.kind().name())]).inc();
+        }
+    }
+
+    /// Whether an action may not begin now, for a reason that the engine does not know or did not know when it decided.
+    pub(super) fn is_held(&self, now: UnixNanos, record: &Record, action: &Action) -> bool {
+        let operation = match action.kind {
             ActionKind::Provision => Operation::Create,
             ActionKind::Bootstrap => Operation::Configure,
             ActionKind::Reclaim | ActionKind::Preempt => Operation::Drain,
             ActionKind::Delete => Operation::Delete,
         };
-        let out_of_stock =
-            || operation == Operation::Create && self.cool.is_out_of_stock(&record.stock_class(), now);
-        record.is_cooling(now)
+        let is_refused = |key: &NeedKey| self.bootstraps.is_refused(&key.cluster, key.fingerprint, now);
+        if record.is_cooling(now)
             || self.cool.is_lacking(operation, record.machine.capacity_type)
-            || out_of_stock()
+            || action.need_key.as_ref().is_some_and(is_refused)
+            || !self.failures.admits(now, action, &record.machine)
+        {
+            return true;
+        }
+        let Some(cluster) = &action.cluster else { return false };
+        match action.kind {
+            ActionKind::Provision => self.cool.is_out_of_stock(&record.stock_class(), now),
+            ActionKind::Bootstrap => self.bootstraps.is_paused(cluster, now),
+            ActionKind::Reclaim => {
+                self.sessions.of(cluster).is_some()
+                    && self.reclaim_step(now, cluster, &action.machine) == ReclaimStep::Wait
+            }
+            // Nobody is evicted for a cluster that cannot take the machine.
+            _ => {
+                let cannot_join = |NeedKey { cluster, .. }: &NeedKey| {
+                    let is_away = self.sessions.of(cluster).is_none() && !self.config.local_bootstrap;
+                    is_away || self.bootstraps.is_paused(cluster, now)
+                };
+                self.is_protected(now, cluster) || action.need_key.as_ref().is_some_and(cannot_join)
+            }
+        }
     }
 
     fn start_create(&mut self, now: UnixNanos, work: Work, machine: &Arc<Machine>) {
@@ -124,12 +107,12 @@ impl Control {
         self.change(now, &machine.id, |record| {
             let mut machine = Machine::clone(&record.machine);
             machine.state = MachineState::Creating;
-            machine.last_error = "".into();
+            machine.last_error = Arc::default();
             record.machine = Arc::new(machine);
-            record.created_for = Some(key);
-            record.advertised = Some(promised);
+            record.extra_mut().created_for = Some(key);
+            record.advertised = promised;
         });
-        self.call(now, &machine.id, Mutation::Create);
+        self.call(now, &machine.id, Mutation::Create, Duration::MAX);
     }
 
     /// Takes an Idle machine for a cluster and asks the operator for its blob.
@@ -138,6 +121,11 @@ impl Control {
             return self.conclude(&work, "transition_error", "missing_profile", "");
         };
         let attribution = Attribution::of(need);
+        // Machines of one Need start in runs; sharing the texts saves two allocations for each.
+        if attribution != self.last_attribution {
+            self.last_attribution = attribution;
+        }
+        let attribution = self.last_attribution.clone();
         let there = machine.state == MachineState::Configured
             && machine.cluster.as_ref() == Some(cluster)
             && machine.attribution.fingerprint == attribution.fingerprint;
@@ -162,7 +150,7 @@ impl Control {
         });
         match session {
             Some(session) => self.ask_for_blob(now, &machine.id, session, false),
-            None => self.configure(now, &machine.id, Bytes::from_static(b"local").into()),
+            None => self.configure(now, &machine.id, Bytes::from_static(b"local").into(), Duration::MAX),
         }
     }
 
@@ -180,11 +168,12 @@ impl Control {
             labels: node_labels(&machine),
             taints: Vec::new(),
         };
+        let cluster = cluster.clone();
         let ceiling = flight.began.after(self.config.execute_timeout);
         flight.deadline = now.after(self.config.bootstrap_timeout).min(ceiling);
         flight.stage = Stage::Blob { request: request.clone(), asked: now, again };
         self.timers.set(flight.deadline, Timer::Stage(id.clone()));
-        self.sessions.requests.insert(request, id.clone());
+        self.requests.insert(now, request, cluster, id.clone());
         // An operator that still reports the machine's last binding must hear of the new one before it answers.
         let rebound = machine.cluster.as_ref().is_some_and(|cluster| self.reports.mentions(cluster, id));
         let lane = if rebound { Lane::Behind(node_key(id)) } else { Lane::Fifo };
@@ -201,17 +190,12 @@ impl Control {
         answer: Result<Blob, String>,
     ) {
         let Some(cluster) = self.sessions.cluster_of(session).cloned() else { return };
-        let Some(id) = self.sessions.requests.get(request_id).cloned() else { return };
+        let Some(id) = self.requests.machine(request_id, &cluster).cloned() else { return };
         let Some(flight) = self.fleet.flight_mut(&id) else { return };
-        let Stage::Blob { request, asked, again } = &flight.stage else { return };
-        let ours = request == request_id
-            && flight.work.as_ref().and_then(|w| w.action.cluster.as_ref()) == Some(&cluster);
-        if !ours {
-            return;
-        }
+        let Stage::Blob { asked, again, .. } = &flight.stage else { return };
         let (asked, again, reissued) = (*asked, *again, flight.reissued);
         let fingerprint = flight.work.as_ref().and_then(|w| Some(w.action.need_key.as_ref()?.fingerprint));
-        self.sessions.requests.remove(request_id);
+        self.requests.remove(request_id);
         self.reports.binding_known(&cluster, &id, self.sessions.position_of(&cluster));
         match answer {
             Ok(blob) => {
@@ -221,7 +205,8 @@ impl Control {
                     self.bootstraps.accepted(&cluster, fingerprint);
                 }
                 if blob.ttl > BLOB_SAFETY {
-                    self.configure(now, &id, blob.user_data);
+                    // Half of the safety margin may pass while the call waits for a worker.
+                    self.configure(now, &id, blob.user_data, blob.ttl - BLOB_SAFETY / 2);
                 } else if again && reissued {
                     self.start_watch(&id, now, None);
                 } else if again {
@@ -237,11 +222,11 @@ impl Control {
         }
     }
 
-    fn configure(&mut self, now: UnixNanos, id: &MachineId, blob: Secret) {
+    fn configure(&mut self, now: UnixNanos, id: &MachineId, blob: Secret, valid_for: Duration) {
         let Some(machine) = self.fleet.get(id).map(|record| record.machine.clone()) else { return };
         let Some(cluster) = machine.cluster.clone() else { return };
         let mutation = Mutation::Configure { cluster, blob, attribution: machine.attribution.clone() };
-        self.call(now, id, mutation);
+        self.call(now, id, mutation, valid_for);
     }
 
     /// The wait of a stage is over.
@@ -257,26 +242,10 @@ impl Control {
         }
     }
 
-    /// Sends a lifecycle call.
-    pub(super) fn call(&mut self, now: UnixNanos, id: &MachineId, mutation: Mutation) {
-        let halted = self.is_halted() || !self.breaker.allows(id, now);
-        let Some(flight) = self.fleet.flight_mut(id) else { return };
-        let first = !flight.reissued;
-        if now.since(flight.began) > self.config.execute_timeout && first {
-            return self.abandon(now, id, "ctx_canceled", "the action took too long");
-        }
-        if halted && first {
-            return self.abandon(now, id, "ctx_canceled", "halted");
-        }
-        let call = self.calls.open(Call::Mutate(id.clone()));
-        flight.stage = Stage::Call { call };
-        self.outputs.push_back(Output::Mutate { call, machine: id.clone(), mutation });
-    }
-
     /// Gives up an action before the provider heard of it: the machine is again what it was.
     pub(super) fn abandon(&mut self, now: UnixNanos, id: &MachineId, outcome: &'static str, detail: &str) {
         let Some(flight) = self.fleet.land(id, now) else { return };
-        self.sessions.forget_question(&flight.stage);
+        self.requests.cancel(&flight.stage);
         // The operator has cordoned its node, or is about to. One that comes after it hears of every machine.
         if matches!(flight.stage, Stage::Instructed { .. }) && outcome != "no_session" {
             self.send_drain_is_off(id);
@@ -309,6 +278,7 @@ impl Control {
                 deadline: now,
                 operation_id: String::new(),
                 reissued: false,
+                is_audited: false,
             },
         );
     }
@@ -335,7 +305,7 @@ pub(super) fn with_state(machine: &Arc<Machine>, state: MachineState) -> Arc<Mac
     if !state.is_bound() && state != MachineState::Failed {
         machine.cluster = None;
         machine.attribution = Attribution::default();
-        machine.last_error = "".into();
+        machine.last_error = Arc::default();
     }
     if matches!(state, MachineState::Speculative | MachineState::Creating) {
         machine.host = None;

@@ -1,7 +1,8 @@
 //! The way to the engine. Transitions of machines wait here, for it takes many at once in less time; nobody gets at it without
 //! their being taken first.
 
-use bigfleet_engine::{Engine, Policy, Transitions};
+use bigfleet_engine::{Decisions, Engine, Phase, Policy, Transitions};
+use bigfleet_types::UnixNanos;
 
 /// So many transitions wait at most.
 const BATCH: usize = 1024;
@@ -11,11 +12,12 @@ const BATCH: usize = 1024;
 pub(super) struct Feed {
     engine: Engine,
     waiting: Transitions,
+    version: u64,
 }
 
 impl Feed {
     pub(super) fn new(policy: Policy) -> Self {
-        Self { engine: Engine::new(policy), waiting: Transitions::default() }
+        Self { engine: Engine::new(policy), waiting: Transitions::default(), version: 0 }
     }
 
     /// Those that wait, with room for one more.
@@ -29,7 +31,19 @@ impl Feed {
     /// The engine, which has heard all.
     pub(super) fn engine(&mut self) -> &mut Engine {
         self.flush();
+        self.version += 1;
         &mut self.engine
+    }
+
+    /// Has the engine decide on all that was applied.
+    pub(super) fn decide(&mut self, now: UnixNanos, ended: &mut impl FnMut(Phase)) -> Decisions {
+        self.flush();
+        self.engine.decide_observed(now, ended)
+    }
+
+    /// Changes whenever anything may have been applied to the engine.
+    pub(super) fn version(&self) -> u64 {
+        self.version
     }
 
     /// The engine, for reading the results of its last decision.
@@ -38,6 +52,7 @@ impl Feed {
     }
 
     fn flush(&mut self) {
+        self.version += u64::from(!self.waiting.is_empty());
         self.engine.apply_transitions(&self.waiting);
         self.waiting.clear();
     }

@@ -74,6 +74,8 @@ pub(crate) struct Flight {
     pub(crate) operation_id: String,
     /// The watchdog has sent the call once more.
     pub(crate) reissued: bool,
+    /// Its failure has been written to the audit log.
+    pub(crate) is_audited: bool,
 }
 
 /// Where an operation stands.
@@ -83,7 +85,7 @@ pub(crate) enum Stage {
     Blob { request: String, asked: UnixNanos, again: bool },
     /// Waiting for the operator to begin the drain.
     Instructed { instruction: String },
-    /// Waiting for the provider's acknowledgement.
+    /// Waiting for a free worker, or for the provider's acknowledgement.
     Call { call: CallId },
     /// Watching it by Get.
     Watch(Watch),
@@ -113,22 +115,4 @@ pub(crate) enum Doubt {
     Unknown,
     /// No answer.
     Silent,
-}
-
-impl Flight {
-    /// Whether a worker is busy with it.
-    pub(crate) fn holds_slot(&self) -> bool {
-        !matches!(self.stage, Stage::Watch(_))
-    }
-
-    /// Whether it belongs to the share of workers that is kept for giving capacity back.
-    pub(crate) fn is_release(&self) -> bool {
-        self.work.as_ref().is_some_and(|work| matches!(work.kind(), ActionKind::Reclaim | ActionKind::Delete))
-    }
-
-    /// The cluster whose operator it waits for.
-    pub(crate) fn waits_for(&self) -> Option<&ClusterId> {
-        let waits = matches!(self.stage, Stage::Blob { .. } | Stage::Instructed { .. });
-        self.work.as_ref().filter(|_| waits)?.action.cluster.as_ref()
-    }
 }

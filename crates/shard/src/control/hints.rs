@@ -1,7 +1,6 @@
 //! Hints to operators: how much could be had for what they ask for.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::{
@@ -22,11 +21,22 @@ struct Hint {
     cost: NanoDollars,
 }
 
+impl Hint {
+    /// Whether the change is worth a write in every cluster that asks for the profile. In a large fleet the count changes
+    /// with every bind, so it has to move by more than a tenth.
+    fn differs_from(self, before: Self) -> bool {
+        (self.confidence, self.cost) != (before.confidence, before.cost)
+            || self.count.abs_diff(before.count) > self.count.max(before.count) / 10
+    }
+}
+
 /// What was sent last, and which classes a profile accepts.
 #[derive(Debug, Default)]
 pub(super) struct Hints {
     sent: BTreeMap<ClusterId, BTreeMap<Fingerprint, (Hint, UnixNanos)>>,
     matching: BTreeMap<Fingerprint, Matching>,
+    /// Clusters that connected or changed their demand since the last cycle.
+    stale: BTreeSet<ClusterId>,
 }
 
 /// The classes that a profile accepts, of those with a number below `seen`.
@@ -37,6 +47,11 @@ struct Matching {
 }
 
 impl Hints {
+    /// The cluster's hints are looked at in the next cycle.
+    pub(super) fn refresh(&mut self, cluster: &ClusterId) {
+        self.stale.insert(cluster.clone());
+    }
+
     /// The operator is away: when it comes back it hears everything again.
     pub(super) fn forget(&mut self, cluster: &ClusterId) {
         self.sent.remove(cluster);
@@ -44,35 +59,43 @@ impl Hints {
 }
 
 impl Control {
-    /// Sends the hints that changed and are due.
-    pub(super) fn send_hints(&mut self, now: UnixNanos) {
+    /// Sends the hints that changed and are due: of `all` clusters, or of those whose demand changed.
+    pub(super) fn send_hints(&mut self, now: UnixNanos, all: bool) {
         let mut hints = std::mem::take(&mut self.hints);
         let mut computed: BTreeMap<Fingerprint, Hint> = BTreeMap::new();
-        let mut demanded: BTreeMap<Fingerprint, Arc<Profile>> = BTreeMap::new();
+        let mut demanded: BTreeSet<Fingerprint> = BTreeSet::new();
         let mut frames = Vec::new();
         let none = BTreeMap::new();
-        for (cluster, session) in self.sessions.clusters() {
+        let stale = std::mem::take(&mut hints.stale);
+        let clusters: Vec<_> = if all {
+            self.sessions.clusters().collect()
+        } else {
+            stale.iter().filter_map(|cluster| Some((cluster, self.sessions.of(cluster)?))).collect()
+        };
+        for (cluster, session) in clusters {
             let demand = self.demand.get(cluster);
             let profiles = demand.map_or(&none, |demand| &demand.rows.profiles);
             let sent = hints.sent.entry(cluster.clone()).or_default();
             sent.retain(|fingerprint, _| profiles.contains_key(fingerprint));
             for (fingerprint, used) in profiles.iter().filter(|(_, used)| !used.is_replacement_only()) {
                 let (fingerprint, profile) = (*fingerprint, &used.profile);
-                demanded.entry(fingerprint).or_insert_with(|| profile.clone());
+                demanded.insert(fingerprint);
                 let last = sent.get(&fingerprint);
                 if last.is_some_and(|(_, at)| now.since(*at) < self.config.available_capacity_interval) {
                     continue;
                 }
                 let matching = hints.matching.entry(fingerprint).or_default();
                 let hint = *computed.entry(fingerprint).or_insert_with(|| self.hint(now, profile, matching));
-                if last.is_some_and(|(before, at)| *before == hint && now.since(*at) < REFRESH) {
+                if last.is_some_and(|(before, at)| !hint.differs_from(*before) && now.since(*at) < REFRESH) {
                     continue;
                 }
                 sent.insert(fingerprint, (hint, now));
                 frames.push((session, frame(profile, hint)));
             }
         }
-        hints.matching.retain(|fingerprint, _| demanded.contains_key(fingerprint));
+        if all {
+            hints.matching.retain(|fingerprint, _| demanded.contains(fingerprint));
+        }
         self.hints = hints;
         for (session, update) in frames {
             let lane = Lane::Coalescing(update.supersedes_key.clone());
@@ -102,7 +125,7 @@ impl Control {
             cheaper(&mut idle_cost, class.idle.keys().next());
             let sample = &class.sample;
             let key = (sample.instance_type.clone(), sample.zone.clone(), sample.capacity_type);
-            if self.cool.is_out_of_stock(&key, now) {
+            if self.cool.is_out_of_stock(&key, now) || self.failures.withholds(&key) {
                 later = later.saturating_add(slots);
             } else {
                 speculative = speculative.saturating_add(slots);

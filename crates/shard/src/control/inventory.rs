@@ -1,6 +1,7 @@
 //! All machines, with the indexes and gauges that every change keeps up to date.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::RandomState;
 use std::sync::Arc;
 
 use bigfleet_engine::Handle;
@@ -16,7 +17,7 @@ use crate::metrics::Metrics;
 /// The inventory.
 #[derive(Debug, Default)]
 pub(crate) struct Inventory {
-    records: HashMap<MachineId, Box<Record>>,
+    records: HashMap<MachineId, Box<Record>, RandomState>,
     indexes: Indexes,
     in_flight: BTreeSet<MachineId>,
     /// Machines of which the next List is to be heard although it says what the one before said.
@@ -112,6 +113,11 @@ impl Inventory {
         self.in_flight.iter().filter_map(|id| Some((id, self.records.get(id)?.flight.as_deref()?)))
     }
 
+    /// How many machines have an operation under way.
+    pub(crate) fn in_flight_count(&self) -> usize {
+        self.in_flight.len()
+    }
+
     /// Adds a machine that is not there yet.
     pub(crate) fn insert(&mut self, machine: Arc<Machine>, now: UnixNanos) {
         self.generation += 1;
@@ -131,6 +137,7 @@ impl Inventory {
         if record.state() != before {
             record.entered(before, now);
         }
+        record.compact();
         self.generation += 1;
         record.changed = self.generation;
         self.indexes.count(id, record, 1);
@@ -173,7 +180,7 @@ impl Inventory {
         let record = self.records.get_mut(id)?;
         let flight = record.flight.take()?;
         self.open.insert(id.clone());
-        record.settled = Some(now);
+        record.settled = now;
         Some(*flight)
     }
 }

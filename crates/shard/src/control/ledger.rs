@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::{Shortfall, UnmetReason};
-use bigfleet_types::{ClusterId, Fingerprint, Need, NeedKey, Resources, UnixNanos};
+use bigfleet_types::{ClusterId, Fingerprint, Need, NeedKey, Resources, UnixNanos, is_extended};
 
 use super::inventory::Inventory;
 use super::open::Open;
@@ -27,6 +27,8 @@ pub struct Deficit {
 
 /// How many deficits a report tells.
 const REPORTED: usize = 100;
+/// Resource names that have a series in the deficit gauge.
+const MAX_RESOURCE_SERIES: usize = 64;
 /// A deficit of a greater age is not a passing one.
 const ESCALATED_ABOVE: u32 = 5;
 
@@ -173,7 +175,20 @@ impl Ledger {
         let oldest = self.shortfalls.values().map(|entry| now.since(entry.since)).max().unwrap_or_default();
         metrics.shortfall_oldest_seconds.set(oldest.as_secs_f64());
 
-        self.resources.extend(total.iter().map(|(name, _)| name.to_string()));
+        // A name without a deficit stays at zero until its place is needed.
+        if self.resources.len() + total.len() > MAX_RESOURCE_SERIES {
+            for name in self.resources.extract_if(.., |name| total.get(name) == 0) {
+                metrics.deficit.remove(&[("resource", name)]);
+            }
+        }
+        let standard_first = [false, true].into_iter().flat_map(|extended| {
+            total.iter().map(|(name, _)| name.as_str()).filter(move |name| is_extended(name) == extended)
+        });
+        for name in standard_first {
+            if self.resources.len() < MAX_RESOURCE_SERIES && !self.resources.contains(name) {
+                self.resources.insert(name.to_owned());
+            }
+        }
         for name in &self.resources {
             #[allow(clippy::cast_precision_loss, reason = "a gauge; nothing decides by it")]
             let amount = Resources::quantity(name, total.get(name)).nano() as f64 / 1e9;

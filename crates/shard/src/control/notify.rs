@@ -39,6 +39,14 @@ impl Control {
         let Some(record) = self.fleet.remove(id) else { return };
         self.feed.engine().apply(Event::Removed(id.clone()));
         self.breaker.ends(id);
+        if let Some(flight) = &record.flight {
+            self.requests.cancel(&flight.stage);
+            if let (Some(work), false) =
+                (&flight.work, flight.reissued || matches!(flight.stage, Stage::Watch(_)))
+            {
+                self.conclude(work, "transition_error", "inventory_miss", "");
+            }
+        }
         self.track_placement(id, Some(&record.machine), None);
         if let Some(cluster) = record.audience() {
             self.end_binding(now, cluster, &record.machine, MachineState::Speculative);
@@ -57,7 +65,7 @@ impl Control {
             let patience = self.patience(record);
             self.timers.set(record.state_since.after(patience), Timer::Watchdog(id.clone()));
         }
-        if let (true, Some(since)) = (moved, record.idle_since)
+        if let (true, Some(since)) = (moved, record.idle_since())
             && let Some(hold) = self.config.policy.idle_hold(machine.capacity_type)
         {
             self.timers.set(since.after(hold), Timer::Wake);
@@ -117,16 +125,17 @@ impl Control {
         Facts {
             eligibility: self.eligibility(now, record),
             idle_since: self.idle_since(record),
-            created_for: record.created_for.clone(),
-            preempted_for: record.purpose.clone(),
+            created_for: record.extra().created_for.clone(),
+            preempted_for: record.extra().purpose.clone(),
             excess_since: None,
         }
     }
 
     /// Since when the engine is to hold an Idle machine. One whose node failed is of no use, so its hold is over at once.
     fn idle_since(&self, record: &Record) -> Option<UnixNanos> {
-        let since = record.idle_since?;
-        let hold = self.config.policy.idle_hold(record.machine.capacity_type).filter(|_| record.node_failed);
+        let since = record.idle_since()?;
+        let hold =
+            self.config.policy.idle_hold(record.machine.capacity_type).filter(|_| record.extra().node_failed);
         let skipped = hold.map_or(0, |hold| i64::try_from(hold.as_nanos()).unwrap_or(i64::MAX));
         Some(UnixNanos(since.0.saturating_sub(skipped)))
     }
@@ -171,29 +180,46 @@ impl Control {
         self.dirty |= !machines.is_empty();
     }
 
+    /// [`Self::rejudge`] for the Configured machines of one cluster.
+    pub(super) fn rejudge_cluster(&mut self, now: UnixNanos, cluster: &ClusterId) {
+        let records = self.fleet.of(cluster).filter_map(|id| self.fleet.get(id));
+        let configured = records.filter(|record| record.state() == MachineState::Configured);
+        for machine in configured.map(|record| record.machine.clone()).collect::<Vec<_>>() {
+            self.tell_engine(now, &machine.id, Some(&machine));
+            self.dirty = true;
+        }
+    }
+
     /// What the engine may do with a machine.
     fn eligibility(&self, now: UnixNanos, record: &Record) -> Eligibility {
         let capacity = record.machine.capacity_type;
         let has = |operation| !self.cool.is_lacking(operation, capacity);
         let cooling = record.is_cooling(now);
         match record.state() {
-            _ if record.withheld => Eligibility::WITHHELD,
+            _ if record.extra().withheld => Eligibility::WITHHELD,
             MachineState::Speculative
                 if cooling
                     || !has(Operation::Create)
-                    || self.cool.is_out_of_stock(&record.stock_class(), now) =>
+                    || self.cool.is_out_of_stock(&record.stock_class(), now)
+                    || self.failures.withholds(&record.stock_class()) =>
             {
                 Eligibility::WITHHELD
             }
             MachineState::Idle if cooling => Eligibility::WITHHELD,
             MachineState::Idle => Eligibility {
-                acquirable: has(Operation::Configure) && !record.node_failed,
+                acquirable: has(Operation::Configure) && !record.extra().node_failed,
                 releasable: has(Operation::Delete),
                 ..Eligibility::ALL
             },
             MachineState::Configured => {
                 let may_leave = !cooling && has(Operation::Drain);
-                Eligibility { preemptible: may_leave, releasable: may_leave, ..Eligibility::ALL }
+                let protected =
+                    record.machine.cluster.as_ref().is_some_and(|cluster| self.is_protected(now, cluster));
+                Eligibility {
+                    preemptible: may_leave && !protected,
+                    releasable: may_leave,
+                    ..Eligibility::ALL
+                }
             }
             _ => Eligibility::ALL,
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, Observed, UnixNanos};
-use tracing::{info, warn};
+use tracing::warn;
 
 use super::Control;
 use super::config::WATCH_FIRST;
@@ -58,12 +58,15 @@ impl Control {
             let owned = record.flight.is_some();
             let delivery = self.delivery(id, &machine);
             self.change(now, id, |record| {
-                if !owned && before.state != machine.state {
+                if !owned && before.state != machine.state && record.extra().cool_until.is_some() {
                     // The provider moved it on its own: whatever ailed it may be over.
-                    record.cool_until = None;
+                    record.extra_mut().cool_until = None;
                 }
                 // Another host under the same id is a repair.
-                record.node_failed &= before.host == machine.host || before.state != machine.state;
+                if record.extra().node_failed && before.host != machine.host && before.state == machine.state
+                {
+                    record.extra_mut().node_failed = false;
+                }
                 record.machine = Arc::new(machine);
             });
             self.dirty |= before.state != after || !owned;
@@ -105,7 +108,8 @@ impl Control {
     ) -> Option<(StockClass, bigfleet_types::Resources, bigfleet_types::Resources)> {
         let record = self.fleet.get(id)?;
         let arrives = matches!(after.state, MachineState::Idle | MachineState::Configured);
-        let promised = record.advertised.as_ref().filter(|_| arrives && after.state != record.state())?;
+        let promised = Some(&record.advertised)
+            .filter(|promised| !promised.is_empty() && arrives && after.state != record.state())?;
         Some((record.stock_class(), promised.clone(), after.capacity().clone()))
     }
 
@@ -160,6 +164,7 @@ impl Control {
                 deadline: now,
                 operation_id: String::new(),
                 reissued: false,
+                is_audited: false,
             },
         );
         self.gets.watch(due, id.clone());
@@ -176,21 +181,26 @@ impl Control {
         if operation.state().target() == Some(state) && before == operation.state() {
             self.succeeded(now, id, &flight);
         } else if state == MachineState::Failed {
+            let cause = record.machine.last_error.clone();
+            self.operation_failed(now, id, &flight, &cause);
             // It rests by being Failed; what matters is that the strike counts when it comes back.
-            self.change(now, id, |record| record.strikes = record.strikes.saturating_add(1));
+            self.change(now, id, |record| {
+                record.extra_mut().strikes = record.extra().strikes.saturating_add(1)
+            });
         } else if operation.state().origin() == Some(state) && !doubtful {
-            info!(machine = %id, operation = ?operation, "the provider gave up an operation that it had accepted");
+            self.operation_failed(now, id, &flight, "the provider undid the operation without an error");
             self.strike(now, id);
         }
     }
 
     fn succeeded(&mut self, now: UnixNanos, id: &MachineId, flight: &Flight) {
-        if self.fleet.get(id).is_some_and(|record| record.strikes > 0) {
+        if self.fleet.get(id).is_some_and(|record| record.extra().strikes > 0) {
             self.change(now, id, |record| {
-                record.strikes = 0;
-                record.cool_until = None;
+                record.extra_mut().strikes = 0;
+                record.extra_mut().cool_until = None;
             });
         }
+        self.count_success(now, id, flight);
         let took = now.since(flight.began).as_secs_f64();
         match flight.operation {
             Operation::Configure => {
@@ -213,24 +223,26 @@ impl Control {
     /// A failed operation: the machine rests.
     pub(super) fn strike(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(record) = self.fleet.get(id) else { return };
-        let strikes = record.strikes.saturating_add(1);
+        let strikes = record.extra().strikes.saturating_add(1);
         self.rest(now, id, strikes, now.after(after_strikes(strikes)));
     }
 
     /// Withholds a machine until a time.
     pub(super) fn rest(&mut self, now: UnixNanos, id: &MachineId, strikes: u32, until: UnixNanos) {
         self.change(now, id, |record| {
-            record.strikes = strikes;
-            record.cool_until = Some(record.cool_until.map_or(until, |known| known.max(until)));
+            record.extra_mut().strikes = strikes;
+            record.extra_mut().cool_until =
+                Some(record.extra().cool_until.map_or(until, |known| known.max(until)));
         });
         self.timers.set(until, Timer::Cool(id.clone()));
     }
 
     /// A cool-down may be over.
     pub(super) fn rested(&mut self, now: UnixNanos, id: &MachineId) {
-        let over = |record: &super::record::Record| record.cool_until.is_some_and(|until| until <= now);
+        let over =
+            |record: &super::record::Record| record.extra().cool_until.is_some_and(|until| until <= now);
         if self.fleet.get(id).is_some_and(over) {
-            self.change(now, id, |record| record.cool_until = None);
+            self.change(now, id, |record| record.extra_mut().cool_until = None);
             self.dirty = true;
         }
     }
@@ -285,5 +297,20 @@ pub(super) fn merge(ours: &Machine, theirs: &Machine) -> Result<Option<Machine>,
     if same {
         return Ok(None);
     }
-    Ok(Some(Machine { cluster: cluster.cloned(), attribution: attribution.clone(), ..theirs.clone() }))
+    // Every answer brings its own copies of texts and vectors; ours are shared with other machines.
+    let kind = if ours.is_same_kind(theirs) { ours } else { theirs };
+    Ok(Some(Machine {
+        id: ours.id.clone(),
+        state: theirs.state,
+        host: shared(&ours.host, &theirs.host),
+        cluster: shared(&ours.cluster.as_ref(), &cluster).cloned(),
+        last_error: shared(&ours.last_error, &theirs.last_error),
+        attribution: attribution.clone(),
+        ..kind.clone()
+    }))
+}
+
+/// `theirs`, by way of `ours` if they are equal.
+fn shared<T: PartialEq + Clone>(ours: &T, theirs: &T) -> T {
+    if ours == theirs { ours.clone() } else { theirs.clone() }
 }

@@ -28,6 +28,11 @@ impl Open {
         self.rows.values()
     }
 
+    /// The verdict of a Need, if it is open.
+    pub(super) fn get(&self, key: &NeedKey) -> Option<&Arc<Verdict>> {
+        [false, true].into_iter().find_map(|is_fold| self.rows.get(&(key.clone(), is_fold)))
+    }
+
     /// Takes in the verdicts of a cycle.
     pub(super) fn take_in(&mut self, verdicts: &Verdicts) {
         let is_open = |verdict: &&Arc<Verdict>| is_open(verdict);

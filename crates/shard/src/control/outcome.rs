@@ -12,6 +12,9 @@ use super::flight::{Doubt, Operation, Stage, Work};
 use super::schedule::Timer;
 use crate::io::{Acknowledged, AuditRecord, CallError, CallId, Output, Refused};
 
+/// The detail of a success that the provider has yet to complete.
+const ACCEPTED: &str = "accepted; a record with outcome failed follows if it does not complete";
+
 impl Control {
     /// A lifecycle call was answered, or was not.
     pub(super) fn acked(
@@ -83,6 +86,14 @@ impl Control {
             && self.sessions_allow(work.as_deref());
         // From here on the watch has it; a machine that has arrived ends it at once.
         self.start_watch(id, now.after(WATCH_FIRST), None);
+        if failed && !reissued {
+            self.report(work.as_deref(), Self::error_outcome(operation), &machine.last_error, ack);
+            // That was its one record.
+            if let Some(flight) = self.fleet.flight_mut(id) {
+                flight.is_audited = true;
+            }
+            return self.adopt(now, &machine);
+        }
         self.adopt(now, &machine);
         if let (true, Some(work)) = (goes_on, work.as_deref())
             && let Some(idle) = self.fleet.get(id).map(|record| record.machine.clone())
@@ -92,9 +103,8 @@ impl Control {
             return self.start_bootstrap(now, work.clone(), &idle);
         }
         if !reissued {
-            let outcome = if failed { Self::error_outcome(operation) } else { "success" };
-            let detail = if failed { machine.last_error.to_string() } else { String::new() };
-            self.report(work.as_deref(), outcome, &detail, ack);
+            let detail = if machine.state.is_transitional() { ACCEPTED } else { "" };
+            self.report(work.as_deref(), "success", detail, ack);
         }
     }
 
@@ -130,10 +140,10 @@ impl Control {
 
     fn failed(&mut self, now: UnixNanos, id: &MachineId, error: &CallError) {
         let Some(flight) = self.fleet.flight_mut(id) else { return };
-        let (operation, reissued) = (flight.operation, flight.reissued);
-        let work = flight.work.clone();
+        let flight = flight.clone();
+        let (operation, reissued, work) = (flight.operation, flight.reissued, &flight.work);
         let (outcome, detail) = match error {
-            CallError::Fenced(message) => ("fenced", message.clone()),
+            CallError::Fenced(message) => ("fenced", format!("{message}{}", self.fencing_hint())),
             CallError::Ambiguous { deadline: true, message } => ("ctx_canceled", message.clone()),
             CallError::Ambiguous { message, .. } => (Self::error_outcome(operation), message.clone()),
             CallError::NotFound => (Self::error_outcome(operation), "not_found".to_owned()),
@@ -169,21 +179,36 @@ impl Control {
                 return self.undo(now, id);
             }
             CallError::Exhausted(_) if operation == Operation::Create => self.stock_out(now, id),
-            CallError::Exhausted(_) | CallError::Rejected(_) => self.strike(now, id),
+            CallError::Exhausted(_) | CallError::Rejected(_) => {
+                self.strike(now, id);
+                self.count_failure(now, id, &flight, &detail);
+            }
             CallError::Ambiguous { .. } | CallError::Fenced(_) | CallError::NotFound => {}
         }
         self.start_watch(id, now, doubt);
     }
 
+    /// What to add to a message about fencing when concurrent calls may be the cause.
+    pub(super) fn fencing_hint(&self) -> &'static str {
+        if self.config.execute_concurrency <= 1 {
+            return "";
+        }
+        "; if no other process of this shard runs, the provider probably keeps one fencing mark per shard instead of one \
+         per machine: start the shard with --execute-concurrency=1"
+    }
+
     /// Another process with a newer token has this machine, or the provider misuses the code.
     fn fenced(&mut self, now: UnixNanos, id: &MachineId) {
-        error!(machine = %id, "fenced: the provider has seen a newer token than ours");
-        let strikes = self.fleet.get(id).map_or(0, |record| record.strikes);
+        error!(machine = %id, "fenced: the provider has seen a newer token than ours{}", self.fencing_hint());
+        let strikes = self.fleet.get(id).map_or(0, |record| record.extra().strikes);
         self.rest(now, id, strikes, now.after(FENCED_COOL_DOWN));
         if self.fence.fenced(id) {
-            error!("three machines in a row fenced us: nothing is executed any more until a restart");
+            error!(
+                "three machines in a row fenced us: nothing is executed any more until a restart{}",
+                self.fencing_hint()
+            );
             self.metrics.self_fenced.set(1);
-            self.board.clear();
+            self.queue.clear();
             self.abandon_waiting(now, "fenced");
             self.outputs.push_back(Output::CheckEpoch);
         }
@@ -201,13 +226,12 @@ impl Control {
     }
 
     fn stock_out(&mut self, now: UnixNanos, id: &MachineId) {
-        let Some(class) = self.fleet.get(id).map(super::record::Record::stock_class) else { return };
-        if let Some(until) = self.cool.out_of_stock(class.clone(), now) {
+        let Some(record) = self.fleet.get(id) else { return };
+        let class = record.stock_class();
+        if let Some(until) = self.cool.out_of_stock(&record.machine, now) {
             warn!(instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), "out of stock");
-            self.timers.set(until, Timer::Stock);
-            self.rejudge(now, |record| {
-                record.state() == MachineState::Speculative && record.stock_class() == class
-            });
+            self.rejudge_offering(now, &class);
+            self.timers.set(until, Timer::Stock(class));
         }
     }
 
@@ -222,6 +246,7 @@ impl Control {
     /// Ends every action that waits for an operator: nothing of it has reached the provider.
     pub(super) fn abandon_waiting(&mut self, now: UnixNanos, detail: &str) {
         self.call_off_proposals(detail);
+        self.send_ready_calls(now);
         let waiting: Vec<MachineId> = self
             .fleet
             .in_flight()

@@ -84,6 +84,10 @@ impl Proposals {
         self.get(cluster, id).is_some()
     }
 
+    pub(super) fn any_open(&self, cluster: &ClusterId) -> bool {
+        self.open.contains_key(cluster)
+    }
+
     /// Whether the action is the Reclaim of an open proposal.
     pub(super) fn continues(&self, action: &Action) -> bool {
         action.kind == ActionKind::Reclaim

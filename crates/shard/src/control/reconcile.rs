@@ -1,17 +1,17 @@
-//! The full List: what is at rest, and what is gone.
+//! Lists: what is at rest, and what is gone.
 //!
-//! It comes as a difference from the List before it. A record that says what it said then is looked at again only when our
-//! own has changed since, or when it could not be judged then.
+//! A List reaches the core as a difference from the one before it, whether the provider sent all machines or a delta. An
+//! unchanged record is looked at again only when our own has changed since, or when it could not be judged then.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{Machine, MachineId, UnixNanos};
-use tracing::{error, info, warn};
+use tracing::{info, warn};
 
 use super::Control;
-use super::config::{GUARD_LISTS, GUARD_REMOVALS, SETTLED_FOR};
+use super::config::SETTLED_FOR;
+use super::record::Record;
 use super::schedule::Call;
 use crate::io::{CallError, Known, Listing, Output, Refused, Reported};
 
@@ -23,21 +23,13 @@ pub(super) struct Lists {
     asked: UnixNanos,
     /// When the last good one came.
     pub(super) last: Option<UnixNanos>,
+    /// From when on the next one has to be a full one.
+    full_at: UnixNanos,
+    /// When one was last asked for ahead of its time.
+    early: UnixNanos,
     failures: u32,
-    /// What the last good one said; away while one is on its way.
+    /// What the good ones said; away while one is on its way.
     known: Box<Known>,
-    /// Machines that we hold and the last good one lacked.
-    absent: BTreeSet<MachineId>,
-    held: Option<Held>,
-    /// Machines that are gone for the provider's Gets, and since when. A List that still shows one is behind.
-    pub(super) denied: BTreeMap<MachineId, UnixNanos>,
-}
-
-/// Removals that wait for more Lists to agree.
-#[derive(Debug)]
-struct Held {
-    missing: BTreeSet<MachineId>,
-    lists: u32,
 }
 
 impl Default for Lists {
@@ -47,13 +39,16 @@ impl Default for Lists {
             at: Some(long_ago),
             asked: long_ago,
             last: None,
+            full_at: long_ago,
+            early: long_ago,
             failures: 0,
             known: Box::default(),
-            absent: BTreeSet::new(),
-            held: None,
-            denied: BTreeMap::new(),
         }
     }
+}
+
+fn contradicts(record: &Record, theirs: &Machine) -> bool {
+    theirs.state != record.state() || theirs.cluster != record.machine.cluster
 }
 
 impl Control {
@@ -64,80 +59,116 @@ impl Control {
         }
         self.lists.at = None;
         self.lists.asked = now;
-        let call = self.calls.open(Call::List { generation: self.fleet.generation() });
-        let known = std::mem::take(&mut self.lists.known);
+        let mut known = std::mem::take(&mut self.lists.known);
+        let is_enough = now < self.lists.full_at && !self.removals.needs_full_list() && self.fleet.len() > 0;
+        let is_delta = known.expect_delta(self.settings.incremental_reconcile && is_enough);
+        let call = self.calls.open(Call::List { generation: self.fleet.generation(), is_delta });
         self.outputs.push_back(Output::List { call, known });
+    }
+
+    /// Asks for the next List at once, at most once a cycle interval. The Lists that the removal guard counts stay apart.
+    pub(super) fn list_early(&mut self, now: UnixNanos) {
+        if self.lists.at.is_some()
+            && !self.removals.is_holding()
+            && now.since(self.lists.early) >= self.config.cycle_interval
+        {
+            (self.lists.at, self.lists.early) = (Some(now), now);
+        }
     }
 
     /// A List came back.
     pub(super) fn listed(
         &mut self,
         now: UnixNanos,
-        generation: u64,
-        known: Box<Known>,
+        (generation, is_delta): (u64, bool),
+        mut known: Box<Known>,
         result: Result<Listing, CallError>,
     ) {
         let Listing { whole, changed, gone, violations } = match result {
             Ok(listing) => listing,
-            Err(cause) => {
+            Err(error) => {
                 self.lists.known = known;
                 self.lists.failures = self.lists.failures.saturating_add(1);
                 let pause =
                     Duration::from_secs(1 << self.lists.failures.min(4)).min(self.config.cycle_interval);
-                self.lists.at = Some(now.after(pause));
-                warn!(
-                    ?cause,
-                    ready = self.ready(),
-                    "the provider's List failed; the last known inventory stays"
-                );
+                // A provider that comes back may have lost its revisions.
+                (self.lists.at, self.lists.full_at) = (Some(now.after(pause)), now);
+                warn!(%error, ready = self.ready(), "the provider's List failed; the last known inventory stays");
                 return;
             }
         };
         self.lists.failures = 0;
-        let next = self.lists.asked.after(self.config.cycle_interval);
-        self.lists.at = Some(next.max(now));
-        let first = self.lists.last.is_none();
-        self.lists.last = Some(now);
-        self.lists.denied.retain(|_, since| now.since(*since) < SETTLED_FOR);
-        for kind in violations {
-            self.metrics.provider_contract_violations.get_or_create(&[("kind", kind)]).inc();
+        self.lists.at = Some(self.lists.asked.after(self.config.cycle_interval).max(now));
+        if !is_delta {
+            self.lists.full_at = self.lists.asked.after(self.settings.full_reconcile_interval);
         }
+        let first = self.lists.last.replace(now).is_none();
+        if first {
+            self.start_protection(now);
+        }
+        self.count_violations(&violations);
+        self.safety_metrics.lists.get_or_create(&[("kind", if is_delta { "delta" } else { "full" })]).inc();
 
+        if !is_delta {
+            self.removals.has_nameless = changed.iter().any(|reported| reported.id.is_none());
+        }
         let mut open = self.fleet.take_open();
         if whole {
             self.fleet.reserve(changed.len().saturating_sub(self.fleet.len()));
         }
-        for Reported { id, record, violations } in &changed {
-            if let Some(id) = id {
+        for Reported { id, record, violations } in changed {
+            self.listed_one(now, generation, id.as_ref(), record.as_ref(), &violations);
+            if let (Some(id), false) = (&id, first) {
                 open.remove(id);
+                self.share_record(&mut known, id);
             }
-            self.listed_one(now, generation, id.as_ref(), record.as_ref(), violations);
         }
         for id in &open {
-            if let Some(machine) = known.get(id) {
-                self.listed_one(now, generation, Some(id), Ok(machine), &[]);
+            if let Some(machine) = known.get(id).cloned() {
+                self.listed_before(now, generation, &machine, is_delta);
+                self.share_record(&mut known, id);
             }
         }
-        let absent = &mut self.lists.absent;
         if whole {
-            *absent = self.fleet.iter().map(|(id, _)| id).filter(|id| !known.contains(id)).cloned().collect();
+            let held = self.fleet.iter().map(|(id, _)| id);
+            self.removals.absent = held.filter(|id| !known.contains(id)).cloned().collect();
         } else {
-            absent.extend(gone);
-            absent.extend(open);
-            absent.retain(|id| self.fleet.get(id).is_some() && !known.contains(id));
+            self.removals.absent.extend(gone.into_iter().chain(open));
         }
-        let missing = absent.iter().filter(|id| {
-            self.fleet.get(id).is_some_and(|record| record.flight.is_none() && record.inserted <= generation)
-        });
-        let missing: BTreeSet<MachineId> = missing.cloned().collect();
+        if self.remove_missing(now, generation, &known, is_delta) && !is_delta {
+            // If this List was cut short, no delta would bring the machines back.
+            self.lists.full_at = now;
+        }
+        if is_delta && self.removals.is_holding() {
+            self.lists.at = Some(now);
+        }
         self.lists.known = known;
-        self.missing(now, missing);
         if first {
             info!(machines = self.fleet.len(), "first List applied");
             self.dirty = true;
             self.mark_all_resynced();
             self.ingest_waiting(now);
         }
+    }
+
+    /// Keeps one copy of a record on which we and the provider agree.
+    fn share_record(&self, known: &mut Known, id: &MachineId) {
+        if let Some(record) = self.fleet.get(id) {
+            known.share(&record.machine);
+        }
+    }
+
+    /// A record that this List did not change, of a machine that changed here or could not be judged.
+    fn listed_before(&mut self, now: UnixNanos, generation: u64, theirs: &Arc<Machine>, is_delta: bool) {
+        let id = &theirs.id;
+        // A delta does not confirm what it leaves out: a lost change must not undo a binding or bring back a machine.
+        if is_delta
+            && self.fleet.get(id).is_none_or(|record| record.flight.is_none() && contradicts(record, theirs))
+        {
+            self.fleet.reopen(id);
+            return self.gets.recheck(id.clone());
+        }
+        self.listed_one(now, generation, Some(id), Ok(theirs), &[]);
     }
 
     /// One record, in the order of its guards.
@@ -155,10 +186,8 @@ impl Control {
                 return;
             }
             let stale = record.changed > generation;
-            let settled = record.settled.is_some_and(|at| now.since(at) < SETTLED_FOR);
-            let contradicts = theirs.is_ok_and(|theirs| {
-                theirs.state != record.state() || theirs.cluster != record.machine.cluster
-            });
+            let settled = now.since(record.settled) < SETTLED_FOR;
+            let contradicts = theirs.is_ok_and(|theirs| contradicts(record, theirs));
             if stale || (contradicts && settled) {
                 self.fleet.reopen(id);
                 if contradicts {
@@ -168,7 +197,7 @@ impl Control {
             }
         }
         // One that comes back would else count beside its replacement until the List notices.
-        if let Some(id) = id.filter(|id| self.lists.denied.contains_key(*id)) {
+        if let Some(id) = id.filter(|id| self.removals.is_denied(now, id)) {
             return self.fleet.reopen(id);
         }
         self.count_violations(violations);
@@ -178,44 +207,6 @@ impl Control {
                 self.fleet.settle(&machine.id);
             }
             Err(refused) => self.refuse(now, id, refused),
-        }
-    }
-
-    /// Machines that this List lacks: gone, unless so many are missing at once that the List is the likelier fault.
-    fn missing(&mut self, now: UnixNanos, missing: BTreeSet<MachineId>) {
-        let suspicious = missing.len() >= GUARD_REMOVALS && missing.len() * 10 > self.fleet.len();
-        let gone = if suspicious {
-            let (missing, lists) = match self.lists.held.take() {
-                Some(held) => {
-                    let both: BTreeSet<_> = held.missing.intersection(&missing).cloned().collect();
-                    if both.is_empty() { (missing, 1) } else { (both, held.lists + 1) }
-                }
-                None => (missing, 1),
-            };
-            if lists < GUARD_LISTS {
-                error!(
-                    missing = missing.len(),
-                    inventory = self.fleet.len(),
-                    lists,
-                    "the List lacks many machines; they stay until {GUARD_LISTS} Lists in a row agree"
-                );
-                self.metrics.removals_quarantined.set(i64::try_from(missing.len()).unwrap_or(i64::MAX));
-                self.lists.held = Some(Held { missing, lists });
-                return;
-            }
-            warn!(
-                missing = missing.len(),
-                "{GUARD_LISTS} Lists in a row lack these machines; they are removed"
-            );
-            missing
-        } else {
-            self.lists.held = None;
-            missing
-        };
-        self.metrics.removals_quarantined.set(0);
-        for id in gone {
-            warn!(machine = %id, "the provider lists this machine no more; removed");
-            self.remove(now, &id);
         }
     }
 }

@@ -96,14 +96,20 @@ impl Reports {
         self.clusters.get(cluster).is_some_and(|known| known.report.usage.nodes.contains_key(id))
     }
 
-    /// A roll-up was accepted, with a report or without `placement`.
-    pub(super) fn accept(&mut self, cluster: &ClusterId, report: Option<Arc<Report>>, position: Position) {
+    /// A roll-up was accepted, with a report or without `placement`. Returns whether a cycle has anything new to see.
+    pub(super) fn accept(
+        &mut self,
+        cluster: &ClusterId,
+        report: Option<Arc<Report>>,
+        position: Position,
+    ) -> bool {
         let Some(report) = report else {
-            if self.clusters.remove(cluster).is_some() {
+            let dropped = self.clusters.remove(cluster).is_some();
+            if dropped {
                 self.dirty.insert(cluster.clone());
                 self.keys_changed = true;
             }
-            return;
+            return dropped;
         };
         let known = self.clusters.entry(cluster.clone()).or_insert_with(|| ClusterReport {
             report: Arc::default(),
@@ -129,6 +135,7 @@ impl Reports {
         if changed {
             self.dirty.insert(cluster.clone());
         }
+        changed || new_session
     }
 
     /// A machine joined or left a cluster. `began`: this process saw the binding begin.

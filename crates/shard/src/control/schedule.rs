@@ -1,12 +1,13 @@
 //! What is due when, and which answer belongs to what.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 use super::config::GETS_AT_ONCE;
-use crate::io::CallId;
+use super::record::StockClass;
+use crate::io::{CallId, Mutation};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -19,8 +20,10 @@ pub(crate) enum Timer {
     Cool(MachineId),
     /// The machine's transition may be stuck.
     Watchdog(MachineId),
-    /// A class may have stock again.
-    Stock,
+    /// An offering may have stock again.
+    Stock(StockClass),
+    /// The protection of a silent cluster is over; `None` stands for all that have not reported since the start.
+    Protection(Option<ClusterId>),
     /// There may be something to decide.
     Wake,
 }
@@ -51,14 +54,24 @@ impl Timers {
 /// What a call to the provider was for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Call {
-    /// A List, and the local generation when it was asked for.
-    List { generation: u64 },
+    /// A List, the local generation when it was asked for, and whether it asked for changes only.
+    List { generation: u64, is_delta: bool },
     /// The Get of a watch.
     Watch(MachineId),
     /// A Get to see for ourselves, and the local generation when it was asked for.
     Recheck { id: MachineId, generation: u64 },
     /// A lifecycle call.
-    Mutate(MachineId),
+    Mutate { id: MachineId, is_release: bool },
+}
+
+/// A lifecycle call that waits for a free worker.
+#[derive(Debug)]
+pub(crate) struct ReadyCall {
+    pub(crate) call: CallId,
+    pub(crate) machine: MachineId,
+    pub(crate) mutation: Mutation,
+    /// It must not be sent after this time.
+    pub(crate) latest: UnixNanos,
 }
 
 /// Calls on their way.
@@ -66,18 +79,48 @@ pub(crate) enum Call {
 pub(crate) struct Calls {
     last: u64,
     open: BTreeMap<CallId, Call>,
+    pub(crate) ready: VecDeque<ReadyCall>,
+    mutations: usize,
+    releases: usize,
 }
 
 impl Calls {
-    pub(crate) fn open(&mut self, call: Call) -> CallId {
+    pub(crate) fn reserve(&mut self) -> CallId {
         self.last += 1;
-        let id = CallId(self.last);
-        self.open.insert(id, call);
+        CallId(self.last)
+    }
+
+    pub(crate) fn open(&mut self, call: Call) -> CallId {
+        let id = self.reserve();
+        self.open_as(id, call);
         id
     }
 
+    pub(crate) fn open_as(&mut self, id: CallId, call: Call) {
+        if let Call::Mutate { is_release, .. } = call {
+            self.mutations += 1;
+            self.releases += usize::from(is_release);
+        }
+        self.open.insert(id, call);
+    }
+
     pub(crate) fn close(&mut self, id: CallId) -> Option<Call> {
-        self.open.remove(&id)
+        let call = self.open.remove(&id)?;
+        if let Call::Mutate { is_release, .. } = call {
+            self.mutations -= 1;
+            self.releases -= usize::from(is_release);
+        }
+        Some(call)
+    }
+
+    /// Lifecycle calls at the provider.
+    pub(crate) fn mutations(&self) -> usize {
+        self.mutations
+    }
+
+    /// Of those, Drains and Deletes.
+    pub(crate) fn releases(&self) -> usize {
+        self.releases
     }
 }
 

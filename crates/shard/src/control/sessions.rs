@@ -1,4 +1,4 @@
-//! Operators: who is connected, what they were asked, and which endings they may have missed.
+//! Operators: who is connected, and which endings they may have missed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -38,10 +38,6 @@ pub(super) struct Sessions {
     by_cluster: BTreeMap<ClusterId, (SessionId, UnixNanos)>,
     /// The cluster, and how many answers have arrived.
     by_session: BTreeMap<SessionId, (ClusterId, u64)>,
-    /// Bootstrap requests that wait for an answer.
-    pub(super) requests: BTreeMap<String, MachineId>,
-    /// Reclaim instructions that wait for an acknowledgement.
-    pub(super) instructions: BTreeMap<String, MachineId>,
     pub(super) endings: Endings,
     /// Clusters without a session, since when, and whether their series have been taken out.
     gone: BTreeMap<ClusterId, (UnixNanos, bool)>,
@@ -67,6 +63,11 @@ impl Sessions {
         self.by_session.get(&session).map(|(cluster, _)| cluster)
     }
 
+    /// Whether a cluster has been away for so long that it no longer counts in metrics.
+    pub(super) fn is_forgotten(&self, cluster: &ClusterId) -> bool {
+        self.gone.get(cluster).is_some_and(|(_, forgotten)| *forgotten)
+    }
+
     /// A bootstrap response or a reclaim acknowledgement arrived.
     pub(super) fn count_answer(&mut self, session: SessionId) {
         if let Some((_, answers)) = self.by_session.get_mut(&session) {
@@ -84,22 +85,12 @@ impl Sessions {
         self.of(cluster).map_or_else(Position::default, |session| self.position(session))
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.by_cluster.len()
+    }
+
     pub(super) fn clusters(&self) -> impl Iterator<Item = (&ClusterId, SessionId)> {
         self.by_cluster.iter().map(|(cluster, (session, _))| (cluster, *session))
-    }
-
-    /// Whether the series of a cluster have been taken out because it has been away for so long.
-    pub(super) fn is_forgotten(&self, cluster: &ClusterId) -> bool {
-        self.gone.get(cluster).is_some_and(|(_, forgotten)| *forgotten)
-    }
-
-    /// What the stage waits for is not waited for any more: an answer comes to nobody.
-    pub(super) fn forget_question(&mut self, stage: &Stage) {
-        match stage {
-            Stage::Blob { request, .. } => drop(self.requests.remove(request)),
-            Stage::Instructed { instruction } => drop(self.instructions.remove(instruction)),
-            Stage::Call { .. } | Stage::Watch(_) => {}
-        }
     }
 
     fn install(
@@ -155,6 +146,7 @@ impl Control {
         if self.ready() {
             self.mark_resynced(session);
         }
+        self.hints.refresh(cluster);
         // Drains may have waited for it.
         self.dirty = true;
     }
@@ -193,20 +185,12 @@ impl Control {
 
     /// What a cluster's operator was asked will not be answered.
     fn operator_gone(&mut self, now: UnixNanos, cluster: &ClusterId, opened: UnixNanos, detail: &str) {
+        self.set_reporting(now, cluster, false);
         self.hints.forget(cluster);
-        self.sent_updates.remove(cluster);
+        self.updates.forget(cluster);
         self.end_proposals_of(cluster, detail);
         self.sessions.endings.written(now, cluster, opened);
-        let waiting: Vec<MachineId> = self
-            .fleet
-            .in_flight()
-            .filter(|(_, flight)| {
-                let theirs = flight.work.as_ref().and_then(|work| work.action.cluster.as_ref());
-                !matches!(flight.stage, Stage::Call { .. } | Stage::Watch(_)) && theirs == Some(cluster)
-            })
-            .map(|(id, _)| id.clone())
-            .collect();
-        for id in waiting {
+        for id in self.requests.of(cluster).to_vec() {
             let Some(flight) = self.fleet.flight_mut(&id) else { continue };
             let kind = flight.work.as_ref().map(|work| work.kind());
             match (&flight.stage, kind) {
@@ -227,11 +211,7 @@ impl Control {
         for (cluster, (since, forgotten)) in &mut self.sessions.gone {
             if !*forgotten && now.since(*since) >= FORGOTTEN_AFTER {
                 *forgotten = true;
-                let labels = [("cluster", cluster.to_string())];
-                self.metrics.rollup_quarantined.remove(&labels);
-                self.metrics.rollups_rejected.remove(&labels);
-                self.metrics.rollup_age_seconds.remove(&labels);
-                self.demand.forget_series(cluster);
+                self.series.forget(cluster, &self.metrics);
             }
         }
     }

@@ -2,7 +2,7 @@
 //! the hostname of machines without one, is the same within a class.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{Hash, Hasher};
+use std::hash::{Hash, Hasher, RandomState};
 use std::sync::Arc;
 
 use bigfleet_types::{Machine, MachineState, NanoDollars};
@@ -51,7 +51,7 @@ pub(super) struct Class {
 /// All classes, numbered in the order of their first machine.
 #[derive(Debug, Default)]
 pub(super) struct Stock {
-    numbers: HashMap<Look, usize>,
+    numbers: HashMap<Look, usize, RandomState>,
     classes: BTreeMap<usize, Class>,
     next: usize,
     /// Classes that lost their last machine, perhaps only for the moment.
@@ -110,7 +110,7 @@ impl Stock {
         } else {
             self.empty.remove(&number);
         }
-        let cools = record.cool_until.is_some() || record.node_failed;
+        let cools = record.extra().cool_until.is_some() || record.extra().node_failed;
         let prices = match machine.state {
             MachineState::Idle if !cools => &mut class.idle,
             MachineState::Speculative if !cools => &mut class.speculative,

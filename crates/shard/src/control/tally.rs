@@ -52,6 +52,7 @@ pub(crate) struct Tally {
     unattributed: i64,
     cooling: i64,
     awaiting_repair: i64,
+    failed_hosts: i64,
     changed: bool,
 }
 
@@ -76,18 +77,22 @@ impl Tally {
             *self.risk.entry(capacity).or_default() += weight * risk;
         }
         if state == MachineState::Failed {
-            *self.failed.entry(record.failed_from.map_or("unknown", MachineState::name)).or_default() += sign;
+            self.failed_hosts += sign * i64::from(machine.host.is_some());
+            *self
+                .failed
+                .entry(record.extra().failed_from.map_or("unknown", MachineState::name))
+                .or_default() += sign;
         }
-        if record.stuck {
+        if record.extra().stuck {
             *self.stuck.entry(state.name()).or_default() += sign;
         }
         if state.is_bound() && machine.attribution.is_empty() {
             self.unattributed += sign;
         }
-        if record.cool_until.is_some() {
+        if record.extra().cool_until.is_some() {
             self.cooling += sign;
         }
-        if record.node_failed && state == MachineState::Idle {
+        if record.extra().node_failed && state == MachineState::Idle {
             self.awaiting_repair += sign;
         }
         self.changed = true;
@@ -102,6 +107,11 @@ impl Tally {
     /// Idle machines whose node failed.
     pub(crate) fn awaiting_repair(&self) -> i64 {
         self.awaiting_repair
+    }
+
+    /// Failed machines that hold a host.
+    pub(crate) fn failed_hosts(&self) -> i64 {
+        self.failed_hosts
     }
 
     /// Machines in a cool-down.

@@ -18,11 +18,24 @@ use crate::metrics::UNSERVED_REASONS;
 /// beyond this get their verdict once earlier ones are served.
 const MAX_ROW_BYTES: usize = bigfleet_net::limits::OPERATOR_FRAME_BYTES / 2;
 
-/// The last update that a cluster's session was sent.
+/// The last update that each cluster's session was sent.
 #[derive(Debug, Default)]
-pub(super) struct Sent {
-    update: PlacementUpdate,
+pub(super) struct Updates {
+    sent: BTreeMap<ClusterId, PlacementUpdate>,
+    /// Clusters whose update may change although the next cycle has no verdict for them.
+    stale: BTreeSet<ClusterId>,
     labels_version: u64,
+}
+
+impl Updates {
+    /// The cluster's report or session is new.
+    pub(super) fn refresh(&mut self, cluster: &ClusterId) {
+        self.stale.insert(cluster.clone());
+    }
+
+    pub(super) fn forget(&mut self, cluster: &ClusterId) {
+        self.sent.remove(cluster);
+    }
 }
 
 fn saturating(count: impl TryInto<i64>) -> i64 {
@@ -62,7 +75,7 @@ impl Control {
             let undelivered = self.undelivered(packing);
             let note = match notes.get(key) {
                 Some(note) => note.cause.to_string(),
-                None => self.delay(now, &key.cluster, &undelivered).unwrap_or_default().to_owned(),
+                None => self.delay(now, &key.cluster, &undelivered).unwrap_or_default(),
             };
             let verdict = RowVerdict {
                 profile_fingerprint: key.fingerprint.to_string(),
@@ -119,9 +132,10 @@ impl Control {
     }
 
     /// Why machines that still need a call to the provider do not get it.
-    fn delay(&self, now: UnixNanos, cluster: &ClusterId, undelivered: &[&Machine]) -> Option<&'static str> {
+    fn delay(&self, now: UnixNanos, cluster: &ClusterId, undelivered: &[&Machine]) -> Option<String> {
         let waits = undelivered.iter().any(|machine| machine.state != MachineState::Configuring);
-        self.halted_by(now).or_else(|| self.kept_waiting_by(now, cluster)).filter(|_| waits)
+        let obstacle = self.halted_by(now).or_else(|| self.kept_waiting_by(now, cluster));
+        obstacle.filter(|_| waits).map(|obstacle| obstacle.message.to_string())
     }
 
     fn unit_verdict(&self, packing: &UnitPacking) -> UnitVerdict {
@@ -151,23 +165,26 @@ impl Control {
         for (key, verdict) in verdicts {
             by_cluster.entry(&key.cluster).or_default().push(verdict);
         }
-        for (cluster, known) in self.reports.iter() {
+        let mut clusters = std::mem::take(&mut self.updates.stale);
+        let version = self.labels.version();
+        let new_labels = std::mem::replace(&mut self.updates.labels_version, version) != version;
+        if new_labels {
+            clusters.extend(self.reports.iter().map(|(cluster, _)| cluster.clone()));
+        }
+        self.updates.stale = by_cluster.keys().map(|cluster| (*cluster).clone()).collect();
+        clusters.extend(self.updates.stale.iter().cloned());
+        for cluster in &clusters {
+            let Some(known) = self.reports.get(cluster) else { continue };
             let session = known.position.session;
             if self.sessions.of(cluster) != Some(session) {
                 continue;
             }
             let (rows, keys) = (by_cluster.remove(cluster).unwrap_or_default(), &known.report.label_keys);
-            let labels_version = self.labels.version();
-            let before = self.sent_updates.get(cluster);
+            let before = self.updates.sent.get(cluster);
             let is_current = before.is_some_and(|sent| {
-                sent.labels_version == labels_version
-                    && sent.update.rows.iter().eq(rows.iter().copied())
-                    && sent
-                        .update
-                        .labels
-                        .iter()
-                        .map(|label| label.key.as_str())
-                        .eq(keys.iter().map(|key| &**key))
+                !new_labels
+                    && sent.rows.iter().eq(rows.iter().copied())
+                    && sent.labels.iter().map(|label| label.key.as_str()).eq(keys.iter().map(|key| &**key))
             });
             if is_current {
                 continue;
@@ -179,7 +196,7 @@ impl Control {
                 bytes <= MAX_ROW_BYTES
             });
             let update = PlacementUpdate { rows: rows.cloned().collect(), labels };
-            if before.is_none_or(|sent| sent.update != update) {
+            if before != Some(&update) {
                 let message =
                     Box::new(ShardMessage { payload: Some(Payload::PlacementUpdate(update.clone())) });
                 self.outputs.push_back(Output::Send {
@@ -188,7 +205,7 @@ impl Control {
                     message,
                 });
             }
-            self.sent_updates.insert(cluster.clone(), Sent { update, labels_version });
+            self.updates.sent.insert(cluster.clone(), update);
         }
     }
 }

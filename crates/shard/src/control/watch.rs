@@ -15,7 +15,7 @@ impl Control {
         let Some(flight) = self.fleet.flight_mut(id) else { return };
         let watch = Watch { get: None, pause: WATCH_FIRST, due, doubt, unknown: false };
         let before = std::mem::replace(&mut flight.stage, Stage::Watch(watch));
-        self.sessions.forget_question(&before);
+        self.requests.cancel(&before);
         self.gets.watch(due, id.clone());
     }
 
@@ -69,16 +69,15 @@ impl Control {
         let gone = unknown && (watch.unknown || watch.doubt == Some(Doubt::Unknown));
         watch.get = None;
         watch.unknown = if result.is_ok() { false } else { watch.unknown || unknown };
-        watch.pause = if unknown { WATCH_FIRST } else { (watch.pause * 2).min(WATCH_SLOWEST) };
+        watch.pause = if unknown && !gone { WATCH_FIRST } else { (watch.pause * 2).min(WATCH_SLOWEST) };
         watch.due = now.after(watch.pause);
         let due = watch.due;
         match result {
-            Ok(reported) => self.take_answer(now, id, &reported),
-            Err(_) if gone => {
-                warn!(machine = %id, "the provider does not know this machine any more; removed");
-                self.lists.denied.insert(id.clone(), now);
-                return self.remove(now, id);
+            Ok(reported) => {
+                self.removals.found(id);
+                self.take_answer(now, id, &reported);
             }
+            Err(_) if gone => self.not_found(now, id),
             // Nothing learnt; the watchdog is there if this lasts.
             Err(_) => {}
         }
@@ -105,8 +104,9 @@ impl Control {
         }
         match result {
             Ok(reported) => self.take_answer(now, id, &reported),
+            Err(CallError::NotFound) if self.removals.absent.contains(id) => self.not_found(now, id),
             // It was listed a moment ago. If it is gone, so it is from the next List.
-            Err(cause) => warn!(machine = %id, ?cause, "a Get failed; the next List asks again"),
+            Err(error) => warn!(machine = %id, %error, "a Get failed; the next List asks again"),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bigfleet_types::{MachineId, MachineState, UnixNanos};
+use bigfleet_types::{MachineId, MachineState, UnixNanos, duration};
 use tracing::warn;
 
 use super::Control;
@@ -19,13 +19,13 @@ const LEAST_DRAIN: Duration = Duration::from_secs(900);
 impl Control {
     /// How long the machine may stay in its transition.
     pub(super) fn patience(&self, record: &Record) -> Duration {
-        let stuck = &self.config.stuck;
-        match record.state() {
-            MachineState::Creating => stuck.create,
-            MachineState::Configuring => stuck.configure,
-            MachineState::Deleting => stuck.delete,
-            _ => self.grace(record.flight.as_deref()).saturating_add(stuck.drain).max(LEAST_DRAIN),
+        let state = record.state();
+        let of_type = self.settings.stuck_after_by_type.get(&(record.machine.capacity_type, state));
+        let limit = of_type.copied().unwrap_or_else(|| self.config.stuck.of(state));
+        if state != MachineState::Draining {
+            return limit;
         }
+        self.grace(record.flight.as_deref()).saturating_add(limit).max(LEAST_DRAIN)
     }
 
     fn grace(&self, flight: Option<&Flight>) -> Duration {
@@ -49,12 +49,17 @@ impl Control {
             machine = %id, %state, seconds = lasted.as_secs(), operation_id, withheld = hopeless,
             "a transition does not end"
         );
-        if !record.stuck || (hopeless && !record.withheld) {
+        if !record.extra().stuck || (hopeless && !record.extra().withheld) {
             self.change(now, id, |record| {
-                record.stuck = true;
-                record.withheld |= hopeless;
+                record.extra_mut().stuck = true;
+                record.extra_mut().withheld |= hopeless;
             });
-            self.dirty |= hopeless;
+            self.dirty = true;
+            if hopeless && let Some(flight) = self.fleet.get(id).and_then(|record| record.flight.clone()) {
+                let cause =
+                    format!("it was still {state} after {}", duration::print(patience.saturating_mul(3)));
+                self.operation_failed(now, id, &flight, &cause);
+            }
         }
         let mut next = now.after(REMIND);
         if !hopeless {
@@ -81,7 +86,7 @@ impl Control {
         if let Some(flight) = self.fleet.flight_mut(id) {
             flight.reissued = true;
         }
-        self.call(now, id, mutation);
+        self.call(now, id, mutation, Duration::MAX);
     }
 
     /// A Configure needs a fresh blob.

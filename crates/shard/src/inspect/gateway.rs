@@ -101,7 +101,7 @@ mod tests {
         let readers = (0..10).map(|_| {
             let gateway = gateway.clone();
             // `advance` moves the clock when it is first polled.
-            let slow = |_: &mut Control, _| drop(tokio::time::advance(Duration::from_secs(1)).now_or_never());
+            let slow = |_: &mut Control, _| tokio::time::advance(Duration::from_secs(1)).now_or_never();
             tokio::spawn(async move { gateway.ask(slow).await })
         });
         let readers: Vec<_> = readers.collect();

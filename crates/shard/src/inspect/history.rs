@@ -75,9 +75,14 @@ impl History {
         add("queued_actions".to_owned(), number(sample.queued_actions));
         add("needs_held_up".to_owned(), number(published.notes.len()));
         let (mut unmet, mut deficit) = (BTreeMap::new(), Deficit::default());
-        for verdict in published.decisions.verdicts.unordered().filter(|verdict| !verdict.satisfied) {
-            *unmet.entry(UnmetReason::try_from(verdict.reason as i32).unwrap_or_default()).or_insert(0) += 1;
-            deficit.add(&verdict.residual);
+        for verdict in published.decisions.verdicts.unordered() {
+            let held_up = published.notes.get(&verdict.key).and_then(|note| note.missing.as_ref());
+            if let Some(missing) = held_up.or((!verdict.satisfied).then_some(&verdict.residual)) {
+                *unmet
+                    .entry(UnmetReason::try_from(verdict.reason as i32).unwrap_or_default())
+                    .or_insert(0) += 1;
+                deficit.add(missing);
+            }
         }
         for (reason, needs) in unmet {
             add(format!("unmet/{}", reason.as_str_name()), number(needs));

@@ -23,7 +23,7 @@ use super::machines::MachinePage;
 use super::needs::{NeedQuery, Snapshot};
 use super::page::{self, Text};
 use crate::audit::Ring;
-use crate::control::{Config, SessionQuery};
+use crate::control::{Config, Control, SessionQuery};
 use crate::options::{Options, Settings};
 use crate::session::{Message, Sessions};
 
@@ -205,9 +205,19 @@ impl ShardInspect for InspectService {
         let clock = self.sources.clock;
         let list =
             move |snapshot: Snapshot| (snapshot.list(&query), freshness(&snapshot.published, clock.now()));
-        let ((mut response, _keys), freshness) = self.scan_verdicts(list).await?;
+        let ((mut response, keys), freshness) = self.scan_verdicts(list).await?;
         if !freshness.computed {
             response = wire::ListNeedsResponse::default();
+        }
+        // Every obstacle leaves a note, so most pages do not involve the decision thread.
+        if response.needs.iter().flat_map(|row| &row.view).any(|view| !view.note.is_empty()) {
+            let find =
+                move |core: &mut Control, _| Vec::from_iter(keys.iter().map(|key| core.need_obstacle(key)));
+            let obstacles = self.gateway.ask(find).await?;
+            for (row, obstacle) in response.needs.iter_mut().zip(obstacles) {
+                row.obstacle =
+                    obstacle.filter(|_| row.view.as_ref().is_some_and(|view| !view.note.is_empty()));
+            }
         }
         Ok(Response::new(wire::ListNeedsResponse { freshness: Some(freshness), ..response }))
     }

@@ -1,4 +1,4 @@
-//! `List`, its answer as the bytes that came: hundreds of megabytes are read where they lie.
+//! `List`, with its answer left as bytes: hundreds of megabytes are parsed in place.
 
 use bigfleet_proto::v1alpha1::ListFilter;
 use bytes::{Buf as _, Bytes};
@@ -6,17 +6,25 @@ use prost::Message as _;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::http::uri::PathAndQuery;
+use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
-use tonic::{GrpcMethod, Request, Status};
+use tonic::{GrpcMethod, Request, Response, Status};
 
 const PATH: &str = "/bigfleet.v1alpha1.CapacityProvider/List";
 
-/// Asks for all machines.
-pub(super) async fn call(lists: &mut Grpc<Channel>) -> Result<Bytes, Status> {
+/// Whether the provider says that it sent all machines. The provider kit does so when it cannot use a revision; other
+/// providers say nothing.
+pub(super) fn says_full(metadata: &MetadataMap) -> bool {
+    metadata.get("bigfleet-list").is_some_and(|kind| kind == "full")
+}
+
+pub(super) async fn call(
+    lists: &mut Grpc<Channel>,
+    mut request: Request<ListFilter>,
+) -> Result<Response<Bytes>, Status> {
     lists.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
-    let mut request = Request::new(ListFilter::default());
     request.extensions_mut().insert(GrpcMethod::new("bigfleet.v1alpha1.CapacityProvider", "List"));
-    lists.unary(request, PathAndQuery::from_static(PATH), Raw).await.map(tonic::Response::into_inner)
+    lists.unary(request, PathAndQuery::from_static(PATH), Raw).await
 }
 
 /// Answers stay bytes.

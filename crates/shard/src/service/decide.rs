@@ -25,7 +25,7 @@ use crate::session::{Message, Sessions};
 
 /// Inputs taken in before the core is asked what to do about them.
 const BATCH: usize = 1024;
-/// How often the outboxes are measured at least.
+/// How often the outboxes are checked.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 
 /// What the outputs of the core act on.
@@ -34,6 +34,7 @@ pub(super) struct Shell {
     pub(super) runtime: tokio::runtime::Handle,
     pub(super) provider: ProviderClient,
     pub(super) sessions: Sessions,
+    pub(super) unread_timeout: Duration,
     pub(super) audit: Option<Audit>,
     pub(super) ring: Ring,
     /// Where audits of decisions leave what they find.
@@ -72,10 +73,12 @@ impl Shell {
         let mut measure = tokio::time::interval(MEASURE_EVERY);
         loop {
             let now = self.clock.now();
-            core.poll(now);
+            core.poll_decisions(now);
             self.placement.send_replace(core.placement_view());
             core.drain_outputs().for_each(|output| self.carry_out(output));
             core.drain_audited().for_each(|(record, action)| self.record(record, Some(action)));
+            core.copy_for_audit();
+            core.drain_outputs().for_each(|output| self.carry_out(output));
             if core.ready() {
                 self.readiness.set_ready();
             }
@@ -90,7 +93,7 @@ impl Shell {
                         input.deliver(&mut core, self.clock.now());
                     }
                 }
-                _ = measure.tick() => self.sessions.measure(),
+                _ = measure.tick() => self.sessions.check(self.unread_timeout),
                 () = sleep_until(wake) => {}
             }
         }

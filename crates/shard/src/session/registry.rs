@@ -14,7 +14,7 @@ use tonic::Status;
 use super::{Message, stopping};
 use crate::io::{CloseReason, Input, Lane, SessionId};
 use crate::metrics::Metrics;
-use crate::outbox::{Outbox, Pushed};
+use crate::outbox::{Depth, Outbox, Pushed};
 
 /// Sessions that may be open at once.
 const MAX_SESSIONS: usize = 5_000;
@@ -88,7 +88,8 @@ impl Sessions {
         if table.stopping {
             return Err(stopping());
         }
-        if table.open.len() >= MAX_SESSIONS {
+        // An operator that replaces its own session adds none.
+        if table.newest.len() >= MAX_SESSIONS && !table.newest.contains_key(cluster) {
             return Err(Status::resource_exhausted(format!(
                 "{MAX_SESSIONS} sessions are open, more than that need another shard; try again later"
             )));
@@ -158,12 +159,19 @@ impl Sessions {
         depth.map_or(0, |depth| depth.fifo + depth.coalescing)
     }
 
-    /// Publishes how many frames wait.
-    pub(crate) fn measure(&self) {
-        let table = self.table();
+    /// Ends the sessions whose operator has read nothing for `unread_timeout`, and publishes how many frames wait.
+    pub(crate) fn check(&self, unread_timeout: Duration) {
+        let (table, now) = (self.table(), Instant::now());
         let (mut fifo, mut coalescing) = (0, 0);
         for open in table.open.values() {
             let depth = open.outbox.depth();
+            if depth != Depth::default() && open.outbox.stuck_for(now) >= unread_timeout {
+                let seconds = unread_timeout.as_secs();
+                tracing::warn!(cluster = %open.cluster, seconds, "operator does not read; its session ends");
+                open.end(Status::resource_exhausted(format!(
+                    "nothing was read from the session for {seconds} s"
+                )));
+            }
             fifo += depth.fifo;
             coalescing += depth.coalescing;
         }
@@ -194,11 +202,17 @@ impl Sessions {
     }
 }
 
+impl Open {
+    fn end(&self, status: Status) {
+        self.outbox.end(status);
+        self.ended.cancel();
+    }
+}
+
 impl Table {
     fn end(&mut self, session: SessionId, status: Status) {
         if let Some(open) = self.open.get(&session) {
-            open.outbox.end(status);
-            open.ended.cancel();
+            open.end(status);
         }
     }
 

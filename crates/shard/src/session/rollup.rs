@@ -4,7 +4,7 @@
 //! is here, unless it has a node report that the newer one leaves out as unchanged. Of one that passed, only what differs from the one before goes on to the deciding thread.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 use bigfleet_net::log_limit::LogLimit;
@@ -12,11 +12,24 @@ use bigfleet_proto::gate::rollup::{Heading, Ingest, Update, carries_report};
 use bigfleet_types::ClusterId;
 use bytes::Bytes;
 use tokio::sync::{Notify, Semaphore, mpsc};
+use tokio::time::Instant;
 
 use super::{DECODE_BUDGET_KIB, Message};
 use crate::control::Position;
 
 const SECURITY_LOG_PAUSE: Duration = Duration::from_secs(60);
+/// Roll-ups up to this size are checked in less time than a hand-over to another thread takes.
+const INLINE_BYTES: usize = 16 << 10;
+/// Unchanged roll-ups of all sessions go on together at multiples of this, so that they share one wake-up of each thread.
+const BATCH_PERIOD: Duration = Duration::from_millis(200);
+
+/// The next multiple of [`BATCH_PERIOD`].
+fn next_batch() -> Instant {
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let (origin, now) = (*ORIGIN, Instant::now());
+    let past = now.saturating_duration_since(origin).as_nanos() % BATCH_PERIOD.as_nanos();
+    now + BATCH_PERIOD - Duration::from_nanos(u64::try_from(past).unwrap_or(0))
+}
 
 /// Room for the newest roll-up, and for the newest with a node report. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -35,6 +48,12 @@ impl Mailbox {
         waiting.retain(|(_, older)| carries_report(older) && !carries_report(&rollup));
         waiting.push_back((position, rollup));
         self.0.filled.notify_one();
+    }
+
+    async fn filled(&self) {
+        while self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner).is_empty() {
+            self.0.filled.notified().await;
+        }
     }
 
     async fn take(&self) -> (Position, Bytes) {
@@ -56,6 +75,7 @@ impl Mailbox {
     ) {
         let mut security_log = LogLimit::every(SECURITY_LOG_PAUSE);
         let mut ingest = Ingest::default();
+        let mut last_report = None;
         loop {
             let (position, rollup) = self.take().await;
             let heading = Heading::of(&rollup);
@@ -71,6 +91,14 @@ impl Mailbox {
                 );
             }
             let update = through_gate(&mut ingest, rollup, cluster.clone(), &budget).await;
+            if let Ok(Update { whole, changed, removed, report, .. }) = &update {
+                let before = std::mem::replace(&mut last_report, report.clone());
+                let same_report = before.as_ref().map(Arc::as_ptr) == report.as_ref().map(Arc::as_ptr);
+                if !whole && changed.is_empty() && removed.is_empty() && same_report {
+                    // A newer roll-up ends the wait.
+                    let _ = tokio::time::timeout_at(next_batch(), self.filled()).await;
+                }
+            }
             if inputs.send(Message::Rollup { position, timestamp_unix_nanos, update }).await.is_err() {
                 return;
             }
@@ -85,6 +113,9 @@ async fn through_gate(
     cluster: ClusterId,
     budget: &Arc<Semaphore>,
 ) -> Result<Update, String> {
+    if message.len() <= INLINE_BYTES {
+        return ingest.accept_update(&cluster, &message).map_err(|error| error.to_string());
+    }
     let kib = (message.len() / 1024 + 1).min(DECODE_BUDGET_KIB);
     let share = budget.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;
     let mut before = std::mem::take(ingest);

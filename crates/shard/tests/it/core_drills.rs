@@ -89,7 +89,7 @@ fn drill08_list_returns_empty() {
     assert_eq!(world.core.machines().count(), 60);
     assert_eq!(world.metric("removals_quarantined"), 60.0);
     assert_eq!(world.model.calls, []);
-    let logged = shell_logs::with(&["ERROR", "the List lacks many machines", "missing=60 inventory=60"]);
+    let logged = shell_logs::with(&["ERROR", "the provider lacks many machines", "missing=60 inventory=60"]);
     assert!(!logged.is_empty(), "the quarantine is an error in the log");
     world.lists = Lists::Truth;
     world.seconds(10);
@@ -267,7 +267,7 @@ fn drill46_pause_file_in_the_middle_of_a_burst() {
     world.rollup("b", vec![need(9, 10)]);
     world.run(Duration::from_millis(150));
     let sent = world.held.len();
-    assert_eq!((sent, world.count(Configuring)), (4, 8));
+    assert_eq!((sent, world.count(Configuring)), (8, 12));
     world.handle(Input::Paused(true));
     world.release();
     assert_eq!(world.model.calls.len(), sent, "calls on their way finish; nothing new");
@@ -275,7 +275,7 @@ fn drill46_pause_file_in_the_middle_of_a_burst() {
     assert_eq!(world.model.calls.len(), sent);
     assert_eq!(world.count(Configured), sent, "what is in flight settles");
     assert_eq!((world.metric("actuation_paused"), world.core.in_flight().count()), (1.0, 0));
-    assert!(world.metric(r#"actions_suppressed_total{kind="Bootstrap"}"#) >= 16.0);
+    assert!(world.metric(r#"actions_suppressed_total{kind="Bootstrap"}"#) >= 12.0);
     assert!(world.audit.iter().any(|record| record.outcome == "suppressed"));
     world.blobs.insert(cluster("a"), Blobs::Give);
     world.handle(Input::Paused(false));
@@ -365,7 +365,8 @@ fn drill40_drain_finishes_while_the_operator_is_away() {
 /// Control: drop `look_after`'s withholding: demand waits for ever.
 #[test]
 fn drill41_transition_never_completes() {
-    let mut world = World::new(config(), slow(idle(2), 2));
+    let mut world =
+        World::new(config(), slow(idle(2), 2)).with_settings(|settings| settings.stuck_after_by_type.clear());
     world.model.fault("m00", Op::Configure, Fault::Hang);
     world.rollup("a", vec![need(10, 1)]);
     world.seconds(700);

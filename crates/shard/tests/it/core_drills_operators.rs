@@ -118,7 +118,8 @@ fn drill28_real_scale_down() {
         world.seconds(1);
         drains.push(world.calls(Op::Drain));
     }
-    let in_ten = drains.windows(11).map(|w| w[10] - w[0]).max().unwrap();
+    // Samples are 1.1 s apart.
+    let in_ten = drains.windows(10).map(|w| w[9] - w[0]).max().unwrap();
     assert!((1..=5).contains(&in_ten), "{in_ten} reclaims in 10 s");
     assert!(world.metric("reclaims_capped_total") > 0.0);
     world.seconds(1500);

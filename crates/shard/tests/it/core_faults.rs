@@ -152,7 +152,7 @@ fn decided_machines_that_nobody_asked_for_have_a_note() {
     world.disconnect("a");
     world.handle(Input::Paused(false));
     world.seconds(10);
-    assert_eq!(causes(&world), [("no session of the cluster".to_owned(), false)]);
+    assert_eq!(causes(&world), [("no session of the cluster".to_owned(), true)]);
     world.connect("a");
     world.seconds(10);
     assert_eq!((causes(&world), world.count(Configured)), (Vec::new(), 1));
@@ -172,7 +172,7 @@ fn decided_machines_that_nobody_asked_for_have_a_note() {
     world.seconds(1);
     assert_eq!(world.metric("provider_circuit_open"), 1.0);
     assert!(
-        causes(&world).contains(&("the provider does not answer".to_owned(), false)),
+        causes(&world).contains(&("the provider does not answer: no answer".to_owned(), true)),
         "{:?}",
         causes(&world)
     );

@@ -292,7 +292,8 @@ fn fr51_a_node_that_is_late_is_waited_for_and_never_deleted() {
     // One that comes even later finds a machine in its place, and is kept or given back, but not killed on its way.
     let mut model = slow((0..3).map(|n| gpu(&format!("m{n}"), Idle)).collect(), 900);
     model.fault("m1", Op::Configure, Fault::Hang);
-    let mut world = World::new(config(), model);
+    let mut world =
+        World::new(config(), model).with_settings(|settings| settings.stuck_after_by_type.clear());
     world.rollup("a", vec![need(10, 1)]);
     world.seconds(899);
     assert_eq!(

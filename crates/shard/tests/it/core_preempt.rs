@@ -170,30 +170,6 @@ fn preempt_goes_on_without_an_operator_that_does_not_answer() {
     assert_eq!(serve(&world, "train"), ["m0"]);
 }
 
-/// Control: defer a Preempt like a Reclaim when there is no session.
-#[test]
-fn drill39_operator_away_during_a_preempt() {
-    let mut world = serving_batch(2, 5);
-    world.disconnect("batch");
-    world.rollup("train", vec![train(1)]);
-    assert_eq!(world.state("m0"), Draining, "at once");
-    world.seconds(30);
-    assert_eq!(serve(&world, "train"), ["m0"]);
-    // It hears of the end when it comes back.
-    world.frames.clear();
-    let theirs = world.connect("batch");
-    assert_eq!(told(&world, theirs, "m0"), ["Idle"]);
-    // The session ends between the instruction and its acknowledgement: the same.
-    let mut world = serving_batch(2, 5);
-    world.acks_reclaims = false;
-    world.rollup("train", vec![train(1)]);
-    assert_eq!(world.state("m0"), Configured);
-    world.disconnect("batch");
-    assert_eq!(world.state("m0"), Draining);
-    world.seconds(30);
-    assert_eq!((serve(&world, "train"), world.calls(Op::Drain)), (vec!["m0".to_owned()], 1));
-}
-
 /// The preemptor goes away while its victim drains. Control: cancel the drain: the machine never becomes Idle.
 #[test]
 fn preempt_ends_even_if_nobody_wants_the_machine_any_more() {
@@ -240,6 +216,10 @@ fn drill24_kill_in_the_middle_of_a_preempt() {
             }
             world.lists = Lists::Truth;
             world.seconds(200);
+            if !acks && !order.contains(&"batch") {
+                assert_eq!(world.model.drains, [], "{context}: a silent cluster is not preempted");
+                continue;
+            }
             assert_eq!(world.model.drains.len(), 2, "{context}: preempted once each");
             assert!(world.model.drains.iter().all(|(_, grace)| *grace == GRACE), "{context}");
             let went: Vec<String> =

@@ -253,7 +253,7 @@ fn strikes_grow_and_a_success_clears_them() {
         }
     }
     assert_eq!(world.state("m0"), Configured);
-    assert_eq!(at, [4, 14, 34], "5, 10 and 20 seconds after each other");
+    assert_eq!(at, [4, 14, 44], "5 and 10 seconds apart; the third failure opens the breaker for 30");
 }
 
 #[test]

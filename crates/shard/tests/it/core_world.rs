@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::{NodeStateUpdate, shard_message::Payload};
-use bigfleet_shard::control::{Config, Control};
+use bigfleet_shard::control::{Config, Control, Settings};
 use bigfleet_shard::decision_audit::Divergence;
 use bigfleet_shard::io::{
-    AuditRecord, Blob, CallError, CallId, CloseReason, Input, Lane, Mutation, Output, Published, Reported,
-    SessionId,
+    AuditRecord, Blob, CallError, CallId, CloseReason, Input, Lane, Listing, Mutation, Output, Published,
+    Reported, SessionId,
 };
-use bigfleet_shard::metrics::{Metrics, PlacementMetrics};
+use bigfleet_shard::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
 use bigfleet_types::chance::{Chance, Seeded};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos};
 use bytes::Bytes;
@@ -36,6 +36,8 @@ pub(crate) enum Lists {
     Lag(Duration),
     /// With these records.
     Fixed(Vec<Reported>),
+    /// With a revision. The next delta has these records, and later ones have none.
+    Deltas(Vec<Machine>),
     Fail,
 }
 
@@ -99,6 +101,7 @@ impl World {
         let metrics = Metrics::register(&mut registry);
         Self {
             core: Control::new(config, Box::new(Seeded::new(7)), metrics)
+                .with_safety_metrics(SafetyMetrics::register(&mut registry))
                 .with_placement_metrics(PlacementMetrics::register(&mut registry)),
             now,
             model,
@@ -127,6 +130,13 @@ impl World {
             open: BTreeMap::new(),
             states: BTreeMap::new(),
         }
+    }
+
+    pub(crate) fn with_settings(mut self, edit: impl FnOnce(&mut Settings)) -> Self {
+        let mut settings = Settings::default();
+        edit(&mut settings);
+        self.core = self.core.with_settings(settings);
+        self
     }
 
     /// Kills the core and starts a new one over the same provider. Answers on their way are lost.
@@ -213,7 +223,7 @@ impl World {
         self.check();
     }
 
-    fn deliver(&mut self, input: Input) {
+    pub(crate) fn deliver(&mut self, input: Input) {
         if let Input::Acked { call, .. } = &input {
             self.open.retain(|_, open| open != call);
         }
@@ -256,8 +266,16 @@ impl World {
     fn carry_out(&mut self, output: Output) {
         self.model.advance(self.now);
         match output {
-            Output::List { call, known } => {
-                let result = match &self.lists {
+            Output::List { call, mut known } => {
+                let result = match &mut self.lists {
+                    Lists::Deltas(delta) => {
+                        let bytes = match known.since_revision() {
+                            Some(_) => crate::core_deltas::encode(&std::mem::take(delta)),
+                            None => crate::core_deltas::encode(self.model.machines.values()),
+                        };
+                        let result = Ok(Listing::read(&mut known, &bytes).unwrap());
+                        return self.answer(Input::Listed { call, known, result });
+                    }
                     Lists::Truth => Ok(self.model.records()),
                     Lists::Fixed(records) => Ok(records.clone()),
                     Lists::Fail => Err(crate::core_model::ambiguous(true)),

@@ -4,13 +4,14 @@ use bigfleet_proto::v1alpha1::MachineState as Wire;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Heard;
 use bigfleet_provider_kit::Method;
 use bigfleet_provider_kit::fakecloud::{self, Corruption, ListFault};
-use bigfleet_shard::service::Handle;
+use bigfleet_shard::options::Settings;
+use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::MachineState;
 
-use crate::shell_flow::{all_in, cloud, count, cycles, host, hosts, rows, shard, slot};
+use crate::shell_flow::{all_in, cloud, count, cycles, host, hosts, rows, slot};
 use crate::shell_logs;
 use crate::shell_operator::Operator;
-use crate::shell_shard::{eventually, metric, stop};
+use crate::shell_shard::{eventually, metric, options, ready, stop};
 
 struct Drill {
     cloud: fakecloud::Handle,
@@ -21,7 +22,11 @@ struct Drill {
 
 async fn drill(cluster: &str, machines: impl IntoIterator<Item = bigfleet_provider_kit::Instance>) -> Drill {
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(machines).await);
-    let shard = shard(dir.path(), cloud.dial_addr()).await;
+    // A spoilt record or List does not move the revision, so only full Lists show it.
+    let mut settings = Settings::default();
+    settings.control.incremental_reconcile = false;
+    let shard = Shard::start_with(options(dir.path(), cloud.dial_addr()), settings).await.unwrap();
+    ready(&shard).await;
     let operator = Operator::hello(shard.grpc_addr(), cluster).await;
     Drill { cloud, shard, operator, _dir: dir }
 }
@@ -115,7 +120,7 @@ async fn drill08_list_returns_empty() {
     eventually("its end", async || (drill.metric("removals_quarantined", &[]).await < 0.5).then_some(()))
         .await;
     drill.cycles(2).await;
-    assert!(!shell_logs::with(&["ERROR", "the List lacks many machines", "inventory=23"]).is_empty());
+    assert!(!shell_logs::with(&["ERROR", "the provider lacks many machines", "inventory=23"]).is_empty());
     assert_eq!(drill.metric("inventory_machines", &[]).await.round(), 23.0);
     assert_eq!((drill.calls(Method::Configure), drill.calls(Method::Drain)), (2, 0));
     drill.over().await;

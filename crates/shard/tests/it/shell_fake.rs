@@ -48,6 +48,8 @@ struct State {
     refusals: VecDeque<Status>,
     /// Deletes are never answered.
     silent: bool,
+    /// The `grpc-timeout` header of every Create and List.
+    timeouts: Vec<String>,
 }
 
 /// The provider. Clones share it.
@@ -97,6 +99,15 @@ impl Fake {
         self.0.lock().unwrap().silent = true;
     }
 
+    pub(crate) fn timeouts(&self) -> Vec<String> {
+        self.0.lock().unwrap().timeouts.clone()
+    }
+
+    fn note_timeout<T>(&self, request: &Request<T>) {
+        let timeout = request.metadata().get("grpc-timeout").map(|value| value.to_str().unwrap().to_owned());
+        self.0.lock().unwrap().timeouts.extend(timeout);
+    }
+
     pub(crate) fn asked(&self) -> Vec<Asked> {
         self.0.lock().unwrap().asked.clone()
     }
@@ -124,8 +135,9 @@ impl Fake {
 
 #[tonic::async_trait]
 impl CapacityProvider for Fake {
-    async fn create(&self, r: Request<CreateRequest>) -> Result<Response<TransitionAck>, Status> {
-        self.answer(&r.get_ref().machine_id.clone(), Asked::Create(r.into_inner()))
+    async fn create(&self, request: Request<CreateRequest>) -> Result<Response<TransitionAck>, Status> {
+        self.note_timeout(&request);
+        self.answer(&request.get_ref().machine_id.clone(), Asked::Create(request.into_inner()))
     }
 
     async fn configure(&self, r: Request<ConfigureRequest>) -> Result<Response<TransitionAck>, Status> {
@@ -149,7 +161,8 @@ impl CapacityProvider for Fake {
         found.map(Response::new).ok_or_else(|| Status::not_found("no such machine"))
     }
 
-    async fn list(&self, _: Request<ListFilter>) -> Result<Response<MachineList>, Status> {
+    async fn list(&self, request: Request<ListFilter>) -> Result<Response<MachineList>, Status> {
+        self.note_timeout(&request);
         let machines = self.0.lock().unwrap().machines.clone();
         Ok(Response::new(MachineList { machines, ..MachineList::default() }))
     }

@@ -323,8 +323,7 @@ async fn drill47_dry_run_against_a_live_fleet() {
         eventually(kind, async || (counted(kind).await > 0.5).then_some(())).await;
     }
     cycles(addr, 3).await;
-    // Nothing converges, so the intentions come again.
-    assert!(counted("Reclaim").await > 1.5);
+    assert_eq!(counted("Reclaim").await.round(), 1.0, "an intention that lasts is counted once");
     assert!(metric(&handle, "actions_total", &[]).await < 0.5);
     for method in MUTATIONS {
         assert_eq!(cloud.control().total_calls(method), 0, "{method:?}");

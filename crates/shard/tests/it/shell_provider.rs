@@ -43,6 +43,19 @@ fn id(text: &str) -> MachineId {
 }
 
 #[tokio::test]
+async fn the_provider_is_told_the_deadline_of_a_call() {
+    let served = served(vec![idle("a")]).await;
+    let (client, _registry) = client(options(served.addr));
+    client.mutate(&id("a"), Mutation::Create).await.unwrap();
+    client.list(Box::default()).await.1.unwrap();
+    let seconds = |header: &String| {
+        let (number, unit) = header.split_at(header.len() - 1);
+        (number.parse::<f64>().unwrap() / if unit == "u" { 1e6 } else { 1e3 } / 10.0).round() * 10.0
+    };
+    assert_eq!(served.fake.timeouts().iter().map(seconds).collect::<Vec<_>>(), [30.0, 120.0]);
+}
+
+#[tokio::test]
 async fn every_attempt_carries_a_fresh_token_and_all_its_fields() {
     let served = served(vec![idle("a"), idle("b")]).await;
     let (client, _registry) = client(options(served.addr));

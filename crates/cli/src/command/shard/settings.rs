@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_shard::control::StuckAfter;
 use bigfleet_shard::options::Settings;
 use bigfleet_types::{CapacityType, MachineState, duration};
 
 use crate::command::Failure;
 use crate::config::{Flag, Kind, Values};
 
-const STUCK_BY_TYPE: &str = "bare-metal.create=4h,bare-metal.drain=4h";
+const STUCK_BY_TYPE: &str =
+    "bare-metal.create=6h,bare-metal.configure=1h,bare-metal.drain=4h,bare-metal.delete=1h";
 
 /// The flags that [`settings`] reads.
 pub(crate) const SETTINGS: &[Flag] = &[
@@ -65,14 +65,6 @@ pub(crate) fn settings(values: &Values) -> Result<Settings, Failure> {
     let by_type = values.text("stuck-after-by-type");
     control.stuck_after_by_type = stuck_after_by_type(by_type)
         .map_err(|problem| Failure::Usage(format!("--stuck-after-by-type: {problem}")))?;
-    if by_type == STUCK_BY_TYPE {
-        // A general limit that somebody chose wins over a default for one type.
-        let general = StuckAfter::default();
-        control.stuck_after_by_type.retain(|(_, state), _| match state {
-            MachineState::Creating => values.duration("stuck-create-after") == general.create,
-            _ => values.duration("stuck-drain-after") == general.drain,
-        });
-    }
     Ok(settings)
 }
 

@@ -68,7 +68,7 @@ impl Scanned<'_> {
             machine.cluster.as_ref().and_then(|cluster| core.reports.node_use(cluster, &machine.id));
         let (disposition, until) = match (machine.state, &standing) {
             (MachineState::Failed, _) => (Disposition::Failed, None),
-            (state, _) if state.is_transitional() && record.stuck => (Disposition::Stuck, None),
+            (state, _) if state.is_transitional() && record.extra().stuck => (Disposition::Stuck, None),
             (state, _) if state.is_transitional() => (Disposition::InTransition, None),
             (_, None) => (Disposition::Unspecified, None),
             (MachineState::Configured, Some(standing)) => self.of_configured(standing, node_use),
@@ -97,7 +97,7 @@ impl Scanned<'_> {
         } else if node_use == Some(NodeUse::Busy) {
             (Disposition::Busy, None)
         } else if self.record.is_cooling(self.now) {
-            (Disposition::CoolingDown, self.record.cool_until)
+            (Disposition::CoolingDown, self.record.extra().cool_until)
         } else if standing.taken {
             (Disposition::Chosen, None)
         } else if !standing.eligibility.releasable {
@@ -115,8 +115,8 @@ impl Scanned<'_> {
         let hold = self.core.config.policy.idle_hold(machine.capacity_type);
         let hold = hold.filter(|_| machine.state == MachineState::Idle && standing.eligibility.releasable);
         if record.is_cooling(self.now) {
-            (Disposition::CoolingDown, record.cool_until)
-        } else if record.node_failed {
+            (Disposition::CoolingDown, record.extra().cool_until)
+        } else if record.extra().node_failed {
             (Disposition::NodeFailed, None)
         } else if standing.claimed_by.is_some() || standing.taken {
             (Disposition::Chosen, None)

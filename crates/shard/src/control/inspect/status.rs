@@ -4,11 +4,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_engine::ActionKind;
-use bigfleet_proto::v1alpha1::{self as wire, FleetTotals, GetStatusResponse, MachineCount, OpenBreaker};
-use bigfleet_types::{CapacityType, MachineState, UnixNanos};
+use bigfleet_proto::v1alpha1::{
+    self as wire, FleetTotals, GetStatusResponse, MachineCount, NeedObstacle, OpenBreaker,
+};
+use bigfleet_types::{CapacityType, MachineState, NeedKey, UnixNanos};
 
 use crate::control::Control;
+use crate::control::obstacle::Obstacle;
 use crate::inspect::page::{count, dollars};
+
+/// Open breakers that a status lists.
+const BREAKERS: usize = 1000;
 
 /// What the history takes from the core.
 #[derive(Debug, Default)]
@@ -20,6 +26,15 @@ pub(crate) struct Sample {
     pub(crate) actions: Vec<(&'static str, u64)>,
     /// Since the sample before.
     pub(crate) cycles: Vec<Duration>,
+}
+
+fn breaker(obstacle: &Obstacle, now: UnixNanos) -> OpenBreaker {
+    OpenBreaker {
+        cause: obstacle.cause.label().to_owned(),
+        message: obstacle.message.to_string(),
+        // An obstacle whose start is not kept, such as a pause, is dated now.
+        since_unix_nanos: if obstacle.since == now { 0 } else { obstacle.since.0 },
+    }
 }
 
 impl Control {
@@ -35,9 +50,13 @@ impl Control {
             phase_seconds,
             paused: self.is_paused(),
             dry_run: self.config.dry_run,
-            halted: self.halted_by(now).unwrap_or_default().to_owned(),
-            breakers: self.breaker_rows(now),
-            queued_actions: count(self.board.len()),
+            halted: self.halted_by(now).map(|obstacle| obstacle.message.to_string()).unwrap_or_default(),
+            breakers: self
+                .open_breakers(now)
+                .take(BREAKERS)
+                .map(|obstacle| breaker(&obstacle, now))
+                .collect(),
+            queued_actions: count(self.queue.len()),
             operations_in_flight: count(self.fleet.in_flight().count()),
             sessions: count(self.sessions.clusters().count()),
             totals: (self.cycle > 0).then(|| self.fleet_totals()),
@@ -53,20 +72,19 @@ impl Control {
         (self.cycle > 0).then(|| Sample {
             totals: self.fleet_totals(),
             sessions: self.sessions.clusters().count(),
-            queued_actions: self.board.len(),
+            queued_actions: self.queue.len(),
             actions,
             cycles: std::mem::take(&mut self.cycle_times.unsampled),
         })
     }
 
-    fn breaker_rows(&self, _now: UnixNanos) -> Vec<OpenBreaker> {
-        let provider = self.breaker.until().map(|until| OpenBreaker {
-            kind: "provider".to_owned(),
-            message: "the provider does not answer lifecycle calls".to_owned(),
-            retry_unix_nanos: until.0,
-            ..OpenBreaker::default()
-        });
-        provider.into_iter().collect()
+    /// Why a Need was not getting its machines at the last cycle.
+    pub(crate) fn need_obstacle(&self, key: &NeedKey) -> Option<NeedObstacle> {
+        self.obstacle(key).map(|obstacle| NeedObstacle {
+            cause: obstacle.cause.label().to_owned(),
+            message: obstacle.message.to_string(),
+            since_unix_nanos: obstacle.since.0,
+        })
     }
 
     fn fleet_totals(&self) -> FleetTotals {

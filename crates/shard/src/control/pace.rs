@@ -1,0 +1,61 @@
+//! How often cycles run while there is a backlog.
+//!
+//! A cycle costs time in proportion to the actions that it decides, and decides the whole backlog again. So the gap between
+//! cycles grows with the backlog, which keeps their share of the CPU constant. Queued actions then wait longer for a fresh
+//! decision, so those that a roll-up may have made wrong are skipped until the next cycle.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bigfleet_engine::{Action, ActionKind};
+use bigfleet_types::{ClusterId, Resources};
+
+/// The backlog for which the configured minimum gap is enough.
+const ACTIONS_PER_GAP: usize = 2000;
+/// A machine in transition costs a cycle about a quarter of what an action does.
+const IN_FLIGHT_PER_ACTION: usize = 4;
+
+#[derive(Debug, Default)]
+pub(super) struct Pace {
+    /// Actions of the last decision that have not started.
+    backlog: usize,
+    /// Clusters that ask for less of some resource than at the last decision.
+    shrunk: BTreeSet<ClusterId>,
+    /// Clusters that ask for more of some resource than at the last decision.
+    grown: BTreeSet<ClusterId>,
+}
+
+impl Pace {
+    /// A cycle decided on so many actions.
+    pub(super) fn decided(&mut self, actions: usize) {
+        *self = Self { backlog: actions, ..Self::default() };
+    }
+
+    pub(super) fn started(&mut self) {
+        self.backlog = self.backlog.saturating_sub(1);
+    }
+
+    /// The shortest time between the last cycle and the next.
+    pub(super) fn gap(&self, min_gap: Duration, in_flight: usize) -> Duration {
+        let work = (self.backlog + in_flight / IN_FLIGHT_PER_ACTION).max(ACTIONS_PER_GAP);
+        let number = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
+        min_gap.saturating_mul(number(work)) / number(ACTIONS_PER_GAP)
+    }
+
+    /// The rows that a roll-up changed asked for `before` and now ask for `after`.
+    pub(super) fn demand_changed(&mut self, cluster: &ClusterId, before: &Resources, after: &Resources) {
+        if !after.covers(before) {
+            self.shrunk.insert(cluster.clone());
+        }
+        if !before.covers(after) {
+            self.grown.insert(cluster.clone());
+        }
+    }
+
+    /// Whether demand has changed since the decision in a way that may make the action needless or harmful.
+    pub(super) fn is_outdated(&self, action: &Action) -> bool {
+        let evicts = matches!(action.kind, ActionKind::Reclaim | ActionKind::Preempt);
+        action.need_key.as_ref().is_some_and(|key| self.shrunk.contains(&key.cluster))
+            || (evicts && action.cluster.as_ref().is_some_and(|cluster| self.grown.contains(cluster)))
+    }
+}

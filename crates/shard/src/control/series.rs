@@ -1,0 +1,47 @@
+//! Metric series with a `cluster` label, of which there is a bounded number.
+
+use std::collections::BTreeSet;
+
+use bigfleet_types::ClusterId;
+
+use crate::metrics::Metrics;
+
+/// Clusters that have series of their own.
+const MAX_CLUSTERS: usize = 500;
+/// The label value that all further clusters share. No cluster id has a blank.
+pub(super) const OTHERS: &str = "other clusters";
+
+/// The clusters that have series of their own: the first to send a roll-up.
+#[derive(Debug, Default)]
+pub(super) struct ClusterSeries(BTreeSet<ClusterId>);
+
+pub(super) fn labels(value: &str) -> [(&'static str, String); 1] {
+    [("cluster", value.to_owned())]
+}
+
+impl ClusterSeries {
+    /// Gives the cluster its own series if there is room. Returns whether it has them.
+    pub(super) fn admit(&mut self, cluster: &ClusterId, metrics: &Metrics) -> bool {
+        if self.0.len() < MAX_CLUSTERS && self.0.insert(cluster.clone()) {
+            drop(metrics.rollups_rejected.get_or_create(&labels(cluster.as_str())));
+            drop(metrics.rollup_quarantined.get_or_create(&labels(cluster.as_str())));
+            if self.0.len() == MAX_CLUSTERS {
+                drop(metrics.rollups_rejected.get_or_create(&labels(OTHERS)));
+            }
+        }
+        self.has(cluster)
+    }
+
+    pub(super) fn has(&self, cluster: &ClusterId) -> bool {
+        self.0.contains(cluster)
+    }
+
+    pub(super) fn forget(&mut self, cluster: &ClusterId, metrics: &Metrics) {
+        if self.0.remove(cluster) {
+            let labels = labels(cluster.as_str());
+            metrics.rollup_quarantined.remove(&labels);
+            metrics.rollups_rejected.remove(&labels);
+            metrics.rollup_age_seconds.remove(&labels);
+        }
+    }
+}

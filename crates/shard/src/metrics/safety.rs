@@ -1,0 +1,50 @@
+//! Metrics of repeated failures and of demand that is decided and not delivered.
+
+use bigfleet_net::metrics::{counters, gauge, gauges};
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+
+use super::{Counters, Gauges};
+use crate::control::Cause;
+
+/// The handles; clones share them. Names in the registry are `bigfleet_shard_` and the field's name.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct SafetyMetrics {
+    /// Open breakers for repeated failures, by `operation`.
+    pub failure_breakers_open: Gauges<1>,
+    /// Failed machines that hold a host, which may be billed.
+    pub failed_hosts: Gauge,
+    /// Needs whose machines are held up, by `cause`.
+    pub obstructed_needs: Gauges<1>,
+    /// Lists that were applied, by `kind`.
+    pub lists: Counters<1>,
+}
+
+impl SafetyMetrics {
+    /// Registers every metric, with every label value at zero.
+    #[must_use]
+    pub fn register(registry: &mut Registry) -> Self {
+        let r = registry.sub_registry_with_prefix("bigfleet_shard");
+        let metrics = Self {
+            failure_breakers_open: gauges(
+                r,
+                "failure_breakers_open",
+                "Open breakers for repeated failures, by operation",
+            ),
+            failed_hosts: gauge(r, "failed_hosts", "Failed machines that hold a host, which may be billed"),
+            obstructed_needs: gauges(r, "obstructed_needs", "Needs whose machines are held up, by cause"),
+            lists: counters(r, "lists", "Lists that were applied, full ones and deltas"),
+        };
+        for operation in ["create", "join"] {
+            drop(metrics.failure_breakers_open.get_or_create(&[("operation", operation)]));
+        }
+        for cause in Cause::ALL {
+            drop(metrics.obstructed_needs.get_or_create(&[("cause", cause.label())]));
+        }
+        for kind in ["full", "delta"] {
+            drop(metrics.lists.get_or_create(&[("kind", kind)]));
+        }
+        metrics
+    }
+}
