@@ -13,7 +13,7 @@ pub(crate) mod fleet;
 mod machines;
 mod names;
 mod needs;
-mod output;
+pub(crate) mod output;
 mod remedy;
 mod sessions;
 mod status;

@@ -37,7 +37,7 @@ fn escape(text: &str, keep: impl Fn(char) -> bool) -> String {
 }
 
 /// The text on one line, safe for a terminal.
-pub(super) fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     escape(text, |_| false)
 }
 
@@ -47,7 +47,7 @@ pub(super) fn notice(text: &str) {
 }
 
 /// An empty cell.
-pub(super) fn or_dash(text: &str) -> String {
+pub(crate) fn or_dash(text: &str) -> String {
     if text.is_empty() { "\u{2014}".to_owned() } else { text.to_owned() }
 }
 

@@ -61,3 +61,39 @@ impl Provider {
         (Page { machines, cursor, ..Page::default() }, false)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use prometheus_client::registry::Registry;
+
+    use super::*;
+    use crate::pretend::Pretend;
+    use crate::{MemStore, NoFaults, Options, seeds};
+
+    #[tokio::test]
+    async fn other_calls_complete_in_the_middle_of_a_full_list() {
+        let backend = Arc::new(Pretend::new("test", seeds::quarters("slot", CHUNK as u64 + 1), true));
+        let (faults, store, mut registry) = (Arc::new(NoFaults), Box::new(MemStore), Registry::default());
+        let provider =
+            Provider::open(backend, faults, Options::default(), store, None, &mut registry).await.unwrap();
+        let all = BTreeSet::new();
+        let mut list = std::pin::pin!(provider.list(&all, 0, b""));
+        assert!(futures::poll!(&mut list).is_pending());
+        // In id order the list has passed the first of these and not reached the second.
+        for id in ["slot-0", "slot-999"] {
+            assert!(provider.fail(id, "broken").await.unwrap());
+        }
+        let (full, _) = list.await;
+        let failed = |page: &Page| -> Vec<String> {
+            let machines = page.machines.iter().map(|machine| machine.decode());
+            machines.filter(|machine| machine.last_error == "broken").map(|machine| machine.id).collect()
+        };
+        assert_eq!((full.machines.len(), failed(&full)), (CHUNK + 1, vec!["slot-999".to_owned()]));
+        let (delta, continues) = provider.list(&all, 0, &full.cursor).await;
+        assert!(continues);
+        assert_eq!(failed(&delta), ["slot-0", "slot-999"]);
+        provider.close().await;
+    }
+}

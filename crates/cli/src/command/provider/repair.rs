@@ -10,6 +10,7 @@ use comfy_table::{Table, presets};
 
 use crate::command::{Failure, Outcome, block_on, print, say};
 use crate::config::parse_duration;
+use crate::ctl::output::{or_dash, printable};
 
 pub(super) fn command() -> Command {
     let switch = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
@@ -89,7 +90,7 @@ async fn repair_by_id(socket: &Path, machines: Vec<String>) -> Outcome {
     for machine in machines {
         match ask(socket, &Wish { repair: machine.clone() }).await? {
             Reply::Repaired(state) => print(&format!("{machine} {state}\n"))?,
-            Reply::Refused(reason) => refused.push(escaped(&format!("{machine}: not repaired: {reason}"))),
+            Reply::Refused(reason) => refused.push(printable(&format!("{machine}: not repaired: {reason}"))),
         }
     }
     if refused.is_empty() { Ok(()) } else { Err(Failure::Unmet(refused)) }
@@ -105,12 +106,12 @@ async fn clean_up(socket: &Path, request: &Request) -> Outcome {
     cleanup::run(socket, request, |report| match &report.result {
         Err(reason) => {
             refused += 1;
-            say(&escaped(&format!("{}: not {verb}: {reason}", report.machine)));
+            say(&printable(&format!("{}: not {verb}: {reason}", report.machine)));
         }
         Ok(result) => {
             if request.action != Action::List && printed.is_ok() {
                 let would = if request.dry_run { "would be " } else { "" };
-                printed = print(&(escaped(&format!("{} {would}{result}", report.machine)) + "\n"));
+                printed = print(&(printable(&format!("{} {would}{result}", report.machine)) + "\n"));
             }
             done.push(report);
         }
@@ -135,7 +136,7 @@ fn list(machines: &mut [Report]) -> Outcome {
     for report in &*machines {
         let price = format!("{:.4}", report.price_per_hour);
         let cells = [&report.machine, &report.host, &report.cluster, &price, &report.cause];
-        table.add_row(cells.map(|text| if text.is_empty() { "\u{2014}".to_owned() } else { escaped(text) }));
+        table.add_row(cells.map(|text| or_dash(&printable(text))));
     }
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));
@@ -146,11 +147,4 @@ fn list(machines: &mut [Report]) -> Outcome {
         hosts.fold((0, 0.0), |(count, cost), report| (count + 1, cost + report.price_per_hour));
     say(&format!("{} Failed; {count} with a host, at ${cost:.2} an hour", machines.len()));
     Ok(())
-}
-
-/// Causes come from the output of hooks and may hold line breaks or terminal control sequences.
-fn escaped(text: &str) -> String {
-    text.chars()
-        .map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() })
-        .collect()
 }
