@@ -162,6 +162,13 @@ pub trait Backend: Send + Sync + 'static {
         Err(Error::join_unknown("it does not implement resume_configure"))
     }
 
+    /// Whether the host of an interrupted Configure may have received its blob. If not, the machine fails before the
+    /// provider serves, and [`Backend::resume_configure`] is not called. Must answer at once. Default true.
+    fn may_have_joined(&self, operation: Operation<'_>) -> bool {
+        let _ = operation;
+        true
+    }
+
     /// Whether [`Backend::resume`], or for Configure [`Backend::resume_configure`], can finish work of this kind. A
     /// planned stop waits for all other work, and always for [`Backend::configure`] to return. Default false.
     fn can_resume(&self, kind: Kind) -> bool {

@@ -38,8 +38,10 @@ mod instances;
 mod knobs;
 mod market;
 mod options;
+mod receipts;
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -74,6 +76,7 @@ pub struct FakeCloud {
     hook: Option<Arc<dyn NodeHook>>,
     ready: Option<BootCommand>,
     async_stock_outs: Vec<String>,
+    receipts: Option<receipts::Receipts>,
     store: Box<dyn Store>,
 }
 
@@ -105,6 +108,7 @@ impl FakeCloud {
             hook: None,
             ready: None,
             async_stock_outs: Vec::new(),
+            receipts: None,
             store: Box::new(MemStore),
         })
     }
@@ -131,6 +135,14 @@ impl FakeCloud {
         self
     }
 
+    /// Records in `folder`, which must hold nothing else, which hosts have received their blob. Without a hook or a
+    /// command, an interrupted join then resumes only if its host had; by default every such join resumes.
+    #[must_use]
+    pub fn receipts(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.receipts = Some(receipts::Receipts(folder.into()));
+        self
+    }
+
     /// Keeps its state in `store`.
     #[must_use]
     pub fn store(mut self, store: impl Store) -> Self {
@@ -150,7 +162,7 @@ impl FakeCloud {
     /// # Errors
     /// See [`StartError`]; nothing is served then.
     pub async fn start(self, listener: Listener) -> Result<Handle, StartError> {
-        let cloud = Arc::new(cloud::Cloud::new(&self.options, self.hook, self.ready));
+        let cloud = Arc::new(cloud::Cloud::new(&self.options, self.hook, self.ready, self.receipts.clone()));
         cloud.turn(|knobs| knobs.async_stock_outs.extend(self.async_stock_outs));
         let (backend, faults) = (Arc::clone(&cloud), Arc::clone(&cloud));
         let unbound = self.options.unbound().map(|instance| (instance, None));
@@ -159,6 +171,11 @@ impl FakeCloud {
         let kit =
             server::Provider::launch(listener, backend, faults, self.kit, self.store, Some(seeds)).await?;
         let control = Control::new(cloud, kit.provider().clone());
+        if let Some(receipts) = self.receipts {
+            tokio::spawn(
+                kit.stop_token().run_until_cancelled_owned(receipts.keep_swept(kit.provider().clone())),
+            );
+        }
         background::start(&self.options, &control, kit.stop_token());
         Ok(Handle { kit, control })
     }

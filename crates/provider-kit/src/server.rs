@@ -38,7 +38,7 @@ use crate::faults::Faults;
 use crate::instance::{Instance, Invalid};
 use crate::kind::Kind;
 use crate::store::{self, Store};
-use crate::table::{Ack, Call, Checks, Refusal, Table, Unreadable};
+use crate::table::{Ack, Call, Checks, Refusal, Table, Unreadable, Work};
 use gates::Gates;
 use journal::Journal;
 use metrics::Metrics;
@@ -49,6 +49,10 @@ pub use journal::NotStored;
 pub(crate) use reconcile::Seeds;
 pub use reconcile::{DescribeError, Reconciled};
 pub use timeouts::Timeouts;
+
+/// Why a machine fails whose host never received its blob.
+const LOST_JOIN: &str = "Configure was interrupted by a restart of the provider, which does not keep bootstrap blobs; \
+     replace the machine";
 
 /// How a provider runs.
 #[derive(Debug, Clone, PartialEq)]
@@ -211,7 +215,10 @@ impl Provider {
             table.apply(change)?;
         }
         table.audit()?;
-        let interrupted = table.interrupted();
+        let (lost, interrupted): (Vec<_>, Vec<_>) = table
+            .interrupted()
+            .into_iter()
+            .partition(|work| work.kind == Kind::Configure && !backend.may_have_joined(work.operation()));
         let metrics = Metrics::register(registry, &options.name);
         let security = metrics::Security::register(registry);
         let policy = policy::Policy::new(options.tls.is_some(), security.rejected.clone());
@@ -233,7 +240,7 @@ impl Provider {
             stop: CancellationToken::new(),
         };
         let provider = Self { shared: Arc::new(shared) };
-        let described = match provider.prepare(seeds).await {
+        let described = match provider.prepare(seeds, &lost).await {
             Ok(described) => described,
             Err(error) => {
                 provider.close().await;
@@ -244,12 +251,18 @@ impl Provider {
         Ok(provider)
     }
 
-    /// What must be true before anybody may ask: the table has an identity, and what the back end has is known.
-    /// Returns the back end's description; nothing when `seeds` replaced it.
-    async fn prepare(&self, seeds: Option<Seeds<'_>>) -> Result<Vec<Instance>, StartError> {
+    /// What must be true before anybody may ask: the table has an identity, the `lost` joins have failed, and what
+    /// the back end has is known. Returns the back end's description; nothing when `seeds` replaced it.
+    async fn prepare(&self, seeds: Option<Seeds<'_>>, lost: &[Work]) -> Result<Vec<Instance>, StartError> {
         let identity = ids::random_u64()?.max(1);
         let (_, durable) = self.shared.journal.plan(|table| ((), table.plan_identity(identity)));
         durable.wait().await.map_err(StartError::NotStored)?;
+        for work in lost {
+            tracing::warn!(machine = %work.machine_id, "a restart interrupted its Configure: it fails");
+            let (_, durable) =
+                self.shared.journal.plan(|table| ((), table.plan_end(work, Err(LOST_JOIN.into()))));
+            durable.wait().await.map_err(StartError::NotStored)?;
+        }
         match seeds {
             Some(seeds) => self.add_seeds(seeds).await.map(|()| Vec::new()).map_err(StartError::NotStored),
             None => self.seed().await,

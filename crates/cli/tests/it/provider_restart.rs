@@ -160,6 +160,25 @@ async fn a_hundred_joins_survive_sigterm_and_sigkill() {
 }
 
 #[tokio::test]
+async fn a_simulated_host_that_never_received_its_blob_is_failed_in_the_first_answer() {
+    let site =
+        Site { args: vec!["fakecloud".into(), "--seed-machines=2".into()], ..Site::new(Backend::Exec) };
+    let receipts = site.folder.path().join("state/receipts");
+    let (mut program, mut client) = site.start(&["--configure-latency=1h"]);
+    let lost = receipts.join(client.configure("idle-0", "a").await.operation_id);
+    let received = receipts.join(client.configure("idle-1", "a").await.operation_id);
+    eventually("both hosts have their blob", || (lost.exists() && received.exists()).then_some(()));
+    program.kill();
+    fs::remove_file(lost).unwrap();
+    let (mut program, mut client) = site.start(&[]);
+    assert!(client.get("idle-0").await.last_error.contains("interrupted by a restart"));
+    client.settled("idle-1", Configured).await;
+    program.kill();
+    let _restarted = site.start(&[]);
+    eventually("the receipt of an ended join is removed", || (!received.exists()).then_some(()));
+}
+
+#[tokio::test]
 async fn a_planned_restart_loses_no_work() {
     for backend in [Backend::Fakecloud, Backend::Exec, Backend::BareMetal, Backend::PlainExec] {
         let site = Site::new(backend);

@@ -19,6 +19,7 @@ use super::instances::Instances;
 use super::knobs::{Knobs, take_next};
 use super::market::{Past, Throttle};
 use super::options::{Dwell, Options};
+use super::receipts::Receipts;
 use crate::backend::{Backend, Created, Error, Operation};
 use crate::blob::Blob;
 use crate::faults::{Faults, Method};
@@ -30,6 +31,8 @@ use crate::table::{Outcome, Work};
 pub(super) struct Cloud {
     hooks: Vec<Arc<dyn NodeHook>>,
     ready: Option<BootCommand>,
+    /// Only where no hook or command plays the host.
+    receipts: Option<Receipts>,
     label: String,
     instant: bool,
     resumes: bool,
@@ -62,9 +65,11 @@ impl Cloud {
         options: &Options,
         hook: Option<Arc<dyn NodeHook>>,
         ready: Option<BootCommand>,
+        receipts: Option<Receipts>,
     ) -> Self {
         let boot = options.boot.clone().map(|boot| Arc::new(boot) as Arc<dyn NodeHook>);
         Self {
+            receipts: receipts.filter(|_| hook.is_none() && boot.is_none() && ready.is_none()),
             hooks: hook.into_iter().chain(boot).collect(),
             ready,
             label: options.label.clone(),
@@ -184,6 +189,9 @@ impl Backend for Cloud {
 
     async fn configure(&self, operation: Operation<'_>, blob: &Blob) -> Result<(), Error> {
         self.count(Kind::Configure, operation.id);
+        if let Some(receipts) = &self.receipts {
+            receipts.write(operation.operation_id);
+        }
         if !self.hooks.is_empty() {
             self.undergo(Kind::Configure, operation.id).await?;
         }
@@ -235,6 +243,10 @@ impl Backend for Cloud {
             Kind::Delete => self.undergo(Kind::Delete, id).await.map(|()| Outcome::Deleted),
             Kind::Configure => Err(Error::new("a Configure cannot be resumed")),
         }
+    }
+
+    fn may_have_joined(&self, operation: Operation<'_>) -> bool {
+        self.receipts.as_ref().is_none_or(|receipts| receipts.has(operation.operation_id))
     }
 
     async fn resume_configure(&self, operation: Operation<'_>) -> Result<(), Error> {

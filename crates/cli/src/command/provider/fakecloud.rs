@@ -285,6 +285,9 @@ pub(in crate::command) fn run(values: &Values) -> Outcome {
     if let Some(store) = common.store()? {
         cloud = cloud.store(store);
     }
+    if let Some(state) = &common.state {
+        cloud = cloud.receipts(state.join("receipts"));
+    }
     let addr = common.addr.clone();
     let cloud = cloud.kit(|kit| common.apply(kit));
     serve(addr, async |listener| Ok(cloud.start(listener).await?.into_kit()))
