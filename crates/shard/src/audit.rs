@@ -125,6 +125,7 @@ impl Audit {
     }
 
     /// Hands a record to the thread; never waits.
+    #[allow(clippy::boxed_local, reason = "the signature is public, and takes what `Output::Audit` holds")]
     pub fn record(&self, time: UnixNanos, record: Box<AuditRecord>) {
         self.record_entry(Arc::new(Entry { sequence: 0, time, record: *record, action: None }));
     }

@@ -154,7 +154,7 @@ fn fitting(answer: &ListMachinesResponse) -> Vec<String> {
     };
     let why = |name: &str| names::disposition(Disposition::from_str_name(name).unwrap_or_default());
     let lines = [
-        Some(format!("{} machines meet its requirements and hold its largest pod", total.count)),
+        Some(format!("machines that meet its requirements and hold its largest pod: {}", total.count)),
         by("disposition", "they are", why),
         by("cluster", "in cluster", str::to_owned),
         by("priority", "at priority", str::to_owned),

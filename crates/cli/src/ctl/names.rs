@@ -68,7 +68,7 @@ pub(super) fn unknown_cluster<'a>(
     let nearest = Vec::from_iter(known.iter().take(SUGGESTIONS).map(|(_, name)| *name)).join(", ");
     let offer = match known.len() {
         0 => "there is no cluster yet".to_owned(),
-        ..=SUGGESTIONS => format!("the clusters are {nearest}"),
+        1..=SUGGESTIONS => format!("the clusters are {nearest}"),
         all => format!("the nearest of {all} clusters are {nearest}"),
     };
     anyhow::anyhow!("--cluster: {cluster:?} {problem}; {offer}").into()

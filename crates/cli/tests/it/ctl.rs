@@ -86,7 +86,12 @@ async fn every_command_answers_from_a_running_shard() {
     );
     assert_has(
         &explained,
-        &["restart the shard without --dry-run", "m-1: Idle", "Bootstrap m-1: dryrun", "0 machines meet"],
+        &[
+            "restart the shard without --dry-run",
+            "m-1: Idle",
+            "Bootstrap m-1: dryrun",
+            "hold its largest pod: 0",
+        ],
     );
     let prefix = &waiting[0]["fingerprint"].as_str().unwrap()[..8];
     assert_eq!(json(&[at, &["explain", "--cluster", "east", "--need", prefix]])["total"], 1);
@@ -136,6 +141,22 @@ async fn every_command_answers_from_a_running_shard() {
     assert_has(&ctl(1, &[at, &["domains", "--key", "rak"]]), &["no machine has the label \"rak\""]);
     assert_eq!(program.terminate().0.code(), Some(0));
     assert_eq!(json(&[&["audit", log, "--machine", "m-1"]])[0], actions[0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn explain_names_who_holds_the_machines_that_would_fit() {
+    let folder = tempfile::tempdir().unwrap();
+    let (provider, _serving) = serve_fixed(fleet()).await;
+    let (_program, addr) = start_shard(folder.path(), &provider.to_string(), &[]);
+    let operator = RawOperator::connect(addr, "east").await;
+    let urgent = bigfleet_proto::v1alpha1::CapacityNeed { priority: 1000, ..need("large", "3") };
+    operator.rollup(rollup("east", 1, vec![urgent])).await;
+    let shard = addr.to_string();
+    let explained = eventually("the Need", || {
+        Some(ctl(0, &[&["--shard", &shard, "explain", "--cluster", "east"]]))
+            .filter(|text| text.contains("Cause:"))
+    });
+    assert_has(&explained, &["they are protected (1)", "in cluster silent (1)", "--preempt-silent-after"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -41,25 +41,40 @@ pub(super) struct Counter {
     name: &'static str,
     values: HashMap<String, Sum>,
     other: Sum,
+    /// The latest value and its rows, not yet in `values`. Neighbours mostly agree, which spares the hashing.
+    run: (String, Sum),
 }
 
 impl Counter {
     pub(super) fn new(name: &'static str) -> Self {
-        Self { name, values: HashMap::new(), other: Sum::default() }
+        Self { name, values: HashMap::new(), other: Sum::default(), run: Default::default() }
     }
 
     pub(super) fn add(&mut self, value: &str, sum: Sum) {
         let value = &value[..value.floor_char_boundary(VALUE_BYTES)];
+        if self.run.0 != value {
+            self.end_run();
+            value.clone_into(&mut self.run.0);
+        }
+        self.run.1.add(sum);
+    }
+
+    fn end_run(&mut self) {
+        let (value, sum) = (&self.run.0, std::mem::take(&mut self.run.1));
+        if sum.rows == 0 {
+            return;
+        }
         if let Some(known) = self.values.get_mut(value) {
             known.add(sum);
         } else if self.values.len() < COUNTED {
-            self.values.insert(value.to_owned(), sum);
+            self.values.insert(value.clone(), sum);
         } else {
             self.other.add(sum);
         }
     }
 
     pub(super) fn finish(mut self) -> Facet {
+        self.end_run();
         let mut values: Vec<(String, Sum)> = self.values.into_iter().collect();
         values.sort_unstable_by(|(a, one), (b, other)| (Reverse(one.rows), a).cmp(&(Reverse(other.rows), b)));
         for (_, sum) in values.split_off(values.len().min(LISTED)) {

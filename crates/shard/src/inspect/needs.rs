@@ -217,7 +217,8 @@ impl Snapshot {
             status: (*status).into(),
             obstacle: None,
         });
-        if let Some((first, second, key, gang)) = first.keys().take(needs.len()).last().filter(|_| more) {
+        if let Some((first, second, key, gang)) = first.keys().take(needs.len()).next_back().filter(|_| more)
+        {
             let (cluster, group) = (key.cluster.to_string(), key.group.as_str().to_owned());
             let token: Token =
                 (query.order.into(), *first, *second, cluster, key.fingerprint.to_string(), group, *gang);
