@@ -1,12 +1,13 @@
 //! The writer thread: takes planned changes, makes all that wait durable with one append, applies them in order,
 //! and tells their planners.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use bigfleet_net::log_limit::LogLimit;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{oneshot, watch};
 
 use crate::store::{Error, Store};
@@ -34,6 +35,7 @@ struct Entry {
 /// The table and the thread that writes it.
 #[derive(Debug)]
 pub(super) struct Journal {
+    /// Not the standard mutex: that lets a scan take the lock again, chunk after chunk, before a waiting call wakes.
     table: Arc<Mutex<Table>>,
     sender: Mutex<Option<Sender<Entry>>>,
     waiting: Arc<AtomicUsize>,
@@ -94,7 +96,7 @@ impl Journal {
 
     fn queue(&self, change: Change) -> oneshot::Receiver<Result<(), NotStored>> {
         let (done, receiver) = oneshot::channel();
-        let sender = self.sender.lock().unwrap_or_else(PoisonError::into_inner);
+        let sender = self.sender.lock();
         if let Some(sender) = sender.as_ref() {
             self.waiting.fetch_add(1, Ordering::SeqCst);
             // When the thread is gone the entry is dropped with its sender, which tells the receiver.
@@ -105,7 +107,7 @@ impl Journal {
 
     /// The table as readers may see it.
     pub(super) fn read(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     /// Changes that are planned but not durable.
@@ -120,8 +122,8 @@ impl Journal {
 
     /// Takes no more changes, writes those that wait, and closes the store.
     pub(super) async fn close(&self) {
-        drop(self.sender.lock().unwrap_or_else(PoisonError::into_inner).take());
-        let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
+        drop(self.sender.lock().take());
+        let thread = self.thread.lock().take();
         if let Some(thread) = thread {
             match tokio::task::spawn_blocking(move || thread.join()).await {
                 Ok(Ok(())) => {}
@@ -167,7 +169,7 @@ impl Writer {
         let results: Vec<Result<(), NotStored>> = match stored {
             Err(error) => changes.iter().map(|_| Err(error.clone())).collect(),
             Ok(()) => {
-                let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut table = self.table.lock();
                 changes.into_iter().map(|change| table.apply(change).map_err(NotStored::new)).collect()
             }
         };
@@ -183,7 +185,7 @@ impl Writer {
         // most, and the fleet is never in memory twice.
         let (table, mut position) = (&self.table, SnapshotPosition::START);
         let chunks = std::iter::from_fn(|| {
-            let table = table.lock().unwrap_or_else(PoisonError::into_inner);
+            let table = table.lock();
             Some(table.snapshot_chunk(&mut position, BATCH)).filter(|chunk| !chunk.is_empty())
         });
         if let Err(error) = self.store.compact(&mut chunks.flatten()) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use bigfleet_types::{MachineId, MachineState};
+use parking_lot::MutexGuard;
 
 use super::Provider;
 use crate::table::{Page, Record};
@@ -20,10 +21,10 @@ impl Provider {
             after = {
                 let table = self.shared.journal.read();
                 let records = table.records_after(after.as_ref(), CHUNK);
-                records
-                    .inspect(|(id, record)| chunk.extend(pick(id, record)))
-                    .last()
-                    .map(|(id, _)| id.clone())
+                let last = records.inspect(|(id, record)| chunk.extend(pick(id, record))).last();
+                let last = last.map(|(id, _)| id.clone());
+                MutexGuard::unlock_fair(table);
+                last
             };
             if after.is_none() {
                 return picked;
