@@ -265,7 +265,6 @@ fn flags_of_later_parts_are_refused_with_the_reason() {
         (&["all-in-one", "--raft-bind=:1"], "--raft-bind: this version has no coordinator yet"),
         (&["all-in-one", "--dashboard-addr=:1"], "--dashboard-addr: this version has no dashboard yet"),
         (&["shard", SHARD, "--seed-machines=3"], "--seed-machines: belongs to `bigfleet provider fakecloud`"),
-        (&["shard", SHARD, "--incremental-reconcile"], "--incremental-reconcile: "),
         (
             &[OPERATOR[0], OPERATOR[1], OPERATOR[2], "--mint-bootstrap-tokens"],
             "--mint-bootstrap-tokens: this version mints no tokens",
