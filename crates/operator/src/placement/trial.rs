@@ -50,6 +50,8 @@ pub(super) struct Trial<'a> {
     placed: Vec<(Occupant<'a>, Resources)>,
     /// The positions in `placed` of pods with anti-affinity or host ports.
     exclusive: Vec<usize>,
+    /// The positions in `placed` by label, so that each of many pending workloads does not read all placed pods.
+    labelled: HashMap<(&'a str, &'a str), Vec<usize>>,
     taken: HashMap<&'a str, Resources>,
     /// Nodes whose pods count as gone, and that take no pod.
     pub(super) vacated: BTreeSet<&'a str>,
@@ -59,8 +61,8 @@ pub(super) struct Trial<'a> {
 
 impl<'a> Trial<'a> {
     pub(super) fn new(cluster: &'a Cluster) -> Self {
-        let (placed, exclusive, taken, vacated, joining) = Default::default();
-        Self { cluster, placed, exclusive, taken, vacated, joining }
+        let (placed, exclusive, labelled, taken, vacated, joining) = Default::default();
+        Self { cluster, placed, exclusive, labelled, taken, vacated, joining }
     }
 
     /// Puts a pod at a site, whether or not it fits.
@@ -71,6 +73,9 @@ impl<'a> Trial<'a> {
         }
         if is_exclusive(spec) {
             self.exclusive.push(self.placed.len());
+        }
+        for (key, value) in &spec.labels {
+            self.labelled.entry((key, value)).or_default().push(self.placed.len());
         }
         self.placed.push((Occupant { spec, site, live: 1, vacated: false, moved }, size.clone()));
     }
@@ -84,6 +89,9 @@ impl<'a> Trial<'a> {
     pub(super) fn roll_back(&mut self, checkpoint: usize) {
         self.exclusive.truncate(self.exclusive.partition_point(|at| *at < checkpoint));
         for (occupant, size) in self.placed.drain(checkpoint..) {
+            for (key, value) in &occupant.spec.labels {
+                self.labelled.entry((key, value)).or_default().pop();
+            }
             if let Site::Node(node) = occupant.site
                 && let Some(taken) = self.taken.get_mut(&*node.name)
             {
@@ -107,7 +115,14 @@ impl<'a> Trial<'a> {
     ) -> impl Iterator<Item = Occupant<'a>> + 't {
         let wanted =
             move |spec: &PodSpec| namespace(&spec.namespace) && matching::selects(selector, &spec.labels);
-        self.among(self.cluster.templates.selected_by(selector), 0..self.placed.len(), wanted)
+        let labels = selector.into_iter().flat_map(|selector| &selector.match_labels);
+        let with_label = |(key, value): (&'t String, &'t String)| {
+            self.labelled.get(&(key.as_str(), value.as_str())).map_or(&[][..], Vec::as_slice)
+        };
+        let fewest = labels.map(with_label).min_by_key(|positions| positions.len());
+        let all = 0..if fewest.is_some() { 0 } else { self.placed.len() };
+        let placed = fewest.into_iter().flatten().copied().chain(all);
+        self.among(self.cluster.templates.selected_by(selector), placed, wanted)
     }
 
     /// Of the bound and placed pods that may keep a pod away, those for which `wanted` holds.
