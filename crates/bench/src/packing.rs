@@ -187,3 +187,15 @@ impl Series {
         figures.at_most(name, self.worst, limit, if self.worst > limit { &self.worst_case } else { "" });
     }
 }
+
+#[cfg(test)]
+mod regressions {
+    use super::*;
+
+    /// In this mix a scale-down begins just as the machine for the last pending pod joins.
+    #[test]
+    fn evicted_pods_do_not_take_the_node_that_was_added_for_a_pending_pod() {
+        let scheduled = schedule(&Catalogue::new(), Reservations::Declared, &mix(73), 73).unwrap();
+        assert_eq!((scheduled.pending, scheduled.rounds), (0, 3));
+    }
+}

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::assign::{Outcome, Outcomes};
-use super::cluster::{Cluster, NodeState};
+use super::cluster::{Cluster, NodeState, PodState};
 use super::scale_down::pods_to_move;
 use crate::io::Uid;
 
@@ -106,6 +106,14 @@ impl Evacuation {
         let pods = pods_to_move(cluster, node);
         // A terminating pod in this list has no replacement yet, and smaller pods must not take its room.
         if self.state != DrainState::Evicting || pods.iter().any(|pod| pod.pod.deletion.is_some()) {
+            return Step::Wait;
+        }
+        // The scheduler retries an Unschedulable pod only after a back-off, and prefers empty nodes: evicted pods would take
+        // the node that was just added for it. The wait is bounded, because a busy cluster always has such pods.
+        let awaits_retry = |(pod, outcome): &(&PodState, Outcome)| {
+            pod.pod.unschedulable && matches!(outcome, Outcome::Assigned(_))
+        };
+        if now.since(self.progress) < stall_timeout / 2 && outcomes.iter().any(awaits_retry) {
             return Step::Wait;
         }
         let Some(replicas) = pods.chunk_by(|a, b| a.template.id == b.template.id).next() else {
