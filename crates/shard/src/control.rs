@@ -77,7 +77,7 @@ use crate::io::{Input, Output, PlacementView};
 use crate::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
 use schedule::{Call, Timer};
 
-/// Reads a monotonic clock, for measurements only.
+/// Reads a monotonic clock. It measures cycles, which spaces them under a backlog; no decision depends on it.
 pub type Stopwatch = Box<dyn Fn() -> Duration + Send>;
 
 /// The control core of one shard.

@@ -96,6 +96,7 @@ impl Control {
         }
         laps.end(Lap::Other, self.stopwatch.as_ref());
         laps.observe(&self.metrics);
+        self.pace.cycle_took(laps.own_time());
         self.cycle_times.record(laps);
     }
 

@@ -95,6 +95,11 @@ impl Laps {
         self.took[lap as usize] += time;
     }
 
+    /// The time of the cycle itself, without that for the inputs before it.
+    pub(super) fn own_time(&self) -> Duration {
+        self.took.iter().sum::<Duration>().saturating_sub(self.took[Lap::Reconcile as usize])
+    }
+
     /// The name and the time of each phase.
     pub(super) fn phases(&self) -> impl Iterator<Item = (&'static str, Duration)> {
         Lap::ALL.into_iter().map(Lap::name).zip(self.took)

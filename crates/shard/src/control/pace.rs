@@ -14,6 +14,8 @@ use bigfleet_types::{ClusterId, Resources};
 const ACTIONS_PER_GAP: usize = 2000;
 /// A machine in transition costs a cycle about a quarter of what an action does.
 const IN_FLIGHT_PER_ACTION: usize = 4;
+/// With a backlog, the gap is also at least this many times the duration of a cycle: actions differ a lot in cost.
+const GAP_PER_CYCLE_TIME: u32 = 20;
 
 #[derive(Debug, Default)]
 pub(super) struct Pace {
@@ -23,12 +25,18 @@ pub(super) struct Pace {
     shrunk: BTreeSet<ClusterId>,
     /// Clusters that ask for more of some resource than at the last decision.
     grown: BTreeSet<ClusterId>,
+    /// How long the last two cycles took to decide and dispatch; zero without a clock.
+    cycle_times: [Duration; 2],
 }
 
 impl Pace {
     /// A cycle decided on so many actions.
     pub(super) fn decided(&mut self, actions: usize) {
-        *self = Self { backlog: actions, ..Self::default() };
+        *self = Self { backlog: actions, cycle_times: self.cycle_times, ..Self::default() };
+    }
+
+    pub(super) fn cycle_took(&mut self, time: Duration) {
+        self.cycle_times = [time, self.cycle_times[0]];
     }
 
     pub(super) fn started(&mut self) {
@@ -37,9 +45,15 @@ impl Pace {
 
     /// The shortest time between the last cycle and the next.
     pub(super) fn gap(&self, min_gap: Duration, in_flight: usize) -> Duration {
-        let work = (self.backlog + in_flight / IN_FLIGHT_PER_ACTION).max(ACTIONS_PER_GAP);
+        let work = self.backlog + in_flight / IN_FLIGHT_PER_ACTION;
+        if work <= ACTIONS_PER_GAP || min_gap.is_zero() {
+            return min_gap;
+        }
         let number = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
-        min_gap.saturating_mul(number(work)) / number(ACTIONS_PER_GAP)
+        let by_size = min_gap.saturating_mul(number(work)) / number(ACTIONS_PER_GAP);
+        // The shorter one, so that a single slow cycle delays nothing.
+        let cycle_time = self.cycle_times[0].min(self.cycle_times[1]);
+        by_size.max(cycle_time.saturating_mul(GAP_PER_CYCLE_TIME))
     }
 
     /// The rows that a roll-up changed asked for `before` and now ask for `after`.
@@ -57,5 +71,23 @@ impl Pace {
         let evicts = matches!(action.kind, ActionKind::Reclaim | ActionKind::Preempt);
         action.need_key.as_ref().is_some_and(|key| self.shrunk.contains(&key.cluster))
             || (evicts && action.cluster.as_ref().is_some_and(|cluster| self.grown.contains(cluster)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slow_cycles_widen_the_gap_only_while_they_repeat_and_there_is_a_backlog() {
+        let (ms, mut pace) = (Duration::from_millis, Pace::default());
+        let mut gap_after = |actions, took| {
+            pace.decided(actions);
+            pace.cycle_took(ms(took));
+            pace.gap(ms(100), 0)
+        };
+        assert_eq!(gap_after(10_000, 300), ms(500));
+        assert_eq!(gap_after(10_000, 200), ms(4000));
+        assert_eq!(gap_after(2000, 200), ms(100));
     }
 }
