@@ -68,6 +68,8 @@ pub(crate) struct Provider {
     pub(crate) events: Vec<(Option<usize>, Event)>,
     /// How many of the next hosts never start a kubelet.
     pub(crate) failing_joins: u32,
+    /// While set, every Configure ends as Failed with this error and keeps its host.
+    pub(crate) configure_error: Option<Arc<str>>,
     boot_time: Duration,
     timers: Timers<(MachineId, u64, Stage)>,
     hosts: u64,
@@ -85,7 +87,16 @@ impl Provider {
             }
         }
         let timers = Timers::default();
-        Ok(Self { slots, events: Vec::new(), failing_joins: 0, boot_time, timers, hosts: 0, rng })
+        Ok(Self {
+            slots,
+            events: Vec::new(),
+            failing_joins: 0,
+            configure_error: None,
+            boot_time,
+            timers,
+            hosts: 0,
+            rng,
+        })
     }
 
     /// The machines that are bound to a cluster.
@@ -173,6 +184,10 @@ impl Provider {
                         cluster.stop_host(&node);
                         finish(slot, &mut self.hosts);
                     }
+                }
+                (Stage::Finish, Some(_)) if let Some(error) = &self.configure_error => {
+                    let machine = Arc::make_mut(&mut slot.machine);
+                    (machine.state, machine.last_error) = (MachineState::Failed, error.clone());
                 }
                 _ => {
                     finish(slot, &mut self.hosts);

@@ -223,6 +223,12 @@ impl World {
         self.provider.failing_joins = count;
     }
 
+    /// From now on every Configure ends as Failed with this error; `None` ends the fault.
+    pub fn fail_configures(&mut self, error: Option<&str>) {
+        self.note(None, format!("the error of every Configure is {error:?}"));
+        self.provider.configure_error = error.map(Into::into);
+    }
+
     /// The provider forgets the metadata that the shard stored with its machines.
     pub fn lose_provider_metadata(&mut self) {
         self.note(None, "the provider loses its metadata".to_owned());

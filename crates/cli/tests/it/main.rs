@@ -7,6 +7,7 @@ mod ctl;
 mod ctl_compatibility;
 mod decide;
 mod demo;
+mod failing;
 mod fleet_bench;
 mod fleet_processes;
 mod kill9;

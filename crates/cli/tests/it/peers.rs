@@ -54,6 +54,22 @@ impl RawOperator {
         self.frames.send(OperatorMessage { payload }).await.unwrap();
     }
 
+    /// Gives a blob to every request until the session ends.
+    pub(crate) async fn answer_bootstrap_requests(&mut self) {
+        while let Ok(Some(frame)) = self.answers.message().await {
+            if let Some(shard_message::Payload::BootstrapRequest(request)) = frame.payload {
+                let response = bigfleet_proto::v1alpha1::BootstrapBlobResponse {
+                    request_id: request.request_id,
+                    user_data: "blob".into(),
+                    ttl_seconds: 600,
+                    ..Default::default()
+                };
+                let payload = Some(operator_message::Payload::BootstrapResponse(response));
+                self.frames.send(OperatorMessage { payload }).await.unwrap();
+            }
+        }
+    }
+
     /// Waits for an acknowledgement of this kind; other frames are passed over.
     pub(crate) async fn acknowledged(&mut self, echo: &str) -> Acknowledgement {
         let wait = async {

@@ -86,6 +86,19 @@ fn equal_priority_preempts_nothing_and_is_told() {
 }
 
 #[test]
+fn a_pod_is_told_that_a_silent_cluster_is_not_preempted() {
+    let mut sim = two_clusters(1);
+    sim.run(&Workload::deployment("low", 1, "7"), 1);
+    sim.world.kill(Process::Operator(0));
+    sim.apply_in(1, &Workload::deployment("urgent", 1, "7").priority(1000));
+    sim.wait(300);
+    sim.expect_in(0, "running==1 killed==0");
+    assert!(sim.warnings("urgent").contains("is not reporting"), "{}", sim.warnings("urgent"));
+    sim.world.start(Process::Operator(0));
+    sim.until(900, |world| world.running(1) == 1);
+}
+
+#[test]
 fn no_budget_or_protection_blocks_preemption() {
     let mut sim = two_clusters(1);
     let protected =

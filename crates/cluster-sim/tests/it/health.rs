@@ -68,6 +68,18 @@ fn machines_that_never_join_are_bought_at_a_falling_rate() {
 }
 
 #[test]
+fn a_pod_is_told_why_its_machines_fail_and_runs_once_they_join() {
+    let mut sim = Sim::new();
+    sim.world.fail_configures(Some("the boot hook exited with 1"));
+    sim.apply(&Workload::deployment("web", 1, "1"));
+    sim.wait(60);
+    sim.expect("pending==1 creates<=5");
+    assert!(sim.warnings("web").contains("the boot hook exited with 1"), "{}", sim.warnings("web"));
+    sim.world.fail_configures(None);
+    sim.until(180, |world| world.running(0) == 1);
+}
+
+#[test]
 fn a_node_cordoned_by_a_user_offers_no_room_and_stays_cordoned() {
     let mut sim = Sim::new();
     sim.run(&Workload::deployment("web", 2, "1"), 2);

@@ -117,7 +117,14 @@ fn notice(
         Outcome::Listed { key, row, position, short } => {
             let verdict = supply.verdict(key)?;
             if *short && verdict.unserved > 0 {
-                return warning(NO_MACHINE, unserved(&listing.row(*row).profile, key, verdict));
+                let (why, note) = (unserved(&listing.row(*row).profile, key, verdict), &verdict.note);
+                let message = match verdict.reason {
+                    _ if note.is_empty() => why,
+                    // An offering that is withheld looks to the engine as if the fleet had no such machine.
+                    Reason::NoMatchingMachine => format!("No machine is coming for this pod: {note}."),
+                    _ => format!("{why} The shard adds: {note}."),
+                };
+                return warning(NO_MACHINE, message);
             }
             let machine = machine_at(&verdict.machines, *position)?;
             if !verdict.note.is_empty() {
