@@ -262,6 +262,8 @@ fn action(entry: &Entry) -> ActionLine {
 
 fn outcome(entry: &Entry) -> String {
     match entry.detail.as_str() {
+        // The detail of a success only says that the provider is still working.
+        _ if entry.outcome == "success" => entry.outcome.clone(),
         "" => entry.outcome.clone(),
         detail => format!("{}: {detail}", entry.outcome),
     }

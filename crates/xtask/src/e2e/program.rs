@@ -49,7 +49,9 @@ impl Launcher {
 
     /// The output of `bigfleet ctl`.
     pub(super) fn ctl(&self, shard: &str, provider: &str, args: &[&str]) -> Result<String> {
-        self.output(&[&["ctl", "--shard", shard, "--provider", provider], args].concat())
+        // The provider knows the true state of machines; the shard's view follows it.
+        let peer = if args.contains(&"machines") { ["--provider", provider] } else { ["--shard", shard] };
+        self.output(&[&["ctl"][..], &peer, args].concat())
     }
 
     /// Starts a program that logs to `<name>.log` and serves its metrics on `metrics`.

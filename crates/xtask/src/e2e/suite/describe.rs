@@ -6,7 +6,7 @@ use serde_json::json;
 use super::super::fleet;
 use super::super::kubectl::list;
 use super::super::world::{World, ensure};
-use super::{capacity, pods};
+use super::pods;
 
 const NAMESPACE: &str = "describe";
 
@@ -35,7 +35,10 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     })?;
     world.kubectl.run(&["delete", "namespace", NAMESPACE, "--wait=false"])?;
     // A node with room would keep the pod of the next steps from getting a machine.
-    capacity::back_to_idle(world)
+    world.until("the machine's Node to go", |world| {
+        let nodes = world.kubectl.list(&["nodes", "-l", "bigfleet.lucy.sh/machine-id"])?;
+        ensure(nodes.is_empty(), || format!("{} are left", nodes.len()))
+    })
 }
 
 /// Waits until `kubectl describe pod` shows an Event of BigFleet's that contains all of `words`.
