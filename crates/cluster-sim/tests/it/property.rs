@@ -6,11 +6,13 @@ use bigfleet_cluster_sim::Mode;
 use bigfleet_cluster_sim::property::{self, Rule};
 
 const SEEDS: u64 = 24;
+/// Seeds beyond those, each of which has shown a fault.
+const REGRESSION_SEEDS: [u64; 4] = [96, 276, 475, 489];
 
 #[test]
 fn the_guarantees_hold_on_random_scenarios() {
     let mut seen = BTreeSet::new();
-    for seed in 0..SEEDS {
+    for seed in (0..SEEDS).chain(REGRESSION_SEEDS) {
         match property::check(seed, Mode::Placement) {
             Ok(counts) => seen.extend(counts.into_keys()),
             Err(violation) => panic!("{violation}\n{}", property::explain(seed, false).unwrap_err()),

@@ -2,7 +2,7 @@
 
 use bigfleet_cluster_sim::{Call, Event, MachineClass, Workload};
 
-use crate::harness::Sim;
+use crate::harness::{Sim, ZONE};
 
 fn is_eviction(event: &Event) -> bool {
     matches!(event, Event::Evicted { .. })
@@ -134,6 +134,39 @@ fn a_refused_replacement_is_asked_for_again_as_soon_as_the_pods_are_fewer() {
     sim.wait(120);
     sim.kubectl("scale deployment web --replicas=1");
     sim.next(120, |event| matches!(event, Event::Ready { .. }));
+}
+
+/// Leaves a pod that allows no replica in its zone alone on a node, beside a node with room in the same zone.
+fn leave_alone_in_its_zone(sim: &mut Sim, web: Workload) {
+    sim.run(&Workload::deployment("filler", 1, "7"), 1);
+    sim.run(&web.anti_affinity(ZONE, "web").spec("terminationGracePeriodSeconds", 200.into()), 2);
+    sim.run(&Workload::bare_pod("anchor", "3"), 3);
+    sim.kubectl("delete deployment filler");
+    sim.wait(1200);
+}
+
+#[test]
+fn a_pod_that_would_block_its_own_replacement_is_not_evicted() {
+    let mut sim = Sim::new();
+    leave_alone_in_its_zone(&mut sim, Workload::deployment("web", 1, "1"));
+    sim.expect("running==2 machines==2 evictions==0 cordoned==0");
+}
+
+#[test]
+fn a_stateful_set_pod_with_zone_anti_affinity_moves_within_its_zone() {
+    let mut sim = Sim::new();
+    leave_alone_in_its_zone(&mut sim, Workload::stateful_set("web", 1, "1"));
+    sim.expect("running==2 machines==1 evictions==1 joins==2");
+}
+
+#[test]
+fn a_cheaper_replacement_may_be_in_any_zone_that_anti_affinity_allows() {
+    let small =
+        MachineClass { zones: vec!["zone-b".to_owned()], ..MachineClass::new("small", 4, "2", "8Gi", 0.11) };
+    let mut sim = Sim::on(&[MachineClass::default(), small]);
+    leave_alone_in_its_zone(&mut sim, Workload::deployment("web", 1, "1"));
+    // From the small machine in the other zone, the pod can then move to the node with room.
+    sim.expect("running==2 machines==1 evictions==2 joins==3");
 }
 
 #[test]

@@ -201,3 +201,17 @@ fn one_deployment_fits_after_one_round_on_the_cheapest_type() {
     assert_eq!((scheduled.running, scheduled.pending, scheduled.rounds, scheduled.machines), (6, 0, 1, 2));
     assert!((scheduled.cost_per_hour - 1.8).abs() < 1e-9, "{scheduled:?}");
 }
+
+#[test]
+fn nothing_is_bought_for_a_pod_that_waits_for_a_terminating_pod_in_its_zone() {
+    let mut sim = Sim::new();
+    let web = Workload::deployment("web", 1, "2").anti_affinity(ZONE, "web");
+    sim.run(&web.spec("terminationGracePeriodSeconds", 200.into()), 1);
+    sim.run(&Workload::bare_pod("small", "1"), 2);
+    sim.run(&Workload::bare_pod("large", "6"), 3);
+    sim.kubectl("scale deployment web --replicas=0");
+    sim.wait(5);
+    sim.kubectl("scale deployment web --replicas=1");
+    sim.wait(300);
+    sim.expect("running==3 pending==0 creates==2");
+}

@@ -206,7 +206,7 @@ pub(super) fn profile(
 }
 
 /// The domains in which the pods run that a pod must be near.
-fn affinity_conditions(topology: &Topology<'_>) -> Result<Conditions, String> {
+pub(super) fn affinity_conditions(topology: &Topology<'_>) -> Result<Conditions, String> {
     if topology.starts_group() {
         return Ok(Vec::new());
     }

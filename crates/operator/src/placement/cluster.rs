@@ -282,6 +282,12 @@ impl Cluster {
         self.pods_on(node).filter(|pod| !pod.template.is_per_node())
     }
 
+    /// The specs of the pods that are terminating and can still be expected to go, by template.
+    pub(super) fn leaving_specs(&self, now: UnixNanos) -> BTreeMap<u64, &PodSpec> {
+        let pods = self.terminating.iter().filter_map(|uid| self.pods.get(uid));
+        pods.filter(|pod| pod.is_leaving(now)).map(|pod| (pod.template.id, &*pod.template.spec)).collect()
+    }
+
     pub(super) fn pending_pods(&self) -> impl Iterator<Item = &PodState> {
         self.pending.iter().filter_map(|uid| self.pods.get(uid))
     }

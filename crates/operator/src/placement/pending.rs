@@ -1,5 +1,6 @@
 //! The scale-up half of a plan: from pending pods to assignments, units and Events.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use super::notices::{self, Notices};
 use super::report::Importance;
 use super::scale_up::{self, Inputs, Listed};
 use super::supply::Supply;
+use super::topology::repel_across_nodes;
 use super::trial::Trial;
 use super::{ByNode, Config};
 use crate::io::Uid;
@@ -135,6 +137,8 @@ impl Pending {
         moving: &BTreeSet<&Uid>,
     ) -> bool {
         let mut leaving: BTreeMap<&str, bool> = BTreeMap::new();
+        // By template: whether a terminating pod, on whichever node, may still hold the domain that it needs.
+        let (mut repelled, leaving_specs) = (BTreeMap::new(), LazyCell::new(|| cluster.leaving_specs(now)));
         // By workload: whether the scheduler has a known reason to wait.
         let (mut with_room, mut expecting) = (BTreeMap::new(), HashSet::new());
         for (pod, outcome) in outcomes {
@@ -145,7 +149,10 @@ impl Pending {
                         leaving.entry(name).or_insert_with(|| pods().any(|other| other.is_leaving(now)));
                     // The condition stays Unschedulable while the scheduler waits for a volume on the node it chose.
                     let provisions = cluster.storage.has_unbound_claim(&pod.pod.spec);
-                    *with_room.entry(pod.workload()).or_insert(false) |= *leaves || provisions;
+                    let repelled = repelled.entry(pod.template.id).or_insert_with(|| {
+                        leaving_specs.values().any(|other| repel_across_nodes(cluster, &pod.pod.spec, other))
+                    });
+                    *with_room.entry(pod.workload()).or_insert(false) |= *leaves || *repelled || provisions;
                 }
                 // Its assigned pods may depend on the machines that are coming, as under a spread.
                 Outcome::Listed { short: false, .. } => drop(expecting.insert(pod.workload())),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bigfleet_types::{Group, MachineId, NanoDollars, Resources, UnixNanos, keys};
 
 use super::alternatives::{Conditions, Translator, condition};
-use super::choices::{exclusion_conditions, profile};
+use super::choices::{affinity_conditions, exclusion_conditions, profile};
 use super::cluster::{NodeState, PodState};
 use super::listing::{Row, UnitKey};
 use super::matching::{holds, selects};
@@ -159,7 +159,7 @@ fn request<'a>(
     Some(Request { node: node.name.clone(), row, key, machine: None, answered: view.now })
 }
 
-/// What one pod requires of the new machine. It stays in its domains, so that affinity and spread still hold.
+/// What one pod requires of the new machine. It stays in the domains of its topology spread, so that the skew holds.
 fn pod_conditions<'a>(
     trial: &Trial<'a>,
     translator: Translator<'a>,
@@ -175,12 +175,7 @@ fn pod_conditions<'a>(
             neighbours.iter().filter(|other| selects(spread.selector.as_ref(), &other.pod.spec.labels));
         counted.count() > spread.max_skew as usize
     });
-    let mut required = search.topology.required.iter();
-    if overflows
-        || required.any(|(key, domains)| {
-            *key == keys::HOSTNAME || !node.label(key).is_some_and(|d| domains.contains(d))
-        })
-    {
+    if overflows || search.topology.starts_group() {
         return None;
     }
     let mut alternatives = translator.alternatives(spec, search.volumes()).ok()?;
@@ -188,11 +183,8 @@ fn pod_conditions<'a>(
     let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));
     conditions.extend(exclusion_conditions(&search.topology));
-    let terms = spec.affinity.iter().chain(&spec.anti_affinity).map(|term| &term.topology_key);
-    for key in terms
-        .chain(spec.spread.iter().map(|spread| &spread.topology_key))
-        .filter(|key| *key != keys::HOSTNAME)
-    {
+    conditions.extend(affinity_conditions(&search.topology).ok()?);
+    for key in spec.spread.iter().map(|spread| &spread.topology_key).filter(|key| *key != keys::HOSTNAME) {
         conditions.extend(node.label(key).map(|domain| condition(key, "In", [domain])));
     }
     Some(conditions)

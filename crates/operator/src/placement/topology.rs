@@ -93,7 +93,13 @@ impl<'a> Topology<'a> {
         let repels = |other: &PodSpec| {
             ports_conflict(spec, other) || other.anti_affinity.iter().any(|term| matches(cluster, term, spec))
         };
-        for other in trial.repelling(spec, repels).filter(|other| !other.vacated) {
+        // An evicted pod holds its domain until it has terminated, and only a StatefulSet waits for that before it
+        // creates the replacement.
+        let stateful_set = spec.owner.as_ref().filter(|owner| owner.kind == "StatefulSet");
+        let is_present = |other: &Occupant<'_>| {
+            !(other.vacated && stateful_set.is_some() && other.spec.owner.as_ref() == stateful_set)
+        };
+        for other in trial.repelling(spec, repels).filter(is_present) {
             if let (Site::Node(node), true) = (&other.site, ports_conflict(spec, other.spec)) {
                 self.port_conflicts.insert(&node.name);
             }
@@ -102,7 +108,7 @@ impl<'a> Topology<'a> {
             }
         }
         for term in &spec.anti_affinity {
-            for other in term_occupants(trial, term).filter(|other| !other.vacated) {
+            for other in term_occupants(trial, term).filter(is_present) {
                 self.exclude(term, &other.site);
             }
         }
@@ -223,6 +229,16 @@ fn covers(cluster: &Cluster, term: &PodTerm, namespace: &str) -> bool {
 
 fn matches(cluster: &Cluster, term: &PodTerm, pod: &PodSpec) -> bool {
     covers(cluster, term, &pod.namespace) && selects(term.selector.as_ref(), &pod.labels)
+}
+
+/// Whether anti-affinity, in either direction, keeps two pods apart by more than a host.
+pub(super) fn repel_across_nodes(cluster: &Cluster, one: &PodSpec, other: &PodSpec) -> bool {
+    let repels = |one: &PodSpec, other: &PodSpec| {
+        one.anti_affinity
+            .iter()
+            .any(|term| term.topology_key != keys::HOSTNAME && matches(cluster, term, other))
+    };
+    repels(one, other) || repels(other, one)
 }
 
 fn ports_conflict(one: &PodSpec, other: &PodSpec) -> bool {
