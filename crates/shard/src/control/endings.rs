@@ -69,9 +69,6 @@ impl Endings {
     ) -> usize {
         let endings = self.0.entry(cluster.clone()).or_default();
         endings.insert(Ending { at: now, machine, state });
-        if endings.by_id.len() <= PER_CLUSTER {
-            return 0;
-        }
         endings.drop_while(|at, _| {
             let written = opened.is_some_and(|opened| now.since(at.max(opened)) >= SURELY_WRITTEN);
             written || now.since(at) >= LAST
@@ -138,6 +135,13 @@ mod tests {
         assert!((0..PER_CLUSTER).all(|n| end(&mut endings, 1, Some(0), n) == 0));
         assert_eq!(end(&mut endings, 121, Some(0), PER_CLUSTER), 0);
         assert_eq!(ids(&endings, 121), ["m10000"]);
+    }
+
+    #[test]
+    fn a_long_session_keeps_only_recent_endings() {
+        let mut endings = Endings::default();
+        (0..100).for_each(|n| assert_eq!(end(&mut endings, 100 * n as u64, Some(0), n), 0));
+        assert_eq!(ids(&endings, 9900), ["m00098", "m00099"]);
     }
 
     #[test]
