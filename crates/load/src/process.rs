@@ -182,8 +182,10 @@ pub fn peak_rss(exe: &Path, args: &[String], limit: Duration) -> Result<f64> {
             .stderr(errors.reopen()?)
             .spawn()
             .with_context(|| format!("cannot start {}", exe.display()))?;
+        let mut sample = 0.0;
         let status = loop {
-            peak = peak.max(memory(child.id(), "VmHWM:").unwrap_or(0.0));
+            // The last sample counts: the first may still show this process, from before the child's exec.
+            sample = memory(child.id(), "VmHWM:").unwrap_or(sample);
             if let Some(status) = child.try_wait()? {
                 break status;
             }
@@ -194,6 +196,7 @@ pub fn peak_rss(exe: &Path, args: &[String], limit: Duration) -> Result<f64> {
             }
             std::thread::sleep(Duration::from_micros(200));
         };
+        peak = peak.max(sample);
         ensure!(
             status.success(),
             "`{shown}` failed ({status}): {}",
