@@ -13,8 +13,10 @@ const LEVELS: &[&[&str]] = &[
     &["bigfleet-proto", "bigfleet-engine"],
     &["bigfleet-net", "bigfleet-oracle", "bigfleet-decide"],
     &["bigfleet-provider-kit", "bigfleet-shard", "bigfleet-operator", "bigfleet-consensus"],
+    &["bigfleet-coordinator-client"],
     &["bigfleet-coordinator", "bigfleet-kubernetes"],
     &["bigfleet-conformance", "bigfleet-sim", "bigfleet-cluster-sim", "bigfleet-dashboard"],
+    &["bigfleet-fleet-sim"],
     &["bigfleet-bench", "bigfleet-load"],
     &["bigfleet"],
     &["xtask", "bigfleet-scripted-shard"],
@@ -57,7 +59,8 @@ const IO: &[&str] = &[
 ];
 
 /// What the shard must not reach, not even in tests: it has to work while there is no coordinator.
-const COORDINATION: &[&str] = &["bigfleet-coordinator", "bigfleet-consensus", "openraft", "redb"];
+const COORDINATION: &[&str] =
+    &["bigfleet-coordinator", "bigfleet-coordinator-client", "bigfleet-consensus", "openraft", "redb"];
 
 /// Who depends on whom. A name with several versions is one node: an arrow of any version counts.
 #[derive(Debug, Clone, Default)]

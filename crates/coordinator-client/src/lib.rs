@@ -1,0 +1,1 @@
+//! A coordinator client that follows the leader, and a shard's report loop.

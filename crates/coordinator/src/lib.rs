@@ -1,0 +1,1 @@
+//! The coordinator: which shard owns what, and moves of capacity between shards.

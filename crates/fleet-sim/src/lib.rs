@@ -1,0 +1,1 @@
+//! Shards, operators, a provider and the coordinator in one seeded simulation.
