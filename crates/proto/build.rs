@@ -7,7 +7,8 @@ use prost::Message as _;
 use tonic_prost_build::manual::{Builder, Method, Service};
 
 /// Order does not matter; a file that is not listed here is not part of the protocol.
-const FILES: [&str; 6] = ["capacity", "provider", "shard", "shardread", "shardinspect", "coordinator"];
+const FILES: [&str; 7] =
+    ["capacity", "provider", "shard", "shardread", "shardinspect", "coordinator", "coordinatoradmin"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new("proto");

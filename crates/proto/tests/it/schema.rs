@@ -5,7 +5,7 @@ use bigfleet_proto::schema::{COMMITTED_FILE, Schema, Subject, check, compare};
 use crate::golden::fixture;
 
 /// Messages, enums and services that only we have. Everything else is public, number by number.
-const OURS: [&str; 20] = [
+const OURS: [&str; 21] = [
     "bigfleet.v1alpha1.AssignmentSet",
     "bigfleet.v1alpha1.LabelValues",
     "bigfleet.v1alpha1.MachineComing",
@@ -20,6 +20,7 @@ const OURS: [&str; 20] = [
     "bigfleet.v1alpha1.PlacementUpdate",
     "bigfleet.v1alpha1.PoolCount",
     "bigfleet.v1alpha1.QuotaSlice",
+    "bigfleet.v1alpha1.QuotaUsage",
     "bigfleet.v1alpha1.RowVerdict",
     "bigfleet.v1alpha1.TransferPhase",
     "bigfleet.v1alpha1.TypeAllocatable",
@@ -33,17 +34,22 @@ const FIRST_EXTENSION: i32 = 100;
 
 fn is_public(subject: &Subject) -> bool {
     let extension = matches!(subject, Subject::Field(_, number) if *number >= FIRST_EXTENSION);
-    !extension && !OURS.contains(&subject.owner()) && !is_inspection(subject.owner())
+    !extension && !OURS.contains(&subject.owner()) && !is_in_our_files(subject.owner())
 }
 
-/// Whether the name is declared in `shardinspect.proto`, all of which is ours.
-fn is_inspection(owner: &str) -> bool {
-    let file = include_str!("../../proto/bigfleet/v1alpha1/shardinspect.proto");
-    let declarations = file
-        .lines()
+/// Whether the name, or the message it is nested in, is declared in a file that only we have.
+fn is_in_our_files(owner: &str) -> bool {
+    let files = [
+        include_str!("../../proto/bigfleet/v1alpha1/shardinspect.proto"),
+        include_str!("../../proto/bigfleet/v1alpha1/coordinatoradmin.proto"),
+    ];
+    let outer = owner.strip_prefix("bigfleet.v1alpha1.").and_then(|name| name.split('.').next());
+    let declarations = files
+        .iter()
+        .flat_map(|file| file.lines())
         .filter(|line| ["service ", "message ", "enum "].iter().any(|word| line.starts_with(word)));
     let mut names = declarations.filter_map(|line| line.split(' ').nth(1));
-    names.any(|name| owner.strip_prefix("bigfleet.v1alpha1.") == Some(name))
+    names.any(|name| outer == Some(name))
 }
 
 #[test]
