@@ -12,6 +12,7 @@ use bigfleet_proto::v1alpha1::coordinator_client::CoordinatorClient;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
@@ -91,15 +92,7 @@ impl Client {
 
     /// Sends `request` to the leader, trying replicas until one answers or `timeout` has passed. The request may
     /// reach a leader more than once, so it must be idempotent.
-    ///
-    /// ```no_run
-    /// # use bigfleet_coordinator_client::{CallError, Client, coordinator};
-    /// # use bigfleet_proto::v1alpha1::ListShardsRequest;
-    /// # async fn list(client: Client, timeout: std::time::Duration) -> Result<(), CallError> {
-    /// let request = |channel| async move { coordinator(channel).list_shards(ListShardsRequest {}).await };
-    /// let shards = client.call(timeout, request).await?.shards;
-    /// # Ok(()) }
-    /// ```
+    /// It has the form `|channel| async move { coordinator(channel).list_shards(..).await }`.
     ///
     /// # Errors
     /// The leader refused the request, or no leader answered in time.
@@ -114,6 +107,37 @@ impl Client {
             *self.leader.lock() = None;
             Err(CallError::Unavailable { timeout, problems })
         })
+    }
+
+    /// Sends `request` once to every replica, leader or not. Returns each address with its answer or its problem.
+    pub async fn call_each<T, F>(
+        &self,
+        timeout: Duration,
+        request: impl Fn(Channel) -> F,
+    ) -> BTreeMap<String, Result<T, String>>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let (deadline, request) = (Instant::now() + timeout, &request);
+        let start = |target: Target| async move {
+            (target.address(), tokio::time::timeout_at(deadline, self.attempt(&target, request)).await)
+        };
+        let mut attempts: FuturesUnordered<_> =
+            self.names.iter().map(|name| start(Target::new(name))).collect();
+        let mut answers = BTreeMap::new();
+        while let Some((address, attempt)) = attempts.next().await {
+            let answer = match attempt {
+                Ok(Attempt::Resolved(replicas)) => {
+                    attempts.extend(replicas.into_iter().map(Target::Replica).map(start));
+                    continue;
+                }
+                Ok(Attempt::Answered(answer)) => answer.map_err(|status| describe(&status)),
+                Ok(Attempt::Failed { problem, .. }) => Err(problem),
+                Err(_) => Err(NO_ANSWER.to_owned()),
+            };
+            answers.insert(address, answer);
+        }
+        answers
     }
 
     /// Goes round the last leader and all addresses until one gives a final answer.
