@@ -1,14 +1,17 @@
 //! `bigfleet ctl`: looking at a running fleet.
 //!
 //! Most commands ask a shard's `ShardInspect` service page by page. `needs`, `explain` and `machines` fall back to
-//! `ShardRead` or the provider for a shard without it; `audit` reads files.
+//! `ShardRead` or the provider for a shard without it; `audit` reads files. The commands in [`coordinator`] ask the
+//! coordinator.
 
 mod actions;
 mod args;
 mod audit;
 mod client;
+mod coordinator;
 mod domains;
 mod explain;
+mod flags;
 pub(crate) mod fleet;
 mod machines;
 mod names;
@@ -34,6 +37,7 @@ use output::Format;
 struct Context {
     shard: String,
     provider: String,
+    coordinator: String,
     /// `--provider` was given and `--shard` was not.
     provider_only: bool,
     provider_given: bool,
@@ -52,6 +56,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
     let context = Context {
         shard: text(matches, "shard"),
         provider: text(matches, "provider"),
+        coordinator: text(matches, "coordinator"),
         provider_only: given("provider") && !given("shard"),
         provider_given: given("provider"),
         timeout: Duration::from_secs(matches.get_one::<u64>("timeout").copied().unwrap_or(10)),
@@ -69,6 +74,9 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         Some(("actions", m)) => block_on(actions::run(&context, m)),
         Some(("sessions", m)) => block_on(sessions::run(&context, m)),
         Some(("domains", m)) => block_on(domains::run(&context, m)),
+        Some(("status", m)) if given("coordinator") && !given("shard") => {
+            block_on(coordinator::run(&context, "coordinator-status", m))
+        }
         Some(("status", _)) => block_on(status::run(&context)),
         Some(("audit", m)) => audit::run(&context, m),
         Some(("watch", m)) => {
@@ -76,7 +84,8 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
             let count = m.get_one::<u64>("count").copied();
             block_on(watch::run(&context, Duration::from_secs(seconds), count))
         }
-        _ => Err(Failure::Usage("ctl needs a command; see `bigfleet ctl --help`".to_owned())),
+        Some((name, m)) => block_on(coordinator::run(&context, name, m)),
+        None => Err(Failure::Usage("ctl needs a command; see `bigfleet ctl --help`".to_owned())),
     };
     // Errors quote peers and files, too.
     outcome.map_err(|failure| match failure {

@@ -2,15 +2,9 @@
 
 use std::path::PathBuf;
 
-use clap::{Arg, ArgAction, ArgGroup, Command, value_parser};
+use clap::{Arg, ArgGroup, Command, value_parser};
 
-fn option(name: &'static str, value: &'static str, help: &'static str) -> Arg {
-    Arg::new(name).long(name).value_name(value).help(help)
-}
-
-fn switch(name: &'static str, help: &'static str) -> Arg {
-    Arg::new(name).long(name).action(ArgAction::SetTrue).help(help)
-}
+use super::flags::{option, switch};
 
 fn limit(help: &'static str) -> Arg {
     option("limit", "N", help).value_parser(value_parser!(u32).range(1..))
@@ -42,11 +36,17 @@ pub(crate) fn command() -> Command {
         option(name, value, help).default_value(default).global(true)
     };
     Command::new("ctl")
-        .about("Look at a running fleet")
+        .about("Inspect a running fleet and administer its coordinator")
         .subcommand_required(true)
         .args([
             global("shard", "HOST:PORT", "127.0.0.1:7780", "The shard to ask"),
             global("provider", "HOST:PORT", "127.0.0.1:9000", "The provider to ask"),
+            global(
+                "coordinator",
+                "HOST:PORT,...",
+                "127.0.0.1:7790",
+                "The coordinator's replicas, or any one of them",
+            ),
             global("timeout", "SECONDS", "10", "How long one call may take")
                 .value_parser(value_parser!(u64).range(1..=600)),
             global("output", "FORMAT", "table", "How answers look").value_parser(["table", "json", "yaml"]),
@@ -98,6 +98,7 @@ pub(crate) fn command() -> Command {
                     .value_parser(value_parser!(u64).range(1..)),
             ]),
         ])
+        .subcommands(super::coordinator::commands())
 }
 
 fn needs() -> Command {

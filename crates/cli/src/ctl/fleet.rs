@@ -9,7 +9,7 @@ use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_proto::v1alpha1::inspect_needs_response::Frame;
 use bigfleet_proto::v1alpha1::shard_read_client::ShardReadClient;
 use bigfleet_proto::v1alpha1::{
-    InspectNeedsHeader, InspectNeedsRequest, ListFilter, Machine, NeedView,
+    InspectNeedsHeader, InspectNeedsRequest, ListFilter, Machine, NeedView, NodeSelectorRequirement,
     node_selector_requirement::Operator,
 };
 use bigfleet_types::MachineState;
@@ -100,20 +100,23 @@ pub(crate) fn vector(resources: &BTreeMap<String, String>) -> String {
     resources.iter().map(|(name, amount)| format!("{name} {amount}")).collect::<Vec<_>>().join(", ")
 }
 
+/// One requirement in words.
+pub(super) fn requirement(r: &NodeSelectorRequirement) -> String {
+    let values = r.values.join(",");
+    match r.operator() {
+        Operator::In => format!("{} in [{values}]", r.key),
+        Operator::NotIn => format!("{} not in [{values}]", r.key),
+        Operator::Exists => format!("{} present", r.key),
+        Operator::DoesNotExist => format!("{} absent", r.key),
+        Operator::Same => format!("same {}", r.key),
+        Operator::Unspecified => format!("{}?", r.key),
+    }
+}
+
 /// What a Need asks of its machines, on one line.
 pub(crate) fn requirements(view: &NeedView) -> String {
     let need = view.need.clone().unwrap_or_default();
-    let terms = need.requirements.iter().map(|r| {
-        let values = r.values.join(",");
-        match r.operator() {
-            Operator::In => format!("{} in [{values}]", r.key),
-            Operator::NotIn => format!("{} not in [{values}]", r.key),
-            Operator::Exists => format!("{} present", r.key),
-            Operator::DoesNotExist => format!("{} absent", r.key),
-            Operator::Same => format!("same {}", r.key),
-            Operator::Unspecified => format!("{}?", r.key),
-        }
-    });
+    let terms = need.requirements.iter().map(requirement);
     let spread =
         need.spread.iter().map(|term| format!("spread over {} (skew {})", term.topology_key, term.max_skew));
     terms.chain(spread).collect::<Vec<_>>().join("; ")

@@ -1,0 +1,60 @@
+//! `list-clusters`, `bind-cluster` and `unbind-cluster`.
+
+use bigfleet_proto::v1alpha1::{BindClusterRequest, ListClusterBindingsRequest, UnbindClusterRequest};
+use clap::ArgMatches;
+use serde::Serialize;
+use serde_json::json;
+
+use super::client::{Coordinator, PAGE_ROWS, Purpose, SEE_SHARDS, admin};
+use crate::command::Outcome;
+use crate::ctl::output::{List, or_dash};
+use crate::ctl::text;
+
+#[derive(Serialize)]
+struct Row {
+    cluster: String,
+    shard: String,
+    also_reported_by: Vec<String>,
+}
+
+pub(super) async fn list(coordinator: &Coordinator<'_>, matches: &ArgMatches) -> Outcome {
+    let shard_id = coordinator.shard_filter(matches).await?;
+    let mut request =
+        ListClusterBindingsRequest { shard_id, page_size: PAGE_ROWS, page_token: String::new() };
+    let mut list = List::new(coordinator.context, ["CLUSTER", "SHARD", "ALSO_REPORTED_BY"]);
+    loop {
+        let call = async |channel| admin(channel).list_cluster_bindings(request.clone()).await;
+        let page = coordinator.call(Purpose::read("list clusters"), call).await?;
+        let rows = Vec::from_iter(page.bindings.into_iter().map(|binding| Row {
+            cluster: binding.cluster_id,
+            shard: binding.shard_id,
+            also_reported_by: binding.conflicting_shards,
+        }));
+        list.page(&rows, |row| {
+            [row.cluster.clone(), row.shard.clone(), or_dash(&row.also_reported_by.join(","))]
+        })?;
+        request.page_token = page.next_page_token;
+        if request.page_token.is_empty() {
+            return list.finish();
+        }
+    }
+}
+
+pub(super) async fn bind(coordinator: &Coordinator<'_>, matches: &ArgMatches) -> Outcome {
+    let (cluster, shard) = (text(matches, "cluster"), text(matches, "shard"));
+    let request = BindClusterRequest { cluster_id: cluster.clone(), shard_id: shard.clone() };
+    let purpose = Purpose::write("bind the cluster")
+        .if_not_found(SEE_SHARDS)
+        .if_conflict("`bigfleet ctl unbind-cluster` removes that binding");
+    coordinator.call(purpose, async |channel| admin(channel).bind_cluster(request.clone()).await).await?;
+    coordinator
+        .done(format!("bound {cluster} \u{2192} {shard}"), &json!({ "cluster": cluster, "shard": shard }))
+}
+
+pub(super) async fn unbind(coordinator: &Coordinator<'_>, matches: &ArgMatches) -> Outcome {
+    let cluster = text(matches, "cluster");
+    let request = UnbindClusterRequest { cluster_id: cluster.clone() };
+    let unbind = async |channel| admin(channel).unbind_cluster(request.clone()).await;
+    coordinator.call(Purpose::write("unbind the cluster"), unbind).await?;
+    coordinator.done(format!("unbound {cluster}"), &json!({ "cluster": cluster }))
+}

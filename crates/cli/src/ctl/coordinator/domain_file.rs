@@ -1,0 +1,117 @@
+//! The `--file` of `assign-domain` and `unassign-domain`: one domain a line, with `#` comments.
+
+use std::collections::BTreeSet;
+use std::io::Read as _;
+use std::path::Path;
+
+use crate::command::Failure;
+
+/// Kubernetes' limits for a label, in bytes.
+const KEY_BYTES: usize = 317;
+const VALUE_BYTES: usize = 63;
+/// Room for the 500,000 domains that a coordinator holds, and an end to a file that has none.
+const FILE_BYTES: u64 = 256 << 20;
+
+/// The keys and values in the file, each once. With a `key`, a line may be a value alone.
+pub(super) fn read(path: &Path, key: Option<&str>) -> Result<BTreeSet<(String, String)>, Failure> {
+    let mut bytes = Vec::new();
+    let read = if path == Path::new("-") {
+        std::io::stdin().take(FILE_BYTES + 1).read_to_end(&mut bytes)
+    } else {
+        std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES + 1).read_to_end(&mut bytes))
+    };
+    let domains = match read {
+        Err(error) => Err(format!("cannot be read: {error}")),
+        Ok(length) if length as u64 > FILE_BYTES => Err("is larger than 256 MiB".to_owned()),
+        Ok(_) => parse(&decode(&bytes), key),
+    };
+    domains
+        .map_err(|problem| Failure::Usage(format!("--file {}: {problem}; nothing was sent", path.display())))
+}
+
+/// UTF-8, or UTF-16 with a byte order mark as Windows tools write it. Labels are ASCII, so an invalid byte matters
+/// only outside comments, where [`parse`] refuses its replacement.
+fn decode(bytes: &[u8]) -> String {
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        let (pairs, rest) = bytes.as_chunks();
+        String::from_utf16_lossy(&Vec::from_iter(pairs.iter().copied().map(unit)))
+            + &"\u{fffd}".repeat(rest.len())
+    };
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
+    }
+}
+
+fn parse(text: &str, key: Option<&str>) -> Result<BTreeSet<(String, String)>, String> {
+    let mut domains = BTreeSet::new();
+    for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
+        let line = line.split('#').next().unwrap_or_default().trim();
+        if !line.is_empty() {
+            let shown: String = line.chars().take(80).collect();
+            domains
+                .insert(domain(line, key).map_err(|problem| format!("line {number}: {shown:?} {problem}"))?);
+        }
+    }
+    if domains.is_empty() { Err("lists no domain".to_owned()) } else { Ok(domains) }
+}
+
+fn domain(line: &str, flag: Option<&str>) -> Result<(String, String), &'static str> {
+    let (key, value) = match (line.split_once('='), flag) {
+        (Some((key, _)), Some(flag)) if key.trim() != flag => return Err("has another key than --key"),
+        (Some((key, value)), _) => (key.trim(), value.trim()),
+        (None, Some(key)) => (key, line),
+        (None, None) => return Err("is not KEY=VALUE; for a file of values alone, give --key"),
+    };
+    let is_label = |text: &str, most, symbols: &str| {
+        (1..=most).contains(&text.len())
+            && text.chars().all(|c| c.is_ascii_alphanumeric() || symbols.contains(c))
+    };
+    if !is_label(key, KEY_BYTES, "-_./") {
+        return Err("has no valid key: write up to 317 letters, digits and - _ . /");
+    }
+    if !is_label(value, VALUE_BYTES, "-_.") {
+        return Err(
+            "has no valid value: write up to 63 letters, digits and - _ . with one domain on each line",
+        );
+    }
+    Ok((key.to_owned(), value.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn domains(bytes: &[u8], key: Option<&str>) -> Result<String, String> {
+        let domains = parse(&decode(bytes), key)?.into_iter().map(|(key, value)| format!("{key}={value}"));
+        Ok(Vec::from_iter(domains).join(" "))
+    }
+
+    #[test]
+    fn encodings_line_ends_comments_and_repeats_do_not_change_the_domains() {
+        let text = "\u{feff}# racks\r\n rack = r2 # new\r\n\r\nrack=r1\rrack=r2";
+        let little = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+        let big = Vec::from_iter(text.encode_utf16().flat_map(u16::to_be_bytes));
+        for bytes in [text.as_bytes(), &little, &big, b"# caf\xe9\nrack=r1\nrack=r2\n"] {
+            assert_eq!(domains(bytes, None).unwrap(), "rack=r1 rack=r2");
+        }
+        assert_eq!(domains(b"r1\nrack=r2\n", Some("rack")).unwrap(), "rack=r1 rack=r2");
+    }
+
+    #[test]
+    fn a_line_that_is_no_domain_is_refused_by_its_number() {
+        for (text, key, problem) in [
+            ("rack=r1\nr2", None, "line 2: \"r2\" is not KEY=VALUE"),
+            ("zone=a", Some("rack"), "line 1: \"zone=a\" has another key"),
+            ("r1,r2", Some("rack"), "has no valid value"),
+            ("rack=", None, "has no valid value"),
+            (&"x".repeat(64), Some("rack"), "has no valid value"),
+            ("my rack=r1", None, "has no valid key"),
+            ("# nothing\n", None, "lists no domain"),
+        ] {
+            let error = domains(text.as_bytes(), key).unwrap_err();
+            assert!(error.contains(problem), "{text:?}: {error}");
+        }
+    }
+}
