@@ -3,6 +3,7 @@
 mod bench;
 mod certify;
 mod e2e;
+mod e2e_fleet;
 mod fuzz;
 mod guards;
 mod kill9;
@@ -88,6 +89,8 @@ enum Command {
     E2e(e2e::Options),
     /// Plays the workloads of e2e/cases and the fleet scenarios on real control planes, with shortened timers (needs Go).
     E2eCases(e2e::cases::Options),
+    /// Takes three coordinators, two shards and a provider through rebalancing, failures and a restore.
+    E2eFleet,
     /// Plays a host of e2e; `fakecloud` runs it.
     #[command(hide = true)]
     E2eBoot {
@@ -112,6 +115,7 @@ fn main() -> ExitCode {
         Command::Bench(what) => bench::run(&what),
         Command::E2e(options) => e2e::run(&options),
         Command::E2eCases(options) => e2e::cases::run(&options),
+        Command::E2eFleet => e2e_fleet::run(),
         Command::E2eBoot { folder } => e2e::boot::run(&folder),
     };
     match result {

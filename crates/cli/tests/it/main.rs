@@ -2,11 +2,14 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "helpers of tests, too, may fail a test")]
 
 mod bad_input;
+mod clusters;
 mod conformance;
 mod ctl;
 mod ctl_compatibility;
+mod ctl_coordinator;
 mod decide;
 mod demo;
+mod e2e_fleet;
 mod failing;
 mod fleet_bench;
 mod fleet_processes;
@@ -19,5 +22,6 @@ mod provider_bench;
 mod provider_cleanup;
 mod provider_kill9;
 mod provider_restart;
+mod quorum;
 mod simulate;
 mod startup;

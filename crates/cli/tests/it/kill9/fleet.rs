@@ -12,7 +12,8 @@ use tokio::task::block_in_place;
 use super::demand::{Demand, Moving, Workload, YIELDING_PRIORITY};
 use super::ledger::Ledger;
 use super::programs::{catalogue, contested, local, start_provider, start_shard};
-use super::world::{Cluster, World};
+use super::world::World;
+use crate::clusters::Cluster;
 use crate::peers::{machines, needs};
 use crate::process::{Program, lasting_port};
 

@@ -1,0 +1,11 @@
+//! `cargo xtask e2e-fleet`: coordinators, shards and a provider as processes, through every failure.
+
+use anyhow::Result;
+
+use crate::workspace::{self, cargo};
+
+/// The test is in the executable's test binary, which the test command has already built.
+pub(crate) fn run() -> Result<()> {
+    let filter = ["e2e_fleet::", "--", "--ignored", "--nocapture"];
+    workspace::run(cargo(["test", "--workspace", "--locked", "--test", "it"]).args(filter))
+}
