@@ -27,7 +27,10 @@ impl FromStr for ClusterId {
     fn from_str(text: &str) -> Result<Self, String> {
         let parse = || {
             let (lineage, generation) = text.split_once('-')?;
-            Some(Self { lineage: u64::from_str_radix(lineage, 16).ok()?, generation: generation.parse().ok()? })
+            Some(Self {
+                lineage: u64::from_str_radix(lineage, 16).ok()?,
+                generation: generation.parse().ok()?,
+            })
         };
         parse().ok_or_else(|| format!("{text:?} is not a cluster id such as 00c0ffee00c0ffee-0"))
     }

@@ -1,0 +1,5 @@
+//! gRPC between replicas.
+
+pub(crate) mod client;
+pub(crate) mod peers;
+pub(crate) mod server;
