@@ -60,4 +60,5 @@ pub use fleet::{Handle, Hint, Transitions};
 pub use fold::fold_key;
 pub use matching::matches;
 pub use observe::{Effort, Phase};
+pub use phase2::VictimRank;
 pub use policy::{Policy, VictimPolicy};

@@ -7,6 +7,7 @@ mod again;
 mod drains;
 mod gang;
 mod hunt;
+mod rank;
 mod score;
 mod stake;
 mod units;
@@ -22,6 +23,7 @@ use crate::policy::Policy;
 use crate::pools::Slot;
 
 pub(crate) use self::again::{Again, may_count_on, score_of};
+pub use self::rank::VictimRank;
 pub(crate) use self::score::grace;
 pub(crate) use self::stake::{effective_stake, has_pods};
 use self::victims::Victims;

@@ -24,6 +24,7 @@ pub mod machine;
 pub mod metadata;
 mod outbound;
 pub mod rollup;
+pub mod selector;
 pub mod session;
 pub mod shardread;
 

@@ -33,6 +33,7 @@ mod observe;
 mod obstacle;
 mod open;
 mod outcome;
+mod ownership;
 mod pace;
 mod probes;
 mod proposals;
@@ -96,6 +97,7 @@ pub struct Control {
     cool: cooldown::CoolDowns,
     failures: failures::Failures,
     protection: protection::Protection,
+    ownership: ownership::Ownership,
     lists: reconcile::Lists,
     removals: removals::Removals,
     calls: schedule::Calls,
@@ -167,6 +169,7 @@ impl Control {
             cool: cooldown::CoolDowns::default(),
             failures: failures::Failures::default(),
             protection: protection::Protection::default(),
+            ownership: ownership::Ownership::default(),
             lists: reconcile::Lists::default(),
             removals: removals::Removals::default(),
             calls: schedule::Calls::default(),
@@ -323,6 +326,7 @@ impl Control {
                 Timer::Wake => self.dirty = true,
             }
         }
+        self.remove_departed(now);
         self.ask_for_list(now);
     }
 

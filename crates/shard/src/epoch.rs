@@ -4,12 +4,14 @@
 //! time in milliseconds, so that even a shard that lost its directory outranks its predecessors. The directory is
 //! locked through `<data-dir>/lock` for as long as the [`Epoch`] lives.
 
-use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
-use std::io::{self, Read, Write};
+use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
+use std::io::{self, Read};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use bigfleet_types::UnixNanos;
+
+use crate::durable_file;
 
 /// More than any decimal `i64` with blanks around it needs.
 const MAX_FILE_BYTES: u64 = 64;
@@ -115,7 +117,8 @@ impl Epoch {
             }
             Some(previous) => clock_millis.max(previous + 1),
         };
-        write(dir, &path, value)?;
+        durable_file::replace(&path, format!("{value}\n").as_bytes())
+            .map_err(|source| Error::Unwritable { path: path.clone(), source })?;
         Ok(Self { value, path, _lock: lock })
     }
 
@@ -197,22 +200,4 @@ fn shown(bytes: &[u8]) -> String {
     let head = &bytes[..bytes.len().min(SHOWN_BYTES)];
     let more = if bytes.len() > SHOWN_BYTES { " and more" } else { "" };
     format!("\"{}\"{more}", head.escape_ascii())
-}
-
-/// Replaces the file in one step that survives a power cut: before, the old epoch; after, the new one.
-fn write(dir: &Path, path: &Path, value: i64) -> Result<(), Error> {
-    let temporary = dir.join("epoch.new");
-    let result = OpenOptions::new()
-        .create(true)
-        .truncate(true)
-        .write(true)
-        .mode(0o600)
-        .open(&temporary)
-        .and_then(|mut file| {
-            writeln!(file, "{value}")?;
-            file.sync_all()
-        })
-        .and_then(|()| fs::rename(&temporary, path))
-        .and_then(|()| File::open(dir)?.sync_all());
-    result.map_err(|source| Error::Unwritable { path: path.to_owned(), source })
 }

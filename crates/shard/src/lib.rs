@@ -6,12 +6,14 @@
 pub mod audit;
 pub mod control;
 pub mod decision_audit;
+mod durable_file;
 pub mod epoch;
 pub mod inspect;
 pub mod io;
 pub mod metrics;
 pub mod options;
 pub mod outbox;
+pub mod ownership;
 pub mod provider_client;
 mod secret;
 pub mod service;

@@ -1,5 +1,6 @@
 //! The metrics of the shard: structs of typed handles; cloning shares them.
 
+mod ownership;
 mod placement;
 mod safety;
 
@@ -17,6 +18,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
+pub use ownership::OwnershipMetrics;
 pub use placement::PlacementMetrics;
 pub(crate) use placement::{NODE_USES, UNSERVED_REASONS};
 pub use safety::SafetyMetrics;

@@ -41,6 +41,8 @@ pub struct Settings {
     pub audit: crate::audit::Settings,
     /// Those of operator sessions.
     pub session: SessionSettings,
+    /// Those for sharing a provider with other shards.
+    pub ownership: crate::ownership::Settings,
 }
 
 /// Settings of operator sessions.

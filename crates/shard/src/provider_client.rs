@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use bigfleet_net::metrics::code_label;
 use bigfleet_net::{channel, limits};
-use bigfleet_proto::gate::{machine, metadata};
+use bigfleet_proto::gate::machine::{self, OWNER_KEY, OwnIds};
+use bigfleet_proto::gate::metadata;
 use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_proto::v1alpha1::{
     ConfigureRequest, CreateRequest, DeleteRequest, DrainRequest, ListFilter, MachineRef,
@@ -60,6 +61,7 @@ struct Inner {
     calls: CapacityProviderClient<Channel>,
     lists: Grpc<Channel>,
     shard: ShardId,
+    own_ids: OwnIds,
     epoch: i64,
     next_sequence: AtomicI64,
     dial: Dial,
@@ -79,6 +81,16 @@ impl ProviderClient {
     /// # Errors
     /// The address is none.
     pub fn new(options: Options, metrics: Metrics) -> Result<Self, channel::Error> {
+        let own_ids = OwnIds::new([&options.shard]);
+        Self::with_own_ids(options, own_ids, metrics)
+    }
+
+    /// [`Self::new`] for a shard that also owns the machines bound under other ids.
+    pub(crate) fn with_own_ids(
+        options: Options,
+        own_ids: OwnIds,
+        metrics: Metrics,
+    ) -> Result<Self, channel::Error> {
         let channel = channel::connect_lazy(&options.addr, &channel::Options::default())?;
         let calls = CapacityProviderClient::new(channel.clone())
             .max_encoding_message_size(limits::CALL_BYTES)
@@ -90,6 +102,7 @@ impl ProviderClient {
             calls,
             lists,
             shard: options.shard,
+            own_ids,
             epoch: options.epoch,
             next_sequence: AtomicI64::new(1),
             dial: Dial::new(options.addr),
@@ -103,7 +116,7 @@ impl ProviderClient {
     /// # Errors
     /// Why there is no answer.
     pub async fn list(&self, known: Box<Known>) -> (Box<Known>, Result<Listing, CallError>) {
-        let mut lists = self.0.lists.clone();
+        let (mut lists, own_ids) = (self.0.lists.clone(), self.0.own_ids.clone());
         let since_revision = known.since_revision().cloned().unwrap_or_default();
         let filter = ListFilter { since_revision, ..ListFilter::default() };
         let mut held = Some(known);
@@ -117,7 +130,7 @@ impl ProviderClient {
             let answer = answer.into_inner();
             // Half a million records are work of a second: not for a thread that also carries frames.
             let read = tokio::task::spawn_blocking(move || {
-                let listing = Listing::read(&mut known, &answer);
+                let listing = Listing::read_for(&mut known, &answer, &own_ids);
                 (known, listing)
             });
             let (known, listing) = read
@@ -141,7 +154,7 @@ impl ProviderClient {
         let answer = self
             .call("Get", CALL_DEADLINE, |left| async move { client.get(within(left, request)).await })
             .await?;
-        Ok(machine::record(&answer).into())
+        Ok(machine::record_for(&answer, &self.0.own_ids).into())
     }
 
     /// Changes one machine, once, under a token of its own. The caller has at most one change of a machine in
@@ -166,6 +179,8 @@ impl ProviderClient {
                 self.call("Create", CALL_DEADLINE, send).await
             }
             Mutation::Configure { cluster, blob, attribution } => {
+                let mut shard_metadata = metadata::encode(&attribution);
+                shard_metadata.insert(OWNER_KEY.to_owned(), self.0.shard.to_string());
                 let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
                     client
@@ -178,7 +193,7 @@ impl ProviderClient {
                                 shard_id,
                                 shard_epoch,
                                 sequence_number,
-                                shard_metadata: metadata::encode(&attribution),
+                                shard_metadata,
                             },
                         ))
                         .await
@@ -217,7 +232,8 @@ impl ProviderClient {
                 self.call("Delete", CALL_DEADLINE, send).await
             }
         };
-        let machine::Acknowledged { operation_id, record } = machine::acknowledged(&ack?);
+        let machine::Acknowledged { operation_id, record } =
+            machine::acknowledged_for(&ack?, &self.0.own_ids);
         Ok(Acknowledged { operation_id, machine: record.into() })
     }
 

@@ -4,7 +4,9 @@
 //! read sessions, call the provider and serve readers; they talk to it through one bounded queue. Only the deciding
 //! thread, the session listener and a successor's epoch end the component; the admin listener never does.
 
+mod assignments;
 mod decide;
+mod link;
 mod pause;
 mod supervise;
 
@@ -28,11 +30,12 @@ use crate::control::{self, Control};
 use crate::epoch::{self, Epoch, Superseded};
 use crate::inspect::{InspectService, ReadService, Sources};
 use crate::io::Published;
-use crate::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
+use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, SafetyMetrics};
 use crate::options::{Invalid, Options, Settings};
 use crate::provider_client::{self, ProviderClient};
 use crate::session::{SessionService, Sessions};
 use decide::{OsChance, Shell};
+pub use link::CoordinatorLink;
 use supervise::{Running, STREAMS_GRACE, Stops};
 
 /// Inputs that may wait for the deciding thread; whoever brings more waits.
@@ -92,6 +95,7 @@ pub struct Handle {
     readiness: Readiness,
     epoch: i64,
     reopen: Option<Reopen>,
+    link: CoordinatorLink,
     stop: CancellationToken,
     _stop_on_drop: DropGuard,
     ended: JoinHandle<Result<(), Failure>>,
@@ -113,18 +117,46 @@ impl Shard {
     /// # Errors
     /// As [`Self::start`].
     pub async fn start_with(options: Options, settings: Settings) -> Result<Handle, StartError> {
+        Self::start_with_metrics(options, settings, Registry::default()).await
+    }
+
+    /// [`Self::start_with`], also serving the caller's metrics that are in `registry`.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub async fn start_with_metrics(
+        options: Options,
+        settings: Settings,
+        mut registry: Registry,
+    ) -> Result<Handle, StartError> {
         options.validate()?;
         let chance = OsChance::new()?;
         let clock = SystemClock::start();
         let epoch = Arc::new(Epoch::take(&options.data_dir, clock.now())?);
         // Marks what this shard logs, wherever it runs.
         let span = tracing::error_span!("shard", id = %options.id, epoch = epoch.value());
-        let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
-        let placement_metrics = PlacementMetrics::register(&mut registry);
-        let safety_metrics = SafetyMetrics::register(&mut registry);
+        let config = control::Config { epoch: epoch.value(), ..options.control.clone() };
+        let origin = Instant::now();
+        let mut core = Control::new(config, Box::new(chance), metrics.clone())
+            .with_settings(settings.control.clone())
+            .with_placement_metrics(PlacementMetrics::register(&mut registry))
+            .with_safety_metrics(SafetyMetrics::register(&mut registry))
+            .with_ownership_metrics(OwnershipMetrics::register(&mut registry))
+            .with_audit_details()
+            .measured_by(Box::new(move || origin.elapsed()));
         let build = BuildInfo::this("shard");
         build.register(&mut registry);
+
+        let listener = listen::bind_addr(&options.listen).await?;
+        let server = grpc::Server::new(listener);
+        let grpc_addr = server.dial_addr();
+        let mut ownership = settings.ownership.clone();
+        (ownership.id, ownership.provider_addr) = (options.id.clone(), options.provider_addr.clone());
+        if ownership.advertise_addr.is_empty() {
+            ownership.advertise_addr = grpc_addr.to_string();
+        }
+        assignments::load(&mut core, &options.data_dir, ownership)?;
 
         let provider = provider_client::Options {
             addr: options.provider_addr.clone(),
@@ -132,14 +164,13 @@ impl Shard {
             epoch: epoch.value(),
             max_list_bytes: options.max_list_bytes,
         };
-        let provider = ProviderClient::new(provider, metrics.clone())?;
+        let provider = ProviderClient::with_own_ids(provider, core.own_ids(), metrics.clone())?;
         let audit = options.audit_log.as_deref().map(|path| {
             let lost = metrics.audit_records_lost.clone();
             Audit::open_rotating(path, &options.id, epoch.value(), lost, settings.audit.max_bytes)
         });
         let audit = audit.transpose()?;
         let reopen = audit.as_ref().map(Audit::reopener);
-        let listener = listen::bind_addr(&options.listen).await?;
 
         let (inputs, incoming) = mpsc::channel(INPUTS);
         let (published, readers) = watch::channel(Arc::new(Published::default()));
@@ -156,18 +187,17 @@ impl Shard {
             inputs: inputs.clone(),
             stop: stops.streams.clone(),
         };
-        let server = grpc::Server::new(listener)
+        let server = server
             .add_service(
                 SessionService::new(sessions.clone(), inputs.clone(), span.clone())
                     .into_server(options.max_rollup_bytes),
             )
             .add_service(needs.into_server())
             .add_service(InspectService::start(sources, &options, &settings));
-        let grpc_addr = server.dial_addr();
 
         let paused = pause::Watch::begin(&options, inputs.clone(), readers).instrument(span.clone()).await;
         let readiness = Readiness::latched("first provider reconcile not yet complete");
-        let config = control::Config { epoch: epoch.value(), ..options.control.clone() };
+        let link = CoordinatorLink { inputs: inputs.clone(), news: watch::Sender::new(false) };
         let (tell_superseded, superseded) = mpsc::channel(1);
         let mutations = TaskTracker::new();
         let shell = Shell {
@@ -186,14 +216,8 @@ impl Shard {
             epoch: epoch.clone(),
             superseded: tell_superseded,
             readiness: readiness.clone(),
+            news: link.news.clone(),
         };
-        let origin = Instant::now();
-        let core = Control::new(config, Box::new(chance), metrics)
-            .with_settings(settings.control.clone())
-            .with_placement_metrics(placement_metrics)
-            .with_safety_metrics(safety_metrics)
-            .with_audit_details()
-            .measured_by(Box::new(move || origin.elapsed()));
         let decided =
             shell.spawn(core, incoming, stops.decisions.clone(), span.clone()).map_err(StartError::Thread)?;
         tokio::spawn(paused.run(stops.decisions.clone()).instrument(span.clone()));
@@ -211,6 +235,7 @@ impl Shard {
             readiness,
             epoch: epoch.value(),
             reopen,
+            link,
             _stop_on_drop: stop.clone().drop_guard(),
             stop,
             ended,
@@ -241,6 +266,12 @@ impl Handle {
     #[must_use]
     pub fn epoch(&self) -> i64 {
         self.epoch
+    }
+
+    /// What a report client needs to connect this shard to the coordinator.
+    #[must_use]
+    pub fn coordinator_link(&self) -> CoordinatorLink {
+        self.link.clone()
     }
 
     /// Has the audit log opened anew, after it was moved aside (SIGHUP).

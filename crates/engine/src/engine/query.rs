@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::{EffectiveCost, MachineId, MachineState, Need, NeedKey, UnixNanos};
+use bigfleet_types::{EffectiveCost, MachineId, MachineState, Need, NeedKey, PenaltyBucket, UnixNanos};
 
 use super::Engine;
 use crate::decision::ActionKind;
+use crate::demand::Row;
 use crate::event::Eligibility;
 use crate::explain::Alternative;
+use crate::phase2::VictimRank;
 use crate::place::PlaceIx;
 use crate::pools::Slot;
 
@@ -38,9 +40,7 @@ impl Engine {
     #[must_use]
     pub fn standing(&self, machine: &MachineId) -> Option<Standing> {
         let slot = self.fleet.ids.find(machine.as_str())?;
-        let cluster = self.fleet.cluster(slot);
-        let row = self.ledger.claims.claimer(slot).and_then(|ix| self.demand.row(ix));
-        let row = row.filter(|row| cluster.is_none_or(|cluster| cluster == row.cluster));
+        let row = self.claiming_row(slot);
         let is_configured = self.fleet.state(slot) == MachineState::Configured;
         Some(Standing {
             claimed_by: row.map(|row| (row.key(&self.symbols), row.need.clone())),
@@ -48,6 +48,20 @@ impl Engine {
             taken: self.ledger.taken.has(slot),
             eligibility: self.fleet.eligibility(slot),
         })
+    }
+
+    /// How harmful it would be to preempt a bound machine for demand elsewhere that has this priority and interruption
+    /// penalty. `None` if the machine matters as much, or serves a gang. Eligibility is not considered.
+    #[must_use]
+    pub fn victim_rank(&self, machine: &MachineId, preemptor: (i32, PenaltyBucket)) -> Option<VictimRank> {
+        let slot = self.fleet.ids.find(machine.as_str())?;
+        VictimRank::of(&self.fleet, slot, self.claiming_row(slot), &self.policy.victims, preemptor)
+    }
+
+    fn claiming_row(&self, slot: Slot) -> Option<&Row> {
+        let cluster = self.fleet.cluster(slot);
+        let row = self.ledger.claims.claimer(slot).and_then(|ix| self.demand.row(ix));
+        row.filter(|row| cluster.is_none_or(|cluster| cluster == row.cluster))
     }
 
     /// The `most` cheapest offerings that meet the Need's requirements, hold its largest pod and have a machine that the last

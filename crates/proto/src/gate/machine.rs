@@ -13,11 +13,13 @@ use crate::v1alpha1 as wire;
 
 mod check;
 mod list;
+mod owner;
 mod view;
 mod walk;
 
 use check::check;
 pub use list::{Difference, Known, Listing, Said};
+pub use owner::{OWNER_KEY, OwnIds, other_owner};
 use view::View;
 
 /// Labels of one machine.
@@ -133,17 +135,29 @@ pub struct Acknowledged {
 /// Checks one record.
 #[must_use]
 pub fn record(machine: &wire::Machine) -> Record {
+    record_for(machine, &OwnIds::default())
+}
+
+/// [`record`] for a shard: a machine that another shard bound is marked for [`other_owner`].
+#[must_use]
+pub fn record_for(machine: &wire::Machine, own: &OwnIds) -> Record {
     let mut texts = Texts::default();
-    check(&View::of(machine, &mut texts), "", &mut texts)
+    check(&View::of(machine, &mut texts), "", own, &mut texts)
 }
 
 /// Checks an acknowledgement. Field paths begin with `machine`.
 #[must_use]
 pub fn acknowledged(ack: &wire::TransitionAck) -> Acknowledged {
+    acknowledged_for(ack, &OwnIds::default())
+}
+
+/// [`acknowledged`] for a shard: a machine that another shard bound is marked for [`other_owner`].
+#[must_use]
+pub fn acknowledged_for(ack: &wire::TransitionAck, own: &OwnIds) -> Acknowledged {
     let record = match &ack.machine {
         Some(machine) => {
             let mut texts = Texts::default();
-            check(&View::of(machine, &mut texts), "machine", &mut texts)
+            check(&View::of(machine, &mut texts), "machine", own, &mut texts)
         }
         None => Record {
             id: None,

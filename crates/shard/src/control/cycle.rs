@@ -42,6 +42,7 @@ impl Control {
         self.metrics.actuation_paused.set(i64::from(paused));
         self.apply_reports();
         self.review_failures(now);
+        self.review_ownership(now);
         self.dirty = false;
         #[cfg(feature = "faults")]
         self.plant_fault();
@@ -59,6 +60,7 @@ impl Control {
         let sweep_gap = SWEEP_GAP.saturating_mul(hundreds).min(self.config.cycle_interval);
         let sweeps = now.since(self.last_sweep) >= sweep_gap;
         self.send_hints(now, sweeps);
+        self.find_oversized_gangs(now, &decisions.actions);
         let notes = self.notes(now, &decisions);
         self.publish_verdicts(now, &notes.by_need);
         self.review_proposals(now, &decisions.actions);
@@ -130,12 +132,18 @@ impl Control {
 
     /// Hands what still fits to the workers.
     fn dispatch(&mut self, now: UnixNanos, decisions: &Decisions) {
+        let for_other_shards = self.drains_for_other_shards();
         let mut actions: Vec<&Action> = Vec::with_capacity(decisions.actions.len());
         // Proposals whose node is empty now. They counted against the reclaim cap when they were made.
         let mut drains: Vec<&Action> = Vec::new();
         self.withheld = Default::default();
         let halted = self.breaker.holds_back(now) || self.fence.is_latched();
-        for action in decisions.actions.iter().filter(|action| !halted && self.fits(now, action)) {
+        for action in decisions
+            .actions
+            .iter()
+            .chain(&for_other_shards)
+            .filter(|action| !halted && self.fits(now, action))
+        {
             if self.proposals.continues(action) { drains.push(action) } else { actions.push(action) }
         }
         self.order_proposals(now, &mut actions);

@@ -69,6 +69,7 @@ impl Control {
         };
         let is_refused = |key: &NeedKey| self.bootstraps.is_refused(&key.cluster, key.fingerprint, now);
         if record.is_cooling(now)
+            || !self.ownership.owns(&record.machine)
             || self.cool.is_lacking(operation, record.machine.capacity_type)
             || action.need_key.as_ref().is_some_and(is_refused)
             || !self.failures.admits(now, action, &record.machine)
@@ -77,7 +78,10 @@ impl Control {
         }
         let Some(cluster) = &action.cluster else { return false };
         match action.kind {
-            ActionKind::Provision => self.cool.is_out_of_stock(&record.stock_class(), now),
+            ActionKind::Provision => {
+                self.cool.is_out_of_stock(&record.stock_class(), now)
+                    || !self.ownership.may_buy(action, &record.machine)
+            }
             ActionKind::Bootstrap => self.bootstraps.is_paused(cluster, now),
             ActionKind::Reclaim => {
                 self.sessions.of(cluster).is_some()

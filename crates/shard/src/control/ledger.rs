@@ -71,8 +71,13 @@ impl Ledger {
 
     /// The shortfalls by profile: the most important first, of these the oldest, then by fingerprint; at most 100.
     pub(super) fn report(&self) -> Vec<ProfileDeficit> {
+        self.report_of(|_| true)
+    }
+
+    /// [`Self::report`] of some Needs only.
+    pub(super) fn report_of(&self, include: impl Fn(&NeedKey) -> bool) -> Vec<ProfileDeficit> {
         let mut profiles: BTreeMap<Fingerprint, ProfileDeficit> = BTreeMap::new();
-        for (key, entry) in &self.shortfalls {
+        for (key, entry) in self.shortfalls.iter().filter(|(key, _)| include(key)) {
             let reported = profiles.entry(key.fingerprint).or_insert_with(|| ProfileDeficit {
                 need: entry.need.clone(),
                 deficit: Resources::EMPTY,

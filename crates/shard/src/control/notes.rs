@@ -176,6 +176,9 @@ impl Control {
         {
             return self.kept_waiting_by(now, &key.cluster);
         }
+        if let Some(obstacle) = self.ownership.oversized_gang(key) {
+            return Some(obstacle.clone());
+        }
         if self.failures.is_empty() {
             return None;
         }
@@ -221,7 +224,9 @@ impl Control {
     ) -> Vec<(NeedKey, Obstacle)> {
         let failing = self.failures.open().filter(|(scope, _)| matches!(scope, Scope::Creates(_)));
         let failing = failing.map(|(scope, streak)| (&streak.machine, Obstacle::of_streak(scope, streak)));
-        let offerings: Vec<_> = failing.chain(self.cool.stock_outs(now)).collect();
+        let offerings: Vec<_> =
+            failing.chain(self.cool.stock_outs(now)).chain(self.ownership.withheld_offerings()).collect();
+        let no_domains = self.ownership.lack_of_domains(now);
         let mut by_profile: BTreeMap<Fingerprint, Option<Obstacle>> = BTreeMap::new();
         let mut found = Vec::new();
         for verdict in
@@ -232,11 +237,12 @@ impl Control {
                 machine.capacity().covers(&verdict.need.min_unit)
                     && bigfleet_engine::matches(profile, machine)
             });
-            let obstacle = offering.map(|(_, obstacle)| obstacle.clone()).or_else(|| {
-                let limit = self.settings.silent_cluster_protection;
-                let protected = || self.protection.obstacle(now, limit, profile, &self.fleet);
-                by_profile.entry(verdict.key.fingerprint).or_insert_with(protected).clone()
-            });
+            let obstacle =
+                offering.map(|(_, obstacle)| obstacle).or(no_domains.as_ref()).cloned().or_else(|| {
+                    let limit = self.settings.silent_cluster_protection;
+                    let protected = || self.protection.obstacle(now, limit, profile, &self.fleet);
+                    by_profile.entry(verdict.key.fingerprint).or_insert_with(protected).clone()
+                });
             found.extend(obstacle.map(|obstacle| (verdict.key.clone(), obstacle)));
         }
         found

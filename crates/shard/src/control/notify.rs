@@ -38,6 +38,7 @@ impl Control {
     pub(super) fn remove(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(record) = self.fleet.remove(id) else { return };
         self.feed.engine().apply(Event::Removed(id.clone()));
+        self.track_ownership(id);
         self.breaker.ends(id);
         if let Some(flight) = &record.flight {
             self.requests.cancel(&flight.stage);
@@ -55,6 +56,7 @@ impl Control {
     }
 
     fn changed(&mut self, now: UnixNanos, id: &MachineId, before: Option<Told>) {
+        self.track_ownership(id);
         self.tell_engine(now, id, before.as_ref().map(|told| &*told.machine));
         let Some(record) = self.fleet.get(id) else { return };
         let (machine, state) = (record.machine.clone(), record.state());
@@ -98,7 +100,7 @@ impl Control {
     }
 
     /// Hands the engine the present record. `before`: the one that it has.
-    fn tell_engine(&mut self, now: UnixNanos, id: &MachineId, before: Option<&Machine>) {
+    pub(super) fn tell_engine(&mut self, now: UnixNanos, id: &MachineId, before: Option<&Machine>) {
         let Some(record) = self.fleet.get(id) else { return };
         let is_same_kind = |before: &Machine| {
             before.is_same_kind(&record.machine)
@@ -201,7 +203,8 @@ impl Control {
                 if cooling
                     || !has(Operation::Create)
                     || self.cool.is_out_of_stock(&record.stock_class(), now)
-                    || self.failures.withholds(&record.stock_class()) =>
+                    || self.failures.withholds(&record.stock_class())
+                    || self.ownership.withholds(&record.machine).is_some() =>
             {
                 Eligibility::WITHHELD
             }
@@ -216,7 +219,7 @@ impl Control {
                 let protected =
                     record.machine.cluster.as_ref().is_some_and(|cluster| self.is_protected(now, cluster));
                 Eligibility {
-                    preemptible: may_leave && !protected,
+                    preemptible: may_leave && !protected && self.ownership.owns_unbound(&record.machine),
                     releasable: may_leave,
                     ..Eligibility::ALL
                 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bigfleet_proto::gate::machine::other_owner;
 use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, Observed, UnixNanos};
 use tracing::warn;
 
@@ -39,6 +40,11 @@ impl Control {
     /// Takes over what the provider says of a machine, and ends the operation that this completes.
     pub(super) fn adopt(&mut self, now: UnixNanos, reported: &Arc<Machine>) {
         let id = &reported.id;
+        let is_known = self.fleet.get(id).is_some();
+        if other_owner(reported).is_some() || !(is_known || self.ownership.owns(reported)) {
+            self.ownership.skip(reported);
+            return self.disown(now, id);
+        }
         let Some(record) = self.fleet.get(id) else {
             let homeless = reported.state == MachineState::Configuring && reported.cluster.is_none();
             if homeless {

@@ -25,10 +25,12 @@ pub(crate) enum Cause {
     OutOfStock,
     Stuck,
     SilentClusterProtected,
+    QuotaExhausted,
+    NoDomains,
 }
 
 impl Cause {
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 14] = [
         Self::Paused,
         Self::DryRun,
         Self::Fenced,
@@ -41,6 +43,8 @@ impl Cause {
         Self::OutOfStock,
         Self::Stuck,
         Self::SilentClusterProtected,
+        Self::QuotaExhausted,
+        Self::NoDomains,
     ];
 
     /// The name in metrics and on the wire.
@@ -58,6 +62,8 @@ impl Cause {
             Self::OutOfStock => "out_of_stock",
             Self::Stuck => "stuck",
             Self::SilentClusterProtected => "silent_cluster_protected",
+            Self::QuotaExhausted => "quota_exhausted",
+            Self::NoDomains => "no_domains",
         }
     }
 

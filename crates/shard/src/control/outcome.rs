@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_engine::ActionKind;
+use bigfleet_proto::gate::machine::other_owner;
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 use tracing::{error, info, warn};
 
@@ -129,6 +130,9 @@ impl Control {
         let during = operation.state();
         if state != during && during.target() != Some(state) && state != MachineState::Failed {
             return structural(format!("machine.state: {state} has nothing to do with a {operation:?}"));
+        }
+        if let Some(owner) = other_owner(&machine) {
+            return structural(format!("machine.shard_metadata: shard {owner} has bound this machine"));
         }
         let ours = self.fleet.get(id).and_then(|record| record.machine.cluster.clone());
         let named = machine.cluster.is_some() && state.is_bound();

@@ -119,6 +119,7 @@ impl Control {
     /// Whether the machines of a cluster cannot be preempted.
     pub(super) fn is_protected(&self, now: UnixNanos, cluster: &ClusterId) -> bool {
         self.protection.since(now, self.settings.silent_cluster_protection, cluster).is_some()
+            || !self.ownership.serves(cluster)
     }
 
     /// The first List has come: a limited protection of the clusters that have not reported runs from now.
@@ -137,7 +138,9 @@ impl Control {
         let was_protected = self.is_protected(now, cluster);
         self.protection.silent_since.insert(cluster.clone(), (!reporting).then_some(now));
         self.protection.samples.remove(cluster);
-        if !reporting {
+        if reporting {
+            self.serve(cluster);
+        } else {
             self.protection.searches.retain(|_, (_, found)| found.is_some());
             self.limit_protection(now, Some(cluster.clone()));
         }

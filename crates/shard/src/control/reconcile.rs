@@ -60,6 +60,9 @@ impl Control {
         self.lists.at = None;
         self.lists.asked = now;
         let mut known = std::mem::take(&mut self.lists.known);
+        if self.ownership.take_whole_list() {
+            *known = Known::default();
+        }
         let is_enough = now < self.lists.full_at && !self.removals.needs_full_list() && self.fleet.len() > 0;
         let is_delta = known.expect_delta(self.settings.incremental_reconcile && is_enough);
         let call = self.calls.open(Call::List { generation: self.fleet.generation(), is_delta });
@@ -73,6 +76,13 @@ impl Control {
             && now.since(self.lists.early) >= self.config.cycle_interval
         {
             (self.lists.at, self.lists.early) = (Some(now), now);
+        }
+    }
+
+    /// Asks for the next List at once, unless the removal guard needs its Lists apart.
+    pub(super) fn list_now(&mut self, now: UnixNanos) {
+        if self.lists.at.is_some() && !self.removals.is_holding() {
+            self.lists.at = Some(now);
         }
     }
 
@@ -143,6 +153,10 @@ impl Control {
             self.lists.at = Some(now);
         }
         self.lists.known = known;
+        self.review_ownership_after_list();
+        if self.ownership.needs_whole_list() {
+            self.list_now(now);
+        }
         if first {
             info!(machines = self.fleet.len(), "first List applied");
             self.dirty = true;
@@ -198,6 +212,10 @@ impl Control {
         }
         // One that comes back would else count beside its replacement until the List notices.
         if let Some(id) = id.filter(|id| self.removals.is_denied(now, id)) {
+            return self.fleet.reopen(id);
+        }
+        if let Some(id) = id.filter(|id| self.fleet.get(id).is_none() && self.ownership.list_may_predate(id))
+        {
             return self.fleet.reopen(id);
         }
         self.count_violations(violations);

@@ -225,7 +225,7 @@ impl Control {
     fn acknowledgement(&self, echo: &str, timestamp: i64, reason: String) -> Box<ShardMessage> {
         let ack = Acknowledgement {
             echo: echo.to_owned(),
-            coordinator_term: 0,
+            coordinator_term: self.ownership.coordinator_term(),
             shard_epoch: self.config.epoch,
             rollup_timestamp_unix_nanos: timestamp,
             reason,

@@ -45,7 +45,9 @@ pub(super) struct Class {
     pub(super) speculative: BTreeMap<NanoDollars, u32>,
     /// Machines that will be one of these again: in transition or cooling down.
     pub(super) later: u32,
-    members: u32,
+    /// Configured machines by the priority that they were bound for.
+    pub(super) configured: BTreeMap<i32, u32>,
+    pub(super) members: u32,
 }
 
 /// All classes, numbered in the order of their first machine.
@@ -94,6 +96,7 @@ impl Stock {
                     idle: BTreeMap::new(),
                     speculative: BTreeMap::new(),
                     later: 0,
+                    configured: BTreeMap::new(),
                     members: 0,
                 };
                 let number = self.next;
@@ -111,20 +114,23 @@ impl Stock {
             self.empty.remove(&number);
         }
         let cools = record.extra().cool_until.is_some() || record.extra().node_failed;
-        let prices = match machine.state {
-            MachineState::Idle if !cools => &mut class.idle,
-            MachineState::Speculative if !cools => &mut class.speculative,
-            MachineState::Configured | MachineState::Failed => return,
-            _ => {
-                class.later = if add { class.later + 1 } else { class.later.saturating_sub(1) };
-                return;
+        match machine.state {
+            MachineState::Idle if !cools => adjust(&mut class.idle, machine.price, add),
+            MachineState::Speculative if !cools => adjust(&mut class.speculative, machine.price, add),
+            MachineState::Configured => {
+                adjust(&mut class.configured, machine.attribution.priority.unwrap_or(0), add)
             }
-        };
-        let count = prices.entry(machine.price).or_default();
-        *count = if add { *count + 1 } else { count.saturating_sub(1) };
-        if *count == 0 {
-            prices.remove(&machine.price);
+            MachineState::Failed => {}
+            _ => class.later = if add { class.later + 1 } else { class.later.saturating_sub(1) },
         }
+    }
+}
+
+fn adjust<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, key: K, add: bool) {
+    let count = counts.entry(key).or_default();
+    *count = if add { *count + 1 } else { count.saturating_sub(1) };
+    if *count == 0 {
+        counts.remove(&key);
     }
 }
 

@@ -38,7 +38,11 @@ impl Control {
                     (call, id)
                 }
                 Err(id) => {
-                    if self.fleet.get(&id).is_none_or(|record| record.flight.is_some()) {
+                    if self
+                        .fleet
+                        .get(&id)
+                        .map_or(!self.ownership.awaits(&id), |record| record.flight.is_some())
+                    {
                         continue;
                     }
                     let generation = self.fleet.generation();
@@ -98,8 +102,13 @@ impl Control {
         result: Result<Reported, CallError>,
     ) {
         self.gets.done();
-        let Some(record) = self.fleet.get(id) else { return };
-        if record.flight.is_some() || record.changed > generation {
+        let is_awaited =
+            matches!(result, Ok(_) | Err(CallError::NotFound)) && self.ownership.stop_awaiting(id);
+        if self
+            .fleet
+            .get(id)
+            .map_or(!is_awaited, |record| record.flight.is_some() || record.changed > generation)
+        {
             return;
         }
         match result {

@@ -66,7 +66,9 @@ impl Control {
             next = next.min(since.after(patience.saturating_mul(3)));
         }
         self.timers.set(next, Timer::Watchdog(id.clone()));
-        if watched && !self.is_halted() && self.breaker.allows(id, now) {
+        let cluster = self.machine(id).and_then(|machine| machine.cluster.as_ref());
+        let is_ours = cluster.is_none_or(|cluster| self.ownership.serves(cluster));
+        if watched && is_ours && !self.is_halted() && self.breaker.allows(id, now) {
             self.reissue(now, id);
         }
     }

@@ -2,7 +2,7 @@
 
 use bigfleet_proto::gate::Unreadable;
 pub use bigfleet_proto::gate::machine::Known;
-use bigfleet_proto::gate::machine::{Difference, Said, Violation};
+use bigfleet_proto::gate::machine::{Difference, OwnIds, Said, Violation};
 use bigfleet_types::MachineId;
 
 use super::{CallError, CallId, Input, Reported};
@@ -27,7 +27,12 @@ impl Listing {
     /// # Errors
     /// The bytes are no List.
     pub fn read(known: &mut Known, bytes: &[u8]) -> Result<Self, Unreadable> {
-        let Difference { whole, changed, gone, violations } = known.read(bytes)?.records;
+        Self::read_for(known, bytes, &OwnIds::default())
+    }
+
+    /// [`Self::read`] with the machines of other shards marked.
+    pub(crate) fn read_for(known: &mut Known, bytes: &[u8], own: &OwnIds) -> Result<Self, Unreadable> {
+        let Difference { whole, changed, gone, violations } = known.read_for(bytes, own)?.records;
         let changed = changed.into_iter().map(Reported::from).collect();
         Ok(Self::of(Difference { whole, changed, gone, violations }))
     }

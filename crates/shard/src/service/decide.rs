@@ -15,9 +15,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
+use super::assignments;
 use crate::audit::{Audit, Ring, Started};
 use crate::control::Control;
 use crate::decision_audit::DecisionAudit;
+use crate::durable_file;
 use crate::epoch::{Epoch, Superseded};
 use crate::io::{AuditRecord, Input, Output, PlacementView, Published};
 use crate::provider_client::ProviderClient;
@@ -25,6 +27,8 @@ use crate::session::{Message, Sessions};
 
 /// Inputs taken in before the core is asked what to do about them.
 const BATCH: usize = 1024;
+/// The pause after a failed write of the assignments file.
+const WRITE_RETRY_AFTER: Duration = Duration::from_secs(5);
 /// How often the outboxes are checked.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 
@@ -47,6 +51,8 @@ pub(super) struct Shell {
     pub(super) epoch: Arc<Epoch>,
     pub(super) superseded: mpsc::Sender<Superseded>,
     pub(super) readiness: Readiness,
+    /// Whether there is news for the coordinator.
+    pub(super) news: watch::Sender<bool>,
 }
 
 impl Shell {
@@ -79,6 +85,13 @@ impl Shell {
             core.drain_audited().for_each(|(record, action)| self.record(record, Some(action)));
             core.copy_for_audit();
             core.drain_outputs().for_each(|output| self.carry_out(output));
+            if let Some((version, bytes)) = core.take_ownership_write() {
+                self.write_assignments(version, bytes);
+            }
+            if self.news.receiver_count() > 0 || *self.news.borrow() {
+                let has_news = core.has_news_for_coordinator();
+                self.news.send_if_modified(|known| std::mem::replace(known, has_news) != has_news);
+            }
             if core.ready() {
                 self.readiness.set_ready();
             }
@@ -100,6 +113,28 @@ impl Shell {
         if let Some(audit) = self.audit.take() {
             audit.close();
         }
+    }
+
+    fn write_assignments(&self, version: u64, bytes: Vec<u8>) {
+        let (path, inputs) = (assignments::path(&self.data_dir), self.inputs.clone());
+        let task = async move {
+            let target = path.clone();
+            let written = tokio::task::spawn_blocking(move || durable_file::replace(&target, &bytes)).await;
+            let message = match written.unwrap_or_else(|error| Err(error.into())) {
+                Ok(()) => Message::OwnershipWritten(version),
+                Err(error) => {
+                    tracing::error!(
+                        path = %path.display(), %error,
+                        "cannot write the assignments file; the shard gains no domain or machine until it can"
+                    );
+                    tokio::time::sleep(WRITE_RETRY_AFTER).await;
+                    Message::OwnershipWriteFailed
+                }
+            };
+            let _ = inputs.send(message).await;
+        };
+        // Tracked like a provider call, so that the data directory stays locked until the write has ended.
+        self.mutations.spawn_on(task.in_current_span(), &self.runtime);
     }
 
     /// Hands an audit record to readers and to the log.

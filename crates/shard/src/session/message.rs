@@ -1,19 +1,24 @@
 //! What the shell hands to the deciding thread.
 
 use bigfleet_proto::gate::rollup::Update;
-use bigfleet_proto::v1alpha1::ReclaimAck;
+use bigfleet_proto::v1alpha1::{ReclaimAck, ReportAck, ShardReport};
 use bigfleet_types::UnixNanos;
+use tokio::sync::oneshot;
 
 use crate::control::{Control, Position};
 use crate::io::{Input, SessionId};
 
-/// An [`Input`], or a frame with extensions that `Input` has no room for.
+/// An [`Input`], or something that `Input` has no room for.
 #[derive(Debug)]
 pub(crate) enum Message {
     Input(Input),
     Rollup { position: Position, timestamp_unix_nanos: i64, update: Result<Update, String> },
     ReclaimAck { session: SessionId, ack: ReclaimAck },
     Inspect(crate::inspect::Question),
+    Report(oneshot::Sender<ShardReport>),
+    CoordinatorAnswer { cycle: i64, answer: Box<ReportAck> },
+    OwnershipWritten(u64),
+    OwnershipWriteFailed,
 }
 
 impl From<Input> for Message {
@@ -31,6 +36,11 @@ impl Message {
             }
             Self::ReclaimAck { session, ack } => core.handle_reclaim_ack(now, session, &ack),
             Self::Inspect(question) => question.answer(core, now),
+            // The reporter may have gone.
+            Self::Report(reply) => drop(reply.send(core.coordinator_report(now))),
+            Self::CoordinatorAnswer { cycle, answer } => core.coordinator_answer(now, cycle, *answer),
+            Self::OwnershipWritten(version) => core.ownership_written(now, version),
+            Self::OwnershipWriteFailed => core.ownership_write_failed(),
         }
     }
 }

@@ -8,6 +8,7 @@ use bigfleet_types::{
     Resources, is_extended,
 };
 
+use super::owner::{OWNER_KEY, OwnIds};
 use super::view::View;
 use super::{MAX_LABELS, MAX_LAST_ERROR_BYTES, MAX_METADATA_BYTES, Reason, Record, Refused, Violation};
 use crate::gate::amounts::Supply;
@@ -17,13 +18,19 @@ const CUT_MARK: &str = " [cut]";
 const NO_ERROR_GIVEN: &str = "the provider reports FAILED without an error";
 
 /// Checks one record; `path` is the field that holds it.
-pub(super) fn check(wire: &View<'_>, path: impl fmt::Display, texts: &mut Texts) -> Record {
+pub(super) fn check(wire: &View<'_>, path: impl fmt::Display, own: &OwnIds, texts: &mut Texts) -> Record {
     let mut violations = Vec::new();
     let id = MachineId::parse(wire.id);
-    let machine = match &id {
+    let mut machine = match &id {
         Ok(id) => build(wire, id.clone(), texts, &mut violations),
         Err(error) => Err(structural("id", Problem::Id(error.clone()))),
     };
+    if let Ok(machine) = &mut machine
+        && (machine.state.is_bound() || machine.cluster.is_some())
+        && let Some((_, owner)) = wire.shard_metadata.iter().find(|(key, _)| *key == OWNER_KEY)
+    {
+        own.mark(machine, owner);
+    }
     let machine = machine.map(Arc::new).map_err(|mut refused| {
         // What was repaired in a refused record is of no interest.
         violations.clear();

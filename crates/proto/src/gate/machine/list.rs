@@ -12,6 +12,7 @@ use hashbrown::{HashMap, HashSet, HashTable, hash_table};
 use prost::Message as _;
 
 use super::check::check;
+use super::owner::OwnIds;
 use super::view::View;
 use super::walk::{self, Reader};
 use super::{MAX_REVISION_BYTES, Record, Violation};
@@ -90,6 +91,7 @@ struct Slot {
 /// One walk over a List.
 struct Walk<'k, 'a> {
     known: &'k mut Known,
+    own: &'k OwnIds,
     reader: Reader<'a>,
     view: View<'a>,
     difference: Difference<Record>,
@@ -110,16 +112,25 @@ impl Known {
     /// # Errors
     /// The bytes are no List. The next one has to be a full one then.
     pub fn read(&mut self, bytes: &[u8]) -> Result<Listing, Unreadable> {
+        self.read_for(bytes, &OwnIds::default())
+    }
+
+    /// [`Self::read`] for a shard: machines that other shards bound are marked for [`super::other_owner`]. Give the same
+    /// `own` every time.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub fn read_for(&mut self, bytes: &[u8], own: &OwnIds) -> Result<Listing, Unreadable> {
         let plain = || MachineList::decode(bytes).map(|list| list.encode_to_vec());
         // A delta cannot start over from nothing, so it is brought into the usual form first.
         if !self.is_delta {
-            if let Ok(listing) = self.walk(bytes) {
+            if let Ok(listing) = self.walk(bytes, own) {
                 return Ok(listing);
             }
             // A walk that stopped half-way told nobody what it found.
             *self = Self::default();
         }
-        self.walk(&plain()?).map_err(|Unusual| {
+        self.walk(&plain()?, own).map_err(|Unusual| {
             *self = Self::default();
             Unreadable::Unusual
         })
@@ -229,7 +240,7 @@ impl Known {
         }
     }
 
-    fn walk(&mut self, bytes: &[u8]) -> Result<Listing, Unusual> {
+    fn walk(&mut self, bytes: &[u8], own: &OwnIds) -> Result<Listing, Unusual> {
         let mut difference = self.begin();
         if difference.whole {
             let (mut cursor, mut records) = (Cursor::new(bytes), 0);
@@ -247,6 +258,7 @@ impl Known {
         }
         let mut walk = Walk {
             known: self,
+            own,
             reader: Reader::default(),
             view: View::default(),
             difference,
@@ -359,7 +371,7 @@ impl<'a> Walk<'_, 'a> {
             }
         }
         self.reader.record(bytes, &mut self.view)?;
-        let record = check(&self.view, format_args!("machines[{at}]"), &mut self.reader.texts);
+        let record = check(&self.view, format_args!("machines[{at}]"), self.own, &mut self.reader.texts);
         match &record.id {
             Some(id) => {
                 let always = record.machine.is_err() || !record.violations.is_empty();

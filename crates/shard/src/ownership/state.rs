@@ -1,0 +1,116 @@
+//! Everything about ownership that a shard keeps on disk, and its encoding as JSON.
+
+use std::collections::BTreeSet;
+
+use bigfleet_types::Machine;
+use serde::{Deserialize, Serialize};
+
+use super::assignment::Assignment;
+use super::transfers::{Stage, Transfers};
+
+const FORMAT_VERSION: u32 = 1;
+
+/// Why the stored assignments cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// They cannot be parsed.
+    #[error("it is corrupt ({0})")]
+    Corrupt(String),
+    /// A later release wrote them.
+    #[error("it has format version {0}, and this release reads only version {FORMAT_VERSION}")]
+    NewerFormat(u32),
+    /// They hold the domains of a shard with this id.
+    #[error("it holds the domains of shard {0}")]
+    OtherShard(String),
+}
+
+impl Error {
+    /// What to do about it.
+    pub(crate) fn remedy(&self) -> &'static str {
+        match self {
+            Self::Corrupt(_) => {
+                "move the file away and start with --require-assignment; the coordinator then sends the domains again"
+            }
+            Self::NewerFormat(_) => "run the release that wrote it",
+            Self::OtherShard(_) => "start with that --id, or give this shard a data directory of its own",
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Header {
+    format_version: u32,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct State {
+    format_version: u32,
+    shard: String,
+    /// The ids that this data directory was used with before. Machines bound under them are still ours.
+    pub(crate) former_ids: BTreeSet<String>,
+    /// The highest leader epoch seen; answers with a lower one are ignored.
+    pub(crate) coordinator_term: i64,
+    pub(crate) assignment: Assignment,
+    pub(crate) transfers: Transfers,
+    /// The clusters that have reported to this shard and may still have machines.
+    pub(crate) clusters: BTreeSet<String>,
+}
+
+impl State {
+    pub(crate) fn new(shard: &str) -> Self {
+        Self {
+            format_version: FORMAT_VERSION,
+            shard: shard.to_owned(),
+            former_ids: BTreeSet::new(),
+            coordinator_term: 0,
+            assignment: Assignment::default(),
+            transfers: Transfers::default(),
+            clusters: BTreeSet::new(),
+        }
+    }
+
+    /// Reads what [`Self::encode`] wrote, for the shard with this id.
+    pub(crate) fn decode(bytes: &[u8], shard: &str) -> Result<Self, Error> {
+        let corrupt = |error: serde_json::Error| Error::Corrupt(error.to_string());
+        let Header { format_version } = serde_json::from_slice(bytes).map_err(corrupt)?;
+        if format_version > FORMAT_VERSION {
+            return Err(Error::NewerFormat(format_version));
+        }
+        let mut state: Self = serde_json::from_slice(bytes).map_err(corrupt)?;
+        state.transfers.reindex();
+        if state.shard != shard {
+            // The coordinator knows domains by shard id. A shard without any may be renamed.
+            if state.assignment.restricted {
+                return Err(Error::OtherShard(state.shard));
+            }
+            state.former_ids.insert(std::mem::replace(&mut state.shard, shard.to_owned()));
+        }
+        Ok(state)
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        #[allow(clippy::expect_used, reason = "every map has string keys, so serialising cannot fail")]
+        serde_json::to_vec_pretty(self).expect("the state is valid JSON")
+    }
+
+    /// Whether the machine is ours when it is not bound to a cluster.
+    pub(crate) fn owns_unbound(&self, machine: &Machine) -> bool {
+        let id = machine.id.as_str();
+        !self.transfers.lent().contains(id)
+            && (self.transfers.borrowed().contains_key(id) || self.assignment.covers(machine))
+    }
+
+    /// Replaces the assignment, and recalls the lendings whose machines may no longer be ours.
+    pub(crate) fn assign(&mut self, next: Assignment) {
+        let excludes_more = next.excludes_more_than(&self.assignment);
+        self.transfers.edit_lendings(|_, lending| {
+            let mut domains = lending.machines.values().filter_map(|machine| machine.domain.as_ref());
+            if excludes_more || domains.any(|(key, value)| !next.has(key, value)) {
+                lending.stage = Stage::Recalled;
+            }
+        });
+        self.assignment = next;
+    }
+}

@@ -1,0 +1,34 @@
+//! The running shard as a report client sees it. The client calls the shard; the shard never calls the client.
+
+use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
+use tokio::sync::{mpsc, oneshot, watch};
+
+use crate::session::Message;
+
+/// Gets reports from a running shard and hands it the coordinator's answers.
+#[derive(Debug, Clone)]
+pub struct CoordinatorLink {
+    pub(super) inputs: mpsc::Sender<Message>,
+    pub(super) news: watch::Sender<bool>,
+}
+
+impl CoordinatorLink {
+    /// The next report; `None` once the shard has stopped.
+    pub async fn report(&self) -> Option<ShardReport> {
+        let (reply, report) = oneshot::channel();
+        self.inputs.send(Message::Report(reply)).await.ok()?;
+        report.await.ok()
+    }
+
+    /// Delivers the answer to the report with this `cycle`.
+    pub async fn answer(&self, cycle: i64, answer: ReportAck) {
+        // A shard that has stopped gets the same answer after its restart.
+        let _ = self.inputs.send(Message::CoordinatorAnswer { cycle, answer: Box::new(answer) }).await;
+    }
+
+    /// Completes when the shard has something that should not wait for the next interval.
+    pub async fn news(&self) {
+        // We hold the sender, so the channel cannot close.
+        let _ = self.news.subscribe().wait_for(|has_news| *has_news).await;
+    }
+}
