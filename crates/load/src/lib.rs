@@ -9,8 +9,10 @@
 //! * [`fleet`]: a provider, a shard and their operators, and the check of the result.
 //! * [`stages`]: the workloads.
 //! * [`results`] and [`table`]: measurements, and their comparison with the targets.
+//! * [`coordinator`]: the same for three replicas of `bigfleet coordinator`.
 
 pub mod cluster;
+pub mod coordinator;
 pub mod fleet;
 pub mod operator;
 pub mod process;

@@ -4,15 +4,14 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::operator;
-use bigfleet_load::process::raise_open_file_limit;
+use bigfleet_load::process::{built_executable, raise_open_file_limit, until_signal};
 use bigfleet_load::results::{self, Measurement, Outcome, Variant};
 use bigfleet_load::stages::{self, CHURN_PERIOD, Ramp};
 use bigfleet_load::table::{BACKLOGS, Table};
 use clap::{Parser, ValueEnum};
-use tokio::signal::unix::{SignalKind, signal};
 
 /// Measures a real shard and provider under load over loopback gRPC. Fails when a target is missed.
 #[derive(Debug, Parser)]
@@ -143,11 +142,6 @@ impl Args {
     }
 }
 
-/// Cargo puts `bigfleet` beside this program.
-fn built_executable() -> Result<PathBuf> {
-    Ok(std::env::current_exe().context("cannot find this program's folder")?.with_file_name("bigfleet"))
-}
-
 async fn run(args: &Args) -> Result<()> {
     raise_open_file_limit()?;
     let mut measurements = args.results.as_deref().map(results::read).transpose()?.unwrap_or_default();
@@ -178,20 +172,10 @@ async fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// Drops the running workload at a signal, which kills its processes.
-async fn run_until_signal(args: &Args) -> Result<()> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    tokio::select! {
-        result = run(args) => result,
-        _ = interrupt.recv() => Err(anyhow!("interrupted")),
-        _ = terminate.recv() => Err(anyhow!("terminated")),
-    }
-}
-
 // One thread, so that the client leaves the other cores to the processes that it measures.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    match run_until_signal(&Args::parse()).await {
+    match until_signal(run(&Args::parse())).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("bench fleet: {error:#}");

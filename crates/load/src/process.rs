@@ -13,6 +13,7 @@ use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, se
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
 
 /// The unit of the times in `/proc/PID/stat`, which Linux fixes at 100 Hz.
 const TICK: Duration = Duration::from_millis(10);
@@ -28,7 +29,28 @@ pub fn raise_open_file_limit() -> Result<()> {
         .context("cannot raise the open-file limit")
 }
 
-/// A shard or provider. Dropping it kills the process.
+/// The `bigfleet` that cargo has put beside this program.
+///
+/// # Errors
+/// When this program's path is unknown.
+pub fn built_executable() -> Result<PathBuf> {
+    Ok(std::env::current_exe().context("cannot find this program's folder")?.with_file_name("bigfleet"))
+}
+
+/// Drops `workload` at SIGINT or SIGTERM, which kills its processes.
+///
+/// # Errors
+/// The workload's, or that there was a signal.
+pub async fn until_signal(workload: impl Future<Output = Result<()>>) -> Result<()> {
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    tokio::select! {
+        result = workload => result,
+        _ = interrupt.recv() => bail!("interrupted"),
+        _ = terminate.recv() => bail!("terminated"),
+    }
+}
+
+/// A shard, provider or coordinator. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Server {
     /// Its gRPC address.
@@ -117,6 +139,14 @@ impl Server {
     /// When the process is gone.
     pub fn rss(&self) -> Result<f64> {
         memory(self.pid, "VmRSS:").with_context(|| format!("the process has ended: {}", self.log_tail()))
+    }
+
+    /// The most resident memory that it has had, in bytes.
+    ///
+    /// # Errors
+    /// When the process is gone.
+    pub fn peak_rss(&self) -> Result<f64> {
+        memory(self.pid, "VmHWM:").with_context(|| format!("the process has ended: {}", self.log_tail()))
     }
 
     /// Scrapes its metrics.

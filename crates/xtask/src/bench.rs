@@ -18,6 +18,13 @@ pub(crate) enum Bench {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
+    /// Fail-over, CPU time and memory of three real coordinator replicas. Fails when a target is missed.
+    #[command(disable_help_flag = true)]
+    Coordinator {
+        /// Passed to the load client; `--help` lists them.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        flags: Vec<String>,
+    },
     /// Decisions of the engine on realistic fleets, the published workloads beside their recorded numbers, and pending
     /// pods from request to decision.
     Engine(Engine),
@@ -98,7 +105,8 @@ pub(crate) struct All {
 /// Builds the benchmark and runs it.
 pub(crate) fn run(bench: &Bench) -> Result<()> {
     match bench {
-        Bench::Fleet { flags } => return fleet(flags),
+        Bench::Fleet { flags } => return load("bigfleet-load", flags),
+        Bench::Coordinator { flags } => return load("bigfleet-load-coordinator", flags),
         Bench::Provider(_) => build_executable()?,
         _ => {}
     }
@@ -108,7 +116,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
     }
     match bench {
-        Bench::Fleet { .. } => {}
+        Bench::Fleet { .. } | Bench::Coordinator { .. } => {}
         Bench::Engine(engine) => {
             command.arg("engine");
             for (flag, value) in [("--profile", &engine.profile), ("--workload", &engine.workload)] {
@@ -166,13 +174,15 @@ fn build_executable() -> Result<()> {
     ]))
 }
 
-fn fleet(flags: &[String]) -> Result<()> {
+/// Runs `program` of `bigfleet-load`.
+fn load(program: &str, flags: &[String]) -> Result<()> {
     let needs_no_build =
         |flag: &String| matches!(flag.split('=').next(), Some("--exe" | "--no-run" | "--help" | "-h"));
     if !flags.iter().any(needs_no_build) {
         build_executable()?;
     }
-    let mut command = cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-load", "--"]);
+    let mut command =
+        cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-load", "--bin", program, "--"]);
     // Paths in the flags are relative to where the user is.
     workspace::run(command.args(flags).current_dir(std::env::current_dir()?))
 }
