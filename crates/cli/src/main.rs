@@ -9,6 +9,7 @@ mod config;
 mod ctl;
 mod demo;
 mod logging;
+mod reporting;
 mod stop;
 
 use std::process::ExitCode;

@@ -1,7 +1,9 @@
 //! `bigfleet shard`.
 
+mod ownership;
 mod settings;
 
+use bigfleet_coordinator_client::Client;
 use bigfleet_shard::options::Options;
 use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::ShardId;
@@ -10,6 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::command::{Failure, Outcome, TLS_LATER, block_on, ready};
 use crate::config::{Flag, Kind, Later, Program, Values};
 use crate::logging;
+use crate::reporting::start_reporting_shard;
 use crate::stop::Signals;
 pub(crate) use settings::{SETTINGS, settings};
 
@@ -160,7 +163,7 @@ const OWN: &[Flag] = &[
         name: "data-dir",
         kind: Kind::Required,
         default: Some("./data"),
-        help: "Holds the epoch, and PAUSE when somebody puts it there",
+        help: "Holds the epoch, the assignments, and PAUSE when somebody puts it there",
     },
     Flag {
         name: "provider-addr",
@@ -171,17 +174,12 @@ const OWN: &[Flag] = &[
 ];
 
 const SEEDS: &str = "belongs to `bigfleet provider fakecloud`";
-const NO_COORDINATOR: &str =
-    "this version has no coordinator yet; leave the flag out: a shard needs none to serve its clusters";
 
 /// Flags of the public shard that this version refuses.
 pub(crate) const LATER: &[Later] = &[
     TLS_LATER[0],
     TLS_LATER[1],
     TLS_LATER[2],
-    Later { name: "coordinator-addr", reason: NO_COORDINATOR },
-    Later { name: "coordinator-heartbeat-interval", reason: NO_COORDINATOR },
-    Later { name: "advertise-addr", reason: NO_COORDINATOR },
     Later {
         name: "local-bootstrap",
         reason: "this version always asks the operator for the bootstrap blob; leave the flag out",
@@ -210,7 +208,7 @@ pub(crate) const LATER: &[Later] = &[
 pub(super) const PROGRAM: Program = Program {
     name: "shard",
     about: "Own machines and serve clusters",
-    flags: &[OWN, RAILS, SETTINGS, logging::FLAGS],
+    flags: &[OWN, ownership::FLAGS, RAILS, SETTINGS, logging::FLAGS],
     later: LATER,
 };
 
@@ -263,10 +261,21 @@ pub(super) fn run(values: &Values) -> Outcome {
     options.listen = address(values, "listen")?;
     options.metrics_addr = address(values, "metrics-addr")?;
     options.data_dir = values.text("data-dir").into();
-    let settings = settings(values)?;
+    let mut settings = settings(values)?;
+    settings.ownership = ownership::settings(values)?;
     block_on(async {
         let signals = Signals::listen()?;
-        let mut shard = Shard::start_with(options, settings).await?;
+        let (mut shard, _reporter) = match values.text("coordinator-addr") {
+            "" => (Shard::start_with(options, settings).await?, None),
+            addresses => {
+                let usage = |error| Failure::Usage(format!("--coordinator-addr: {error}"));
+                let coordinator = Client::new(addresses).map_err(usage)?;
+                let interval = values.duration("coordinator-heartbeat-interval");
+                let (shard, reporter) =
+                    start_reporting_shard(options, settings, coordinator, interval).await?;
+                (shard, Some(reporter))
+            }
+        };
         announce(&shard)?;
         serve(&mut shard, signals).await
     })

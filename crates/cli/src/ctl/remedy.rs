@@ -76,6 +76,10 @@ fn for_obstacle(cause: &str) -> &'static str {
         "silent_cluster_protected" => {
             "reconnect the silent cluster's operator, or set the shard's --preempt-silent-after"
         }
+        "quota_exhausted" => {
+            "see `bigfleet ctl list-quotas`; raise the shard's slice with set-quota or move-quota"
+        }
+        "no_domains" => "give the shard a domain with `bigfleet ctl assign-domain`",
         _ => HELD_UP,
     }
 }

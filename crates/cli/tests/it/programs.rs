@@ -258,18 +258,15 @@ fn flags_of_later_parts_are_refused_with_the_reason() {
         (&["shard", SHARD, "--tls-cert=a.pem"], "--tls-cert: this version has no TLS yet"),
         (&["provider", "fakecloud", "--tls-key=a.pem"], "--tls-cert, --tls-ca missing beside --tls-key"),
         (&["all-in-one", "--tls-ca=a.pem"], "--tls-ca: this version has no TLS yet"),
-        (
-            &["shard", SHARD, "--coordinator-addr=c:1"],
-            "--coordinator-addr: this version has no coordinator yet",
-        ),
-        (&["all-in-one", "--raft-bind=:1"], "--raft-bind: this version has no coordinator yet"),
+        (&["shard", SHARD, "--require-assignment"], "set --coordinator-addr too"),
+        (&["shard", SHARD, "--coordinator-addr=c:1,no-port"], "--coordinator-addr: "),
         (&["all-in-one", "--dashboard-addr=:1"], "--dashboard-addr: this version has no dashboard yet"),
         (&["shard", SHARD, "--seed-machines=3"], "--seed-machines: belongs to `bigfleet provider fakecloud`"),
         (
             &[OPERATOR[0], OPERATOR[1], OPERATOR[2], "--mint-bootstrap-tokens"],
             "--mint-bootstrap-tokens: this version mints no tokens",
         ),
-        (&["coordinator", "--listen=:1"], "`bigfleet coordinator` is not built yet"),
+        (&["coordinator", "--tls-cert=a.pem"], "--tls-cert: this version has no TLS yet"),
         (&["dashboard"], "`bigfleet dashboard` is not built yet"),
     ]);
 }

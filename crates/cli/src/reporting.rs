@@ -1,0 +1,54 @@
+//! Connects a running shard to the coordinator's report loop. The two crates do not know each other.
+
+use std::time::Duration;
+
+use bigfleet_coordinator_client::{Client, ReportMetrics, ReportingShard, report_forever};
+use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
+use bigfleet_shard::options::{Options, Settings};
+use bigfleet_shard::service::{CoordinatorLink, Handle, Shard, StartError};
+use prometheus_client::registry::Registry;
+use tokio_util::task::AbortOnDropHandle;
+
+/// Sends a shard's reports until it is dropped.
+pub(crate) type Reporter = AbortOnDropHandle<()>;
+
+struct Link(CoordinatorLink);
+
+impl ReportingShard for Link {
+    async fn report(&self) -> Option<ShardReport> {
+        self.0.report().await
+    }
+
+    async fn answer(&self, cycle: i64, answer: ReportAck) {
+        self.0.answer(cycle, answer).await;
+    }
+
+    async fn news(&self) {
+        self.0.news().await;
+    }
+}
+
+/// Starts a shard that reports to `coordinator` every `interval`. The shard does not wait for the coordinator.
+pub(crate) async fn start_reporting_shard(
+    options: Options,
+    settings: Settings,
+    coordinator: Client,
+    interval: Duration,
+) -> Result<(Handle, Reporter), StartError> {
+    start_reporting_shard_with_metrics(options, settings, coordinator, interval, Registry::default()).await
+}
+
+/// [`start_reporting_shard`], also serving the metrics in `registry`.
+pub(crate) async fn start_reporting_shard_with_metrics(
+    options: Options,
+    settings: Settings,
+    coordinator: Client,
+    interval: Duration,
+    mut registry: Registry,
+) -> Result<(Handle, Reporter), StartError> {
+    let metrics = ReportMetrics::default();
+    metrics.register(&mut registry);
+    let shard = Shard::start_with_metrics(options, settings, registry).await?;
+    let reports = report_forever(coordinator, Link(shard.coordinator_link()), interval, metrics);
+    Ok((shard, AbortOnDropHandle::new(tokio::spawn(reports))))
+}
