@@ -16,6 +16,8 @@ const CORES: &[&str] = &[
     "crates/operator/src/core",
     "crates/operator/src/aggregate",
     "crates/operator/src/placement",
+    "crates/coordinator/src/state",
+    "crates/coordinator/src/leader",
 ];
 
 /// What decides nothing by itself but makes a decision depend on more than its inputs.
