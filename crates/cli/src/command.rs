@@ -3,6 +3,7 @@
 mod all_in_one;
 mod completions;
 mod conformance;
+mod coordinator;
 mod crds;
 mod decide;
 mod demo;
@@ -31,7 +32,7 @@ const NO_TLS: &str =
     "this version has no TLS yet; run on a trusted network, or leave the flag out to accept plaintext";
 
 /// Parts that the public programs have and this version does not.
-const LATER_PARTS: [&str; 2] = ["coordinator", "dashboard"];
+const LATER_PARTS: [&str; 1] = ["dashboard"];
 
 /// The whole command line.
 pub(crate) fn tree() -> Command {
@@ -45,6 +46,7 @@ pub(crate) fn tree() -> Command {
         .subcommand(demo::PROGRAM.command())
         .subcommand(all_in_one::PROGRAM.command())
         .subcommand(shard::PROGRAM.command())
+        .subcommand(coordinator::PROGRAM.command())
         .subcommand(operator::PROGRAM.command())
         .subcommand(provider::command())
         .subcommand(conformance::PROGRAM.command())
@@ -71,6 +73,7 @@ pub(crate) fn run(matches: &ArgMatches) -> ExitCode {
         Some(("demo", m)) => start(&demo::PROGRAM, m, demo::run),
         Some(("all-in-one", m)) => start(&all_in_one::PROGRAM, m, all_in_one::run),
         Some(("shard", m)) => start(&shard::PROGRAM, m, shard::run),
+        Some(("coordinator", m)) => start(&coordinator::PROGRAM, m, coordinator::run),
         Some(("operator", m)) => start(&operator::PROGRAM, m, operator::run),
         Some(("provider", m)) => provider::run(m),
         Some(("conformance", m)) => start(&conformance::PROGRAM, m, conformance::run),
@@ -87,7 +90,7 @@ pub(crate) fn run(matches: &ArgMatches) -> ExitCode {
         Some(("version", m)) => finish(version::run(m)),
         Some(("completions", m)) => finish(completions::run(m)),
         Some((later, _)) => usage(&format!(
-            "`bigfleet {later}` is not built yet; this version has demo, all-in-one, shard, operator, provider, conformance, pod-controller, crds, decide, simulate, ctl, version and completions"
+            "`bigfleet {later}` is not built yet; this version has demo, all-in-one, shard, coordinator, operator, provider, conformance, pod-controller, crds, decide, simulate, ctl, version and completions"
         )),
         None => usage(&format!("no subcommand given\n\n{}", tree().render_help())),
     }

@@ -47,7 +47,11 @@ pub(crate) fn into_file(path: &Path) -> io::Result<()> {
 
 /// Sends log lines to standard error from here on.
 pub(crate) fn start(values: &Values) {
-    let filter = tracing_subscriber::EnvFilter::new(values.text("log-level"));
+    // The Raft library logs dumps of its state, and an error for each missed heartbeat.
+    let filter = tracing_subscriber::EnvFilter::new(match values.text("log-level") {
+        "trace" => "trace".to_owned(),
+        level => format!("{level},openraft=off"),
+    });
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(sink);
     // A second call in one process (tests) keeps the first subscriber.
     let _ = match values.text("log-format") {

@@ -1,18 +1,27 @@
-//! `bigfleet all-in-one`: a shard beside `fakecloud`, in one process. The quickest way to something that answers.
+//! `bigfleet all-in-one`: a shard, a coordinator and `fakecloud` in one process.
+
+mod embedded;
 
 use std::path::Path;
+use std::time::Duration;
 
+use bigfleet_coordinator_client::Client;
 use bigfleet_net::{admin, listen};
 use bigfleet_provider_kit::FileStore;
 use bigfleet_provider_kit::fakecloud::{self, FakeCloud, Profile};
 use bigfleet_shard::service::Shard;
 use bigfleet_types::ShardId;
+use prometheus_client::registry::Registry;
+use tokio::sync::oneshot;
 
 use super::shard::{RAILS, SETTINGS, address, announce, options, serve, settings};
 use super::{Failure, Outcome, TLS_LATER, block_on, ready};
 use crate::config::{Flag, Kind, Later, Program, Values};
 use crate::logging;
+use crate::reporting::start_reporting_shard_with_metrics;
 use crate::stop::Signals;
+
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 const OWN: &[Flag] = &[
     Flag {
@@ -31,7 +40,7 @@ const OWN: &[Flag] = &[
         name: "data-dir",
         kind: Kind::Required,
         default: Some("./bigfleet-data"),
-        help: "Holds the folders shard and provider",
+        help: "Holds the folders shard, coord and provider",
     },
     Flag { name: "shard-id", kind: Kind::Required, default: Some("shard-0"), help: "The shard's identity" },
     Flag {
@@ -54,23 +63,17 @@ const OWN: &[Flag] = &[
     },
 ];
 
-const NO_COORDINATOR: &str =
-    "this version has no coordinator yet; leave the flag out: a shard needs none to serve its clusters";
 const LATER: &[Later] = &[
     TLS_LATER[0],
     TLS_LATER[1],
     TLS_LATER[2],
-    Later { name: "coordinator-listen", reason: NO_COORDINATOR },
-    Later { name: "coordinator-metrics-addr", reason: NO_COORDINATOR },
-    Later { name: "coordinator-id", reason: NO_COORDINATOR },
-    Later { name: "raft-bind", reason: NO_COORDINATOR },
     Later { name: "dashboard-addr", reason: "this version has no dashboard yet; use `bigfleet ctl`" },
 ];
 
 pub(super) const PROGRAM: Program = Program {
     name: "all-in-one",
-    about: "A shard beside a simulated provider, in one process",
-    flags: &[OWN, RAILS, SETTINGS, logging::FLAGS],
+    about: "A shard, a coordinator and a simulated provider in one process",
+    flags: &[OWN, embedded::FLAGS, RAILS, SETTINGS, logging::FLAGS],
     later: LATER,
 };
 
@@ -83,6 +86,7 @@ pub(super) fn run(values: &Values) -> Outcome {
     // Looked at before anything starts, so that a bad flag has no side effect.
     options(values, "127.0.0.1:1")?;
     let settings = settings(values)?;
+    let plan = embedded::Plan::new(values, &data_dir)?;
     block_on(async {
         let signals = Signals::listen()?;
         let provider = match values.text("provider-addr") {
@@ -96,9 +100,27 @@ pub(super) fn run(values: &Values) -> Outcome {
         let mut options = options(values, &provider_addr)?;
         (options.id, options.listen, options.metrics_addr) = (id, listen, metrics_addr);
         options.data_dir = data_dir.join("shard");
-        let mut shard = Shard::start_with(options, settings).await?;
+        let mut registry = Registry::default();
+        let coordinator = match plan {
+            Some(plan) => plan.start(&mut registry).await?,
+            None => None,
+        };
+        let (mut shard, reporter) = match &coordinator {
+            Some(coordinator) => {
+                let client = Client::new(&coordinator.grpc_addr().to_string())?;
+                let start =
+                    start_reporting_shard_with_metrics(options, settings, client, REPORT_INTERVAL, registry);
+                start.await.map(|(shard, reporter)| (shard, Some(reporter)))?
+            }
+            None => (Shard::start_with(options, settings).await?, None),
+        };
         announce(&shard)?;
-        let outcome = serve(&mut shard, signals).await;
+        let (shard_running, shard_ended) = oneshot::channel::<()>();
+        let run_shard = async {
+            let _until_the_end = (reporter, shard_running);
+            serve(&mut shard, signals).await
+        };
+        let (outcome, ()) = tokio::join!(run_shard, embedded::serve(coordinator, shard_ended));
         if let Some(provider) = provider {
             provider.shutdown().await?;
         }
