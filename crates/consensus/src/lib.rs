@@ -13,6 +13,7 @@ mod group;
 mod health;
 mod machine;
 mod node;
+mod peers;
 mod replica;
 mod restore;
 mod runner;

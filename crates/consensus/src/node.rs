@@ -16,11 +16,11 @@ use tokio::time::Instant;
 use crate::config::MAX_COMMAND_BYTES;
 use crate::error::{Error, NotLeader};
 use crate::health::Health;
+use crate::peers::{Peer, Peers};
 use crate::settings::Timers;
 use crate::status::{Leader, Leadership, Member, Snapshot, Status};
 use crate::store::log::Log;
 use crate::store::state::State;
-use crate::transport::peers::{Peer, Peers};
 use crate::wire::{Command, Metrics, Output, StoredMembership, Types, pb};
 
 /// The pause before a write is tried again on a leader whose lease has lapsed.
@@ -180,9 +180,9 @@ impl Node {
 
     pub(crate) fn write_error(&self, error: RaftError<Types, ClientWriteError<Types>>) -> Error {
         match error {
-            RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => {
-                self.check_leader().err().unwrap_or(NotLeader { leader: None }).into()
-            }
+            RaftError::APIError(
+                ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
+            ) => self.check_leader().err().unwrap_or(NotLeader { leader: None }).into(),
             RaftError::APIError(_) => Error::Unavailable("another membership change is in progress".into()),
             RaftError::Fatal(_) => self.stopped(),
         }

@@ -18,12 +18,12 @@ use crate::group::monitor;
 use crate::group::service::PeerService;
 use crate::health::Health;
 use crate::node::Node;
+use crate::peers::Peers;
 use crate::settings::{self, Settings};
 use crate::status::Leadership;
 use crate::store::Store;
 use crate::store::state::{AnyMachine, State};
 use crate::transport::client::Network;
-use crate::transport::peers::Peers;
 use crate::transport::server::RaftService;
 use crate::wire::pb::raft_server::RaftServer;
 use crate::wire::{Types, pb};
@@ -149,6 +149,7 @@ async fn serve(node: &Arc<Node>, settings: Settings, listener: Listener, stop: &
         () = stop.cancelled() => None,
         fatal = node.health.failed() => Some(fatal),
         fatal = monitor::publish_leadership(node) => Some(fatal),
+        fatal = monitor::send_heartbeats(node) => Some(fatal),
         fatal = monitor::bound_log(node) => Some(fatal),
         fatal = discovery.run() => Some(fatal),
         served = server.serve(stop.clone(), Duration::ZERO) => served.err().map(internal),

@@ -19,7 +19,7 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    /// 120 ms. openraft also allows a heartbeat this long for its answer.
+    /// 120 ms.
     pub(crate) fn heartbeat(self) -> Duration {
         self.election / 5
     }
@@ -120,7 +120,9 @@ fn raft_config(timers: Timers, ordinal: u32, snapshot_every: u64) -> openraft::C
     let (min, max) = timers.election_range(ordinal);
     let heartbeat = millis(timers.heartbeat());
     openraft::Config {
-        heartbeat_interval: heartbeat,
+        // This is also how long openraft waits for a heartbeat's answer. Were it the real interval, a busy machine would
+        // have a leader that never gets a lease. `monitor::send_heartbeats` sends them more often.
+        heartbeat_interval: millis(timers.election / 2),
         election_timeout_min: millis(min),
         election_timeout_max: millis(max),
         install_snapshot_timeout: millis(timers.transfer()),

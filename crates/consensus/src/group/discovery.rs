@@ -12,9 +12,9 @@ use futures::future::join_all;
 use super::membership;
 use crate::error::Fatal;
 use crate::node::Node;
+use crate::peers::Peer;
 use crate::status::{ClusterId, Leadership};
 use crate::store::random_id;
-use crate::transport::peers::Peer;
 
 pub(crate) struct Discovery {
     pub(crate) node: Arc<Node>,

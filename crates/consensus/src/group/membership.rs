@@ -8,9 +8,9 @@ use openraft::{ChangeMembers, LogIdOptionExt as _};
 
 use crate::error::Error;
 use crate::node::Node;
+use crate::peers::Peer;
 use crate::settings;
 use crate::status::Member;
-use crate::transport::peers::Peer;
 use crate::wire::{Metrics, pb};
 
 /// Runs `change` in a task of its own, so that a caller who gives up does not leave it half done.

@@ -1,9 +1,9 @@
-//! Follows Raft's metrics: publishes leadership and bounds the log's size.
+//! Periodic work beside Raft: publishing leadership, heartbeats, and bounding the log's size.
 
 use std::sync::atomic::Ordering;
 
-use openraft::LogIdOptionExt as _;
 use openraft::async_runtime::watch::WatchReceiver as _;
+use openraft::{LogIdOptionExt as _, ServerState};
 
 use crate::error::Fatal;
 use crate::node::Node;
@@ -42,6 +42,18 @@ pub(crate) async fn publish_leadership(node: &Node) -> Fatal {
         // A lease runs out without any change to the metrics.
         if let Ok(Err(_)) = tokio::time::timeout(node.timers.heartbeat() / 2, metrics.changed()).await {
             return Fatal::Internal("its task ended".into());
+        }
+    }
+}
+
+/// Returns only when Raft has stopped.
+pub(crate) async fn send_heartbeats(node: &Node) -> Fatal {
+    loop {
+        tokio::time::sleep(node.timers.heartbeat()).await;
+        if node.with_metrics(|metrics| metrics.state == ServerState::Leader)
+            && let Err(error) = node.raft.trigger().heartbeat().await
+        {
+            return Fatal::Internal(error.to_string());
         }
     }
 }

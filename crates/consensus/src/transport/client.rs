@@ -14,7 +14,7 @@ use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use tonic::transport::Channel;
 use tonic::{Response, Status};
 
-use super::peers::{Peers, within};
+use crate::peers::{Peers, within};
 use crate::settings::Timers;
 use crate::store::log::Log;
 use crate::wire::pb::raft_client::RaftClient;
@@ -74,8 +74,8 @@ impl Client {
         Ok(self.detached(async move { client.append(request).await }).await?.try_into()?)
     }
 
-    /// Makes a call with our own time limit, in a task of its own. openraft allows a heartbeat only one interval, which
-    /// a busy follower or a slow fsync exceeds; a heartbeat that it stops waiting for must still prevent an election.
+    /// Makes a call with our own time limit, in a task of its own. A heartbeat that openraft stops waiting for must
+    /// still reach the follower and prevent an election.
     async fn detached<T: Send + 'static>(
         &self,
         call: impl Future<Output = Result<Response<T>, Status>> + Send + 'static,

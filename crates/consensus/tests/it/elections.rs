@@ -90,3 +90,17 @@ async fn a_leader_that_shuts_down_hands_over_without_an_election_timeout() {
     assert_eq!(written.term, term + 1);
     assert_eq!(numbers(group.replica(group.leader().await)), [1, 2]);
 }
+
+#[tokio::test]
+async fn a_leader_keeps_its_lease_when_answers_take_longer_than_a_heartbeat_interval() {
+    let mut group = Group::new(3).await;
+    group.election_timeout = Duration::from_millis(1_000);
+    group.start_all(0..3).await;
+    group.write(1).await;
+    group.delay_raft_calls(Duration::from_millis(210));
+
+    // Outlasts the lease that the write earned, so that only heartbeats can have renewed it.
+    tokio::time::sleep(group.election_timeout * 3 / 2).await;
+
+    group.write(2).await;
+}

@@ -63,12 +63,10 @@ async fn a_wiped_ordinal_0_waits_for_peers_that_are_down() {
     group.stop(1).await;
     group.stop(2).await;
     group.wipe(0).await;
-    let cluster = {
-        group.start_all([0, 1]).await;
-        until("votes are refused", || group.replica(0).status().rejected_calls >= 2).await;
-        assert_eq!(group.replica(0).status().cluster_id, None);
-        group.replica(1).status().cluster_id
-    };
+    group.start_all([0, 1]).await;
+    until("votes are refused", || group.replica(0).status().rejected_calls >= 2).await;
+    assert_eq!(group.replica(0).status().cluster_id, None);
+    let cluster = group.replica(1).status().cluster_id;
 
     group.start_all([2]).await;
 

@@ -38,7 +38,7 @@ impl Group {
     /// Addresses for `size` replicas, none of which runs.
     pub(crate) async fn new(size: usize) -> Self {
         let slots = futures::future::join_all((0..size).map(|_| Slot::new())).await;
-        Self { slots, root: tempfile::tempdir().unwrap(), election_timeout: Duration::from_millis(300) }
+        Self { slots, root: tempfile::tempdir().unwrap(), election_timeout: Duration::from_millis(400) }
     }
 
     /// Three voters that hold the number 1.
@@ -124,9 +124,20 @@ impl Group {
     /// Drops the Raft calls to and from one replica; `None` heals the partition.
     pub(crate) fn isolate(&self, isolated: Option<usize>) {
         for (ordinal, slot) in self.slots.iter().enumerate() {
-            let sender = |isolated| if ordinal == isolated { "127.0.0.1:" } else { self.raft_addr(isolated) };
-            slot.raft.route.lock().blocked = isolated.map(|isolated| sender(isolated).to_owned());
+            // In a call's header the tag `!` follows the sender's address; in a membership entry it does not.
+            let sender = |isolated| {
+                if ordinal == isolated {
+                    "127.0.0.1:".to_owned()
+                } else {
+                    format!("{}!", self.raft_addr(isolated))
+                }
+            };
+            slot.raft.route.lock().blocked = isolated.map(sender);
         }
+    }
+
+    pub(crate) fn delay_raft_calls(&self, delay: Duration) {
+        self.slots.iter().for_each(|slot| slot.raft.route.lock().delay = delay);
     }
 
     pub(crate) fn replica(&self, ordinal: usize) -> &Replica<Journal> {

@@ -1,6 +1,7 @@
-//! A loopback address that outlives the replica behind it, and that can drop one sender's traffic.
+//! A loopback address that outlives the replica behind it, and that can delay traffic or drop one sender's.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -12,6 +13,8 @@ pub(crate) struct Route {
     pub(crate) backend: Option<String>,
     /// A connection is cut when its client sends this text. Every Raft call holds its sender's Raft address.
     pub(crate) blocked: Option<String>,
+    /// Added to each piece of a request.
+    pub(crate) delay: Duration,
 }
 
 pub(crate) struct Proxy {
@@ -48,6 +51,10 @@ async fn forward(mut client: TcpStream, route: Arc<Mutex<Route>>) -> Option<()> 
                 |text: &String| buffer[..size].windows(text.len()).any(|part| part == text.as_bytes());
             if route.lock().blocked.as_ref().is_some_and(holds) {
                 return None;
+            }
+            let delay = route.lock().delay;
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
             }
             to_server.write_all(&buffer[..size]).await.ok()?;
         }
