@@ -26,8 +26,10 @@ pub const LEADER_ADDR_TRAILER: &str = "bigfleet-leader-addr";
 /// How long a replica may be silent before the next one is asked as well. The first request stays open, because a
 /// leader with a slow disk looks the same as a replica that is cut off.
 const ASK_NEXT_AFTER: Duration = Duration::from_millis(500);
-/// The pause after the first round in which no replica was the leader, and the longest pause.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+/// The first and the longest pause between two rounds in which no replica was the leader.
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
+/// For so long the pause does not grow, so that the winner of an ordinary election is found at once.
+const ELECTION_TIME: Duration = Duration::from_secs(3);
 const NO_ANSWER: &str = "no answer";
 
 /// The `Coordinator` service on `channel`, with the message size limit that the server has.
@@ -149,7 +151,7 @@ impl Client {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let mut backoff = Backoff::new(BACKOFF.0, BACKOFF.1);
+        let (mut backoff, started) = (Backoff::new(BACKOFF.0, BACKOFF.1), Instant::now());
         let (mut attempts, mut open) = (FuturesUnordered::new(), BTreeSet::new());
         let (mut queue, mut tried) = (self.round(), BTreeSet::new());
         let mut unimplemented = None;
@@ -165,6 +167,9 @@ impl Client {
             } else if let Some(refusal) = unimplemented.take().filter(|_| open.is_empty()) {
                 return Err(refusal);
             } else {
+                if started.elapsed() < ELECTION_TIME {
+                    backoff.reset();
+                }
                 backoff.next_delay_os()
             };
             let (attempt, target) = tokio::select! {

@@ -116,8 +116,8 @@ async fn without_a_leader_the_call_backs_off_and_ends_with_every_address_and_its
     assert!(error.starts_with("no coordinator leader answered within 120s ("), "{error}");
     assert!(error.contains(&format!("{down}: Connection refused")), "{error}");
     assert!(error.contains(&format!("{}: not the leader, and names none", follower.address)), "{error}");
-    // Six short pauses, then at least 2.5 s each.
-    assert!(follower.requests() <= 6 + 48 + 1, "{}", follower.requests());
+    // Pauses of at least 0.1 s for 3 s, five that grow, then at least 2.5 s each.
+    assert!(follower.requests() <= 1 + 30 + 5 + 48, "{}", follower.requests());
 }
 
 #[tokio::test]
