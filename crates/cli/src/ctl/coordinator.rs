@@ -10,6 +10,7 @@ mod providers;
 mod quotas;
 mod replicas;
 mod shards;
+mod snapshot;
 mod transfers;
 
 use clap::ArgMatches;
@@ -47,6 +48,9 @@ pub(super) async fn run(context: &Context, name: &str, matches: &ArgMatches) -> 
         ("accept-assignments", _) => drift::accept(coordinator, m).await,
         ("raft", "members") => replicas::members(coordinator).await,
         ("raft", "remove") => replicas::remove(coordinator, m).await,
+        ("snapshot", "save") => snapshot::save(coordinator, m).await,
+        ("snapshot", "verify") => snapshot::verify(context, m),
+        ("snapshot", "restore") => snapshot::restore(context, m),
         _ => Err(Failure::Usage("ctl needs a command; see `bigfleet ctl --help`".to_owned())),
     }
 }

@@ -115,7 +115,8 @@ struct Member {
 
 pub(super) async fn members(coordinator: &Coordinator<'_>) -> Outcome {
     let list = async |channel| admin(channel).list_raft_members(ListRaftMembersRequest {}).await;
-    let members = coordinator.call(Purpose::read("list the replicas"), list).await?.members;
+    let mut members = coordinator.call(Purpose::read("list the replicas"), list).await?.members;
+    members.sort_by(|a, b| a.name.cmp(&b.name));
     let rows = Vec::from_iter(members.into_iter().map(|member| Member {
         replica: member.name,
         node_id: member.node_id,
