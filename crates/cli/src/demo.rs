@@ -1,14 +1,16 @@
 //! `bigfleet demo`: a simulated cloud, a real shard and three simulated clusters with real operators in one process,
-//! shown live in the terminal or line by line.
+//! shown live in the terminal or line by line. The `rebalance` story adds a second shard and three coordinators.
 
 mod audit;
 mod cluster;
+mod coordinators;
 mod keys;
 mod live;
 mod observe;
 mod picture;
 mod scenario;
 mod scrape;
+mod shards;
 mod show;
 mod view;
 mod world;
@@ -220,15 +222,18 @@ fn say(lines: impl IntoIterator<Item = String>) -> anyhow::Result<()> {
 
 fn hints(world: &World, log: &Path) -> Vec<String> {
     let places = world.places();
-    vec![
+    let mut hints = vec![
         format!("bigfleet ctl needs --shard {}", places.shard),
         format!("bigfleet ctl machines --provider {}", places.provider),
         format!("bigfleet ctl watch --shard {} --provider {}", places.shard, places.provider),
         format!("curl http://{}/metrics", places.metrics),
-        format!("touch {}", places.pause_file.display()),
+        format!("touch {}", places.files[0].pause.display()),
         format!("tail -f {}", log.display()),
-        format!("tail -f {}", places.audit_log.display()),
-    ]
+        format!("tail -f {}", places.files[0].audit_log.display()),
+    ];
+    let transfers = |addresses| format!("bigfleet ctl transfers --coordinator {addresses}");
+    hints.extend(world.coordinators().map(|coordinators| transfers(&coordinators.addresses)));
+    hints
 }
 
 /// The first lines without a live view.

@@ -15,7 +15,7 @@ const OWN: &[Flag] = &[
         name: "scenario",
         kind: Kind::Text,
         default: Some(""),
-        help: "Play a story and check its claims: move (machines travel from one cluster to another), saturate (more demand than owned machines) or critical (batch gives way to what matters most)",
+        help: "Play a story and check its claims: move (machines travel from one cluster to another), saturate (more demand than owned machines), critical (batch gives way to what matters most) or rebalance (a shard borrows from another while the coordinator's leader is killed)",
     },
     Flag {
         name: "exit",
@@ -116,7 +116,8 @@ const SIZES: &[Flag] = &[
     Flag { name: "gcp-spot", kind: Kind::Count(0), default: Some("12"), help: "Spot slots, $0.10 an hour" },
 ];
 
-const NO_COORDINATOR: &str = "this version has no coordinator yet; the demo runs one shard without it";
+const NO_COORDINATOR: &str =
+    "only --scenario rebalance runs coordinators, and it chooses their ports; leave the flag out";
 const LATER: &[Later] = &[
     TLS_LATER[0],
     TLS_LATER[1],
@@ -151,7 +152,8 @@ fn settings(values: &Values) -> Result<Settings, Failure> {
         (true, true) => return Err(usage("--exit: contradicts --keep; give one of them".to_owned())),
         (true, false) if scenario.is_none() => {
             return Err(usage(
-                "--exit: ends with a scenario; give --scenario move, saturate or critical".to_owned(),
+                "--exit: ends with a scenario; give --scenario move, saturate, critical or rebalance"
+                    .to_owned(),
             ));
         }
         (true, false) => Afterwards::Exit,
@@ -183,6 +185,7 @@ fn settings(values: &Values) -> Result<Settings, Failure> {
             },
             provider_listen: address(values, "provider-listen")?,
             shard,
+            has_two_shards: scenario == Some(Scenario::Rebalance),
         },
         data_dir: values.path("data-dir"),
         scenario,

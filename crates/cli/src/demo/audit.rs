@@ -12,6 +12,7 @@ use serde::Deserialize;
 pub(crate) struct Entry {
     /// When it ended, RFC 3339.
     pub(crate) time: String,
+    pub(crate) shard: String,
     pub(crate) kind: String,
     pub(crate) machine: String,
     /// The destination, or for a Reclaim the source; empty for none.
@@ -64,6 +65,11 @@ impl Tail {
     /// Reads from the byte `at` on.
     pub(crate) fn new(path: &Path, at: u64) -> Self {
         Self { path: path.to_owned(), at }
+    }
+
+    /// What is new in several logs, one log after the other.
+    pub(crate) fn read_all(tails: &mut [Self]) -> anyhow::Result<Vec<Entry>> {
+        Ok(tails.iter_mut().map(Self::read).collect::<anyhow::Result<Vec<_>>>()?.concat())
     }
 
     /// The whole lines that came since the last call.

@@ -33,7 +33,7 @@ struct Answer {
 /// Looks at one world again and again.
 pub(crate) struct Observer {
     world: Arc<World>,
-    audit: Tail,
+    audit: Vec<Tail>,
     answers: watch::Receiver<Answer>,
     asker: tokio::task::JoinHandle<()>,
     /// State and cluster of every machine at the last look.
@@ -63,7 +63,7 @@ impl Observer {
                 }
             }
         });
-        let audit = world.tail();
+        let audit = world.tails();
         Self {
             world,
             audit,
@@ -95,7 +95,7 @@ impl Observer {
         let machines = self.world.control().machines();
         self.note_demand(&mut lines);
         self.note_machines(&machines, &mut lines);
-        for entry in self.audit.read()? {
+        for entry in Tail::read_all(&mut self.audit)? {
             lines.push(format!("action {}: {} ({})", entry.headline(), entry.why(), outcome(&entry)));
             self.last.actions.push(action(&entry));
         }

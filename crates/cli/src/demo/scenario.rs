@@ -3,6 +3,7 @@
 
 mod critical;
 mod r#move;
+mod rebalance;
 mod saturate;
 
 use std::collections::BTreeSet;
@@ -32,6 +33,8 @@ pub(crate) enum Scenario {
     Saturate,
     /// What matters most, when no more machines can be had.
     Critical,
+    /// One shard borrows from another, while the coordinator's leader is killed.
+    Rebalance,
 }
 
 impl Scenario {
@@ -41,7 +44,8 @@ impl Scenario {
             "move" => Ok(Self::Move),
             "saturate" => Ok(Self::Saturate),
             "critical" => Ok(Self::Critical),
-            _ => Err("is none of move, saturate, critical"),
+            "rebalance" => Ok(Self::Rebalance),
+            _ => Err("is none of move, saturate, critical, rebalance"),
         }
     }
 }
@@ -52,6 +56,7 @@ impl fmt::Display for Scenario {
             Self::Move => "move",
             Self::Saturate => "saturate",
             Self::Critical => "critical",
+            Self::Rebalance => "rebalance",
         })
     }
 }
@@ -127,6 +132,10 @@ pub(crate) async fn play(
     let began = Instant::now();
     let director = Director { scenario, world, say, began, limit };
     let claims = match scenario {
+        Scenario::Rebalance => Box::pin(rebalance::play(&director)).await?,
+        _ if world.coordinators().is_some() => {
+            bail!("scenario {scenario}: needs a demo with one shard; start one without --scenario rebalance")
+        }
         Scenario::Move => r#move::play(&director).await?,
         Scenario::Saturate => saturate::play(&director).await?,
         Scenario::Critical => critical::play(&director).await?,
@@ -276,6 +285,7 @@ mod tests {
         let text = str::to_owned;
         Entry {
             time: text(""),
+            shard: text(""),
             kind: text(kind),
             machine: text("m"),
             cluster: text(cluster),

@@ -2,7 +2,7 @@
 //! three simulated clusters with real operators. They talk gRPC over loopback like separate processes.
 
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -14,15 +14,15 @@ use bigfleet_proto::v1alpha1::Machine;
 use bigfleet_provider_kit::fakecloud::{self, Class, Control, FakeCloud, Latency};
 use bigfleet_provider_kit::{FileStore, Host, Instance};
 use bigfleet_shard::options::Options as ShardOptions;
-use bigfleet_shard::service::Shard;
 use bigfleet_types::{CapacityType, Clock, MachineId, MachineState};
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::audit::{Entry, Tail};
 use super::cluster::{Cluster, Hosts, Tier};
+use super::coordinators::Coordinators;
 use super::scrape;
+use super::shards::{self, RunningShard};
 use crate::ctl::fleet;
 
 /// The clusters, with their tiers and how many levels they want of each at first.
@@ -53,16 +53,17 @@ pub(crate) struct Stage {
     pub(crate) provider_listen: listen::Addr,
     /// The shard with all its rails; the provider's address and the data directory are filled in.
     pub(crate) shard: ShardOptions,
+    /// Adds three coordinators and a second shard, which serves the last cluster.
+    pub(crate) has_two_shards: bool,
 }
 
-/// Where the parts of a world can be reached.
+/// Where the parts of a world can be reached. The shard is the first one.
 #[derive(Debug, Clone)]
 pub(crate) struct Places {
     pub(crate) provider: SocketAddr,
     pub(crate) shard: SocketAddr,
     pub(crate) metrics: SocketAddr,
-    pub(crate) pause_file: PathBuf,
-    pub(crate) audit_log: PathBuf,
+    pub(crate) files: Vec<shards::Files>,
 }
 
 /// A running world. Dropping it stops everything without waiting.
@@ -72,8 +73,7 @@ pub(crate) struct World {
     places: Places,
     /// Told why a part ended although nobody asked it to.
     failed: watch::Receiver<Option<String>>,
-    /// Where this world's records begin: a file of `--audit-log` may hold older ones.
-    audit_from: u64,
+    coordinators: Option<Coordinators>,
     repaired_after: Duration,
     began: Instant,
     stop: CancellationToken,
@@ -84,7 +84,7 @@ pub(crate) struct World {
 /// What has to be waited for at the end.
 struct Parts {
     operators: Vec<operator::Handle>,
-    shard: JoinHandle<anyhow::Result<()>>,
+    shards: Vec<RunningShard>,
     provider: fakecloud::Handle,
 }
 
@@ -114,71 +114,53 @@ impl World {
 
         let mut options = stage.shard;
         options.provider_addr = provider.dial_addr().to_string();
-        options.data_dir = data_dir.join("shard");
-        let audit_log = options.audit_log.get_or_insert_with(|| data_dir.join("audit.jsonl")).clone();
-        // What cannot be looked at now is reported by the shard, which opens it.
-        let audit_from = std::fs::metadata(&audit_log).map_or(0, |file| file.len());
-        let pause_file = options.data_dir.join("PAUSE");
-        let mut shard = Shard::start(options).await.context("the shard")?;
-        let metrics =
-            shard.metrics_addr().context("the shard's metrics listener cannot be bound; see the log")?;
-        let places = Places {
-            provider: provider.dial_addr(),
-            shard: shard.grpc_addr(),
-            metrics,
-            pause_file,
-            audit_log,
+        let coordinators = if stage.has_two_shards {
+            Some(Box::pin(Coordinators::start(data_dir)).await.context("the coordinators")?)
+        } else {
+            None
         };
         let (tell, failed) = watch::channel(None);
-        let shard = tokio::spawn({
-            let stop = stop.clone();
-            async move {
-                let asked = tokio::select! {
-                    () = stop.cancelled() => true,
-                    ended = shard.wait() => {
-                        let why = ended.err().map_or("nobody asked it to".to_owned(), |e| e.to_string());
-                        tell.send_replace(Some(format!("the shard ended: {why}")));
-                        false
-                    }
-                };
-                if asked {
-                    shard.shutdown();
-                    shard.wait().await?;
-                }
-                anyhow::Ok(())
-            }
+        let shards = shards::start(options, data_dir, coordinators.as_ref(), &tell, &stop).await?;
+        let places = Places {
+            provider: provider.dial_addr(),
+            shard: shards[0].address,
+            metrics: shards[0].metrics,
+            files: shards.iter().map(|shard| shard.files.clone()).collect(),
+        };
+        let operators = clusters.iter().enumerate().map(|(number, cluster)| {
+            let shard = if number + 1 == clusters.len() { shards.len() - 1 } else { 0 };
+            cluster.operate(&shards[shard].address.to_string(), clock.clone(), &stop)
         });
-        let addr = places.shard.to_string();
-        let operators = clusters.iter().map(|cluster| cluster.operate(&addr, clock.clone(), &stop));
         let operators = operators.collect::<anyhow::Result<_>>()?;
         Ok(Self {
             clusters,
             control: provider.control().clone(),
             places,
             failed,
-            audit_from,
+            coordinators,
             repaired_after: stage.pace.repair,
             began,
             stop,
             _stop_on_drop: stop_on_drop,
-            parts: Mutex::new(Some(Parts { operators, shard, provider })),
+            parts: Mutex::new(Some(Parts { operators, shards, provider })),
         })
     }
 
-    /// Stops operators, shard and provider, in this order, and waits for them.
+    /// Stops operators, shards, coordinators and provider, in this order, and waits for them.
     ///
     /// # Errors
     /// When a part had failed by itself.
     pub(crate) async fn stop(&self) -> anyhow::Result<()> {
         let parts = self.parts.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let Some(Parts { operators, shard, provider }) = parts else { return Ok(()) };
+        let Some(Parts { operators, shards, provider }) = parts else { return Ok(()) };
         self.stop.cancel();
         for operator in operators {
             operator.stop().await;
         }
-        let shard = shard.await.context("the shard's task").and_then(|ended| ended);
+        let ended = futures::future::join_all(shards.into_iter().map(RunningShard::ended)).await;
+        self.coordinators.iter().for_each(Coordinators::kill_all);
         provider.shutdown().await.context("the simulated cloud")?;
-        shard
+        ended.into_iter().collect()
     }
 
     /// Waits until a part ends although nobody asked it to; gives which and why.
@@ -206,6 +188,10 @@ impl World {
     /// The cloud's knobs, and its machines before any fault.
     pub(crate) fn control(&self) -> &Control {
         &self.control
+    }
+
+    pub(crate) fn coordinators(&self) -> Option<&Coordinators> {
+        self.coordinators.as_ref()
     }
 
     pub(crate) fn places(&self) -> &Places {
@@ -240,14 +226,14 @@ impl World {
         Ok(scrape::sum(&page, "bigfleet_shard_inventory_machines", |labels| !labels.contains(&idle)))
     }
 
-    /// A reader of this world's part of the audit log.
-    pub(crate) fn tail(&self) -> Tail {
-        Tail::new(&self.places.audit_log, self.audit_from)
+    /// A reader of this world's part of each shard's audit log.
+    pub(crate) fn tails(&self) -> Vec<Tail> {
+        self.places.files.iter().map(|files| Tail::new(&files.audit_log, files.audit_from)).collect()
     }
 
-    /// Every action so far, from the shard's audit log.
+    /// Every action so far, from the shards' audit logs.
     pub(crate) fn audit(&self) -> anyhow::Result<Vec<Entry>> {
-        self.tail().read()
+        Tail::read_all(&mut self.tails())
     }
 
     /// Whether every cluster has exactly the pods that it wants, all running, and no machine is on its way.
@@ -294,18 +280,19 @@ impl World {
 
     /// Whether the PAUSE file is there.
     pub(crate) fn is_paused(&self) -> bool {
-        self.places.pause_file.exists()
+        self.places.files.iter().any(|files| files.pause.exists())
     }
 
-    /// Makes or removes the PAUSE file, which the shard looks for.
+    /// Makes or removes the PAUSE file of each shard.
     pub(crate) fn pause(&self, pause: bool) -> anyhow::Result<()> {
-        let path = &self.places.pause_file;
-        let changed = match (pause, path.exists()) {
-            (true, false) => std::fs::write(path, "by the demo\n"),
-            (false, true) => std::fs::remove_file(path),
-            _ => return Ok(()),
-        };
-        changed.with_context(|| format!("the file {}", path.display()))
+        self.places.files.iter().map(|files| &files.pause).try_for_each(|path| {
+            let changed = match (pause, path.exists()) {
+                (true, false) => std::fs::write(path, "by the demo\n"),
+                (false, true) => std::fs::remove_file(path),
+                _ => return Ok(()),
+            };
+            changed.with_context(|| format!("the file {}", path.display()))
+        })
     }
 
     /// Back to the demand of the beginning.

@@ -242,6 +242,12 @@ fn critical_takes_machines_from_batch_when_nothing_can_be_bought() {
 }
 
 #[test]
+fn rebalance_lends_machines_to_another_shard_while_the_leader_is_killed() {
+    let told = ["shortened timers: ", "unmet cluster-b", "is killed", "scenario rebalance holds: 6 claims"];
+    holds("rebalance", &told);
+}
+
+#[test]
 fn a_claim_that_fails_is_a_failure() {
     // Nothing is offered as spot, so none can be bought.
     let sizes = ["--aws-spot=0", "--gcp-spot=0", "--onprem=30"];

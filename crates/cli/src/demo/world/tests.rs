@@ -18,6 +18,7 @@ async fn world(folder: &Path) -> World {
         pace: Pace { create: quick, join: quick, drain: quick, repair: Duration::from_secs(2) },
         provider_listen: "127.0.0.1:0".parse().unwrap(),
         shard,
+        has_two_shards: false,
     };
     let world = World::start(stage, folder).await.unwrap();
     eventually("the opening", || world.at_rest()).await;
