@@ -57,16 +57,25 @@ impl Cluster {
     pub(crate) fn start(name: &str, shard: u16, seed: u64, stop: &CancellationToken) -> Self {
         let (id, clock) = (ClusterId::parse(name).unwrap(), Arc::new(SystemClock::start()));
         let config = memory::Config { seed, ..memory::Config::default() };
-        let memory = MemoryCluster::start(id.clone(), config, clock.clone(), stop.clone());
-        let template = Template::parse(memory::blob::TEMPLATE).unwrap();
-        let blobs = Bootstrap::new(id.clone(), Some(template), Statics::default(), Duration::from_secs(600));
-        let mut options = service::Options::new(id, format!("127.0.0.1:{shard}"));
-        options.core.rollup_interval = Duration::from_secs(1);
-        options.session.initial_backoff = Duration::from_millis(100);
-        options.session.max_backoff = Duration::from_millis(400);
-        let operator = service::start(options, Arc::new(blobs), Arc::new(memory.clone()), clock, stop);
-        Self { memory, operator: operator.unwrap() }
+        let memory = MemoryCluster::start(id, config, clock, stop.clone());
+        Self { operator: operate(&memory, shard, stop), memory }
     }
+
+    /// Restarts the operator with another shard's address.
+    pub(crate) async fn move_to(&mut self, shard: u16, stop: &CancellationToken) {
+        std::mem::replace(&mut self.operator, operate(&self.memory, shard, stop)).stop().await;
+    }
+}
+
+fn operate(memory: &MemoryCluster, shard: u16, stop: &CancellationToken) -> service::Handle {
+    let (id, clock) = (memory.id().clone(), Arc::new(SystemClock::start()));
+    let template = Template::parse(memory::blob::TEMPLATE).unwrap();
+    let blobs = Bootstrap::new(id.clone(), Some(template), Statics::default(), Duration::from_secs(600));
+    let mut options = service::Options::new(id, format!("127.0.0.1:{shard}"));
+    options.core.rollup_interval = Duration::from_secs(1);
+    options.session.initial_backoff = Duration::from_millis(100);
+    options.session.max_backoff = Duration::from_millis(400);
+    service::start(options, Arc::new(blobs), Arc::new(memory.clone()), clock, stop).unwrap()
 }
 
 /// Plays the hosts of `clusters`, each with 4 cores. Returns the provider's `--boot-command`.

@@ -23,7 +23,7 @@ const QUOTA: &str = "--provider fakecloud --region r1";
 #[ignore = "takes minutes; `cargo xtask e2e-fleet` runs it"]
 fn a_fleet_of_two_shards_survives_every_failure() {
     type Step = fn(&mut Fleet);
-    let steps: [(&str, Step); 10] = [
+    let steps: [(&str, Step); 11] = [
         ("without a coordinator, shards leave each other's machines alone", no_coordinator),
         ("the quorum forms and the shards register", quorum),
         ("domains partition the fleet", partition),
@@ -34,6 +34,7 @@ fn a_fleet_of_two_shards_survives_every_failure() {
         ("a shard that is cut off keeps working and keeps its domain", cut_off),
         ("without any coordinator, shards bind and reclaim in their own domains", outage),
         ("a backup is restored after total loss", restore),
+        ("a cluster moves to the other shard, and its old shard is removed", merge),
     ];
     let mut fleet = Fleet::start();
     for (name, step) in steps {
@@ -213,5 +214,27 @@ fn restore(fleet: &mut Fleet) {
     // The shards obey the restored leader, although they have seen a later one than the backup has.
     fleet.run_pods(EAST, "local", 7);
     assert_eq!(fleet.zones(EAST, "local"), "aaaabbd");
+    assert_eq!([fleet.disruptions(EAST), fleet.disruptions(WEST)], [0, 1]);
+}
+
+fn merge(fleet: &mut Fleet) {
+    let before = fleet.bindings();
+    fleet.move_west_to_shard_a();
+    fleet.ctl("unbind-cluster --cluster west");
+    fleet.wait_for_rows(
+        "list-clusters",
+        &["cluster", "shard"],
+        json!([["east", "shard-a"], ["west", "shard-a"]]),
+    );
+    assert_eq!(fleet.bindings(), before);
+    fleet.run_pods(WEST, "spare", 5);
+
+    fleet.stop_shard(WEST);
+    fleet.coordinators.ctl(4, "remove-shard --shard shard-b");
+    fleet.ctl("remove-shard --shard shard-b --force");
+    fleet.ctl(&format!("assign-domain --key {ZONE} --value b --shard shard-a"));
+    fleet.history.hand_over("b", "shard-a");
+    fleet.run_pods(WEST, "spare", 6);
+    fleet.wait_for_rows("transfers", &["state"], json!([]));
     assert_eq!([fleet.disruptions(EAST), fleet.disruptions(WEST)], [0, 1]);
 }

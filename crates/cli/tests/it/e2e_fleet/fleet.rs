@@ -63,7 +63,8 @@ pub(super) struct Fleet {
     ports: [u16; 2],
     provider: (Program, SocketAddr),
     clusters: [Cluster; 2],
-    _stop: DropGuard,
+    has_west_moved: bool,
+    stop: DropGuard,
     pub(super) runtime: Runtime,
     folder: TempDir,
 }
@@ -136,7 +137,8 @@ impl Fleet {
             ports,
             provider: (provider, address),
             clusters,
-            _stop: stop.drop_guard(),
+            has_west_moved: false,
+            stop: stop.drop_guard(),
             runtime,
             folder,
         };
@@ -150,7 +152,7 @@ impl Fleet {
 
     /// Starts the shard, after SIGKILL if it is running.
     pub(super) fn start_shard(&mut self, side: usize, coordinators: Option<&str>) {
-        self.shards[side] = None;
+        self.stop_shard(side);
         let id = SHARDS[side];
         let mut flags = vec![
             format!("--id={id}"),
@@ -160,10 +162,25 @@ impl Fleet {
             format!("--audit-log={}", self.path(&format!("{id}.jsonl"))),
         ];
         flags.extend(coordinators.map(|addresses| format!("--coordinator-addr={addresses}")));
+        flags.extend((self.has_west_moved && side == EAST).then(|| "--adopt-machines-of=shard-b".to_owned()));
         let flags = Vec::from_iter(flags.iter().map(String::as_str));
         let args = [&["shard", "--metrics-addr=0"], &SHARD_TIMERS[..], &flags].concat();
         let log = self.folder.path().join(format!("{id}.log"));
         self.shards[side].insert(Program::start(&args, &log)).ready("shard");
+    }
+
+    pub(super) fn stop_shard(&mut self, side: usize) {
+        self.shards[side] = None;
+    }
+
+    /// As docs/shards.md describes it.
+    pub(super) fn move_west_to_shard_a(&mut self) {
+        self.runtime.block_on(self.clusters[WEST].move_to(self.ports[EAST], self.stop.token()));
+        self.has_west_moved = true;
+        self.history.adopt_all(SHARDS[EAST]);
+        for side in [WEST, EAST] {
+            self.start_shard(side, Some(&self.coordinators.addresses()));
+        }
     }
 
     pub(super) fn ctl(&self, command: &str) {
@@ -263,7 +280,8 @@ impl Fleet {
         for machine in self.machines() {
             if let Some(side) = CLUSTERS.iter().position(|cluster| *cluster == machine.cluster) {
                 let owner = machine.shard_metadata.get("bigfleet.shard").map(String::as_str);
-                assert_eq!(owner, Some(SHARDS[side]), "the owner of {}", machine.id);
+                let is_adopter = self.has_west_moved && owner == Some(SHARDS[EAST]);
+                assert!(owner == Some(SHARDS[side]) || is_adopter, "{owner:?} owns {}", machine.id);
             }
         }
         let logs = SHARDS.map(|id| {

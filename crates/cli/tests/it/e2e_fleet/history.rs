@@ -37,6 +37,10 @@ impl History {
         self.owners.insert(zone, shard);
     }
 
+    pub(super) fn adopt_all(&mut self, shard: &str) {
+        self.bound.values_mut().for_each(|owner| shard.clone_into(owner));
+    }
+
     /// Checks the actions that are new in each shard's log, in the order of their times. Returns the total.
     pub(super) fn check(&mut self, logs: [Vec<Action>; 2]) -> usize {
         let mut new = Vec::new();
