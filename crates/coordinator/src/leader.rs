@@ -14,6 +14,7 @@ mod legacy;
 mod memory;
 mod outcome;
 mod pass;
+mod plan;
 mod rebalance;
 mod recovery;
 mod report;

@@ -127,7 +127,7 @@ impl Backup {
             return Err(Error::NotEmpty(data_dir.to_owned()));
         }
         let mut state = self.state.clone();
-        // This raises the epoch to the Unix time in milliseconds, which is also above any Raft term of a Go group.
+        // This raises the epoch to the Unix time in microseconds, which is also above any Raft term of a Go group.
         state.restore(SystemClock::start().now());
         let snapshot = Snapshot {
             cluster_id: self.cluster_id,

@@ -3,69 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_proto::v1alpha1::MachineSelector;
-use bigfleet_types::{Resources, ShardId, UnixNanos};
+use bigfleet_types::{ShardId, UnixNanos};
 
 use super::demand::{Pool, digest};
 use super::event::Tier;
-use super::memory::{Peer, Shortfall};
 use super::outcome::Outcome;
+use super::plan::{Goods, Plan, Request, Route, Search};
 use super::supply::{Headroom, Lot, Market, Stock};
-use crate::state::QuotaKey;
 
-const MAX_PER_PAIR: i32 = 100;
-const MAX_PER_PASS: i32 = 1_000;
-
-/// An eligible shortfall.
-#[derive(Clone, Copy)]
-pub(super) struct Request<'a> {
-    pub(super) shard: &'a ShardId,
-    pub(super) peer: &'a Peer,
-    pub(super) provider: &'a str,
-    pub(super) shortfall: &'a Shortfall,
-    pub(super) old_enough_to_drain: bool,
-}
-
-pub(super) enum Goods {
-    Machines(MachineSelector),
-    Quota(QuotaKey),
-}
-
-pub(super) struct Move {
-    pub(super) tier: Tier,
-    pub(super) from: ShardId,
-    pub(super) to: ShardId,
-    pub(super) shortfall: u64,
-    pub(super) count: i32,
-    /// The ids under which it cools down.
-    pub(super) pools: Vec<u64>,
-    pub(super) goods: Goods,
-}
-
-/// The moves so far, and what they and earlier moves rule out.
-#[derive(Default)]
-pub(super) struct Plan<'a> {
-    pub(super) moves: Vec<Move>,
-    /// Donor, recipient and pool; both directions are listed.
-    pub(super) cooling: BTreeSet<(&'a ShardId, &'a ShardId, u64)>,
-    /// Donor and pool that got machines back which had only just moved.
-    pub(super) resting: BTreeSet<(&'a ShardId, u64)>,
-    donors: BTreeSet<&'a ShardId>,
-    recipients: BTreeSet<&'a ShardId>,
-    draining: BTreeSet<&'a ShardId>,
-    per_pair: BTreeMap<(&'a ShardId, &'a ShardId), i32>,
-    total: i32,
-}
-
-/// The search for one shortfall.
-struct Search<'a> {
-    request: Request<'a>,
-    now: UnixNanos,
-    missing: Resources,
-    /// Why matching capacity could not be had now. It is worth waiting for, so it rules out a drain.
-    obstacle: Option<Outcome>,
-    refused: bool,
-}
+/// How many donors in a row a shortfall looks at in vain before it waits. It keeps a pass linear in the shards.
+const MAX_SKIPPED: usize = 16;
 
 pub(super) struct Pass<'a> {
     pub(super) now: UnixNanos,
@@ -74,61 +21,10 @@ pub(super) struct Pass<'a> {
     pub(super) plan: Plan<'a>,
 }
 
-impl<'a> Plan<'a> {
-    /// How many machines of a pool `donor` may give now; 0, with the reason in `search`, for none.
-    fn allowance(
-        &self,
-        search: &mut Search<'a>,
-        tier: Tier,
-        donor: &'a ShardId,
-        peer: &Peer,
-        pool: u64,
-    ) -> i32 {
-        let to = search.request.shard;
-        let refusal = search.request.shortfall.refusals.get(&(tier, donor.clone()));
-        if refusal.is_some_and(|(_, until)| search.now < *until) {
-            search.refused = true;
-            return 0;
-        }
-        let room =
-            (MAX_PER_PAIR - self.per_pair.get(&(donor, to)).unwrap_or(&0)).min(MAX_PER_PASS - self.total);
-        let is_draining = || self.draining.contains(donor) || peer.has_open_drain();
-        let obstacle = if self.cooling.contains(&(donor, to, pool)) || self.resting.contains(&(donor, pool)) {
-            Outcome::Cooldown
-        } else if self.recipients.contains(donor)
-            || !peer.offers.is_empty()
-            || (tier == Tier::Drain && is_draining())
-        {
-            Outcome::DonorBusy
-        } else if room == 0 {
-            Outcome::PassLimit
-        } else {
-            return room;
-        };
-        search.obstacle.get_or_insert(obstacle);
-        0
-    }
-
-    fn add(&mut self, search: &mut Search<'a>, donor: &'a ShardId, pool: &Pool, machines: i32, step: Move) {
-        let Request { shard, shortfall, .. } = search.request;
-        let covered = shortfall.demand.covered_by_one(pool).scale(machines.into());
-        search.missing = search.missing.saturating_sub(&covered);
-        self.donors.insert(donor);
-        self.recipients.insert(shard);
-        self.draining.extend((step.tier == Tier::Drain).then_some(donor));
-        *self.per_pair.entry((donor, shard)).or_default() += step.count;
-        self.total += step.count;
-        self.moves.push(step);
-    }
-}
-
 impl<'a> Pass<'a> {
     pub(super) fn serve(&mut self, request: Request<'a>) -> Outcome {
-        if self.plan.donors.contains(request.shard) {
-            return Outcome::IsDonor;
-        }
-        if self.plan.total == MAX_PER_PASS {
-            return Outcome::PassLimit;
+        if let Some(outcome) = self.plan.excludes(request.shard) {
+            return outcome;
         }
         let demand = &request.shortfall.demand;
         let mut search = Search {
@@ -139,9 +35,11 @@ impl<'a> Pass<'a> {
             refused: false,
         };
         // One tier a pass: the next pass sees what really arrived.
-        let moved = self.borrow(&mut search, Stock::Idle);
-        let moved =
-            moved.or_else(|| self.move_quota(&mut search)).or_else(|| self.borrow(&mut search, Stock::Slots));
+        let moved = self
+            .borrow(&mut search, Stock::Idle)
+            .or_else(|| self.quota_for_own_slots(&mut search))
+            .or_else(|| self.borrow(&mut search, Stock::Slots))
+            .or_else(|| self.quota_for_lender(&mut search));
         if let Some(outcome) = moved.map(Outcome::Moved).or(search.obstacle) {
             return outcome;
         }
@@ -161,57 +59,53 @@ impl<'a> Pass<'a> {
         let Request { shard, provider, shortfall, .. } = search.request;
         let (demand, tier, before) = (&shortfall.demand, stock.tier(), self.plan.moves.len());
         let market = self.markets.get_mut(provider)?;
-        // A donor that chose among all its pools has nothing more to be asked for.
-        let mut exhausted = BTreeSet::from([shard]);
+        // A donor that chooses among all its pools has nothing more to be asked for.
+        let mut asked = BTreeSet::from([shard]);
         for kind in market.kinds(demand, stock) {
             let lots = market.lots(kind, stock);
-            let mut emptied = false;
+            let (moves, mut skipped) = (self.plan.moves.len(), 0);
             for lot in lots.iter_mut() {
                 let is_victim = stock == Stock::Victims;
-                let needed = demand.machines_for(&search.missing, lot.pool);
-                if needed == 0 || (is_victim && lot.pool.lowest_priority >= demand.priority) {
+                let is_too_important = is_victim && lot.pool.lowest_priority >= demand.priority;
+                if is_too_important || demand.machines_for(&search.missing, lot.pool) == 0 {
                     break;
                 }
-                let quota =
-                    if stock == Stock::Slots { self.headroom.room(lot.donor, lot.pool) } else { i32::MAX };
-                if exhausted.contains(lot.donor)
-                    || quota <= 0
-                    || (is_victim && lot.peer.lacks(lot.pool, demand.priority))
-                {
+                skipped += usize::from(!search.was_refused(tier, lot.donor));
+                if skipped > MAX_SKIPPED {
+                    search.obstacle.get_or_insert(Outcome::DonorBusy);
+                    break;
+                }
+                if asked.contains(lot.donor) || (is_victim && lot.peer.lacks(lot.pool, demand.priority)) {
                     continue;
                 }
                 // The pool is a guess if it does not decide the requirements, or if the donor refused it before.
                 let exact = demand.is_decided_by(lot.pool)
                     && !shortfall.refusals.contains_key(&(tier, lot.donor.clone()));
+                asked.extend((!exact).then_some(lot.donor));
                 let pools = candidate_pools(search, lot, exact);
+                let quota =
+                    if stock == Stock::Slots { self.headroom.room(lot.donor, lot.pool) } else { i32::MAX };
                 let mut count = lot.left.min(quota);
                 for pool in &pools {
-                    let allowed = self.plan.allowance(search, tier, lot.donor, lot.peer, pool.id);
+                    let allowed =
+                        self.plan.allowance(search, tier, Route { pool: pool.id, ..lot.route(shard) });
                     count = count.min(allowed).min(demand.machines_for(&search.missing, pool));
                 }
-                exhausted.extend((!exact).then_some(lot.donor));
-                if count == 0 {
+                if count <= 0 {
                     continue;
                 }
-                lot.left -= count;
-                emptied |= lot.left == 0;
+                (lot.left, skipped) = (lot.left - count, 0);
                 if stock == Stock::Slots {
                     self.headroom.spend(lot.donor, count, |key| lot.pool.is_under_quota_of(&key.1));
                 }
-                let step = Move {
-                    tier,
-                    from: lot.donor.clone(),
-                    to: shard.clone(),
-                    shortfall: demand.id(),
-                    count,
-                    pools: pools.iter().map(|pool| pool.id).collect(),
-                    goods: Goods::Machines(demand.selector(count, exact.then_some(lot.pool))),
-                };
-                // Counted as the largest machines that the donor may choose, so that the move never exceeds the deficit.
+                // Counted as the largest machines that the donor may choose, so that no move exceeds the deficit.
                 let largest = pools.iter().min_by_key(|pool| demand.machines_for(&search.missing, pool));
-                self.plan.add(search, lot.donor, largest.unwrap_or(&lot.pool), count, step);
+                search.cover(largest.unwrap_or(&lot.pool), count);
+                let goods = Goods::Machines(demand.selector(count, exact.then_some(lot.pool)));
+                let pools = pools.iter().map(|pool| pool.id).collect();
+                self.plan.add(search, lot.route(shard), tier, count, pools, goods);
             }
-            if emptied {
+            if self.plan.moves.len() > moves {
                 lots.retain(|lot| lot.left > 0);
             }
             if search.missing.is_empty() {
@@ -222,55 +116,74 @@ impl<'a> Pass<'a> {
     }
 
     /// For a shard that has matching slots of its own, and no quota left to create them.
-    fn move_quota(&mut self, search: &mut Search<'a>) -> Option<Tier> {
+    fn quota_for_own_slots(&mut self, search: &mut Search<'a>) -> Option<Tier> {
         let Request { shard, peer, shortfall, .. } = search.request;
-        let (demand, before) = (&shortfall.demand, self.plan.moves.len());
+        let before = self.plan.moves.len();
         for pool in peer.pools.iter().filter(|pool| pool.speculative > 0) {
-            let used_up = self.headroom.of(shard, pool).find(|(_, spare)| *spare <= 0);
-            let Some((key, spare)) =
-                used_up.filter(|_| demand.accepts(pool)).map(|(key, spare)| (key.clone(), spare))
-            else {
-                continue;
-            };
-            // A slice that was set below its use must be filled up before anything can be created.
-            let (mut overdrawn, mut slots) = (-spare, pool.speculative);
-            let id = digest(&key);
-            let mut donors = self.headroom.donors.remove(&key).unwrap_or_default();
-            let mut emptied = false;
-            for (donor, donor_peer) in &donors {
-                let needed = demand.machines_for(&search.missing, pool).min(slots);
-                if needed == 0 {
-                    break;
-                }
-                let spare = self.headroom.by_shard[donor][&key];
-                let count = spare.min(needed.saturating_add(overdrawn));
-                let count = count.min(self.plan.allowance(search, Tier::Quota, donor, donor_peer, id));
-                emptied |= count >= spare;
-                if count <= 0 {
-                    continue;
-                }
-                self.headroom.spend(donor, count, |other| *other == key);
-                let filled = count.min(overdrawn);
-                self.headroom.spend(shard, -filled, |other| *other == key);
-                (overdrawn, slots) = (overdrawn - filled, slots - (count - filled));
-                let (from, to, goods) = ((*donor).clone(), shard.clone(), Goods::Quota(key.clone()));
-                let step = Move {
-                    tier: Tier::Quota,
-                    from,
-                    to,
-                    shortfall: demand.id(),
-                    count,
-                    pools: vec![id],
-                    goods,
-                };
-                self.plan.add(search, donor, pool, count - filled, step);
+            if self.headroom.room(shard, pool) <= 0 && shortfall.demand.accepts(pool) {
+                self.move_quota(search, shard, pool);
             }
-            if emptied {
-                donors.retain(|(donor, _)| self.headroom.by_shard[donor][&key] > 0);
-            }
-            self.headroom.donors.insert(key, donors);
         }
         (self.plan.moves.len() > before).then_some(Tier::Quota)
+    }
+
+    /// A lent slot counts against its lender's slice. So a shard with slots and no quota gets quota first, and lends the
+    /// slots in a later pass.
+    fn quota_for_lender(&mut self, search: &mut Search<'a>) -> Option<Tier> {
+        let Request { shard, provider, shortfall, .. } = search.request;
+        for kind in self.markets.get_mut(provider)?.kinds(&shortfall.demand, Stock::Starved) {
+            let lots = self.markets.get_mut(provider)?.lots(kind, Stock::Starved);
+            for lot in lots.iter().take(MAX_SKIPPED).copied().collect::<Vec<_>>() {
+                let has_source = |(key, _)| self.headroom.donors.get(key).is_some_and(|all| !all.is_empty());
+                if !self.headroom.of(lot.donor, lot.pool).any(has_source) {
+                    break;
+                }
+                let before = self.plan.moves.len();
+                if lot.donor != shard && self.plan.allowance(search, Tier::Slots, lot.route(shard)) > 0 {
+                    self.move_quota(search, lot.donor, lot.pool);
+                }
+                if self.plan.moves.len() > before {
+                    return Some(Tier::Quota);
+                }
+            }
+        }
+        None
+    }
+
+    /// Moves quota to `holder`, whose slice is used up, for the slots of its pool.
+    fn move_quota(&mut self, search: &mut Search<'a>, holder: &'a ShardId, pool: &Pool) {
+        let demand = &search.request.shortfall.demand;
+        let used_up = self.headroom.of(holder, pool).find(|(_, spare)| *spare <= 0);
+        let Some((key, spare)) = used_up.map(|(key, spare)| (key.clone(), spare)) else { return };
+        // A slice that is below its use must be filled up before anything can be created.
+        let (mut overdrawn, mut slots) = (-spare, pool.speculative);
+        let id = digest(&key);
+        let mut donors = self.headroom.donors.remove(&key).unwrap_or_default();
+        let mut emptied = false;
+        for &(donor, peer) in donors.iter().take(MAX_SKIPPED) {
+            let needed = demand.machines_for(&search.missing, pool).min(slots);
+            if needed == 0 {
+                break;
+            }
+            let spare = self.headroom.by_shard[donor][&key];
+            let route = Route { donor, peer, to: holder, pool: id };
+            let count = spare.min(needed.saturating_add(overdrawn));
+            let count = count.min(self.plan.allowance(search, Tier::Quota, route));
+            emptied |= count >= spare;
+            if count <= 0 {
+                continue;
+            }
+            self.headroom.spend(donor, count, |other| *other == key);
+            let filled = count.min(overdrawn);
+            self.headroom.spend(holder, -filled, |other| *other == key);
+            (overdrawn, slots) = (overdrawn - filled, slots - (count - filled));
+            search.cover(pool, count - filled);
+            self.plan.add(search, route, Tier::Quota, count, vec![id], Goods::Quota(key.clone()));
+        }
+        if emptied {
+            donors.retain(|(donor, _)| self.headroom.by_shard[donor][&key] > 0);
+        }
+        self.headroom.donors.insert(key, donors);
     }
 }
 

@@ -9,7 +9,8 @@ use super::answer::LASTING_CYCLES;
 use super::event::Event;
 use super::memory::{Leader, Offer, Peer, RecentMove, Shortfall};
 use super::outcome::Outcome;
-use super::pass::{Goods, Move, Pass, Plan, Request};
+use super::pass::Pass;
+use super::plan::{Goods, Move, Plan, Request};
 use super::report::TRANSFERS;
 use super::supply::{Headroom, Market};
 use crate::state::command::MoveQuota;
@@ -113,9 +114,9 @@ impl Leader {
             let unfit = self.unfit(state, id, shard, now);
             fit.extend(unfit.is_none().then_some((id, shard, peer)));
             // A set that the shard has not applied yet may bring it domains or quota.
-            let is_awaiting = peer.revision != shard.revision
-                || awaiting_quota.contains(id)
-                || self.awaits_unplanned(id, peer, now);
+            let is_behind = peer.revision != shard.revision || awaiting_quota.contains(id);
+            pass.plan.unsettled.extend((is_behind || !shard.outgoing.is_empty()).then_some(id));
+            let is_awaiting = is_behind || self.awaits_unplanned(id, peer, now);
             for (key, shortfall) in &peer.shortfalls {
                 let constrained = shortfall.demand.is_constrained().then_some(Outcome::Constrained);
                 if let Some(why) =
@@ -131,7 +132,7 @@ impl Leader {
             }
         }
         for (id, shard, peer) in fit.into_iter().filter(|_| !requests.is_empty()) {
-            pass.headroom.add(id, shard, peer);
+            pass.headroom.add(id, peer);
             pass.markets.entry(&shard.provider_address).or_default().add(id, peer, &pass.headroom);
         }
         pass.headroom.sort();
@@ -163,7 +164,7 @@ impl Leader {
 
     /// Remembers a move, and returns its command if it has one.
     fn start(&mut self, step: Move, now: UnixNanos) -> Option<Command> {
-        let Move { tier, from, to, shortfall: id, count, pools, goods } = step;
+        let Move { tier, from, to, shortfall: (requester, id), count, pools, goods } = step;
         self.events.push(Event::Moved { tier, from: from.clone(), to: to.clone(), count });
         let mut transfer = String::new();
         if matches!(goods, Goods::Machines(_)) {
@@ -178,7 +179,7 @@ impl Leader {
             count: usize::try_from(count).unwrap_or(0),
             until: now.after(self.config.cooldown + self.config.rebalance_interval),
         });
-        let shortfall = self.shortfall_mut(&to, id)?;
+        let shortfall = self.shortfall_mut(&requester, id)?;
         shortfall.reports = 0;
         match goods {
             Goods::Quota((provider, region)) => {

@@ -10,7 +10,7 @@ use super::demand::{Demand, Pool, digest};
 use super::event::Tier;
 use super::memory::Peer;
 use super::report::KEEPS_QUOTAS;
-use crate::state::{QuotaKey, Shard};
+use crate::state::QuotaKey;
 
 /// Where a loan comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,6 +18,8 @@ pub(super) enum Stock {
     /// Idle machines above the donor's margin.
     Idle,
     Slots,
+    /// Slots for which the donor has no quota left.
+    Starved,
     /// The Idle machines of the margin: still better than a drain.
     Margin,
     Victims,
@@ -27,7 +29,7 @@ impl Stock {
     pub(super) fn tier(self) -> Tier {
         match self {
             Self::Idle | Self::Margin => Tier::Idle,
-            Self::Slots => Tier::Slots,
+            Self::Slots | Self::Starved => Tier::Slots,
             Self::Victims => Tier::Drain,
         }
     }
@@ -68,13 +70,11 @@ pub(super) struct Headroom<'a> {
 }
 
 impl<'a> Headroom<'a> {
-    pub(super) fn add(&mut self, id: &'a ShardId, shard: &Shard, peer: &'a Peer) {
-        // Its figures are out of date while a new set or a move is pending.
-        let settled = peer.revision == shard.revision && shard.outgoing.is_empty();
+    pub(super) fn add(&mut self, id: &'a ShardId, peer: &'a Peer) {
         for usage in peer.usage.iter().filter(|_| peer.can(KEEPS_QUOTAS)) {
             let Some(slice) = &usage.slice else { continue };
             let key = (slice.provider.clone(), slice.region.clone());
-            let spare = if settled { slice.limit - usage.used } else { 0 };
+            let spare = slice.limit - usage.used;
             let needs_it = |pool: &Pool| {
                 pool.speculative > 0 && pool.is_under_quota_of(&key.1) && peer.lacks(pool, i32::MIN)
             };
@@ -128,9 +128,11 @@ impl<'a> Market<'a> {
             let (idle, slots) = if is_free { (pool.idle, pool.speculative) } else { (0, 0) };
             // A tenth, rounded up.
             let margin = idle / 10 + i32::from(idle % 10 > 0);
+            let room = headroom.room(donor, pool);
             let stocks = [
                 (Stock::Idle, idle - margin),
-                (Stock::Slots, slots.min(headroom.room(donor, pool))),
+                (Stock::Slots, slots.min(room)),
+                (Stock::Starved, if room > 0 { 0 } else { slots }),
                 (Stock::Margin, margin),
                 (Stock::Victims, pool.preemptible),
             ];

@@ -241,8 +241,7 @@ impl Leader {
         force: bool,
     ) -> Result<(), Refusal> {
         check_id("transfer id", id)?;
-        let unknown =
-            || RefusalKind::NotFound.because(format!("no shard reports transfer {id}; list the transfers"));
+        let unknown = || RefusalKind::NotFound.because(format!("no shard reports transfer {id}"));
         let transfer =
             self.transfers(state, now).into_iter().find(|t| t.transfer_id == id).ok_or_else(unknown)?;
         let to = &transfer.to_shard_id;

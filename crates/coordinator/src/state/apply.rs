@@ -85,8 +85,10 @@ impl State {
     /// the time, so that a second restore of the same backup outranks the first. No shard gets a set or a transfer
     /// instruction until the assignments are accepted, because the shards' disks may be newer than the backup.
     pub fn restore(&mut self, now: UnixNanos) {
-        self.epoch = (self.epoch + (1 << 20)).max(now.0 / 1_000_000);
-        let revision = (self.revision + (1 << 32)).max(u64::try_from(now.0 / 1_000).unwrap_or(0));
+        // In microseconds the clock overtakes the fixed jump within about a second.
+        let micros = now.0.max(0) / 1_000;
+        self.epoch = (self.epoch + (1 << 20)).max(micros);
+        let revision = (self.revision + (1 << 20)).max(micros.unsigned_abs());
         self.revision = revision;
         self.held_since = Some(revision);
         // A revision from after the backup says nothing about this state: only a new confirmation counts.
