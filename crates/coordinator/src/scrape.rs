@@ -154,7 +154,7 @@ impl Page<'_> {
     /// A histogram with a sum and a count only.
     fn timing(&mut self, name: &str, help: &str, timing: Timing) -> fmt::Result {
         self.write(name, help, MetricType::Histogram, |mut encoder| {
-            let buckets = [(f64::MAX, timing.count)];
+            let buckets = [(f64::INFINITY, timing.count)];
             encoder.encode_histogram::<NoLabelSet>(timing.total.as_secs_f64(), timing.count, &buckets, None)
         })
     }

@@ -154,7 +154,7 @@ async fn run(
     probes: Probes,
     stop: CancellationToken,
 ) -> Result<(), Failure> {
-    // Declared first, so that the leader's background commits also end when this task is aborted.
+    // A guard, so that the leader's background commits also end when this task is aborted.
     struct StopLeading<'a>(&'a Node);
     impl Drop for StopLeading<'_> {
         fn drop(&mut self) {

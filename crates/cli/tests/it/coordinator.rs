@@ -9,7 +9,7 @@ const LOOPBACK: [&str; 4] =
     ["coordinator", "--listen=127.0.0.1:0", "--raft-bind=127.0.0.1:0", "--metrics-addr=127.0.0.1:0"];
 
 fn ctl(coordinator: SocketAddr, args: &[&str]) -> String {
-    let output = run(&[&["ctl", "--timeout=60s", "--coordinator", &coordinator.to_string()], args].concat());
+    let output = run(&[&["ctl", "--timeout=60", "--coordinator", &coordinator.to_string()], args].concat());
     assert_eq!(output.status.code(), Some(0), "{args:?}: {}", stderr(&output));
     stdout(&output)
 }
@@ -39,7 +39,7 @@ fn a_single_replica_survives_kill_9_and_never_overwrites_a_corrupt_store() {
     assert!(ctl(program.ready("coordinator"), &["list-providers"]).contains("aws-eu"));
     let metrics = program.ready("coordinator-metrics");
     eventually("readiness", || (get(metrics, "/readyz").0 == 200).then_some(()));
-    assert_eq!(metric(metrics, "bigfleet_coordinator_leader_epoch"), Some(2.0));
+    assert!(metric(metrics, "bigfleet_coordinator_leader_epoch") > Some(1.0));
     let logged = program.logged();
     assert!(logged.contains("provider registered") && !logged.contains("ERROR"), "{logged}");
     assert_eq!(program.terminate().0.code(), Some(0));

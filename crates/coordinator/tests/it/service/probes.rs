@@ -77,6 +77,7 @@ async fn metrics_follow_the_state_and_forget_a_removed_shard() {
     ] {
         assert_eq!(metric(group.replica(0), series).await, Some(value), "{series}");
     }
+    assert!(metric(group.replica(0), r#"storage_fsync_seconds_bucket{le="+Inf"}"#).await > Some(0.0));
     call!(group, public.remove_shard(pb::RemoveShardRequest { shard_id: "a".into() })).unwrap();
     assert_eq!(metric(group.replica(0), pending).await, None);
 }

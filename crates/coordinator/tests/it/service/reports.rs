@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1 as pb;
+use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
+use prost::Message as _;
 
 use super::group::{Group, assign, eventually, metric, report};
 
@@ -66,6 +68,25 @@ async fn the_hundred_highest_shortfalls_are_kept_until_a_report_has_none() {
 }
 
 #[tokio::test]
+async fn a_recorded_report_of_a_go_shard_is_listed_unchanged_and_answered_without_extensions() {
+    let recorded = include_bytes!("../../../../proto/tests/fixtures/wire/shard_report_realistic.bin");
+    let sent = pb::ShardReport::decode(&recorded[..]).unwrap();
+    let group = Group::start(1).await;
+    assert!(group.report(sent.clone()).await.acknowledged);
+    let listed = group.reports().await.remove(0);
+    assert_eq!((listed.cycle, &listed.summary, &listed.shortfalls), (42, &sent.summary, &sent.shortfalls));
+
+    call!(group, public.assign_domain(assign(&sent.shard_id, "r1"))).unwrap();
+    let ack = group.report(pb::ShardReport { cycle: 43, ..sent }).await;
+    assert_eq!(ack.assignment, None);
+    let [instruction] = &ack.instructions[..] else { panic!("{ack:?}") };
+    assert!(
+        matches!(&instruction.payload, Some(Payload::AssignDomain(domain)) if domain.topology_value == "r1")
+    );
+    assert_eq!(instruction.coordinator_term, ack.coordinator_term);
+}
+
+#[tokio::test]
 async fn concurrent_first_reports_all_succeed_and_later_ones_write_nothing() {
     let group = Group::start(1).await;
     let shards = || (0..40).map(|n| format!("shard-{:02}", n % 20));
@@ -122,9 +143,7 @@ async fn the_rebalancer_runs_by_itself_and_asks_a_donor_for_idle_machines() {
         acks[1].instructions.pop()
     })
     .await;
-    let Some(pb::coordinator_instruction::Payload::TransferOwnership(offer)) = instruction.payload else {
-        panic!("{instruction:?}")
-    };
+    let Some(Payload::TransferOwnership(offer)) = instruction.payload else { panic!("{instruction:?}") };
     assert_eq!((offer.phase(), offer.to_shard_id.as_str()), (pb::TransferPhase::Offer, "short"));
     let transfers = call!(group, admin.list_transfers(pb::ListTransfersRequest {})).unwrap().transfers;
     assert_eq!(transfers[0].transfer_id, offer.transfer_id);
