@@ -18,6 +18,13 @@ fn need() -> Arg {
     option("need", "FINGERPRINT", "Only Needs whose fingerprint begins with these digits")
 }
 
+/// Whole seconds, also written as a duration such as `30s` or `2m`, as other programs' flags are.
+fn timeout_seconds(text: &str) -> Result<u64, &'static str> {
+    let duration = || bigfleet_types::duration::parse(text).ok().filter(|time| time.subsec_nanos() == 0);
+    let seconds = text.parse().ok().or_else(|| duration().map(|time| time.as_secs()));
+    seconds.filter(|seconds| (1..=600).contains(seconds)).ok_or("write 1 to 600 seconds, such as 30 or 2m")
+}
+
 /// The filters that `actions` and `audit` share.
 fn record_filters() -> [Arg; 7] {
     [
@@ -47,8 +54,7 @@ pub(crate) fn command() -> Command {
                 "127.0.0.1:7790",
                 "The coordinator's replicas, or any one of them",
             ),
-            global("timeout", "SECONDS", "10", "How long one call may take")
-                .value_parser(value_parser!(u64).range(1..=600)),
+            global("timeout", "SECONDS", "10", "How long one call may take").value_parser(timeout_seconds),
             global("output", "FORMAT", "table", "How answers look").value_parser(["table", "json", "yaml"]),
             switch("no-headers", "Leave out the header row of tables").global(true),
         ])

@@ -36,6 +36,12 @@ fn first_report(shard: &str, cluster: &str) -> ShardReport {
     }
 }
 
+fn shortfall(instance_type: &str) -> Shortfall {
+    let deficit = Some(Resources { resources: [("cpu".into(), "8".into())].into() });
+    let requirements = crate::peers::need(instance_type, "1").requirements;
+    Shortfall { requirements, deficit, priority: 100, age_cycles: 1, ..Shortfall::default() }
+}
+
 /// Returns the leader epoch.
 fn send(quorum: &Quorum, report: &ShardReport) -> i64 {
     tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -60,9 +66,12 @@ fn start(replicas: usize) -> (Quorum, TempDir) {
 /// `$ADDR` is the coordinator's address and `$DIR` the folder. Where a `*` stands for a word that varies, the widths
 /// of the columns vary too, and are not compared.
 #[track_caller]
-fn golden(quorum: &Quorum, folder: &TempDir, transcript: &str) {
+fn golden(quorum: &Quorum, folder: &TempDir, name: &str) {
+    let path = format!("{}/tests/it/ctl_coordinator/{name}.txt", env!("CARGO_MANIFEST_DIR"));
+    let transcript = std::fs::read_to_string(path).unwrap();
     let transcript =
         transcript.replace("$ADDR", &quorum.addresses()).replace("$DIR", folder.path().to_str().unwrap());
+    let mut differences = String::new();
     for step in transcript.split("\n$ ").skip(1) {
         let (command, expected) = step.split_once('\n').unwrap_or((step, ""));
         let args = quorum.args(command);
@@ -76,14 +85,17 @@ fn golden(quorum: &Quorum, folder: &TempDir, transcript: &str) {
         let is_alike =
             found.len() == wanted.len() && found.iter().zip(&wanted).all(|(a, b)| a == b || b == "*");
         let is_right = printed == expected || (expected.contains('*') && is_alike);
-        assert!(is_right, "`ctl {command}` printed\n{printed}\ninstead of\n{expected}");
+        if !is_right {
+            differences += &format!("\n$ {command}\n{printed}\n--- instead of ---\n{expected}\n");
+        }
     }
+    assert!(differences.is_empty(), "{differences}");
 }
 
 #[test]
 fn shards_domains_clusters_quotas_and_providers_round_trip() {
     let (quorum, folder) = start(1);
-    golden(&quorum, &folder, include_str!("ctl_coordinator/state.txt"));
+    golden(&quorum, &folder, "state");
 }
 
 #[test]
@@ -98,29 +110,21 @@ fn shortfalls_and_transfers_are_listed_and_a_transfer_is_aborted() {
     };
     let coordinator_term = send(&quorum, &first_report("shard-a", "east"));
     let later = |report| ShardReport { cycle: 2, coordinator_term, ..report };
-    let deficit = Some(Resources { resources: [("cpu".into(), "8".into())].into() });
-    let requirements = crate::peers::need("large", "1").requirements;
     let recipient = ShardReport {
-        shortfalls: vec![Shortfall {
-            requirements,
-            deficit,
-            priority: 100,
-            age_cycles: 1,
-            ..Shortfall::default()
-        }],
+        shortfalls: vec![shortfall("large")],
         open_transfers: vec![transfer(Role::Recipient, "shard-b", State::Adopted)],
         ..later(first_report("shard-a", "east"))
     };
     let open_transfers = vec![transfer(Role::Donor, "shard-a", State::Lent)];
     send(&quorum, &recipient);
     send(&quorum, &ShardReport { open_transfers, ..later(first_report("shard-b", "west")) });
-    golden(&quorum, &folder, include_str!("ctl_coordinator/transfers.txt"));
+    golden(&quorum, &folder, "transfers");
 }
 
 #[test]
 fn a_snapshot_is_saved_verified_and_restored() {
     let (mut quorum, folder) = start(1);
-    golden(&quorum, &folder, include_str!("ctl_coordinator/backup.txt"));
+    golden(&quorum, &folder, "backup");
     let backup = folder.path().join("backup.tar").display().to_string();
     let restore = quorum.restore_command(&backup);
     assert_has(&quorum.ctl(4, &format!("{restore} --force")), &["coordinator-0"]);
@@ -132,7 +136,7 @@ fn a_snapshot_is_saved_verified_and_restored() {
         &["restored snapshot index=", "as single-voter coordinator-0\n", "pre-restore-", "\n1. Start"],
     );
     quorum.start_all();
-    golden(&quorum, &folder, include_str!("ctl_coordinator/restored.txt"));
+    golden(&quorum, &folder, "restored");
 }
 
 #[test]
@@ -176,24 +180,28 @@ fn any_replica_leads_to_the_leader_and_a_dead_one_can_be_removed() {
 fn text_from_shards_stays_text_in_every_format() {
     const HOSTILE: &str = "a\u{1b}[2J\nFAKE ROW\u{202e}";
     let (quorum, _folder) = start(1);
-    let mut report = first_report("shard-a", "east");
-    (report.cycle, report.summary.as_mut().unwrap().provider_address) = (2, HOSTILE.into());
-    send(&quorum, &report);
-    for command in ["list-shard-reports", "list-providers"] {
-        for format in ["table", "json", "yaml"] {
-            let printed = quorum.ctl(0, &format!("{command} --output={format}"));
-            assert!(printed.contains("FAKE ROW") && !printed.contains(['\u{1b}', '\u{202e}']), "{printed:?}");
-        }
+    send(
+        &quorum,
+        &ShardReport { cycle: 2, shortfalls: vec![shortfall(HOSTILE)], ..first_report("shard-a", "east") },
+    );
+    for format in ["table", "json", "yaml"] {
+        let printed = quorum.ctl(0, &format!("list-shortfalls --output={format}"));
+        assert!(printed.contains("FAKE ROW") && !printed.contains(['\u{1b}', '\u{202e}']), "{printed:?}");
     }
-    let yaml: Value = serde_saphyr::from_str(&quorum.ctl(0, "list-shard-reports --output=yaml")).unwrap();
-    assert_eq!(yaml[0]["provider_address"], HOSTILE);
+    let yaml: Value = serde_saphyr::from_str(&quorum.ctl(0, "list-shortfalls --output=yaml")).unwrap();
+    assert_eq!(yaml[0]["requirements"][0], format!("node.kubernetes.io/instance-type in [{HOSTILE}]"));
+    let error = ctl(
+        2,
+        &[&["--coordinator", &quorum.addresses(), "--timeout=50", "unbind-cluster", "--cluster", HOSTILE]],
+    );
+    assert!(error.lines().count() == 1 && !error.contains(['\u{1b}', '\u{202e}']), "{error:?}");
 }
 
 #[test]
 fn mistakes_are_usage_errors_and_an_absent_coordinator_is_named() {
     let (address, _socket) = refusing();
     let failure = |code, command: &str| {
-        ctl(code, &[&["--coordinator", &address, "--timeout=1"], &Vec::from_iter(command.split(' '))])
+        ctl(code, &[&["--coordinator", &address, "--timeout=1s"], &Vec::from_iter(command.split(' '))])
     };
     for (command, part) in [
         ("assign-domain --key k --value v", "--shard <ID>"),
@@ -203,6 +211,7 @@ fn mistakes_are_usage_errors_and_an_absent_coordinator_is_named() {
         ("set-quota --provider p --region r --slice a=-1", "write SHARD=MACHINES"),
         ("set-quota --provider p --region r --slice a=1,a=2", "shard a is given twice"),
         ("move-quota --provider p --region r --from a --to b --count 0", "--count"),
+        ("list-shards --timeout 1500ms", "write 1 to 600 seconds"),
         ("list-shards --coordinator host", "--coordinator: \"host\" is not an address"),
     ] {
         assert_has(&failure(2, command), &[part]);

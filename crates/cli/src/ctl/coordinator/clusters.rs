@@ -43,9 +43,7 @@ pub(super) async fn list(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
 pub(super) async fn bind(coordinator: &Coordinator<'_>, matches: &ArgMatches) -> Outcome {
     let (cluster, shard) = (text(matches, "cluster"), text(matches, "shard"));
     let request = BindClusterRequest { cluster_id: cluster.clone(), shard_id: shard.clone() };
-    let purpose = Purpose::write("bind the cluster")
-        .if_not_found(SEE_SHARDS)
-        .if_conflict("`bigfleet ctl unbind-cluster` removes that binding");
+    let purpose = Purpose::write("bind the cluster").if_not_found(SEE_SHARDS);
     coordinator.call(purpose, async |channel| admin(channel).bind_cluster(request.clone()).await).await?;
     coordinator
         .done(format!("bound {cluster} \u{2192} {shard}"), &json!({ "cluster": cluster, "shard": shard }))

@@ -107,9 +107,7 @@ pub(super) async fn assign(coordinator: &Coordinator<'_>, matches: &ArgMatches) 
     for (number, batch) in domains.chunks(BATCH).enumerate() {
         let request = AssignDomainsRequest { shard_id: shard.clone(), domains: batch.to_vec(), force };
         let what = progress("assign", &domains, number);
-        let purpose = Purpose::write(&what)
-            .if_not_found(SEE_SHARDS)
-            .if_conflict("`bigfleet ctl unassign-domain` takes a domain from its owner");
+        let purpose = Purpose::write(&what).if_not_found(SEE_SHARDS);
         let assign = async |channel| admin(channel).assign_domains(request.clone()).await;
         waiting.extend(coordinator.call(purpose, assign).await?.waiting.into_iter().map(Row::from));
     }
