@@ -2,7 +2,8 @@
 //!
 //! Cluster `east` reports to `shard-a`, `west` to `shard-b`. Every pod fills a machine, and every step has an instance
 //! type of its own ([`fleet::CATALOGUE`]), so a count of running pods says exactly which machines a cluster holds. A
-//! machine's id is its type, its zone and a number.
+//! machine's id is its type, its zone and a number. The operators send no node reports, so deployments shrink only to
+//! zero: otherwise a shard might reclaim the machine whose pod is left.
 
 mod fleet;
 mod gate;
@@ -186,7 +187,7 @@ fn outage(fleet: &mut Fleet) {
     let began = Instant::now();
     fleet.run_pods(EAST, "local", 3);
     println!("e2e-fleet:   pods ran after {:.1} s", began.elapsed().as_secs_f64());
-    fleet.run_pods(WEST, "local", 1);
+    fleet.run_pods(WEST, "local", 0);
 
     fleet.start_shard(EAST, Some(&fleet.coordinators.addresses()));
     fleet.scale(EAST, "local", 7);
@@ -227,7 +228,7 @@ fn merge(fleet: &mut Fleet) {
         json!([["east", "shard-a"], ["west", "shard-a"]]),
     );
     assert_eq!(fleet.bindings(), before);
-    fleet.run_pods(WEST, "spare", 5);
+    fleet.run_pods(WEST, "spare", 0);
 
     fleet.stop_shard(WEST);
     fleet.coordinators.ctl(4, "remove-shard --shard shard-b");

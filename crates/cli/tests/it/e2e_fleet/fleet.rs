@@ -175,12 +175,12 @@ impl Fleet {
 
     /// As docs/shards.md describes it.
     pub(super) fn move_west_to_shard_a(&mut self) {
-        self.runtime.block_on(self.clusters[WEST].move_to(self.ports[EAST], self.stop.token()));
+        let addresses = self.coordinators.addresses();
         self.has_west_moved = true;
         self.history.adopt_all(SHARDS[EAST]);
-        for side in [WEST, EAST] {
-            self.start_shard(side, Some(&self.coordinators.addresses()));
-        }
+        self.start_shard(EAST, Some(&addresses));
+        self.runtime.block_on(self.clusters[WEST].move_to(self.ports[EAST], self.stop.token()));
+        self.start_shard(WEST, Some(&addresses));
     }
 
     pub(super) fn ctl(&self, command: &str) {
