@@ -38,6 +38,8 @@ pub(super) struct Ownership {
     departing: BTreeSet<MachineId>,
     /// Machines gained by a transfer. Only a Get that began afterwards is fresh enough to admit one.
     awaited: BTreeSet<MachineId>,
+    /// Machines that came back from a loan and are not in the inventory yet, with the region whose quota they use.
+    returning: BTreeMap<MachineId, String>,
     /// Domains were gained. Their machines are admitted from a whole List that has not been requested yet.
     needs_whole_list: bool,
     /// For clusters with machines that another shard bound: that shard.
@@ -61,6 +63,7 @@ impl Default for Ownership {
             writing: None,
             departing: BTreeSet::new(),
             awaited: BTreeSet::new(),
+            returning: BTreeMap::new(),
             needs_whole_list: false,
             bound_elsewhere: BTreeMap::new(),
             quotas: quota::Quotas::default(),
@@ -221,6 +224,13 @@ impl Control {
         }
         let change = Change::between(&before, state);
         self.ownership.version += 1;
+        let lent = before.transfers.lendings().values().flat_map(|lending| &lending.machines);
+        let returned = lent.filter(|(id, _)| !state.transfers.lent().contains(*id));
+        self.ownership
+            .returning
+            .extend(returned.filter_map(|(id, lent)| {
+                Some((MachineId::trusted(id.as_str()), lent.quota_region.clone()?))
+            }));
         if state.assignment.quotas != before.assignment.quotas {
             self.recount_quotas();
         }

@@ -7,10 +7,10 @@ use bigfleet_proto::v1alpha1::open_transfer::State;
 use bigfleet_proto::v1alpha1::{CrossShardDrain, MachineSelector, ReassignSpeculative, ShardReport};
 use bigfleet_shard::io::Input;
 use bigfleet_types::MachineState::{Configured, Idle};
-use bigfleet_types::PenaltyBucket;
+use bigfleet_types::{CapacityType, PenaltyBucket};
 
 use crate::core_coordinated::{Coordinated, in_rack, racks, selector, transfer, with_quota};
-use crate::core_model::{Op, id, need, need_of, profile};
+use crate::core_model::{Op, id, need, need_of, priced, profile};
 use crate::core_ownership::slots;
 
 const AS_DONOR: (&str, &str) = ("a", "b");
@@ -200,4 +200,21 @@ fn lent_slots_count_against_the_donors_quota_and_not_the_recipients() {
     recipient.rollup("c", vec![need(1, 3)]);
     let report = recipient.instruct(transfer(Adopt, AS_RECIPIENT, &["s0", "s1"]));
     assert_eq!((recipient.count(Configured), report.quota_usage[0].used), (2, 0));
+}
+
+#[test]
+fn a_machine_that_comes_back_from_a_loan_never_frees_quota_on_its_way() {
+    let hosted = ["m1", "m2"].map(|name| priced(in_rack(name, Idle, "r1"), CapacityType::OnDemand, 1.0, 0.0));
+    let mut donor = Coordinated::new(slots(3).chain(hosted));
+    donor.assign(with_quota(racks(1, &["r1"]), 2));
+    assert_eq!(donor.ack(transfer(Offer, AS_DONOR, &[])).machine_ids, ["m1", "m2"]);
+    donor.rollup("c", vec![need(1, 3)]);
+    donor.disk_works = false;
+    assert_eq!(donor.instruct(transfer(Close, AS_DONOR, &[])).quota_usage[0].used, 2);
+    donor.disk_works = true;
+    donor.wait(15);
+    assert_eq!(
+        (donor.calls(Op::Create), donor.count(Configured), donor.report().quota_usage[0].used),
+        (0, 2, 2)
+    );
 }

@@ -170,16 +170,31 @@ impl Control {
     }
 
     pub(super) fn count_lent_quota(&mut self) {
-        let Ownership { state, quotas, .. } = &mut self.ownership;
+        let Ownership { state, quotas, returning, .. } = &mut self.ownership;
         let lent = state.transfers.lendings().values().flat_map(|lending| lending.machines.values());
         let regions = lent.filter_map(|machine| machine.quota_region.as_deref());
+        let regions = regions.chain(returning.values().map(String::as_str));
         for usage in &mut quotas.slices {
             usage.lent = regions.clone().filter(|region| usage.slice.covers(region)).count();
         }
     }
 
+    /// Stops counting returned machines as lent once the provider has said what became of them.
+    fn settle_returned_quota(&mut self) {
+        let Ownership { returning, awaited, durable: (_, durable), .. } = &mut self.ownership;
+        let before = returning.len();
+        returning.retain(|id, _| {
+            self.fleet.get(id).is_none()
+                && (awaited.contains(id) || durable.transfers.lent().contains(id.as_str()))
+        });
+        if returning.len() < before {
+            self.count_lent_quota();
+        }
+    }
+
     /// Withholds the slots of the slices that are used up, and releases the others.
     pub(super) fn review_quotas(&mut self, now: UnixNanos) {
+        self.settle_returned_quota();
         let Ownership { quotas, metrics, .. } = &mut self.ownership;
         let may_release = quotas.reviewed.is_none_or(|at| now.since(at) >= self.config.cycle_interval);
         for usage in &mut quotas.slices {
