@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use bigfleet_types::MachineId;
+
 /// A lifecycle call to the provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Call {
@@ -14,6 +16,21 @@ pub enum Call {
     Drain,
     /// Give the host back.
     Delete,
+}
+
+/// A lifecycle call of a shard that shares its provider with others.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Attempt {
+    /// The caller's id.
+    pub shard: String,
+    /// What it asked for.
+    pub call: Call,
+    /// For which machine.
+    pub machine: MachineId,
+    /// The shard that had bound the machine before the call.
+    pub owner: Option<String>,
+    /// Whether the call began a transition.
+    pub is_accepted: bool,
 }
 
 /// One thing that happened. Pods, nodes and machines are given by name.

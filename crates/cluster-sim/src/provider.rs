@@ -8,11 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use bigfleet_proto::gate::machine::OwnIds;
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
 use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, UnixNanos};
 
 use crate::class::{MachineClass, node_name};
-use crate::history::{Call, Event};
+use crate::history::{Attempt, Call, Event};
 use crate::kube::matching::is_label_value;
 use crate::kube::objects::{Labels, Pod};
 use crate::time::{Rng, Timers, seconds};
@@ -28,6 +29,8 @@ const READY_TIME: Duration = seconds(3);
 pub(crate) struct Slot {
     pub(crate) machine: Arc<Machine>,
     pub(crate) class: Arc<MachineClass>,
+    /// The shard that bound it last.
+    owner: String,
     /// The labels in its bootstrap data.
     labels: Labels,
     /// Counts its operations, so that the timers of earlier ones are ignored.
@@ -44,12 +47,17 @@ impl Slot {
         self.machine.host.as_ref().map(|host| node_name(&host.reference))
     }
 
-    fn reported(&self) -> Reported {
-        Reported {
-            id: Some(self.machine.id.clone()),
-            record: Ok(self.machine.clone()),
-            violations: Vec::new(),
+    /// The shard whose id is in its metadata.
+    pub(crate) fn owner(&self) -> Option<&str> {
+        Some(self.owner.as_str()).filter(|owner| !owner.is_empty() && self.machine.cluster.is_some())
+    }
+
+    fn reported(&self, reader: &OwnIds) -> Reported {
+        let mut machine = self.machine.clone();
+        if let Some(owner) = self.owner() {
+            reader.mark(Arc::make_mut(&mut machine), owner);
         }
+        Reported { id: Some(machine.id.clone()), record: Ok(machine), violations: Vec::new() }
     }
 }
 
@@ -66,6 +74,8 @@ pub(crate) struct Provider {
     pub(crate) slots: BTreeMap<MachineId, Slot>,
     /// Events that are not in the history yet, with their cluster.
     pub(crate) events: Vec<(Option<usize>, Event)>,
+    /// The calls of shards that share the provider.
+    pub(crate) attempts: Vec<Attempt>,
     /// How many of the next hosts never start a kubelet.
     pub(crate) failing_joins: u32,
     /// While set, every Configure ends as Failed with this error and keeps its host.
@@ -82,14 +92,23 @@ impl Provider {
         for class in classes.iter().cloned().map(Arc::new) {
             for machine in class.machines().with_context(|| format!("machine class {}", class.name))? {
                 let (id, machine) = (machine.id.clone(), Arc::new(machine));
-                slots
-                    .insert(id, Slot { machine, class: class.clone(), labels: Labels::new(), operations: 0 });
+                slots.insert(
+                    id,
+                    Slot {
+                        machine,
+                        class: class.clone(),
+                        owner: String::new(),
+                        labels: Labels::new(),
+                        operations: 0,
+                    },
+                );
             }
         }
         let timers = Timers::default();
         Ok(Self {
             slots,
             events: Vec::new(),
+            attempts: Vec::new(),
             failing_joins: 0,
             configure_error: None,
             boot_time,
@@ -104,17 +123,18 @@ impl Provider {
         self.slots.values().filter(move |slot| slot.cluster() == Some(cluster))
     }
 
-    pub(crate) fn list(&self) -> Vec<Reported> {
-        self.slots.values().map(Slot::reported).collect()
+    pub(crate) fn list(&self, reader: &OwnIds) -> Vec<Reported> {
+        self.slots.values().map(|slot| slot.reported(reader)).collect()
     }
 
-    pub(crate) fn get(&self, id: &MachineId) -> Result<Reported, CallError> {
-        self.slots.get(id).map(Slot::reported).ok_or(CallError::NotFound)
+    pub(crate) fn get(&self, id: &MachineId, reader: &OwnIds) -> Result<Reported, CallError> {
+        self.slots.get(id).map(|slot| slot.reported(reader)).ok_or(CallError::NotFound)
     }
 
     pub(crate) fn mutate(
         &mut self,
         now: UnixNanos,
+        (caller, reader): (&str, &OwnIds),
         id: &MachineId,
         mutation: Mutation,
     ) -> Result<Acknowledged, CallError> {
@@ -128,6 +148,11 @@ impl Provider {
             Mutation::Delete => (Call::Delete, MachineState::Deleting, Stage::Finish),
         };
         let state = slot.machine.state;
+        if !caller.is_empty() {
+            let (shard, owner) = (caller.to_owned(), slot.owner().map(str::to_owned));
+            let is_accepted = during.origin() == Some(state);
+            self.attempts.push(Attempt { shard, call, machine: id.clone(), owner, is_accepted });
+        }
         // Repeating a call that is under way is not an error.
         if state != during {
             if during.origin() != Some(state) {
@@ -137,13 +162,14 @@ impl Provider {
             machine.state = during;
             if let Mutation::Configure { cluster, blob, attribution } = mutation {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
+                caller.clone_into(&mut slot.owner);
                 slot.labels = serde_json::from_slice(&blob.into_bytes()).unwrap_or_default();
             }
             slot.operations += 1;
             self.timers.set(now.after(self.rng.jitter(OPERATION_TIME)), (id.clone(), slot.operations, stage));
             self.events.push((slot.cluster(), Event::Called { call, machine: id.to_string() }));
         }
-        Ok(Acknowledged { operation_id: format!("{id}#{}", slot.operations), machine: slot.reported() })
+        Ok(Acknowledged { operation_id: format!("{id}#{}", slot.operations), machine: slot.reported(reader) })
     }
 
     /// Forgets the metadata that the shard stored with its machines.

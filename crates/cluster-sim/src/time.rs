@@ -32,14 +32,16 @@ pub(crate) fn earliest(times: impl IntoIterator<Item = Option<UnixNanos>>) -> Op
 
 /// A seeded random number generator.
 #[derive(Debug, Clone)]
-pub(crate) struct Rng(Seeded);
+pub struct Rng(Seeded);
 
 impl Rng {
-    pub(crate) fn new(seed: u64) -> Self {
+    /// A generator whose whole sequence follows from `seed`.
+    pub fn new(seed: u64) -> Self {
         Self(Seeded::new(seed))
     }
 
-    pub(crate) fn bits(&mut self) -> u64 {
+    /// 64 random bits.
+    pub fn bits(&mut self) -> u64 {
         self.0.next_u64()
     }
 
@@ -48,12 +50,14 @@ impl Rng {
         Self::new(self.bits())
     }
 
-    pub(crate) fn range(&mut self, range: RangeInclusive<u32>) -> u32 {
+    /// A number in the range.
+    pub fn range(&mut self, range: RangeInclusive<u32>) -> u32 {
         let offset = self.0.below(u64::from(range.end() - range.start()) + 1);
         range.start() + u32::try_from(offset).unwrap_or(0)
     }
 
-    pub(crate) fn index(&mut self, len: usize) -> usize {
+    /// A number below `len`.
+    pub fn index(&mut self, len: usize) -> usize {
         usize::try_from(self.0.below(len as u64)).unwrap_or(0)
     }
 
@@ -61,11 +65,13 @@ impl Rng {
         choices[self.index(choices.len())]
     }
 
-    pub(crate) fn percent(&mut self, percent: u32) -> bool {
+    /// True in so many of 100 draws.
+    pub fn percent(&mut self, percent: u32) -> bool {
         self.range(1..=100) <= percent
     }
 
-    pub(crate) fn millis(&mut self, range: RangeInclusive<u32>) -> Duration {
+    /// A duration in this range of milliseconds.
+    pub fn millis(&mut self, range: RangeInclusive<u32>) -> Duration {
         Duration::from_millis(self.range(range).into())
     }
 
@@ -77,7 +83,7 @@ impl Rng {
 
 /// Items by due time; those of one time keep their order.
 #[derive(Debug)]
-pub(crate) struct Timers<T> {
+pub struct Timers<T> {
     queue: BTreeMap<(UnixNanos, u64), T>,
     added: u64,
 }
@@ -89,16 +95,19 @@ impl<T> Default for Timers<T> {
 }
 
 impl<T> Timers<T> {
-    pub(crate) fn set(&mut self, at: UnixNanos, item: T) {
+    /// Adds an item that is due at `at`.
+    pub fn set(&mut self, at: UnixNanos, item: T) {
         self.added += 1;
         self.queue.insert((at, self.added), item);
     }
 
-    pub(crate) fn next(&self) -> Option<UnixNanos> {
+    /// When the first item is due.
+    pub fn next(&self) -> Option<UnixNanos> {
         self.queue.first_key_value().map(|((at, _), _)| *at)
     }
 
-    pub(crate) fn pop(&mut self, now: UnixNanos) -> Option<T> {
+    /// Takes the first item, if it is due.
+    pub fn pop(&mut self, now: UnixNanos) -> Option<T> {
         self.queue.first_entry().filter(|entry| entry.key().0 <= now).map(|entry| entry.remove())
     }
 }

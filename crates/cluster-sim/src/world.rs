@@ -67,7 +67,7 @@ impl Default for Settings {
 /// One of BigFleet's processes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Process {
-    /// The shard.
+    /// The shard; the first one, if there are several.
     Shard,
     /// The operator of the cluster with this index.
     Operator(usize),
@@ -93,15 +93,16 @@ pub(crate) fn cluster_index(id: &str) -> Option<usize> {
 
 /// A closed loop of clusters, BigFleet and a provider.
 pub struct World {
-    settings: Settings,
+    pub(crate) settings: Settings,
     pub(crate) now: UnixNanos,
     pub(crate) sites: Vec<Site>,
     pub(crate) provider: Provider,
-    shard: Option<Shard>,
-    epoch: u32,
+    /// Cluster `n` talks to shard `n` modulo their number.
+    pub(crate) shards: Vec<Option<Shard>>,
+    pub(crate) epoch: u32,
     history: Vec<Entry>,
     steps_this_instant: u32,
-    rng: Rng,
+    pub(crate) rng: Rng,
 }
 
 impl World {
@@ -125,7 +126,7 @@ impl World {
             now: START,
             sites,
             provider,
-            shard: None,
+            shards: vec![None],
             epoch: 0,
             history,
             steps_this_instant: 0,
@@ -153,7 +154,7 @@ impl World {
         match process {
             Process::Shard => {
                 self.epoch += 1;
-                self.shard.get_or_insert_with(|| Shard::start(self.now, self.epoch, &self.settings, rng));
+                self.shards[0].get_or_insert_with(|| Shard::start(self.now, self.epoch, &self.settings, rng));
             }
             Process::Operator(at) => {
                 let Site { cluster, stored, operator, .. } = &mut self.sites[at];
@@ -172,21 +173,26 @@ impl World {
     pub fn kill(&mut self, process: Process) {
         self.note(None, format!("kill {process:?}"));
         match process {
-            Process::Shard => {
-                self.shard = None;
-                for operator in self.sites.iter_mut().filter_map(|site| site.operator.as_mut()) {
-                    if let Some(session) = operator.session {
-                        operator.send(self.now, session, ToOperator::Closed);
-                    }
-                }
-            }
+            Process::Shard => self.kill_shard(0),
             Process::Operator(at) => {
                 let session = self.sites[at].operator.take().and_then(|operator| operator.session);
-                if let Some((session, shard)) = session.zip(self.shard.as_mut()) {
+                let index = at % self.shards.len();
+                if let Some((session, shard)) = session.zip(self.shards[index].as_mut()) {
                     shard.disconnect(self.now, session);
                 }
             }
             Process::PodController(at) => self.sites[at].controller = None,
+        }
+    }
+
+    /// Kills the shard with this index, and closes its sessions.
+    pub fn kill_shard(&mut self, index: usize) {
+        self.shards[index] = None;
+        let sites = self.sites.iter_mut().skip(index).step_by(self.shards.len());
+        for operator in sites.filter_map(|site| site.operator.as_mut()) {
+            if let Some(session) = operator.session {
+                operator.send(self.now, session, ToOperator::Closed);
+            }
         }
     }
 
@@ -283,12 +289,15 @@ impl World {
 
     /// Jumps to the next moment at which something happens. Returns `false`, with the clock at `end`, if there is
     /// none until then.
-    pub(crate) fn step(&mut self, end: UnixNanos) -> Result<bool> {
+    ///
+    /// # Errors
+    /// A core keeps asking to be polled without letting time pass.
+    pub fn step(&mut self, end: UnixNanos) -> Result<bool> {
         let in_sites = self.sites.iter().flat_map(|site| {
             let operator = site.operator.as_ref().and_then(Operator::next_wake);
             [site.cluster.next_wake(), operator, site.controller.as_ref().and_then(PodController::next_wake)]
         });
-        let shard = self.shard.as_ref().and_then(Shard::next_wake);
+        let shard = earliest(self.shards.iter().flatten().map(Shard::next_wake));
         let next = earliest(in_sites.chain([shard, self.provider.next_wake()])).filter(|at| *at <= end);
         let now = next.unwrap_or(end).max(self.now);
         self.steps_this_instant =
@@ -301,7 +310,7 @@ impl World {
         self.now = now;
         self.sites.iter_mut().for_each(|site| site.cluster.step(now));
         self.provider.step(now, &mut self.sites);
-        if let Some(shard) = &mut self.shard {
+        for shard in self.shards.iter_mut().flatten() {
             shard.step(now, &mut self.provider);
             for (at, session, message) in shard.outbox.drain(..) {
                 if let Some(operator) = &mut self.sites[at].operator {
@@ -309,12 +318,13 @@ impl World {
                 }
             }
         }
-        for Site { cluster, stored, operator, controller } in &mut self.sites {
+        let shards = self.shards.len();
+        for (at, Site { cluster, stored, operator, controller }) in self.sites.iter_mut().enumerate() {
             if let Some(controller) = controller {
                 controller.step(cluster);
             }
             if let Some(operator) = operator {
-                operator.step(cluster, stored, self.shard.as_mut());
+                operator.step(cluster, stored, self.shards[at % shards].as_mut());
             }
         }
         self.flush();
@@ -323,8 +333,8 @@ impl World {
 
     /// Sends watch events and moves events into the history.
     fn flush(&mut self) {
-        let mut events =
-            self.shard.as_mut().map(|shard| std::mem::take(&mut shard.events)).unwrap_or_default();
+        let mut events: Vec<_> =
+            self.shards.iter_mut().flatten().flat_map(|shard| shard.events.drain(..)).collect();
         events.append(&mut self.provider.events);
         for (at, Site { cluster, operator, controller, .. }) in self.sites.iter_mut().enumerate() {
             for change in std::mem::take(&mut cluster.changes) {
@@ -338,7 +348,8 @@ impl World {
         self.history.extend(events.into_iter().map(|(cluster, event)| Entry { at, cluster, event }));
     }
 
-    fn note(&mut self, cluster: Option<usize>, text: String) {
+    /// Adds a line to the history.
+    pub fn note(&mut self, cluster: Option<usize>, text: String) {
         self.history.push(Entry { at: self.elapsed(), cluster, event: Event::User(text) });
     }
 }

@@ -1,5 +1,8 @@
 //! `cargo xtask sim`: the generated worlds and the soak of the closed loop, on far more seeds and cycles than the test
 //! command takes. `cargo xtask sim pods`: the same for the closed loop with simulated Kubernetes clusters.
+//! `fleet` adds several shards and the coordinator, and `rebalance` runs the rebalancer alone on 200 shards.
+
+use std::process::Command;
 
 use anyhow::Result;
 
@@ -45,17 +48,55 @@ enum Other {
         #[arg(long, requires = "seed")]
         shrink: bool,
     },
+    /// Check ownership, quotas and rebalancing on random scenarios with several shards and the coordinator.
+    Fleet {
+        /// How many seeds to run.
+        #[arg(long, default_value_t = 10_000)]
+        seeds: u64,
+        /// The first of them.
+        #[arg(long, default_value_t = 0)]
+        first: u64,
+        /// Run this seed alone and print its timeline.
+        #[arg(long)]
+        seed: Option<u64>,
+        /// Plant a defect, such as no-epoch-fence, to see the checks find it.
+        #[arg(long)]
+        bug: Option<String>,
+    },
+    /// Run the rebalancer for 10,000 passes on 200 shards with random demand.
+    Rebalance,
+}
+
+impl Other {
+    fn command(&self) -> Command {
+        let select = |seeds, first, seed| match seed {
+            Some(seed) => vec![format!("--seed={seed}")],
+            None => vec![format!("--seeds={seeds}"), format!("--first={first}")],
+        };
+        let mut command;
+        match self {
+            Self::Pods { seeds, first, seed, shrink } => {
+                command = cargo(["run", "-p", "bigfleet-cluster-sim", "--locked", "--release", "--", "pods"]);
+                command.args(select(seeds, first, *seed)).args(shrink.then_some("--shrink"));
+            }
+            Self::Fleet { seeds, first, seed, bug } => {
+                command = cargo(["run", "-p", "bigfleet-fleet-sim", "--locked", "--release", "--"]);
+                command.args(select(seeds, first, *seed)).args(bug.iter().map(|bug| format!("--bug={bug}")));
+            }
+            Self::Rebalance => {
+                command =
+                    cargo(["test", "-p", "bigfleet-coordinator", "--locked", "--release", "--test", "it"]);
+                command.args(["--", "--ignored", "--nocapture", "cores::market"]);
+            }
+        }
+        command
+    }
 }
 
 /// Runs the tests with these sizes.
 pub(crate) fn run(options: &Options) -> Result<()> {
-    if let Some(Other::Pods { seeds, first, seed, shrink }) = options.other {
-        let mut pods = cargo(["run", "-p", "bigfleet-cluster-sim", "--locked", "--release", "--", "pods"]);
-        match seed {
-            Some(seed) => pods.arg(format!("--seed={seed}")).args(shrink.then_some("--shrink")),
-            None => pods.args([format!("--seeds={seeds}"), format!("--first={first}")]),
-        };
-        return workspace::run(&mut pods);
+    if let Some(other) = &options.other {
+        return workspace::run(&mut other.command());
     }
     let mut test = cargo(["test", "-p", "bigfleet-sim", "--locked", "--release", "--test", "it", "--"]);
     test.args(TESTS).args(["--exact", "--nocapture"]);

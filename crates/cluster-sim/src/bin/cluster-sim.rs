@@ -1,17 +1,12 @@
 //! Wide runs of the closed-loop property, and generated case files.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use bigfleet_cluster_sim::property;
-use bigfleet_cluster_sim::{Case, Mode, mix};
+use bigfleet_cluster_sim::{Case, Mode, mix, run_seeds};
 use clap::Parser;
-
-const PROGRESS_EVERY: u64 = 100;
 
 /// BigFleet in a closed loop with in-memory Kubernetes clusters.
 #[derive(Debug, Parser)]
@@ -55,7 +50,9 @@ fn main() -> Result<ExitCode> {
             .inspect(|text| println!("{text}"))
             .inspect_err(|text| println!("{text}"))
             .is_ok(),
-        Command::Pods { seeds, first, .. } => run_seeds(first, seeds)?,
+        Command::Pods { seeds, first, .. } => {
+            run_seeds("pods", first, seeds, |seed| property::check(seed, Mode::Placement))?
+        }
         Command::Mixes { directory, count } => write_mixes(&directory, count).map(|()| true)?,
         Command::Play { file, seed } => {
             let text =
@@ -64,41 +61,6 @@ fn main() -> Result<ExitCode> {
         }
     };
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
-
-fn run_seeds(first: u64, count: u64) -> Result<bool> {
-    let (next, cores) = (&AtomicU64::new(0), std::thread::available_parallelism()?.get());
-    let (sender, results) = mpsc::channel();
-    let (mut events, mut failures) = (BTreeMap::new(), BTreeMap::new());
-    std::thread::scope(|scope| {
-        for sender in std::iter::repeat_n(sender, cores) {
-            scope.spawn(move || {
-                let offsets = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-                offsets.take_while(|offset| *offset < count).try_for_each(|offset| {
-                    let seed = first.wrapping_add(offset);
-                    let result = std::panic::catch_unwind(|| property::check(seed, Mode::Placement));
-                    sender.send((seed, result.unwrap_or_else(|_| Err(anyhow!("the run panicked").into()))))
-                })
-            });
-        }
-        for (done, (seed, result)) in (1..).zip(results) {
-            match result {
-                Ok(counts) => counts.into_iter().for_each(|(kind, n)| *events.entry(kind).or_insert(0) += n),
-                Err(violation) => {
-                    println!("seed {seed}: {violation}");
-                    failures.insert(seed, violation);
-                }
-            }
-            if done % PROGRESS_EVERY == 0 {
-                eprintln!("{done} of {count} seeds run");
-            }
-        }
-    });
-    println!("{} of {count} seeds passed, with {events:?}", count - failures.len() as u64);
-    if let Some(seed) = failures.keys().next() {
-        println!("for a timeline, run: cargo xtask sim pods --seed {seed}");
-    }
-    Ok(failures.is_empty())
 }
 
 fn write_mixes(directory: &Path, count: u64) -> Result<()> {

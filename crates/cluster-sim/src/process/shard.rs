@@ -15,7 +15,7 @@ use prost::Message as _;
 use super::frames;
 use crate::history::Event;
 use crate::provider::Provider;
-use crate::time::{Inbox, Rng, Stream, earliest};
+use crate::time::{Inbox, Rng, Stream, Timers, earliest};
 use crate::world::{Mode, Settings, cluster_id};
 
 /// What reaches an operator on its session.
@@ -37,11 +37,16 @@ struct Session {
 }
 
 pub(crate) struct Shard {
-    control: Control,
+    pub(crate) control: Control,
+    /// The id that it binds machines with; empty if it has the provider to itself.
+    id: String,
+    /// Calls on their way to a provider that other shards use too.
+    calls: Timers<Output>,
+    rng: Rng,
     inbox: Inbox<Message>,
     sessions: BTreeMap<SessionId, Session>,
     last_session: u64,
-    core_wake: Option<UnixNanos>,
+    pub(crate) core_wake: Option<UnixNanos>,
     ignores_extensions: bool,
     trace: bool,
     /// For operators: cluster, session and message.
@@ -54,8 +59,23 @@ impl Shard {
     pub(crate) fn start(now: UnixNanos, epoch: u32, settings: &Settings, mut rng: Rng) -> Self {
         let config = Config { epoch: epoch.into(), ..Config::default() };
         let metrics = Metrics::register(&mut Registry::default());
+        let control = Control::new(config, Box::new(Seeded::new(rng.bits())), metrics);
+        Self::around(control, String::new(), now, epoch, settings, rng)
+    }
+
+    pub(crate) fn around(
+        control: Control,
+        id: String,
+        now: UnixNanos,
+        epoch: u32,
+        settings: &Settings,
+        rng: Rng,
+    ) -> Self {
         Self {
-            control: Control::new(config, Box::new(Seeded::new(rng.bits())), metrics),
+            control,
+            id,
+            calls: Timers::default(),
+            rng: rng.clone().fork(),
             inbox: Inbox::new(rng),
             sessions: BTreeMap::new(),
             // Operators tell sessions apart by number, also those of an earlier process.
@@ -92,7 +112,7 @@ impl Shard {
     }
 
     pub(crate) fn next_wake(&self) -> Option<UnixNanos> {
-        earliest([self.inbox.next(), self.core_wake])
+        earliest([self.inbox.next(), self.calls.next(), self.core_wake])
     }
 
     pub(crate) fn step(&mut self, now: UnixNanos, provider: &mut Provider) {
@@ -112,6 +132,12 @@ impl Shard {
         }
         self.control.poll(now);
         for output in self.control.drain_outputs().collect::<Vec<_>>() {
+            // A slow call may reach the provider after its machine has been handed over.
+            let is_slow =
+                matches!(output, Output::Mutate { .. }) && !self.id.is_empty() && self.rng.percent(20);
+            self.calls.set(if is_slow { now.after(self.rng.millis(1..=4000)) } else { now }, output);
+        }
+        while let Some(output) = self.calls.pop(now) {
             if let Some(answer) = self.carry_out(now, provider, output) {
                 self.inbox.send(now, Stream::Answers, Message::Input(answer));
             }
@@ -163,10 +189,15 @@ impl Shard {
     /// Returns the answer, if the output has one.
     fn carry_out(&mut self, now: UnixNanos, provider: &mut Provider, output: Output) -> Option<Input> {
         match output {
-            Output::List { call, known } => Some(Input::listed(call, known, Ok(provider.list()))),
-            Output::Get { call, machine } => Some(Input::Got { call, result: provider.get(&machine) }),
+            Output::List { call, known } => {
+                Some(Input::listed(call, known, Ok(provider.list(&self.control.own_ids()))))
+            }
+            Output::Get { call, machine } => {
+                Some(Input::Got { call, result: provider.get(&machine, &self.control.own_ids()) })
+            }
             Output::Mutate { call, machine, mutation } => {
-                Some(Input::Acked { call, result: provider.mutate(now, &machine, mutation) })
+                let result = provider.mutate(now, (&self.id, &self.control.own_ids()), &machine, mutation);
+                Some(Input::Acked { call, result })
             }
             Output::Send { session, message, .. } => {
                 let cluster = self.sessions.get(&session)?.cluster;

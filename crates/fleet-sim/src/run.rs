@@ -1,0 +1,281 @@
+//! Plays a scenario, and then lets the fleet come to rest.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bigfleet_cluster_sim::{Event, MachineClass, Process, Rng, Settings, Timers, Workload, World};
+use bigfleet_coordinator::leader::Event as LeaderEvent;
+use bigfleet_coordinator::state::State;
+use bigfleet_types::UnixNanos;
+
+use crate::admin::{Admin, RACK, rack_name, total_quota};
+use crate::checks::{Checks, Rule, Violation};
+use crate::coordinator::Coordinator;
+use crate::link::{Link, REPORT_INTERVAL};
+use crate::scenario::{Action, Scenario};
+
+/// So long without a change counts as rest. It is longer than every hold and cooldown.
+const QUIET: Duration = Duration::from_secs(100);
+/// Longer than the hour for which a shard asks for no drain after one was in vain.
+const PATIENCE: Duration = Duration::from_mins(90);
+
+/// The shortest time between two comparisons of all inventories. Each provider call is checked in any case.
+const AUDIT_GAP: Duration = Duration::from_millis(250);
+
+/// The result of a run.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The first rule that was broken.
+    pub violation: Option<Violation>,
+    /// How often some things happened, by name.
+    pub counts: BTreeMap<&'static str, u64>,
+    /// Everything that happened, one event a line; empty unless it was asked for.
+    pub timeline: String,
+}
+
+enum Task {
+    Act(Action),
+    StartShard(usize),
+    StartOperator(usize),
+}
+
+struct Run<'a> {
+    scenario: &'a Scenario,
+    world: World,
+    coordinator: Coordinator,
+    links: Vec<Link>,
+    admin: Admin<'a>,
+    checks: Checks,
+    tasks: Timers<Task>,
+    counts: BTreeMap<&'static str, u64>,
+    /// The calls to the provider.
+    calls: usize,
+    next_audit: UnixNanos,
+    rng: Rng,
+}
+
+fn seconds(count: u32) -> Duration {
+    Duration::from_secs(count.into())
+}
+
+/// Plays a scenario. With `trace`, the outcome has its timeline.
+#[must_use]
+pub fn run(scenario: &Scenario, trace: bool) -> Outcome {
+    match Run::new(scenario, trace) {
+        Err(error) => {
+            Outcome { violation: Some(error.into()), counts: BTreeMap::new(), timeline: String::new() }
+        }
+        Ok(mut run) => {
+            let violation = run.play().err();
+            let evictions =
+                run.world.history().iter().filter(|entry| matches!(entry.event, Event::Evicted { .. }));
+            run.counts.extend([
+                ("evictions", evictions.count() as u64),
+                ("seconds", run.world.elapsed().as_secs()),
+            ]);
+            Outcome {
+                violation,
+                counts: run.counts,
+                timeline: if trace { run.world.timeline() } else { String::new() },
+            }
+        }
+    }
+}
+
+impl<'a> Run<'a> {
+    fn new(scenario: &'a Scenario, trace: bool) -> anyhow::Result<Self> {
+        let mut rng = Rng::new(!scenario.seed);
+        let fleet = scenario.racks.iter().enumerate().map(|(rack, count)| MachineClass {
+            capacity_type: if scenario.elastic { "on-demand" } else { "reserved" }.to_owned(),
+            labels: [(RACK.to_owned(), rack_name(rack))].into(),
+            ..MachineClass::new(&rack_name(rack), *count, "8", "32Gi", 0.4)
+        });
+        let settings = Settings {
+            seed: rng.bits(),
+            fleet: fleet.collect(),
+            clusters: scenario.shards,
+            trace,
+            ..Settings::default()
+        };
+        let mut world = World::new(settings)?;
+        world.share_provider(scenario.shards);
+        let mut links: Vec<_> =
+            (0..scenario.shards).map(|at| Link::new(at, scenario, Rng::new(rng.bits()))).collect();
+        for (at, link) in links.iter_mut().enumerate() {
+            link.start(&mut world)?;
+            world.start(Process::PodController(at));
+            world.start(Process::Operator(at));
+            // A victim must have both a lower priority and a lower penalty.
+            let rank = i32::try_from(scenario.shards - at)?;
+            let workload = Workload::deployment("app", 0, "6").priority(rank * 1000);
+            let workload =
+                workload.annotation("bigfleet.lucy.sh/interruption-penalty", &(4 << rank).to_string());
+            world.apply(at, &workload.manifests())?;
+        }
+        Ok(Self {
+            scenario,
+            coordinator: Coordinator::start(world.now(), State::default(), Rng::new(rng.bits()))?,
+            world,
+            links,
+            admin: Admin::new(scenario),
+            checks: Checks::new(scenario),
+            tasks: Timers::default(),
+            counts: BTreeMap::new(),
+            calls: 0,
+            next_audit: UnixNanos(0),
+            rng,
+        })
+    }
+
+    fn play(&mut self) -> Result<(), Violation> {
+        while !self.admin.is_set_up() {
+            Rule::NoDefect
+                .require(self.world.elapsed() < PATIENCE, || "the shards never register".to_owned())?;
+            self.run_until(self.world.now().after(seconds(1)))?;
+        }
+        for (at, action) in &self.scenario.actions {
+            self.tasks.set(self.world.now().after(seconds(*at)), Task::Act(*action));
+        }
+        while let Some(at) = self.tasks.next() {
+            self.run_until(at)?;
+            if let Some(task) = self.tasks.pop(at) {
+                self.carry_out(task)?;
+            }
+        }
+        self.links.iter_mut().for_each(|link| link.loss = 0);
+        self.come_to_rest()
+    }
+
+    /// Changes when anything happens that steady demand does not need.
+    fn activity(&self) -> [usize; 3] {
+        [self.calls, self.coordinator.commits(), self.links.iter().map(|link| link.writes).sum()]
+    }
+
+    fn come_to_rest(&mut self) -> Result<(), Violation> {
+        let deadline = self.world.now().after(PATIENCE);
+        let reports = |run: &Self| run.links.iter().map(|link| link.reports).sum::<usize>();
+        let mut mark = (self.activity(), self.world.now(), reports(self));
+        loop {
+            self.run_until(self.world.now().after(seconds(10)))?;
+            let (now, (activity, since, reported)) = (self.world.now(), mark);
+            let verdict = if self.activity() != activity {
+                mark = (self.activity(), now, reports(self));
+                Rule::SteadyDemandIsQuiet.require(false, || "the fleet never comes to rest".to_owned())
+            } else if now.since(since) < QUIET {
+                continue;
+            } else {
+                let due = self.links.len() as u64 * now.since(since).as_secs() / REPORT_INTERVAL.as_secs();
+                let sent = (reports(self) - reported) as u64;
+                Rule::SteadyDemandIsQuiet
+                    .require(sent <= due * 3 / 2, || format!("{sent} reports, where {due} are due"))?;
+                self.check_rest()
+            };
+            if verdict.is_ok() || now > deadline {
+                return verdict;
+            }
+        }
+    }
+
+    fn check_rest(&mut self) -> Result<(), Violation> {
+        let (leader, state) = self.coordinator.parts();
+        let slices = leader.quotas(state);
+        // Quota that only fills up an overdrawn slice buys nothing.
+        let spare: i32 = slices.iter().map(|slice| slice.limit - slice.used.unwrap_or(0)).sum();
+        let transfers = leader.transfers(state, self.world.now());
+        let stuck = transfers.iter().find(|transfer| !["lent", "planned"].contains(&transfer.state.as_str()));
+        let waiting = state.domains(None).find(|domain| !domain.reason.is_empty());
+        let is_moving = state.is_held() || slices.iter().any(|slice| slice.incoming > 0);
+        Rule::SteadyDemandIsQuiet.require(stuck.is_none() && waiting.is_none() && !is_moving, || {
+            format!("something never ends: {stuck:?} {waiting:?} {slices:?}")
+        })?;
+        self.checks.at_rest(&mut self.world, &self.admin, slices.is_empty() || spare > 0)
+    }
+
+    fn carry_out(&mut self, task: Task) -> Result<(), Violation> {
+        match task {
+            Task::Act(action) => self.act(action)?,
+            Task::StartShard(shard) => {
+                self.world.note(None, format!("start s{shard}"));
+                self.links[shard].start(&mut self.world)?;
+            }
+            Task::StartOperator(cluster) => self.world.start(Process::Operator(cluster)),
+        }
+        self.check_quota()
+    }
+
+    fn act(&mut self, action: Action) -> anyhow::Result<()> {
+        let now = self.world.now();
+        self.world.note(None, format!("{action:?}"));
+        match action {
+            Action::Scale { shard, pods } => {
+                self.checks.scale(&self.world, shard, pods as usize);
+                self.world.kubectl(shard, &format!("scale deployment app --replicas={pods}"))?;
+            }
+            Action::CrashShard { shard, seconds: down } => {
+                self.links[shard].crash(&mut self.world);
+                self.tasks.set(now.after(seconds(down)), Task::StartShard(shard));
+            }
+            Action::CrashOperator { shard, seconds: down } => {
+                self.world.kill(Process::Operator(shard));
+                self.tasks.set(now.after(seconds(down)), Task::StartOperator(shard));
+            }
+            Action::Partition { shard, seconds: down } => {
+                self.links[shard].partitioned_until = now.after(seconds(down))
+            }
+            Action::FillDisk { shard, seconds: down } => {
+                self.links[shard].disk_full_until = now.after(seconds(down))
+            }
+            Action::ChangeLeader { deposed_seconds } => {
+                self.coordinator.change_leader(now, seconds(deposed_seconds))?
+            }
+            _ => self.admin.act(now, action, &mut self.coordinator, &mut self.rng)?,
+        }
+        Ok(())
+    }
+
+    fn run_until(&mut self, end: UnixNanos) -> Result<(), Violation> {
+        while self.world.now() < end {
+            let next =
+                self.links.iter().map(Link::next_wake).fold(self.coordinator.next_wake().min(end), Ord::min);
+            self.world.step(next)?;
+            self.step()?;
+        }
+        Ok(())
+    }
+
+    /// Does what is due now, and checks what has changed.
+    fn step(&mut self) -> Result<(), Violation> {
+        let (now, commits) = (self.world.now(), self.coordinator.commits());
+        self.checks.history(&self.world)?;
+        for attempt in self.world.take_attempts() {
+            self.calls += 1;
+            self.world.note(None, format!("{} calls {:?} {}", attempt.shard, attempt.call, attempt.machine));
+            self.checks.call(&mut self.world, &self.admin, &attempt, !self.scenario.slices.is_empty())?;
+        }
+        for link in &mut self.links {
+            link.step(&mut self.world, &mut self.coordinator)?;
+        }
+        if self.next_audit <= now {
+            self.next_audit = now.after(AUDIT_GAP);
+            self.checks.inventories(&mut self.world)?;
+        }
+        let (committed, events) = self.coordinator.step(now)?;
+        for command in &committed {
+            self.admin.tamper(now, command, &mut self.coordinator)?;
+        }
+        for event in events {
+            if let LeaderEvent::Moved { tier, .. } = event {
+                *self.counts.entry(tier.name()).or_default() += 1;
+            }
+            self.world.note(None, format!("leader: {event}"));
+        }
+        self.admin.step(now, &mut self.coordinator)?;
+        if self.coordinator.commits() == commits { Ok(()) } else { self.check_quota() }
+    }
+
+    fn check_quota(&self) -> Result<(), Violation> {
+        let (total, given) = (total_quota(&self.coordinator), self.admin.quota);
+        Rule::QuotaIsConserved
+            .require(total == given, || format!("the slices add up to {total}, not {given}"))
+    }
+}
