@@ -15,6 +15,9 @@ const REPLICAS: usize = 3;
 /// Long enough for an election on a busy machine.
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Longer than the default, because the replicas share one process and disk with everything else.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// The timers that the demo shortens.
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const REBALANCE_WAIT: Duration = Duration::from_secs(2);
@@ -42,6 +45,7 @@ impl Coordinators {
         let mut replicas = Vec::new();
         for (id, listener, mut options) in bound {
             options.join.clone_from(&join);
+            options.election_timeout = ELECTION_TIMEOUT;
             options.leader.rebalance_interval = REBALANCE_WAIT;
             options.leader.grace = REBALANCE_WAIT;
             options.leader.min_age = REBALANCE_WAIT;

@@ -8,6 +8,9 @@ use serde_json::Value;
 use crate::ctl::ctl;
 use crate::process::{Program, eventually, lasting_port};
 
+/// The long election timeout keeps the leader's lease alive on an overloaded machine.
+const COMMON: [&str; 4] = ["coordinator", "--bootstrap", "--metrics-addr=0", "--election-timeout=3s"];
+
 struct Replica {
     grpc: SocketAddr,
     raft: SocketAddr,
@@ -56,7 +59,7 @@ impl Quorum {
         ];
         flags.extend((self.replicas.len() > 1).then(|| format!("--join-addr={}", self.addresses())));
         let flags = Vec::from_iter(flags.iter().map(String::as_str));
-        let args = [&["coordinator", "--bootstrap", "--metrics-addr=0"], self.flags, &flags].concat();
+        let args = [&COMMON[..], self.flags, &flags].concat();
         let log = self.folder.join(format!("{}.log", id(ordinal)));
         self.replicas[ordinal].program.insert(Program::start(&args, &log)).ready("coordinator");
     }
