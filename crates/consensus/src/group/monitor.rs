@@ -2,6 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
+use bigfleet_net::log_limit::LogLimit;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{LogIdOptionExt as _, ServerState};
 
@@ -16,6 +17,7 @@ const MAX_LOG_BYTES: usize = 32 * 1024 * 1024;
 pub(crate) async fn publish_leadership(node: &Node) -> Fatal {
     let mut metrics = node.raft.metrics();
     let mut counted_term = None;
+    let mut log_limit = LogLimit::every(node.timers.transfer());
     loop {
         let (term, running) =
             node.with_metrics(|metrics| (metrics.current_term, metrics.running_state.clone()));
@@ -27,15 +29,29 @@ pub(crate) async fn publish_leadership(node: &Node) -> Fatal {
         }
         let now = node.current_leadership();
         if *node.leadership.borrow() != now {
-            match &now {
-                Leadership::Leading { term } => tracing::info!(term, "this replica is the leader"),
-                Leadership::Following(leader) => {
-                    tracing::info!(term, leader = leader.name, "following the leader")
-                }
-                Leadership::Unknown => tracing::info!(term, "no leader is known"),
-            }
-            if now != Leadership::Unknown && counted_term.replace(term) != Some(term) {
+            let is_new_leader = now != Leadership::Unknown && counted_term.replace(term) != Some(term);
+            if is_new_leader {
                 node.health.leader_changes.fetch_add(1, Ordering::Relaxed);
+            }
+            match &now {
+                Leadership::Leading { .. } if is_new_leader => {
+                    tracing::info!(term, "this replica is the leader")
+                }
+                Leadership::Following(leader) if is_new_leader => {
+                    tracing::info!(term, leader = leader.name, "following the leader");
+                }
+                // On an overloaded machine a lease can lapse and return several times a second.
+                _ => {
+                    if let Some(unlogged_changes) = log_limit.pass() {
+                        let leader_known = now != Leadership::Unknown;
+                        tracing::info!(
+                            term,
+                            leader_known,
+                            unlogged_changes,
+                            "the leader's lease has lapsed or returned"
+                        );
+                    }
+                }
             }
             node.leadership.send_replace(now);
         }

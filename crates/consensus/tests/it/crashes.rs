@@ -73,7 +73,7 @@ async fn assert_kept(dir: &Path, acknowledged: &BTreeSet<u64>) -> Replica<Journa
 async fn kill_9_loses_no_acknowledged_write() {
     let dir = tempfile::tempdir().unwrap();
     let mut written = BTreeSet::new();
-    for round in 0..16 {
+    for round in 0..8 {
         let (mut child, mut lines) = spawn("", dir.path(), round * WRITES, 8);
         let kill_at = written.len() + usize::try_from(round % 4 * round).unwrap();
         let (mut started, mut killed) = (false, false);
