@@ -4,6 +4,8 @@
 mod bad_input;
 mod clusters;
 mod conformance;
+mod coordinator;
+mod coordinator_bench;
 mod ctl;
 mod ctl_compatibility;
 mod ctl_coordinator;
