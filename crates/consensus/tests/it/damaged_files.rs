@@ -35,7 +35,7 @@ async fn refusal(config: Config) -> StartError {
     error
 }
 
-fn flip_last_command(bytes: &mut Vec<u8>) {
+fn flip_last_command(bytes: &mut [u8]) {
     while let Some(at) = bytes.windows(PADDING.len()).position(|part| part == PADDING) {
         bytes[at + PADDING.len() / 2] ^= 1;
     }
@@ -52,8 +52,10 @@ async fn a_corrupt_or_missing_file_is_refused_with_a_remedy() {
         Some(|bytes| bytes.fill(0)),
         Some(|bytes| bytes.iter_mut().skip(20).for_each(|byte| *byte = !*byte)),
     ];
-    let one_bit: [(&str, Damage); 2] =
-        [("raft.redb", flip_last_command), ("snapshot", |bytes| *bytes.last_mut().unwrap() ^= 1)];
+    let one_bit: [(&str, Damage); 2] = [
+        ("raft.redb", |bytes| flip_last_command(bytes)),
+        ("snapshot", |bytes| *bytes.last_mut().unwrap() ^= 1),
+    ];
     for (name, flip) in one_bit {
         let path = dir.path().join(name);
         let intact = fs::read(&path).unwrap();
