@@ -15,6 +15,7 @@ use crate::cost::AcquireKey;
 use crate::demand::{Demand, Row, RowIx};
 use crate::fleet::Fleet;
 use crate::intern::{KeyIx, Map, Symbols, ValueIx};
+use crate::keyed::KeyedMap;
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::{Matching, ProfileIx};
 use crate::phase1::{Lookout, Queue, SpreadKey, Universe};
@@ -63,7 +64,7 @@ pub(crate) struct Pass<'a> {
     /// The same for machines being created for nobody known.
     pub(crate) unowned: Map<ProfileIx, Queue<NanoDollars>>,
     /// By profile and floor.
-    pub(crate) universes: RefCell<Map<(ProfileIx, Lanes), Universe>>,
+    pub(crate) universes: RefCell<KeyedMap<(ProfileIx, Lanes), Universe>>,
     /// Kept from one pass to the next.
     pub(crate) lookout: Lookout,
     /// The pools to which a free machine was given back, in the order of events.

@@ -12,7 +12,8 @@ use crate::decision::{
     Candidate, Gangs, MatchingSupply, Preemption, SameVerdict, Shortfall, UnmetReason, Verdict, Verdicts,
 };
 use crate::demand::Row;
-use crate::intern::{Map, Symbols};
+use crate::intern::Symbols;
+use crate::keyed::KeyedMap;
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::ProfileIx;
 use crate::pass::Pass;
@@ -124,7 +125,7 @@ impl Finding {
 /// Judges rows that credit does not cover, and counts supply once for all that see the same.
 #[derive(Debug, Default)]
 struct Judge {
-    supply: Map<(ProfileIx, Lanes, LaneSet), MatchingSupply>,
+    supply: KeyedMap<(ProfileIx, Lanes, LaneSet), MatchingSupply>,
 }
 
 impl Judge {

@@ -7,7 +7,8 @@ use smallvec::SmallVec;
 
 use super::groups::Layout;
 use super::tiers::Tier;
-use crate::intern::{KeyIx, Map};
+use crate::intern::KeyIx;
+use crate::keyed::KeyedMap;
 use crate::pass::Pass;
 
 /// How many machines of each group and tier are available, sorted and without zeros.
@@ -19,7 +20,7 @@ pub(super) struct Domains {
     key: KeyIx,
     /// Each distinct supply with the positions of the domains that have it, in ascending order.
     buckets: Vec<(Supply, VecDeque<usize>)>,
-    numbers: Map<Supply, usize>,
+    numbers: KeyedMap<Supply, usize>,
     /// By position. `None`: nothing is available.
     bucket_of: Vec<Option<usize>>,
     /// How much of the log of claims is taken in; `None` before the first query.

@@ -9,6 +9,7 @@ use crate::class::ClassIx;
 use crate::cost::{AcquireKey, acquire_key};
 use crate::demand::Row;
 use crate::intern::Map;
+use crate::keyed::KeyedMap;
 use crate::lanes::LaneSet;
 use crate::matching::Serial;
 use crate::pass::{Pass, Tier};
@@ -23,7 +24,7 @@ const KEPT: usize = 1 << 10;
 #[derive(Debug, Default)]
 pub(crate) struct Lookout {
     /// Boxed, because they are taken out and put back for every gang.
-    pub(super) terrains: Map<Sight, Box<Terrain>>,
+    pub(super) terrains: KeyedMap<Sight, Box<Terrain>>,
     /// By profile and requested devices.
     orders: Map<(Serial, LaneSet), Matched<AcquireKey>>,
     /// The same for profiles with an enforced spread.

@@ -20,6 +20,7 @@ use crate::class::ClassIx;
 use crate::decision::BulletinIx;
 use crate::demand::{Precedence, Row, RowIx, compare_neighbours};
 use crate::intern::{ClusterIx, KeyIx, Map, Set, StampIx, Symbols, ValueIx};
+use crate::keyed::{KeyedMap, KeyedSet};
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;
 use crate::pass::{Domain, Pass};
@@ -90,7 +91,7 @@ type Moment = (usize, Arc<Want>);
 #[derive(Debug, Default)]
 pub(crate) struct Listeners {
     by_seat: Map<Seat, Box<Listener>>,
-    audiences: Map<Arc<Want>, Audience>,
+    audiences: KeyedMap<Arc<Want>, Audience>,
     /// Bulletins that no audience has any more.
     vacant: Vec<BulletinIx>,
     /// Who has a claim on something in a domain that does not cover it: what is free there adds to that.
@@ -98,7 +99,7 @@ pub(crate) struct Listeners {
     /// Those of this pass to which anything may be new. Perhaps repeatedly.
     fresh: Vec<Seat>,
     /// What was acquired in the pass before, of what some listener could use.
-    acquired: Set<Acquired>,
+    acquired: KeyedSet<Acquired>,
 }
 
 impl Listeners {
@@ -298,7 +299,7 @@ impl Listeners {
                 .zip(pass.matching.look(profile, &fleet.classes))
                 .for_each(|(all, bits)| *all |= bits);
         }
-        let (mut acquirers, mut acquired) = (Vec::new(), Set::default());
+        let (mut acquirers, mut acquired) = (Vec::new(), KeyedSet::default());
         for (at, (row, outcome)) in pass.rows.iter().zip(outcomes).enumerate() {
             for slot in outcome.shared().filter(|slot| has(&wanted, fleet.class(**slot))) {
                 acquired.insert((*slot, row.cluster, row.stamp, row.arrival, row.gangs.is_some()));

@@ -13,6 +13,7 @@ use crate::class::ClassIx;
 use crate::cost::{AcquireKey, acquire_key};
 use crate::demand::Row;
 use crate::intern::{KeyIx, Map, ValueIx};
+use crate::keyed::KeyedMap;
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::{ProfileIx, Serial};
 use crate::pass::{Pass, Tier};
@@ -83,10 +84,10 @@ pub(crate) struct Terrain {
     /// How many of the classes that match the profile were looked at.
     seen: usize,
     looks: Vec<Look>,
-    by_offer: Map<Offer, usize>,
+    by_offer: KeyedMap<Offer, usize>,
     unused: Vec<usize>,
     ages: u64,
-    views: Map<Lanes, Views>,
+    views: KeyedMap<Lanes, Views>,
     /// How often some domain came to look otherwise.
     changes: u64,
     /// How many of the notes were read.

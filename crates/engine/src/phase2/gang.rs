@@ -6,6 +6,7 @@ use smallvec::SmallVec;
 use crate::class::ClassIx;
 use crate::demand::Row;
 use crate::intern::{ClusterIx, KeyIx, Map, ValueIx};
+use crate::keyed::KeyedMap;
 use crate::lanes::Lanes;
 use crate::matching::ProfileIx;
 use crate::pass::{Domain, Pass};
@@ -67,7 +68,7 @@ type Kind = (ClusterIx, ProfileIx, Lanes, Option<ValueIx>);
 /// have, so a gang of the same kind that comes later, is as large and has nothing of its own cannot, either.
 #[derive(Debug, Default)]
 pub(super) struct Hopeless {
-    sizes: Map<Kind, SmallVec<[Lanes; 2]>>,
+    sizes: KeyedMap<Kind, SmallVec<[Lanes; 2]>>,
 }
 
 /// How many sizes of a kind are remembered.

@@ -12,6 +12,7 @@ use super::{Pick, Taken, score, suits};
 use crate::class::ClassIx;
 use crate::demand::Row;
 use crate::intern::{ClusterIx, Map, ValueIx};
+use crate::keyed::KeyedMap;
 use crate::lanes::{LaneSet, Lanes};
 use crate::matching::ProfileIx;
 use crate::pack::VictimGroup;
@@ -83,7 +84,7 @@ pub(super) struct Victims {
     heaps: Vec<Heap>,
     of_class: Map<ClassIx, Vec<usize>>,
     /// By prey and, for gangs, domain.
-    hunts: Map<Prey, Map<Option<ValueIx>, Hunt>>,
+    hunts: KeyedMap<Prey, Map<Option<ValueIx>, Hunt>>,
     /// Gangs that found no domain to preempt in: no larger one will, either.
     pub(super) hopeless: Hopeless,
     /// How many heaps and machines rows looked at.
@@ -108,7 +109,7 @@ impl Victims {
             highest.iter().flat_map(|(class, priority)| fleet.rosters.tenants.below(*class, *priority));
         let mut heaps: Vec<Heap> = Vec::new();
         for cluster in tenants.collect::<BTreeSet<_>>() {
-            let (mut by_kind, mut by_looks) = (Map::default(), Map::default());
+            let (mut by_kind, mut by_looks) = (KeyedMap::default(), Map::default());
             for member in fleet.rosters.of(cluster) {
                 // Few machines of a cluster differ in what makes their kind.
                 let heap =
@@ -131,7 +132,7 @@ impl Victims {
         for (at, heap) in heaps.iter().enumerate() {
             of_class.entry(heap.kind.class).or_default().push(at);
         }
-        Self { heaps, of_class, hunts: Map::default(), hopeless: Hopeless::default(), looked: 0 }
+        Self { heaps, of_class, hunts: KeyedMap::default(), hopeless: Hopeless::default(), looked: 0 }
     }
 
     /// Starts anew, after machines that were taken no longer are.

@@ -4,6 +4,7 @@
 //! names, a group at most 253 bytes, every other text at most 317. Amounts are at most 2^62 units. A row has at
 //! most 64 units; a node report at most 250,000 nodes, 10,000 instance types and 64 label keys; a reason at most 4 KiB.
 
+use std::hash::RandomState;
 use std::sync::Arc;
 
 use bigfleet_types::{
@@ -57,7 +58,8 @@ pub fn accept(session: &ClusterId, message: &ClusterCapacityNeeds) -> Result<Rol
 
     let mut texts = Texts::default();
     let mut profiles = ingest::Profiles::default();
-    let mut index: HashMap<(Fingerprint, Group), usize> = HashMap::with_capacity(message.needs.len());
+    let mut index: HashMap<(Fingerprint, Group), usize, _> =
+        HashMap::with_capacity_and_hasher(message.needs.len(), RandomState::new());
     let mut rows: Vec<Row> = Vec::with_capacity(message.needs.len());
     for (i, row) in message.needs.iter().enumerate() {
         let at = |error: Error| error.within(format_args!("needs[{i}]"));

@@ -172,7 +172,7 @@ impl Known {
     ) -> Difference<R> {
         (self.revision, self.is_delta) = (None, false);
         let mut difference = self.begin();
-        let mut last: HashMap<MachineId, usize> = HashMap::with_capacity(records.len());
+        let mut last = HashMap::with_capacity_and_hasher(records.len(), RandomState::new());
         for (at, (id, _)) in records.iter().enumerate().filter_map(|(at, record)| Some((at, said(record)?))) {
             if last.insert(id.clone(), at).is_some() {
                 difference.violations.push(Violation::DuplicateId);
