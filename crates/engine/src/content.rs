@@ -23,8 +23,8 @@ pub struct Content {
     pub(crate) texts: Texts,
     pub(crate) fleet: Columns,
     pub(crate) demand: Vec<(ClusterId, Vec<Arc<Need>>)>,
-    units: BTreeMap<NeedKey, Arc<UnitDemand>>,
-    reports: BTreeMap<ClusterId, Arc<NodeReport>>,
+    pub(crate) units: BTreeMap<NeedKey, Arc<UnitDemand>>,
+    pub(crate) reports: BTreeMap<ClusterId, Arc<NodeReport>>,
     pub(crate) heard: Vec<ClusterId>,
 }
 
@@ -33,8 +33,8 @@ pub struct Content {
 pub struct Marks {
     /// By slot: whether some Need claims it.
     pub(crate) claimed: Vec<bool>,
-    /// By slot: since when it is excess.
-    pub(crate) since: Vec<i64>,
+    /// By slot: since when it is excess. `None`: as in the content, which was taken at the same moment.
+    pub(crate) since: Option<Vec<i64>>,
 }
 
 /// What a decision left behind on one machine.
@@ -124,29 +124,10 @@ impl Content {
 }
 
 impl Engine {
-    /// A copy of all that was applied so far, and of since when machines are excess.
-    #[must_use]
-    pub fn content(&self) -> Content {
-        Content {
-            policy: self.policy.clone(),
-            texts: self.symbols.texts(),
-            fleet: self.fleet.columns(),
-            demand: self.demand.copy(),
-            units: self.demand.copy_units(&self.symbols),
-            reports: self
-                .fleet
-                .reports
-                .iter()
-                .map(|(ix, report)| (self.symbols.name(*ix).clone(), report.clone()))
-                .collect(),
-            heard: self.heard.iter().cloned().collect(),
-        }
-    }
-
     /// What the last decision left behind on machines. To be asked for before anything else is applied.
     #[must_use]
     pub fn marks(&self) -> Marks {
-        Marks { claimed: self.ledger.claims.by_slot(), since: self.fleet.since() }
+        Marks { claimed: self.ledger.claims.by_slot(), since: Some(self.fleet.since()) }
     }
 
     /// Overlooks that anything was applied since the last decision, as a mistake in keeping track would: the next decision

@@ -3,12 +3,11 @@
 mod merge;
 mod row;
 
-use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use bigfleet_types::placement::UnitDemand;
-use bigfleet_types::{ClusterId, Fingerprint, Group, Need, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Fingerprint, Group, Need, UnixNanos};
 use hashbrown::HashTable;
 
 pub(crate) use self::merge::earliest;
@@ -408,23 +407,16 @@ impl Demand {
         clusters
     }
 
-    /// All rows as they came, by cluster.
-    pub(crate) fn copy(&self) -> Vec<(ClusterId, Vec<Arc<Need>>)> {
-        let rows = |wants: &Wants| {
-            let mut rows: Vec<RowIx> = wants.rows.iter().copied().collect();
-            rows.sort_unstable();
-            rows.into_iter().filter_map(|ix| self.row(ix)).map(|row| row.need.clone()).collect()
-        };
-        let mut all: Vec<_> =
-            self.clusters.iter().map(|(cluster, wants)| (cluster.clone(), rows(wants))).collect();
-        all.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
-        all
+    /// The clusters that want something, in no particular order.
+    pub(crate) fn cluster_ids(&self) -> impl Iterator<Item = &ClusterId> {
+        self.clusters.keys()
     }
 
-    /// The units of all rows that are served by units.
-    pub(crate) fn copy_units(&self, symbols: &Symbols) -> BTreeMap<NeedKey, Arc<UnitDemand>> {
-        let with_units = |row: &Row| row.units.clone().map(|units| (row.key(symbols), units));
-        self.rows.iter().flatten().filter_map(with_units).collect()
+    /// The rows of a cluster as they came, in an order that does not depend on the hash key.
+    pub(crate) fn rows_of(&self, cluster: &ClusterId) -> Option<Vec<&Row>> {
+        let mut rows: Vec<RowIx> = self.clusters.get(cluster)?.rows.iter().copied().collect();
+        rows.sort_unstable();
+        Some(rows.into_iter().filter_map(|ix| self.row(ix)).collect())
     }
 
     /// What a cluster wants.

@@ -19,6 +19,18 @@ pub(crate) struct Strings {
 }
 
 impl Strings {
+    /// An empty list that need not grow to become a copy of `other`.
+    pub(crate) fn with_room_for(other: &Self) -> Self {
+        Self {
+            bytes: Vec::with_capacity(other.bytes.capacity()),
+            ends: Vec::with_capacity(other.ends.capacity()),
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.ends.len()
+    }
+
     pub(crate) fn push(&mut self, text: &[u8]) {
         self.bytes.extend_from_slice(text);
         self.ends.push(self.bytes.len());

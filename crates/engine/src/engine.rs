@@ -25,6 +25,7 @@ use crate::phase1;
 use crate::phase2;
 use crate::phase3;
 use crate::policy::Policy;
+use crate::snapshot::Snapshot;
 use crate::verdict;
 
 /// Owns the fleet and the demand of a shard.
@@ -46,6 +47,7 @@ pub struct Engine {
     /// How many texts and places there were in the first decision after the last fresh start.
     live_symbols: Option<usize>,
     effort: Effort,
+    pub(crate) snapshot: Option<Box<Snapshot>>,
 }
 
 /// The last answer, but for the verdicts.
@@ -78,6 +80,7 @@ impl Engine {
             classed_early: false,
             live_symbols: None,
             effort: Effort::default(),
+            snapshot: None,
         }
     }
 
@@ -154,6 +157,9 @@ impl Engine {
     }
 
     fn demand_applied(&mut self, cluster: &ClusterId, changed: bool) {
+        if let Some(snapshot) = &mut self.snapshot {
+            snapshot.stale_clusters.insert(cluster.clone());
+        }
         // Classing half a million machines anew is better done before somebody waits for a decision, but not once for
         // every cluster that mentions a key of its own.
         if self.symbols.classes_stale && !std::mem::replace(&mut self.classed_early, true) {

@@ -54,6 +54,8 @@ pub(crate) struct Fleet {
     pub(crate) reports: Reports,
     /// Since the last decision.
     pub(crate) changes: Changes,
+    /// While a snapshot is being made: the slots whose records it has to copy again, perhaps repeatedly.
+    pub(crate) written: Option<Vec<Slot>>,
 }
 
 impl Fleet {
@@ -107,6 +109,7 @@ impl Fleet {
             let record = &mut self.records[slot.at()];
             *record = Record { generation: record.generation.wrapping_add(1), ..Record::vacant() };
             self.retired.push(slot);
+            self.note_write(slot);
         }
     }
 
@@ -182,6 +185,15 @@ impl Fleet {
         let record = Record { pool: PoolIx::NONE, ..record };
         self.note(slot, record, 1);
         self.records[slot.at()] = record;
+        self.note_write(slot);
+    }
+
+    /// Has to follow every change of a record, except of its pool, which no snapshot reads.
+    #[inline(always)]
+    fn note_write(&mut self, slot: Slot) {
+        if let Some(written) = &mut self.written {
+            written.push(slot);
+        }
     }
 
     /// Takes the machine of a slot out of its place. Its record has to be replaced next.
@@ -322,11 +334,11 @@ impl Fleet {
 
     /// Starts the clock of excess unless it runs; says since when it runs.
     pub(crate) fn start_excess(&mut self, slot: Slot, now: UnixNanos) -> UnixNanos {
-        let since = &mut self.records[slot.at()].since;
-        if *since == NEVER {
-            *since = now.0;
+        if self.records[slot.at()].since == NEVER {
+            self.records[slot.at()].since = now.0;
+            self.note_write(slot);
         }
-        UnixNanos(*since)
+        UnixNanos(self.records[slot.at()].since)
     }
 
     /// Replaces the list of a cluster's excess. Of those that were on it, the clock stops where `is_not_excess` says so
@@ -344,6 +356,7 @@ impl Fleet {
         for slot in listed.drain(..) {
             if is_not_excess(slot) || self.node_use(slot) == Some(NodeUse::Busy) {
                 self.records[slot.at()].since = NEVER;
+                self.note_write(slot);
             }
         }
         listed.extend(excess);
@@ -367,7 +380,9 @@ mod tests {
         for host in ["host-1", "host-2", "m-1", "host-1"] {
             machine.labels.insert(keys::HOSTNAME.into(), host.into());
             fleet.upsert(&machine, &Facts::default(), &mut symbols);
-            let (told, _) = fleet.columns().machines(&symbols.texts()).next().unwrap();
+            let mut columns = Columns::with_room_for(&fleet);
+            columns.extend(&fleet, 1);
+            let (told, _) = columns.machines(&symbols.texts_with(symbols.stamps().clone())).next().unwrap();
             assert_eq!(&*told.instance_type, "small", "{host}");
             let known = told.attribute(keys::HOSTNAME);
             assert_eq!(known, Some(host));

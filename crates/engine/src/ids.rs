@@ -33,13 +33,22 @@ impl Span {
 }
 
 /// The texts of all names.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Names {
     texts: String,
     spans: Vec<Span>,
 }
 
 impl Names {
+    /// Sets or clears the name of a slot, which may be the next one.
+    pub(crate) fn set(&mut self, slot: Slot, id: Option<&str>) {
+        if slot.at() == self.spans.len() {
+            self.spans.push(Span::VACANT);
+        }
+        self.spans[slot.at()] = id.map_or(Span::VACANT, |id| Span::new(self.texts.len(), id.len()));
+        self.texts.push_str(id.unwrap_or_default());
+    }
+
     /// The name of a slot, if it has one.
     pub(crate) fn text(&self, slot: Slot) -> Option<&str> {
         let span = self.spans.get(slot.at()).filter(|span| **span != Span::VACANT)?;
@@ -65,9 +74,15 @@ pub(crate) struct Ids {
 }
 
 impl Ids {
-    /// A copy of the names.
-    pub(crate) fn names(&self) -> Names {
-        self.names.clone()
+    /// No names, but room for a copy of these.
+    pub(crate) fn room_for_names(&self) -> Names {
+        let Names { texts, spans } = &self.names;
+        Names { texts: String::with_capacity(texts.capacity()), spans: Vec::with_capacity(spans.capacity()) }
+    }
+
+    /// The name of a slot, if it has one.
+    pub(crate) fn get(&self, slot: Slot) -> Option<&str> {
+        self.names.text(slot)
     }
 
     /// The slot of a name.
@@ -84,11 +99,7 @@ impl Ids {
 
     /// Names a slot, the next one or one that was vacated before the last settling.
     pub(crate) fn name(&mut self, slot: Slot, id: &str) {
-        if slot.at() == self.names.spans.len() {
-            self.names.spans.push(Span::VACANT);
-        }
-        self.names.spans[slot.at()] = Span::new(self.names.texts.len(), id.len());
-        self.names.texts.push_str(id);
+        self.names.set(slot, Some(id));
         self.fresh.push(slot);
         self.index.insert(hash(id), slot.into());
     }

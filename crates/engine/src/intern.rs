@@ -13,6 +13,8 @@ use crate::keyed::KeyedMap;
 use crate::lanes::Dimensions;
 use crate::owner::{Owner, OwnerName, Stamp};
 
+/// Only for keys made of the engine's own dense indices. A key with a text, an amount, a priority or a time in it is chosen by
+/// a peer and belongs in a [`KeyedMap`].
 pub(crate) type Map<K, V> = HashMap<K, V, FxBuildHasher>;
 pub(crate) type Set<K> = HashSet<K, FxBuildHasher>;
 
@@ -285,9 +287,14 @@ impl Symbols {
         self.of_gangs.get(stamp.at()) == Some(&true)
     }
 
-    /// A copy of the texts behind clusters and stamps.
-    pub(crate) fn texts(&self) -> Texts {
-        Texts { names: self.names.clone(), stamps: self.stamps.texts().clone() }
+    /// By [`StampIx`]. The list only grows.
+    pub(crate) fn stamps(&self) -> &Strings {
+        self.stamps.texts()
+    }
+
+    /// The texts behind clusters and stamps, given a copy of [`Self::stamps`].
+    pub(crate) fn texts_with(&self, stamps: Strings) -> Texts {
+        Texts { names: self.names.clone(), stamps }
     }
 
     pub(crate) fn name(&self, cluster: ClusterIx) -> &ClusterId {

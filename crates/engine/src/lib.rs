@@ -40,6 +40,7 @@ mod policy;
 mod pools;
 mod roster;
 mod shape;
+mod snapshot;
 mod sorted;
 mod turn;
 mod verdict;

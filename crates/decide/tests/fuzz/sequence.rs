@@ -173,8 +173,22 @@ impl Pair {
         let (copied, marks) = content.decide(self.now);
         assert_eq!(ours, copied, "step {}: remembering (left) and an engine made of its content", self.steps);
         assert_eq!(content.marked(&self.remembers.marks()), marks, "marks of step {}", self.steps);
+        self.compare_snapshot();
         self.actions = ours.actions.to_vec();
         self.causes.extend(ours.actions.iter().map(|action| (action.machine.clone(), action.clone())));
+    }
+
+    /// A snapshot that is copied in small slices, between events and decisions, equals a copy made at once.
+    fn compare_snapshot(&mut self) {
+        let engine = &mut self.remembers;
+        engine.advance_snapshot(1 + self.steps % 8);
+        if self.steps % 7 != 0 {
+            return;
+        }
+        let ((sliced, marks), whole) = (engine.take_snapshot(), engine.content());
+        assert!(sliced.machines().eq(whole.machines()), "machines of the snapshot of step {}", self.steps);
+        assert_eq!((sliced.demand(), sliced.units()), (whole.demand(), whole.units()), "step {}", self.steps);
+        assert_eq!(sliced.marked(&marks), whole.marked(&engine.marks()), "step {}", self.steps);
     }
 
     fn step(&mut self, bytes: &mut Bytes<'_>) {

@@ -1,5 +1,6 @@
 //! A copy of the records, and the machines that they tell of.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::{Attribution, Fingerprint, Group, Machine, MachineState, NeedKey, UnixNanos, keys};
@@ -20,27 +21,12 @@ pub(crate) struct Columns {
     names: Names,
     records: Vec<Record>,
     shape_of: Vec<ShapeIx>,
-    /// In ascending order of slots.
-    hosts: Vec<(Slot, Box<str>)>,
+    hosts: BTreeMap<Slot, Box<str>>,
     shapes: Vec<Option<Shape>>,
     places: Vec<Place>,
 }
 
 impl Fleet {
-    /// A copy of what was told of the machines.
-    pub(crate) fn columns(&self) -> Columns {
-        let mut hosts: Vec<_> = self.hosts.iter().map(|(slot, host)| (*slot, host.clone())).collect();
-        hosts.sort_unstable_by_key(|(slot, _)| *slot);
-        Columns {
-            names: self.ids.names(),
-            records: self.records.clone(),
-            shape_of: self.shape_of.clone(),
-            hosts,
-            shapes: self.shapes.all().to_vec(),
-            places: self.places.all().to_vec(),
-        }
-    }
-
     /// By slot: since when the machine is Idle or excess.
     pub(crate) fn since(&self) -> Vec<i64> {
         self.records.iter().map(|record| record.since).collect()
@@ -48,6 +34,74 @@ impl Fleet {
 }
 
 impl Columns {
+    /// No machines, but room for those of `fleet`: growing would move the whole copy at once.
+    pub(crate) fn with_room_for(fleet: &Fleet) -> Self {
+        Self {
+            names: fleet.ids.room_for_names(),
+            records: Vec::with_capacity(fleet.records.capacity()),
+            shape_of: Vec::with_capacity(fleet.records.capacity()),
+            hosts: BTreeMap::new(),
+            shapes: Vec::with_capacity(fleet.shapes.all().len()),
+            places: Vec::new(),
+        }
+    }
+
+    /// Copies up to `limit` further slots.
+    pub(crate) fn extend(&mut self, fleet: &Fleet, limit: usize) {
+        let next = self.records.len()..fleet.slots().min(self.records.len().saturating_add(limit));
+        self.records.extend_from_slice(&fleet.records[next.clone()]);
+        self.shape_of.extend_from_slice(&fleet.shape_of[next.clone()]);
+        for slot in next.map(Slot::new) {
+            self.copy_texts(fleet, slot);
+            // A shape's number is reused only for machines that are written, and `refresh` copies their shapes.
+            if self.shapes.get(fleet.shape_of[slot.at()].at()).is_none_or(Option::is_none) {
+                self.copy_shape(fleet, slot);
+            }
+        }
+    }
+
+    /// Copies again up to `limit` of the slots that were written since the copy began.
+    pub(crate) fn refresh(&mut self, fleet: &mut Fleet, limit: usize) {
+        for _ in 0..limit {
+            let Some(slot) = fleet.written.as_mut().and_then(Vec::pop) else { return };
+            self.copy_shape(fleet, slot);
+            if slot.at() < self.records.len() {
+                self.records[slot.at()] = fleet.records[slot.at()];
+                self.shape_of[slot.at()] = fleet.shape_of[slot.at()];
+                self.copy_texts(fleet, slot);
+            }
+        }
+    }
+
+    /// Whether there is anything to [`Self::extend`] or [`Self::refresh`].
+    pub(crate) fn is_behind(&self, fleet: &Fleet) -> bool {
+        self.records.len() < fleet.slots() || fleet.written.as_ref().is_some_and(|slots| !slots.is_empty())
+    }
+
+    /// Copies the table of places, which is small.
+    pub(crate) fn copy_places(&mut self, fleet: &Fleet) {
+        self.places = fleet.places.all().to_vec();
+    }
+
+    fn copy_texts(&mut self, fleet: &Fleet, slot: Slot) {
+        let name = fleet.ids.get(slot);
+        if name.is_none() || name != self.names.text(slot) {
+            self.names.set(slot, name);
+        }
+        match fleet.hosts.get(&slot) {
+            Some(host) => self.hosts.insert(slot, host.clone()),
+            None => self.hosts.remove(&slot),
+        };
+    }
+
+    fn copy_shape(&mut self, fleet: &Fleet, slot: Slot) {
+        let ix = fleet.shape_of[slot.at()];
+        if self.shapes.len() <= ix.at() {
+            self.shapes.resize(ix.at() + 1, None);
+        }
+        self.shapes[ix.at()] = fleet.shapes.get(ix).cloned();
+    }
+
     fn slots(&self) -> impl Iterator<Item = Slot> {
         (0..self.records.len()).map(Slot::new).filter(|slot| self.names.text(*slot).is_some())
     }
@@ -68,8 +122,8 @@ impl Columns {
         machine.interruption_probability = shape.probability;
         machine.resources = shape.capacity.clone();
         machine.labels = shape.labels().map(|(key, value)| (key.clone(), value.clone())).collect();
-        if let Ok(host) = self.hosts.binary_search_by_key(&slot, |(slot, _)| *slot) {
-            machine.labels.insert(keys::HOSTNAME.into(), Arc::from(&*self.hosts[host].1));
+        if let Some(host) = self.hosts.get(&slot) {
+            machine.labels.insert(keys::HOSTNAME.into(), Arc::from(&**host));
         }
         let since = self.records[at].since();
         let mut facts = Facts {
@@ -104,12 +158,15 @@ impl Columns {
     /// What `marks` say of every machine.
     pub(crate) fn marked(&self, marks: &Marks) -> impl Iterator<Item = Mark> {
         self.slots().filter_map(|slot| {
-            let since = marks.since.get(slot.at()).filter(|since| **since != NEVER);
+            let since = match &marks.since {
+                Some(since) => since.get(slot.at()).filter(|since| **since != NEVER).copied().map(UnixNanos),
+                None => self.records[slot.at()].since(),
+            };
             let configured = self.records[slot.at()].state == MachineState::Configured;
             Some(Mark {
                 machine: self.names.id(slot)?,
                 claimed: marks.claimed.get(slot.at()).is_some_and(|claimed| *claimed),
-                excess_since: since.filter(|_| configured).map(|since| UnixNanos(*since)),
+                excess_since: since.filter(|_| configured),
             })
         })
     }
