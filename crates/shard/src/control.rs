@@ -129,7 +129,7 @@ pub struct Control {
     open: open::Open,
     ledger: ledger::Ledger,
     hints: hints::Hints,
-    seldom: schedule::Seldom,
+    log_limiter: schedule::LogLimiter,
     outputs: VecDeque<Output>,
     /// What the last cycle handed to the workers.
     posted: Vec<WorkKey>,
@@ -196,7 +196,7 @@ impl Control {
             open: open::Open::default(),
             ledger: ledger::Ledger::default(),
             hints: hints::Hints::default(),
-            seldom: schedule::Seldom::default(),
+            log_limiter: schedule::LogLimiter::default(),
             outputs: VecDeque::new(),
             posted: Vec::new(),
             cycle: 0,
@@ -337,6 +337,9 @@ impl Control {
     pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
         if self.stopping {
             return None;
+        }
+        if self.is_copying_for_audit() {
+            return Some(now);
         }
         [self.timers.first(), self.lists.at, self.gets.next(), self.cycle_due(), self.queue_resumes(now)]
             .into_iter()

@@ -1,6 +1,6 @@
 //! Audits of decisions: a full pass over a copy of what the engine knew, compared with what the engine answered.
 //!
-//! The copy is made on the deciding thread; all else happens elsewhere. A difference is a mistake of ours, never a matter of
+//! The deciding thread makes the copy in slices; all else happens elsewhere. A difference is a mistake of ours, never a matter of
 //! the fleet: it is counted, told and kept in files, and the engine looks at everything anew.
 
 use std::collections::BTreeMap;

@@ -15,6 +15,8 @@ use crate::io::{Output, Published};
 const LARGE_FLEET: usize = 10_000;
 /// The shortest time between two audits of a large fleet, for each machine: 500 s at 500,000.
 const SPACING_PER_MACHINE: Duration = Duration::from_millis(1);
+/// How many machines and rows of demand are copied for an audit between two batches of inputs.
+const SLICE: usize = 4096;
 
 /// The rhythm of audits. At most one is under way.
 #[derive(Debug, Default)]
@@ -83,14 +85,23 @@ impl Control {
         self.audits.chosen = Some(Chosen { answer, homes, version });
     }
 
-    /// Copies the state behind the decision that was chosen for an audit, if any. The shell calls this after it has carried
-    /// out the cycle's outputs, in the gap before the next cycle, so that no decision or action waits for the copy. If the
-    /// engine has changed since the decision, the next decision is audited instead.
+    /// Whether [`Self::copy_for_audit`] has a slice to copy.
+    pub(super) fn is_copying_for_audit(&self) -> bool {
+        self.feed.decided().is_snapshot_behind()
+    }
+
+    /// Copies one slice of the engine's state if an audit is due. Inputs and cycles go on between slices. Once the copy has
+    /// caught up, the last decision is audited; if the engine has changed since that decision, the next one is.
     pub(crate) fn copy_for_audit(&mut self) {
+        if self.audits.chosen.is_some() || self.is_copying_for_audit() {
+            self.feed.advance_snapshot(SLICE);
+        }
+        if self.is_copying_for_audit() {
+            return;
+        }
         let chosen = self.audits.chosen.take().filter(|chosen| chosen.version == self.feed.version());
         let Some(Chosen { answer, homes, version }) = chosen else { return };
-        let (engine, now) = (self.feed.decided(), answer.computed_at);
-        let (content, marks) = (engine.content(), engine.marks());
+        let ((content, marks), now) = (self.feed.take_snapshot(), answer.computed_at);
         self.audits.begin(now, version);
         let audit = DecisionAudit { cycle: answer.cycle, now, content, homes, marks, answer };
         self.outputs.push_back(Output::AuditDecision(Box::new(audit)));

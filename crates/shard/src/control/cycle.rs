@@ -26,7 +26,8 @@ impl Control {
             return None;
         }
         let Some(last) = self.last_cycle else { return Some(UnixNanos(i64::MIN)) };
-        let soonest = last.after(self.pace.gap(self.config.cycle_min_gap, self.fleet.in_flight_count()));
+        let (in_flight, cycle_time) = (self.fleet.in_flight_count(), self.cycle_times.sustained());
+        let soonest = last.after(self.pace.gap(self.config.cycle_min_gap, in_flight, cycle_time));
         let wanted = if self.dirty { Some(soonest) } else { self.deadline.map(|at| at.max(soonest)) };
         let latest = last.after(self.config.cycle_interval);
         Some(wanted.map_or(latest, |at| at.min(latest)))
@@ -55,6 +56,7 @@ impl Control {
 
         self.open.take_in(&decisions.verdicts);
         self.fleet.sweep();
+        self.timers.prune(|id| self.fleet.get(id).is_some_and(|record| record.state().is_transitional()));
         let hundreds = u32::try_from(self.sessions.len() / 100).unwrap_or(u32::MAX);
         let sweep_gap = SWEEP_GAP.saturating_mul(hundreds).min(self.config.cycle_interval);
         let sweeps = now.since(self.last_sweep) >= sweep_gap;
@@ -96,7 +98,6 @@ impl Control {
         }
         laps.end(Lap::Other, self.stopwatch.as_ref());
         laps.observe(&self.metrics);
-        self.pace.cycle_took(laps.own_time());
         self.cycle_times.record(laps);
     }
 
@@ -111,7 +112,7 @@ impl Control {
         self.withheld = (paused, decisions.actions.iter().map(queue::key).collect());
         for action in decisions.actions.iter().filter(|action| !recorded.contains(&queue::key(action))) {
             let labels = [("kind", action.kind.name())];
-            let work = Work { action: action.clone(), decided_cycle: self.cycle, started: None };
+            let work = Work::new(action.clone(), self.cycle);
             if paused {
                 self.metrics.actions_suppressed.get_or_create(&labels).inc();
                 self.audit(&work, "suppressed", "", "");
@@ -154,9 +155,7 @@ impl Control {
             self.pace.decided(0);
         }
 
-        let work =
-            |action: &&Action| Work { action: (*action).clone(), decided_cycle: self.cycle, started: None };
-        self.queue.replace(actions.iter().map(work));
+        self.queue.replace(actions.iter().map(|action| Work::new((*action).clone(), self.cycle)));
         self.posted = actions.into_iter().map(queue::key).collect();
     }
 
@@ -199,14 +198,14 @@ impl Control {
             metrics.inventory_age_seconds.set(now.since(last).as_secs_f64());
         }
         let shortfalls = self.ledger.shortfalls().count();
-        if shortfalls > 0 && self.seldom.allows("shortfalls", now, MINUTE) {
+        if shortfalls > 0 && self.log_limiter.allows("shortfalls", now, MINUTE) {
             let report = self.ledger.report();
             let fingerprint = |entry: &ProfileDeficit| entry.need.profile.fingerprint().to_string();
             let top: Vec<String> = report.iter().take(3).map(fingerprint).collect();
             let lasting = report.iter().filter(|entry| entry.is_escalated()).count();
             warn!(shortfalls, lasting, profiles = top.join(" "), "demand that nothing here can meet");
         }
-        if self.feed.decided().demand_rows() > 1_000_000 && self.seldom.allows("rows", now, MINUTE) {
+        if self.feed.decided().demand_rows() > 1_000_000 && self.log_limiter.allows("rows", now, MINUTE) {
             warn!(
                 rows = self.feed.decided().demand_rows(),
                 "more than a million rows of demand in one shard"

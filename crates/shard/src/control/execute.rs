@@ -85,9 +85,9 @@ impl Control {
             }
             // Nobody is evicted for a cluster that cannot take the machine.
             _ => {
+                // Only during its pause: afterwards a silent operator needs a machine to prove that it answers again.
                 let cannot_join = |NeedKey { cluster, .. }: &NeedKey| {
-                    let is_away = self.sessions.of(cluster).is_none() && !self.config.local_bootstrap;
-                    is_away || self.bootstraps.is_paused(cluster, now)
+                    self.lacks_operator(cluster) || self.bootstraps.is_paused(cluster, now)
                 };
                 self.is_protected(now, cluster) || action.need_key.as_ref().is_some_and(cannot_join)
             }
@@ -121,7 +121,7 @@ impl Control {
             return self.conclude(&work, "transition_error", "missing_profile", "");
         };
         let attribution = Attribution::of(need);
-        // Machines of one Need start in runs; sharing the texts saves two allocations for each.
+        // Machines of one Need start in runs; they share one copy of the texts for as long as they are bound.
         if attribution != self.last_attribution {
             self.last_attribution = attribution;
         }
@@ -135,11 +135,10 @@ impl Control {
         if machine.state != MachineState::Idle {
             return self.conclude(&work, "transition_error", "stale_state", "");
         }
-        let session = self.sessions.of(cluster);
-        if session.is_none() && !self.config.local_bootstrap {
+        if self.lacks_operator(cluster) {
             return self.conclude(&work, "no_session", "", "");
         }
-        let cluster = cluster.clone();
+        let (session, cluster) = (self.sessions.of(cluster), cluster.clone());
         self.take_off(now, &machine.id, Operation::Configure, work);
         self.change(now, &machine.id, |record| {
             let mut machine = Machine::clone(&record.machine);
@@ -278,7 +277,6 @@ impl Control {
                 deadline: now,
                 operation_id: String::new(),
                 reissued: false,
-                is_audited: false,
             },
         );
     }

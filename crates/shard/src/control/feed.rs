@@ -1,7 +1,7 @@
 //! The way to the engine. Transitions of machines wait here, for it takes many at once in less time; nobody gets at it without
 //! their being taken first.
 
-use bigfleet_engine::{Decisions, Engine, Phase, Policy, Transitions};
+use bigfleet_engine::{Content, Decisions, Engine, Marks, Phase, Policy, Transitions};
 use bigfleet_types::UnixNanos;
 
 /// So many transitions wait at most.
@@ -49,6 +49,16 @@ impl Feed {
     /// The engine, for reading the results of its last decision.
     pub(super) fn decided(&self) -> &Engine {
         &self.engine
+    }
+
+    /// [`Engine::advance_snapshot`], which changes no decision.
+    pub(super) fn advance_snapshot(&mut self, limit: usize) {
+        self.engine.advance_snapshot(limit);
+    }
+
+    /// [`Engine::take_snapshot`], without the transitions that wait.
+    pub(super) fn take_snapshot(&mut self) -> (Content, Marks) {
+        self.engine.take_snapshot()
     }
 
     fn flush(&mut self) {

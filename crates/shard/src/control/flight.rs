@@ -50,6 +50,11 @@ pub(crate) struct Work {
 }
 
 impl Work {
+    /// An action that has not started.
+    pub(crate) fn new(action: Action, decided_cycle: u64) -> Self {
+        Self { action, decided_cycle, started: None }
+    }
+
     pub(crate) fn kind(&self) -> ActionKind {
         self.action.kind
     }
@@ -74,8 +79,6 @@ pub(crate) struct Flight {
     pub(crate) operation_id: String,
     /// The watchdog has sent the call once more.
     pub(crate) reissued: bool,
-    /// Its failure has been written to the audit log.
-    pub(crate) is_audited: bool,
 }
 
 /// Where an operation stands.

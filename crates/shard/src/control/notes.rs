@@ -152,13 +152,16 @@ impl Control {
         }
     }
 
+    /// Whether the cluster's machines need a bootstrap blob and no operator is connected to give it.
+    pub(super) fn lacks_operator(&self, cluster: &ClusterId) -> bool {
+        !self.config.local_bootstrap && self.sessions.of(cluster).is_none()
+    }
+
     /// Why the cluster's operator gives no bootstrap blobs.
     pub(super) fn kept_waiting_by(&self, now: UnixNanos, cluster: &ClusterId) -> Option<Obstacle> {
-        if self.config.local_bootstrap {
-            None
-        } else if self.sessions.of(cluster).is_none() {
+        if self.lacks_operator(cluster) {
             Some(Obstacle::new(Cause::NoSession, "no session of the cluster", now))
-        } else if self.bootstraps.is_silent(cluster) {
+        } else if !self.config.local_bootstrap && self.bootstraps.is_silent(cluster) {
             Some(Obstacle::new(Cause::OperatorSilent, "the operator does not answer bootstrap requests", now))
         } else {
             None

@@ -25,7 +25,7 @@ impl Control {
     /// A record was refused: the last good one stays.
     pub(super) fn refuse(&mut self, now: UnixNanos, id: Option<&MachineId>, refused: &Refused) {
         self.metrics.machines_rejected.get_or_create(&[("reason", refused.reason)]).inc();
-        if !self.seldom.allows_record(id, refused.reason, now) {
+        if !self.log_limiter.allows_record(id, refused.reason, now) {
             return;
         }
         warn!(
@@ -164,7 +164,6 @@ impl Control {
                 deadline: now,
                 operation_id: String::new(),
                 reissued: false,
-                is_audited: false,
             },
         );
         self.gets.watch(due, id.clone());

@@ -88,9 +88,9 @@ impl Control {
         self.start_watch(id, now.after(WATCH_FIRST), None);
         if failed && !reissued {
             self.report(work.as_deref(), Self::error_outcome(operation), &machine.last_error, ack);
-            // That was its one record.
+            // The action has ended, so the watch must not record its failure a second time.
             if let Some(flight) = self.fleet.flight_mut(id) {
-                flight.is_audited = true;
+                flight.work = None;
             }
             return self.adopt(now, &machine);
         }
@@ -110,7 +110,7 @@ impl Control {
 
     fn sessions_allow(&self, work: Option<&Work>) -> bool {
         let cluster = work.and_then(|work| work.action.cluster.as_ref());
-        cluster.is_some_and(|cluster| self.config.local_bootstrap || self.sessions.of(cluster).is_some())
+        cluster.is_some_and(|cluster| !self.lacks_operator(cluster))
     }
 
     /// Whether an acknowledgement is about our operation on our machine.
@@ -131,7 +131,8 @@ impl Control {
             return structural(format!("machine.state: {state} has nothing to do with a {operation:?}"));
         }
         let ours = self.fleet.get(id).and_then(|record| record.machine.cluster.clone());
-        let named = machine.cluster.is_some() && state.is_bound();
+        let named = machine.cluster.is_some()
+            && (state.is_bound() || (state == MachineState::Failed && ours.is_some()));
         if named && machine.cluster != ours {
             return structural("machine.cluster: another one than asked for".to_owned());
         }

@@ -25,18 +25,12 @@ pub(super) struct Pace {
     shrunk: BTreeSet<ClusterId>,
     /// Clusters that ask for more of some resource than at the last decision.
     grown: BTreeSet<ClusterId>,
-    /// How long the last two cycles took to decide and dispatch; zero without a clock.
-    cycle_times: [Duration; 2],
 }
 
 impl Pace {
     /// A cycle decided on so many actions.
     pub(super) fn decided(&mut self, actions: usize) {
-        *self = Self { backlog: actions, cycle_times: self.cycle_times, ..Self::default() };
-    }
-
-    pub(super) fn cycle_took(&mut self, time: Duration) {
-        self.cycle_times = [time, self.cycle_times[0]];
+        *self = Self { backlog: actions, ..Self::default() };
     }
 
     pub(super) fn started(&mut self) {
@@ -44,15 +38,13 @@ impl Pace {
     }
 
     /// The shortest time between the last cycle and the next.
-    pub(super) fn gap(&self, min_gap: Duration, in_flight: usize) -> Duration {
+    pub(super) fn gap(&self, min_gap: Duration, in_flight: usize, cycle_time: Duration) -> Duration {
         let work = self.backlog + in_flight / IN_FLIGHT_PER_ACTION;
         if work <= ACTIONS_PER_GAP || min_gap.is_zero() {
             return min_gap;
         }
         let number = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
         let by_size = min_gap.saturating_mul(number(work)) / number(ACTIONS_PER_GAP);
-        // The shorter one, so that a single slow cycle delays nothing.
-        let cycle_time = self.cycle_times[0].min(self.cycle_times[1]);
         by_size.max(cycle_time.saturating_mul(GAP_PER_CYCLE_TIME))
     }
 
@@ -79,14 +71,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slow_cycles_widen_the_gap_only_while_they_repeat_and_there_is_a_backlog() {
+    fn slow_cycles_widen_the_gap_only_while_there_is_a_backlog() {
         let (ms, mut pace) = (Duration::from_millis, Pace::default());
         let mut gap_after = |actions, took| {
             pace.decided(actions);
-            pace.cycle_took(ms(took));
-            pace.gap(ms(100), 0)
+            pace.gap(ms(100), 0, ms(took))
         };
-        assert_eq!(gap_after(10_000, 300), ms(500));
+        assert_eq!(gap_after(10_000, 0), ms(500));
         assert_eq!(gap_after(10_000, 200), ms(4000));
         assert_eq!(gap_after(2000, 200), ms(100));
     }

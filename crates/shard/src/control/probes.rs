@@ -35,7 +35,7 @@ impl Control {
     pub(super) fn operation_failed(&mut self, now: UnixNanos, id: &MachineId, flight: &Flight, cause: &str) {
         let holds_host = self.machine(id).is_some_and(|machine| machine.host.is_some());
         warn!(machine = %id, operation = ?flight.operation, holds_host, cause, "an accepted operation failed");
-        if let Some(work) = flight.work.as_ref().filter(|_| !flight.is_audited) {
+        if let Some(work) = &flight.work {
             self.audit(work, "failed", cause, &flight.operation_id);
         }
         self.count_failure(now, id, flight, cause);

@@ -235,7 +235,7 @@ impl Control {
             }
         }
         if let (Some(machine), Some(now)) = (foreign, self.last_cycle)
-            && self.seldom.allows("foreign report", now, std::time::Duration::from_secs(60))
+            && self.log_limiter.allows("foreign report", now, std::time::Duration::from_secs(60))
         {
             warn!(%cluster, %machine, "ignoring a node report entry about a machine of another cluster");
         }

@@ -33,12 +33,24 @@ pub(crate) enum Timer {
 pub(crate) struct Timers {
     queue: BTreeMap<(UnixNanos, u64), Timer>,
     next: u64,
+    /// The fewest timers since the last pruning.
+    pruned_to: usize,
 }
 
 impl Timers {
     pub(crate) fn set(&mut self, at: UnixNanos, timer: Timer) {
         self.next += 1;
         self.queue.insert((at, self.next), timer);
+    }
+
+    /// Drops the watchdog timers of machines that are not in transition. Each would otherwise stay for its transition's whole
+    /// time limit, which may be hours. Runs only when the queue has doubled, so it costs a constant time for each timer.
+    pub(crate) fn prune(&mut self, is_in_transition: impl Fn(&MachineId) -> bool) {
+        if self.queue.len() > 2 * self.pruned_to {
+            self.queue.retain(|_, timer| !matches!(timer, Timer::Watchdog(id) if !is_in_transition(id)));
+            self.pruned_to = self.queue.len();
+        }
+        self.pruned_to = self.pruned_to.min(self.queue.len());
     }
 
     pub(crate) fn first(&self) -> Option<UnixNanos> {
@@ -174,12 +186,12 @@ impl Gets {
 
 /// Lets a repeating log line through only so often.
 #[derive(Debug, Default)]
-pub(crate) struct Seldom {
+pub(crate) struct LogLimiter {
     last: BTreeMap<&'static str, UnixNanos>,
     records: BTreeMap<(Option<MachineId>, &'static str), UnixNanos>,
 }
 
-impl Seldom {
+impl LogLimiter {
     /// Whether the line is due.
     pub(crate) fn allows(&mut self, line: &'static str, now: UnixNanos, every: Duration) -> bool {
         let due = self.last.get(line).is_none_or(|last| now.since(*last) >= every);
@@ -213,14 +225,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn watchdog_timers_of_finished_transitions_do_not_pile_up() {
+        let (mut timers, stuck) = (Timers::default(), MachineId::trusted("m0"));
+        timers.set(UnixNanos(1), Timer::Wake);
+        for n in 0..10_000 {
+            timers.set(UnixNanos(2), Timer::Watchdog(MachineId::trusted(format!("m{n}"))));
+            timers.prune(|id| *id == stuck);
+            assert!(timers.queue.len() <= 4);
+        }
+        let due = [(); 2].map(|()| timers.pop_due(UnixNanos(2)));
+        assert_eq!(due, [Some(Timer::Wake), Some(Timer::Watchdog(stuck))]);
+    }
+
+    #[test]
     fn a_bad_record_is_mentioned_once_a_minute_for_each_machine_and_reason() {
         let at = |s: u64| UnixNanos(0).after(Duration::from_secs(s));
-        let (mut seldom, id) = (Seldom::default(), MachineId::trusted("m".to_owned()));
-        assert!(seldom.allows_record(Some(&id), "price", at(0)));
-        assert!(seldom.allows_record(Some(&id), "structural", at(0)));
-        assert!(seldom.allows_record(None, "price", at(0)));
-        assert!((1..60).all(|s| !seldom.allows_record(Some(&id), "price", at(s))));
-        assert!(seldom.allows_record(Some(&id), "price", at(60)));
-        assert_eq!(seldom.records.len(), 1, "what is long past is forgotten");
+        let (mut limiter, id) = (LogLimiter::default(), MachineId::trusted("m".to_owned()));
+        assert!(limiter.allows_record(Some(&id), "price", at(0)));
+        assert!(limiter.allows_record(Some(&id), "structural", at(0)));
+        assert!(limiter.allows_record(None, "price", at(0)));
+        assert!((1..60).all(|s| !limiter.allows_record(Some(&id), "price", at(s))));
+        assert!(limiter.allows_record(Some(&id), "price", at(60)));
+        assert_eq!(limiter.records.len(), 1, "what is long past is forgotten");
     }
 }

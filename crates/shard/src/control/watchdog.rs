@@ -115,7 +115,7 @@ impl Control {
                 grace: Duration::ZERO,
                 preemptor_priority: 0,
             };
-            Some(Box::new(Work { action, decided_cycle: self.cycle, started: None }))
+            Some(Box::new(Work::new(action, self.cycle)))
         });
         let Some(flight) = self.fleet.flight_mut(id).filter(|_| work.is_some()) else { return };
         flight.work = work;

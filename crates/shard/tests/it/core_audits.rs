@@ -119,6 +119,32 @@ fn one_audit_at_a_time() {
 }
 
 #[test]
+fn a_large_fleet_is_copied_in_slices_and_cycles_run_between_them() {
+    let mut world = World::new(Config { dry_run: true, ..config() }, idle(9000));
+    let session = world.connect("a");
+    world.seconds(1);
+    let mut cycles = 0;
+    let audit = loop {
+        assert!(cycles < 10, "the copy does not catch up");
+        world.now = world.now.after(Duration::from_millis(200));
+        let rows = Ok(vec![need(1000, 1 + cycles)].into());
+        world.handle(Input::Rollup { session, timestamp_unix_nanos: 0, rows });
+        let before = world.core.cycle();
+        world.core.poll(world.now);
+        assert_eq!(world.core.cycle(), before + 1);
+        cycles += 1;
+        let audit = world.core.drain_outputs().find(|output| matches!(output, Output::AuditDecision(_)));
+        if let Some(Output::AuditDecision(audit)) = audit {
+            break audit;
+        }
+        assert_eq!(world.core.next_wake(world.now), Some(world.now), "the next slice is due");
+    };
+    assert_eq!((cycles, audit.cycle), (3, world.core.cycle()));
+    assert_eq!((audit.content.machines().count(), audit.answer.decisions.actions.len()), (9000, 3));
+    assert_eq!(audit.check(), None);
+}
+
+#[test]
 fn the_kept_state_has_units_and_node_reports() {
     let machines = [node("busy", "a"), machine("i0", MachineState::Idle), machine("i1", MachineState::Idle)];
     let mut world = world(Config { dry_run: true, ..config() }, machines);

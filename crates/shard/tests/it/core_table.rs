@@ -72,6 +72,7 @@ fn ack_failed_is_adopted() {
     assert_eq!(world.state("m0"), Failed);
     assert_eq!(world.core.machine(&id("m0")).unwrap().cluster, Some(cluster("a")), "its cluster is told");
     assert_eq!(world.update_states("m0").last(), Some(&8));
+    assert_eq!(world.audit.iter().filter(|record| record.machine == "m0").count(), 1);
     world.model.arrive(&id("m0"), Failed);
     assert!(!retried_within(&mut world, 120));
 }
