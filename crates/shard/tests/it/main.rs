@@ -37,6 +37,7 @@ mod shell_deltas;
 mod shell_drills;
 mod shell_epoch;
 mod shell_fake;
+mod shell_fencing;
 mod shell_flow;
 mod shell_inspect;
 mod shell_inspect_actions;
