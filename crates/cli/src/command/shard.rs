@@ -264,6 +264,7 @@ pub(super) fn run(values: &Values) -> Outcome {
     options.metrics_addr = address(values, "metrics-addr")?;
     options.data_dir = values.text("data-dir").into();
     let settings = settings(values)?;
+    crate::allocator::return_large_blocks();
     block_on(async {
         let signals = Signals::listen()?;
         let mut shard = Shard::start_with(options, settings).await?;
