@@ -28,7 +28,7 @@ const SHARD: &str = "shard-0";
 /// What one worker knows of its machine.
 #[derive(Debug, Default)]
 struct Known {
-    /// The highest token that was answered, whatever the answer.
+    /// The highest token that was acknowledged.
     mark: i64,
     /// The next token.
     sequence: i64,
@@ -122,8 +122,7 @@ async fn work(addr: SocketAddr, machine: usize, mut known: Known, told: Told) ->
                 known.acknowledged = Some((kind, ack.operation_id));
                 known.doubtful = None;
             }
-            // It lost a race with itself: the transition ended between the look and the call.
-            Err(status) if status.code() == Code::Internal => known.mark = known.sequence,
+            // No status code proves an answer: the client also reports a connection that breaks mid-call as INTERNAL.
             Err(_) => {
                 known.doubtful = Some(kind);
                 return known;
@@ -189,11 +188,18 @@ async fn kill9_of_a_loaded_provider() {
             check(addr, machine, known, &told).await;
             repair(addr, &state, machine, known).await;
         }
+        let enough = told.lock().unwrap().len() + MACHINES;
         let workers: Vec<_> = known
             .drain(..)
             .enumerate()
             .map(|(machine, known)| tokio::spawn(work(addr, machine, known, Arc::clone(&told))))
             .collect();
+        let loaded = async {
+            while told.lock().unwrap().len() < enough {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        };
+        tokio::time::timeout(PATIENCE, loaded).await.expect("the provider takes no load");
         tokio::time::sleep(Duration::from_millis(20 + chance.below(400))).await;
         program.kill();
         for worker in workers {
@@ -208,8 +214,6 @@ async fn kill9_of_a_loaded_provider() {
     for (machine, known) in known.iter_mut().enumerate() {
         check(addr, machine, known, &told).await;
     }
-    let operations = told.lock().unwrap().len();
-    assert!(operations >= MACHINES, "{operations} operations: no load to speak of");
 }
 
 fn start(folder: &Path, state: &Path) -> (Program, SocketAddr) {
