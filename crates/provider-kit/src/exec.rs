@@ -1,6 +1,6 @@
 //! Any program as a back end: one JSON request on its standard input, one JSON answer on its standard output.
 //!
-//! The program is started anew for each piece of work, up to [`CONCURRENT`] at one time for each operation, and killed with its whole
+//! Each piece of work runs the program in a new process, up to [`CONCURRENT`] at one time for each operation, killed with its whole
 //! process group when the work is given up. What it prints on standard error is for people: its last line becomes the
 //! reason when it ends with a status other than 0. [`protocol`] has every field; [`schema`] is the same as JSON Schema.
 
