@@ -63,7 +63,7 @@ impl<'a> Job<'a> {
             Kind { cost: Cost::of(key), offer }
         };
         let found: SmallVec<[Kind; 4]> = groups.classes.iter().map(|classes| kind(&classes[0])).collect();
-        let mut sorted = found.to_vec();
+        let mut sorted = found.clone();
         sorted.sort_unstable();
         sorted.dedup();
         let kinds = found.iter().map(|kind| sorted.partition_point(|other| other < kind)).collect();
@@ -77,7 +77,7 @@ impl<'a> Job<'a> {
             ix,
             row,
             demand,
-            catalog: market.memo.catalog(demand.units.iter().map(shape).collect(), sorted),
+            catalog: market.memo.catalog((demand.units.iter().map(shape).collect(), sorted)),
             groups,
             kinds,
             overhead,

@@ -42,12 +42,15 @@ impl<K: Hash + Eq, V> Recent<K, V> {
 /// Some profiles, and the version of the set of populated classes.
 type Selection = (SmallVec<[Serial; 2]>, u64);
 
+/// The shapes and kinds of a catalog. Most are few, so that a look-up allocates nothing.
+pub(super) type Contents = (SmallVec<[Shape; 1]>, SmallVec<[Kind; 4]>);
+
 /// All kept results.
 #[derive(Debug, Default)]
 pub(crate) struct Memo {
     groups: Recent<Selection, Groups>,
     layouts: Recent<(Selection, KeyIx), Layout>,
-    catalogs: Recent<(Vec<Shape>, Vec<Kind>), Catalog>,
+    catalogs: Recent<Contents, Catalog>,
     /// By the id of the catalog.
     plans: Recent<(u64, Stock, Pods), Plan>,
     last_catalog: u64,
@@ -69,10 +72,10 @@ impl Memo {
         self.layouts.get((selection(pass, profiles), key), |_| Layout::new(pass, groups, key))
     }
 
-    pub(super) fn catalog(&mut self, shapes: Vec<Shape>, kinds: Vec<Kind>) -> Arc<Catalog> {
-        self.catalogs.get((shapes, kinds), |(shapes, kinds)| {
+    pub(super) fn catalog(&mut self, contents: Contents) -> Arc<Catalog> {
+        self.catalogs.get(contents, |(shapes, kinds)| {
             self.last_catalog += 1;
-            Catalog::new(self.last_catalog, shapes.clone(), kinds.clone())
+            Catalog::new(self.last_catalog, shapes.to_vec(), kinds.to_vec())
         })
     }
 
@@ -112,7 +115,7 @@ mod tests {
     fn plan(memo: &mut Memo, machines: u64) -> Arc<Plan> {
         let shape = Shape { request: [1].into_iter().collect(), limit: u64::MAX };
         let kind = Kind { cost: Cost::default(), offer: [2].into_iter().collect() };
-        let (catalog, mut stock) = (memo.catalog(vec![shape], vec![kind]), Stock::default());
+        let (catalog, mut stock) = (memo.catalog(([shape].into(), vec![kind].into())), Stock::default());
         stock[Tier::Idle as usize].push(machines);
         let plan = memo.plan(&catalog, stock, &Pods::from_slice(&[10]));
         memo.end_pass();

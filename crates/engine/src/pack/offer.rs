@@ -28,10 +28,12 @@ impl<'a> Offers<'a> {
         report: Option<&'a NodeReport>,
     ) -> Self {
         let requested = demands.flat_map(|demand| &demand.units).flat_map(|unit| unit.resources.iter());
-        let mut names: Vec<_> = requested.map(|(name, _)| name.clone()).collect();
-        names.push(ResourceName::new(PODS));
-        names.sort_unstable();
-        names.dedup();
+        let mut names = vec![ResourceName::new(PODS)];
+        for (name, _) in requested {
+            if let Err(at) = names.binary_search(name) {
+                names.insert(at, name.clone());
+            }
+        }
         let smallest = |name: &ResourceName| {
             let types =
                 report.filter(|_| matches!(name.as_str(), "cpu" | "memory")).map(|report| &report.types);

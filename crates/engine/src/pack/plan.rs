@@ -71,8 +71,8 @@ impl Plan {
     }
 
     /// By kind: how many machines it takes.
-    pub(super) fn used(&self, kinds: usize) -> Vec<u64> {
-        let mut used = vec![0; kinds];
+    pub(super) fn used(&self, kinds: usize) -> SmallVec<[u64; 8]> {
+        let mut used = SmallVec::from_elem(0, kinds);
         self.batches.iter().for_each(|batch| used[batch.kind] += batch.machines);
         used
     }
@@ -139,7 +139,7 @@ impl Catalog {
     /// The cheapest plan found within a stock, which is by kind. Planning again on exactly its machines gives the same plan.
     pub(super) fn plan(&self, stock: &[u64], pods: &[u64]) -> Plan {
         let mut plan = self.search(stock, pods);
-        let mut searched = stock.to_vec();
+        let mut searched = SmallVec::<[u64; 8]>::from_slice(stock);
         loop {
             let used = plan.used(self.kinds.len());
             if used == searched || plan.batches.len() <= 1 {

@@ -73,19 +73,17 @@ impl Cluster<'_> {
     }
 
     fn results(&self, pass: &Pass<'_>) -> impl Iterator<Item = Packed> {
-        let mut placed: Vec<Vec<Vec<Placed>>> =
-            self.jobs.iter().map(|job| vec![Vec::new(); job.left.len()]).collect();
+        let mut units: Vec<Vec<UnitPacking>> =
+            self.jobs.iter().map(|job| (0..job.left.len()).map(|at| self.unit(job, at)).collect()).collect();
         let mut bins: Vec<&Bin> = self.bins.iter().collect();
         bins.sort_unstable_by_key(|bin| pass.fleet.rank(bin.slot));
         for bin in bins {
             let (machine, preempted) = (pass.fleet.ids.id(bin.slot), bin.is_preempted());
             for Load { job, unit, pods } in bin.loads.iter().copied() {
-                placed[job][unit].push(Placed { machine: machine.clone(), pods, preempted });
+                units[job][unit].machines.push(Placed { machine: machine.clone(), pods, preempted });
             }
         }
-        self.jobs.iter().zip(placed).map(move |(job, placed)| {
-            let units: Vec<_> =
-                placed.into_iter().enumerate().map(|(at, placed)| self.unit(job, at, placed)).collect();
+        self.jobs.iter().zip(units).map(move |(job, units)| {
             let suitable = job.classes().filter(|(_, kind)| job.is_helped_by(*kind));
             Packed {
                 outcome: job.outcome,
@@ -101,7 +99,8 @@ impl Cluster<'_> {
         })
     }
 
-    fn unit(&self, job: &Job<'_>, at: usize, machines: Vec<Placed>) -> UnitPacking {
+    /// Without its machines.
+    fn unit(&self, job: &Job<'_>, at: usize) -> UnitPacking {
         let (unit, kinds) = (job.demand.units[at].clone(), &job.catalog.kinds);
         let reason = (job.left[at] > 0).then(|| match () {
             () if kinds.is_empty() => Unserved::NoMatchingMachine,
@@ -116,7 +115,7 @@ impl Cluster<'_> {
             kinds.iter().for_each(|kind| amounts.raise(&kind.offer));
             largest = self.offers.resources(&amounts, &unit.resources);
         }
-        UnitPacking { unit, unserved: job.left[at], reason, largest, machines }
+        UnitPacking { unit, unserved: job.left[at], reason, largest, machines: Vec::new() }
     }
 }
 

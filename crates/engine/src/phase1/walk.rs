@@ -43,7 +43,7 @@ struct Now<'a> {
     seat: Seat,
     turn: Turn,
     row: &'a Row,
-    /// The machines with the row's stamp.
+    /// The machines with the row's stamp; empty for a row with units.
     line: &'a [Member],
     /// All earlier turns of all clusters were taken, and no later one has touched what they share.
     is_in_order: bool,
@@ -68,7 +68,8 @@ impl<'a> Walker<'a, '_> {
             {
                 continue;
             }
-            let line = fleet.rosters.line(cluster, brief.stamp);
+            // The packer has its own list of the joining machines.
+            let line = if brief.mode.is_packed() { &[] } else { fleet.rosters.line(cluster, brief.stamp) };
             let Some(row) = self.pass.demand.row(brief.ix) else { continue };
             let now = Now { seat, turn, row, line, is_in_order: waited == Some(turn) };
             if let Err(Waits) = self.take(book, now) {
