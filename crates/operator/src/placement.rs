@@ -156,7 +156,9 @@ impl Placement {
     /// Marks the node of a pod as changed; `false` when the pod is not known.
     fn touch_pod(&mut self, uid: &str) -> bool {
         let Some(pod) = self.cluster.pods.get(uid) else { return false };
-        self.cluster.changed_nodes.extend(pod.pod.node.clone());
+        if let Some(node) = pod.pod.node.clone() {
+            self.cluster.touch_node(&node);
+        }
         true
     }
 

@@ -1,5 +1,5 @@
-//! The cluster as placement sees it. Free room per node is updated with each pod, so no event costs a pass over
-//! all pods.
+//! The cluster as placement sees it. The use of a node is updated with each pod, so no event costs a pass over all pods.
+//! Free room and its index follow once for each plan, however many pods of a node have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -63,14 +63,25 @@ pub(super) struct NodeState {
     pub(super) status: NodeStatus,
     pub(super) pods: BTreeSet<Uid>,
     pub(super) used: Resources,
+    /// As of [`Cluster::settle`].
     pub(super) free: Resources,
     /// Since when it has accepted pods; `None` while it does not.
     pub(super) schedulable_since: Option<UnixNanos>,
     /// When a pod last came or went.
     pub(super) pods_changed: UnixNanos,
+    /// The amounts under which it is in [`Cluster::room`].
+    indexed: Option<[i64; 2]>,
+    /// Whether it is in [`Cluster::edited`].
+    is_edited: bool,
 }
 
 impl NodeState {
+    /// Its free amounts of [`INDEXED`]; `None` while it takes no pod.
+    fn room(&self) -> Option<[i64; 2]> {
+        let takes_pods = self.schedulable_since.is_some() && self.free.get(PODS) > 0;
+        takes_pods.then(|| INDEXED.map(|resource| self.free.get(resource)))
+    }
+
     pub(super) fn label(&self, key: &str) -> Option<&str> {
         self.object.as_ref()?.labels.get(key).map(String::as_str)
     }
@@ -84,6 +95,8 @@ pub(super) struct Cluster {
     pub(super) nodes: BTreeMap<Arc<str>, NodeState>,
     /// Schedulable nodes with a free `pods` slot, by their free amount of each of [`INDEXED`].
     pub(super) room: [BTreeSet<(i64, Arc<str>)>; 2],
+    /// Nodes that changed since [`Self::settle`].
+    edited: BTreeSet<Arc<str>>,
     /// The names of the nodes by label key and value.
     pub(super) domains: HashMap<String, BTreeMap<String, BTreeSet<Arc<str>>>>,
     /// Unbound pods that are neither gated nor being deleted.
@@ -97,12 +110,23 @@ pub(super) struct Cluster {
     /// By namespace, then name.
     pub(super) budgets: BTreeMap<String, BTreeMap<String, Budget>>,
     pub(super) namespaces: BTreeMap<String, Labels>,
-    /// Nodes that changed since the last plan.
-    pub(super) changed_nodes: BTreeSet<Arc<str>>,
     /// Workloads of which a pod was bound since the last plan.
     pub(super) bound_workloads: BTreeSet<Uid>,
     /// When the scheduler last bound a pod that it had marked Unschedulable.
     pub(super) last_retry_bound: Option<UnixNanos>,
+}
+
+/// Moves a node to its present place in the indexes of free room.
+fn reindex(indexes: &mut [BTreeSet<(i64, Arc<str>)>; 2], node: &mut NodeState) {
+    let room = node.room();
+    let before = std::mem::replace(&mut node.indexed, room);
+    for (at, index) in indexes.iter_mut().enumerate().filter(|_| before != room) {
+        let entry = |amounts: [i64; 2]| (amounts[at], node.name.clone());
+        if let Some(before) = before {
+            index.remove(&entry(before));
+        }
+        index.extend(room.map(entry));
+    }
 }
 
 impl Cluster {
@@ -239,26 +263,42 @@ impl Cluster {
         self.edit_node(name, |node| node.schedulable_since = node.schedulable_since.and(Some(now)));
     }
 
-    /// Changes a node and keeps the indexes current. Gives its shared name.
+    /// Changes a node. Gives its shared name.
     fn edit_node(&mut self, name: &str, edit: impl FnOnce(&mut NodeState)) -> Arc<str> {
-        let name = self.nodes.get(name).map_or_else(|| Arc::from(name), |node| node.name.clone());
-        let new = || NodeState { name: name.clone(), ..NodeState::default() };
-        let node = self.nodes.entry(name.clone()).or_insert_with(new);
-        for (index, resource) in self.room.iter_mut().zip(INDEXED) {
-            index.remove(&(node.free.get(resource), name.clone()));
-        }
-        edit(node);
-        node.free = node.status.allocatable.saturating_sub(&node.used);
-        if node.schedulable_since.is_some() && node.free.get(PODS) > 0 {
-            for (index, resource) in self.room.iter_mut().zip(INDEXED) {
-                index.insert((node.free.get(resource), name.clone()));
+        let node = match self.nodes.get_mut(name) {
+            Some(node) => node,
+            None => {
+                let new = |name: &Arc<str>| NodeState { name: name.clone(), ..NodeState::default() };
+                self.nodes.entry(name.into()).or_insert_with_key(new)
             }
+        };
+        edit(node);
+        let name = node.name.clone();
+        if !std::mem::replace(&mut node.is_edited, true) {
+            self.edited.insert(name.clone());
         }
         if node.object.is_none() && node.pods.is_empty() {
+            reindex(&mut self.room, node);
             self.nodes.remove(&name);
         }
-        self.changed_nodes.insert(name.clone());
         name
+    }
+
+    /// Marks a node as changed.
+    pub(super) fn touch_node(&mut self, name: &str) {
+        self.edit_node(name, |_| ());
+    }
+
+    /// Brings the free room of the nodes that have changed up to date, and gives their names.
+    pub(super) fn settle(&mut self) -> BTreeSet<Arc<str>> {
+        let edited = std::mem::take(&mut self.edited);
+        for name in &edited {
+            let Some(node) = self.nodes.get_mut(name) else { continue };
+            node.is_edited = false;
+            node.free = node.status.allocatable.saturating_sub(&node.used);
+            reindex(&mut self.room, node);
+        }
+        edited
     }
 
     /// A node whose object exists.

@@ -52,7 +52,7 @@ impl Placement {
         for workload in std::mem::take(&mut self.cluster.bound_workloads) {
             self.pending.attempts.get_mut(&workload).into_iter().for_each(|attempt| attempt.bound());
         }
-        for node in std::mem::take(&mut self.cluster.changed_nodes) {
+        for node in self.cluster.settle() {
             self.machines.touch(&node);
             self.removal.marks.observe(&self.cluster, &node);
         }
