@@ -1,7 +1,7 @@
 //! Pod specs, interned so that replicas share one, with the number of bound pods per node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
 use bigfleet_types::{ResourceName, Resources};
@@ -63,6 +63,7 @@ pub(super) struct Templates {
     entries: HashMap<u64, Entry>,
     /// Template ids by the hash of a [`Key`]. A collision only adds a candidate that the caller then rejects.
     index: HashMap<u64, BTreeSet<u64>>,
+    hasher: RandomState,
     next: u64,
 }
 
@@ -78,7 +79,7 @@ impl Templates {
         let template = Arc::new(Template { id, spec: spec.clone(), size: with_slot(&spec.requests) });
         self.by_spec.insert(spec.clone(), id);
         for key in keys(spec) {
-            self.index.entry(key.hashed()).or_default().insert(id);
+            self.index.entry(self.hasher.hash_one(key)).or_default().insert(id);
         }
         self.entries.insert(id, Entry { template: template.clone(), nodes: BTreeMap::new(), pods: 1 });
         template
@@ -93,7 +94,7 @@ impl Templates {
         }
         self.entries.remove(&template.id);
         self.by_spec.remove(&template.spec);
-        for key in keys(&template.spec).iter().map(Key::hashed) {
+        for key in keys(&template.spec).iter().map(|key| self.hasher.hash_one(key)) {
             if self.index.get_mut(&key).is_some_and(|ids| ids.remove(&template.id) && ids.is_empty()) {
                 self.index.remove(&key);
             }
@@ -129,7 +130,8 @@ impl Templates {
     }
 
     fn look_up<'k>(&self, keys: impl Iterator<Item = Key<'k>>) -> Vec<&Entry> {
-        let ids: BTreeSet<&u64> = keys.filter_map(|key| self.index.get(&key.hashed())).flatten().collect();
+        let ids: BTreeSet<&u64> =
+            keys.filter_map(|key| self.index.get(&self.hasher.hash_one(key))).flatten().collect();
         ids.into_iter().filter_map(|id| self.entries.get(id)).collect()
     }
 }
@@ -145,12 +147,6 @@ enum Key<'a> {
     RepelsAny,
     /// It opens this host port.
     Port(i32),
-}
-
-impl Key<'_> {
-    fn hashed(&self) -> u64 {
-        BuildHasherDefault::<DefaultHasher>::default().hash_one(self)
-    }
 }
 
 fn keys(spec: &PodSpec) -> Vec<Key<'_>> {
