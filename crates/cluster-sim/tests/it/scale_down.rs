@@ -169,6 +169,39 @@ fn a_cheaper_replacement_may_be_in_any_zone_that_anti_affinity_allows() {
     sim.expect("running==2 machines==1 evictions==2 joins==3");
 }
 
+/// Large machines in the zones `zone-a` and `zone-b`, and cheap ones in `small_zone`.
+fn with_cheap_machines_in(small_zone: &str) -> Sim {
+    let large =
+        MachineClass { zones: vec!["zone-a".to_owned(), "zone-b".to_owned()], ..MachineClass::default() };
+    let small = MachineClass {
+        zones: vec![small_zone.to_owned()],
+        ..MachineClass::new("small", 4, "2", "8Gi", 0.11)
+    };
+    Sim::on(&[large, small])
+}
+
+#[test]
+fn a_cheaper_replacement_may_be_in_any_zone_that_the_spread_allows() {
+    let mut sim = with_cheap_machines_in("zone-c");
+    sim.run(&Workload::deployment("filler", 1, "7"), 1);
+    sim.run(&Workload::deployment("web", 1, "1").spread(ZONE), 2);
+    sim.kubectl("delete deployment filler");
+    sim.wait(1200);
+    sim.expect("running==1 machines==1 evictions==1 joins==2");
+    assert!(sim.world.cost(0) < 0.2);
+}
+
+#[test]
+fn no_replacement_is_bought_in_a_zone_that_the_spread_forbids() {
+    let mut sim = with_cheap_machines_in("zone-b");
+    sim.run(&Workload::deployment("filler", 2, "7").spread(ZONE), 2);
+    sim.run(&Workload::deployment("web", 2, "1").spread(ZONE), 4);
+    sim.kubectl("delete deployment filler");
+    sim.wait(1800);
+    // Only the node in zone-b is replaced.
+    sim.expect("running==2 machines==2 evictions==1 joins==3");
+}
+
 #[test]
 fn daemon_set_pods_keep_no_node() {
     let mut sim = Sim::new();

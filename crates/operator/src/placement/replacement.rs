@@ -12,10 +12,12 @@ use super::choices::{affinity_conditions, exclusion_conditions, profile};
 use super::cluster::{NodeState, PodState};
 use super::listing::{Row, UnitKey};
 use super::matching::{holds, selects};
+use super::objects::PodSpec;
 use super::requests::Penalties;
 use super::scale_down::{View, pods_to_move};
 use super::search::Search;
 use super::supply::Supply;
+use super::topology::SpreadCounts;
 use super::trial::Trial;
 
 /// The group of the replacement row.
@@ -159,7 +161,7 @@ fn request<'a>(
     Some(Request { node: node.name.clone(), row, key, machine: None, answered: view.now })
 }
 
-/// What one pod requires of the new machine. It stays in the domains of its topology spread, so that the skew holds.
+/// What one pod requires of the new machine, to which all `neighbours` move.
 fn pod_conditions<'a>(
     trial: &Trial<'a>,
     translator: Translator<'a>,
@@ -169,13 +171,7 @@ fn pod_conditions<'a>(
 ) -> Option<Conditions> {
     let spec = &pod.pod.spec;
     let search = Search::new(trial, &pod.template, Resources::EMPTY, true).ok()?;
-    // The emptied node remains a domain without pods, which caps every other node at the skew.
-    let overflows = spec.spread.iter().filter(|spread| spread.topology_key == keys::HOSTNAME).any(|spread| {
-        let counted =
-            neighbours.iter().filter(|other| selects(spread.selector.as_ref(), &other.pod.spec.labels));
-        counted.count() > spread.max_skew as usize
-    });
-    if overflows || search.topology.starts_group() {
+    if search.topology.starts_group() {
         return None;
     }
     let mut alternatives = translator.alternatives(spec, search.volumes()).ok()?;
@@ -184,8 +180,30 @@ fn pod_conditions<'a>(
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));
     conditions.extend(exclusion_conditions(&search.topology));
     conditions.extend(affinity_conditions(&search.topology).ok()?);
-    for key in spec.spread.iter().map(|spread| &spread.topology_key).filter(|key| *key != keys::HOSTNAME) {
-        conditions.extend(node.label(key).map(|domain| condition(key, "In", [domain])));
+    for spread in &search.topology.spread {
+        let counts = |other: &PodSpec| {
+            other.namespace == spec.namespace && selects(spread.constraint.selector.as_ref(), &other.labels)
+        };
+        let pods = neighbours.iter().filter(|other| counts(&other.pod.spec)).count();
+        conditions.extend(spread_conditions(spread, u32::try_from(pods).ok()?)?);
     }
     Some(conditions)
+}
+
+/// The domains in which the skew holds with so many more matching pods; `None` when there is none.
+fn spread_conditions(spread: &SpreadCounts<'_>, pods: u32) -> Option<Conditions> {
+    let key = &spread.constraint.topology_key;
+    if key == keys::HOSTNAME {
+        // The emptied node remains a domain without pods, which caps every other node at the skew.
+        return (pods <= spread.constraint.max_skew).then(Conditions::new);
+    }
+    let any_new_domain = spread.takes(None, pods);
+    let listed: Vec<_> = spread.domains(pods, !any_new_domain).collect();
+    let exists = condition::<&str>(key, "Exists", []);
+    match (any_new_domain, listed.is_empty()) {
+        (true, true) => Some(vec![exists]),
+        (true, false) => Some(vec![exists, condition(key, "NotIn", listed)]),
+        (false, true) => None,
+        (false, false) => Some(vec![condition(key, "In", listed)]),
+    }
 }

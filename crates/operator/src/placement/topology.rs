@@ -54,6 +54,21 @@ impl SpreadCounts<'_> {
         self.limit().is_none_or(|limit| self.count(domain) + u32::from(self.counts_itself) <= limit)
     }
 
+    /// The domains that cannot take so many more matching pods, or with `fit` those that can.
+    pub(super) fn domains(&self, pods: u32, fit: bool) -> impl Iterator<Item = &String> {
+        let found = self.counts.iter().filter(move |(_, count)| self.takes(Some(**count), pods) == fit);
+        found.map(|(domain, _)| domain)
+    }
+
+    /// Whether a domain with `count` matching pods can take so many more; `None`: a domain that has no node yet.
+    pub(super) fn takes(&self, count: Option<u32>, pods: u32) -> bool {
+        let too_few = self.counts.len() + usize::from(count.is_none()) < self.constraint.min_domains as usize;
+        let mut others =
+            self.histogram.iter().filter(|(other, domains)| Some(**other) != count || **domains > 1);
+        let min = if too_few { Some(0) } else { others.next().map(|(min, _)| *min) };
+        min.is_none_or(|min| count.unwrap_or(0) + pods <= min.saturating_add(self.constraint.max_skew))
+    }
+
     fn add(&mut self, domain: &str, pods: u32) {
         let before = self.counts.get(domain).copied();
         if before.is_some() && pods == 0 {
