@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use bigfleet_types::UnixNanos;
+
 use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
 use crate::history::Event;
@@ -197,7 +199,20 @@ impl Run {
     /// Waits until nothing has happened for [`QUIET`], and judges the state.
     fn settle(&mut self) -> Result<(), Violation> {
         let start = self.world.now;
-        let mut busy = start;
+        let mut is_final = false;
+        while !is_final {
+            self.wait_for_quiet(start)?;
+            is_final = true;
+            for cluster in 0..self.world.sites.len() {
+                is_final &= settled::check(&self.world, cluster, &self.monitor)?;
+            }
+        }
+        self.monitor.end_phase()
+    }
+
+    /// `start` is when settling began.
+    fn wait_for_quiet(&mut self, start: UnixNanos) -> Result<(), Violation> {
+        let mut busy = self.world.now;
         let mut broken_since = None;
         while self.world.now.since(busy.max(self.monitor.busy_until)) < QUIET {
             if self.world.now.since(start) > SETTLE_LIMIT {
@@ -213,8 +228,6 @@ impl Run {
                 busy = now;
             }
         }
-        self.monitor.end_phase()?;
-        (0..self.world.sites.len())
-            .try_for_each(|cluster| settled::check(&self.world, cluster, &self.monitor))
+        Ok(())
     }
 }

@@ -54,6 +54,8 @@ pub(super) struct Monitor {
     pub(super) busy_until: UnixNanos,
     /// When the last process that was killed started again.
     pub(super) down_until: UnixNanos,
+    /// By machine: when the provider was last asked to delete it.
+    pub(super) deleted: BTreeMap<String, UnixNanos>,
     pub(super) had_fault: bool,
     pub(super) cordoned_by_user: BTreeSet<String>,
 }
@@ -66,6 +68,7 @@ impl Monitor {
             preempted: BTreeSet::new(),
             busy_until: START,
             down_until: START,
+            deleted: BTreeMap::new(),
             had_fault: false,
             cordoned_by_user: BTreeSet::new(),
         }
@@ -86,7 +89,10 @@ impl Monitor {
         for entry in entries {
             match &entry.event {
                 Event::Defect(text) => return violated(Rule::NoDefect, text.clone()),
-                Event::Told { .. } | Event::Called { call: Call::Delete, .. } => {}
+                Event::Told { .. } => {}
+                Event::Called { call: Call::Delete, machine } => {
+                    self.deleted.insert(machine.clone(), world.now);
+                }
                 Event::Annotated { .. } | Event::Uncordoned { .. } => self.busy_until = world.now.after(HOLD),
                 _ => self.busy_until = self.busy_until.max(world.now),
             }

@@ -7,7 +7,7 @@ use bigfleet_types::{MachineState, keys};
 
 use super::monitor::{Monitor, protection};
 use super::scenario::HOPELESS;
-use super::{Rule, Violation, violated};
+use super::{QUIET, Rule, Violation, violated};
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{affinity_terms, term_matches};
@@ -70,12 +70,10 @@ impl<'a> Offer<'a> {
     }
 }
 
-pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<(), Violation> {
+/// `false` when it is too early to judge, and the check must be repeated after another [`QUIET`].
+pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool, Violation> {
     if let Some(slot) = broken_machine(world) {
-        return violated(
-            Rule::WasteIsReleased,
-            format!("{} has no working node and stays bound", slot.machine.id),
-        );
+        violated(Rule::WasteIsReleased, format!("{} has no working node and stays bound", slot.machine.id))?;
     }
     let cluster = &world.sites[at].cluster;
     // A machine that was released as failed is Idle, but must not be used again.
@@ -95,13 +93,23 @@ pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<(), V
         check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod))?;
         check_told(pod, monitor)?;
     }
+    let mut is_final = true;
     for slot in world.provider.bound_to(at) {
         let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
         if let Some(node) = node.and_then(|node| view.position(&node)) {
-            check_needed(cluster, &view, node, slot, &offers)?;
+            let Some(cheaper) = check_needed(cluster, &view, node, slot, &offers)? else { continue };
+            let (name, old, new) = (view.nodes[node].node.name(), &slot.machine.id, &cheaper.machine.id);
+            // A machine is unavailable while it is being deleted. A request at that moment is rightly refused, and is
+            // repeated only after ten minutes.
+            if monitor.deleted.get(new.as_str()).is_some_and(|at| world.now.since(*at) < QUIET) {
+                is_final = false;
+            } else {
+                let message = format!("{name} ({old}) stays, but {new} holds its pods at half the price");
+                violated(Rule::WasteIsReleased, message)?;
+            }
         }
     }
-    Ok(())
+    Ok(is_final)
 }
 
 /// The size of the pod's gang if none of its pods is bound, else 1. Such a gang gets machines whole or not at all.
@@ -148,43 +156,37 @@ fn check_told(pod: &Pod, monitor: &Monitor) -> Result<(), Violation> {
     Ok(())
 }
 
+/// Gives an available machine that should replace the node, if there is one.
 fn check_needed<'a>(
     cluster: &Cluster,
     view: &View<'a>,
     at: usize,
     slot: &Slot,
     offers: &'a [Offer<'a>],
-) -> Result<(), Violation> {
+) -> Result<Option<&'a Slot>, Violation> {
     let name = view.nodes[at].node.name();
     if view.nodes[at].node.is_cordoned() {
-        return violated(Rule::ScaleDownIsHarmless, format!("{name} is left cordoned"));
+        violated(Rule::ScaleDownIsHarmless, format!("{name} is left cordoned"))?;
     }
     let pods: Vec<&Pod> = view.nodes[at].pods.iter().copied().filter(|pod| pod.is_workload()).collect();
     if pods.is_empty() {
-        return violated(Rule::WasteIsReleased, format!("{name} is empty and stays"));
+        violated(Rule::WasteIsReleased, format!("{name} is empty and stays"))?;
     }
     if pods.iter().any(|pod| protection(pod).is_some() || cluster.disruptions_allowed(pod) == Some(0)) {
-        return Ok(());
+        return Ok(None);
     }
     if certainly_fit(view, at, &pods, |other| other != at) {
-        return violated(
-            Rule::WasteIsReleased,
-            format!("the pods of {name} fit on other nodes, and it stays"),
-        );
+        violated(Rule::WasteIsReleased, format!("the pods of {name} fit on other nodes, and it stays"))?;
     }
     for offer in
         offers.iter().filter(|offer| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour)
     {
         let (view, new) = offer.added_to(view);
         if certainly_fit(&view, at, &pods, |other| other == new) {
-            let (old, new) = (&slot.machine.id, &offer.slot.machine.id);
-            return violated(
-                Rule::WasteIsReleased,
-                format!("{name} ({old}) stays, but {new} holds its pods at half the price"),
-            );
+            return Ok(Some(offer.slot));
         }
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Whether the pods of node `from` fit on the `allowed` nodes however they are placed: on the fullest or on the

@@ -6,8 +6,8 @@ use bigfleet_cluster_sim::Mode;
 use bigfleet_cluster_sim::property::{self, Rule};
 
 const SEEDS: u64 = 24;
-/// Seeds beyond those, each of which has shown a fault.
-const REGRESSION_SEEDS: [u64; 4] = [96, 276, 475, 489];
+/// Seeds beyond those, each of which has shown a fault in BigFleet or in a check.
+const REGRESSION_SEEDS: [u64; 5] = [96, 181, 276, 475, 489];
 
 #[test]
 fn the_guarantees_hold_on_random_scenarios() {
