@@ -263,6 +263,7 @@ pub(super) fn run(values: &Values) -> Outcome {
     options.data_dir = values.text("data-dir").into();
     let mut settings = settings(values)?;
     settings.ownership = ownership::settings(values)?;
+    crate::allocator::return_large_blocks();
     block_on(async {
         let signals = Signals::listen()?;
         let (mut shard, _reporter) = match values.text("coordinator-addr") {

@@ -153,7 +153,7 @@ impl Control {
         let (term, reporting) = (self.ownership.state.coordinator_term, &mut self.ownership.reporting);
         let Some(sent) = reporting.unanswered.take_if(|_| reporting.cycle == cycle) else { return };
         if !answer.acknowledged {
-            if self.seldom.allows("report refused", now, MINUTE) {
+            if self.log_limiter.allows("report refused", now, MINUTE) {
                 error!(
                     "the coordinator refuses our reports: a newer process runs with this --id; stop one of the two"
                 );
@@ -162,7 +162,7 @@ impl Control {
         }
         if answer.coordinator_term < term.max(1) {
             self.ownership.metrics.stale_coordinator_answers.inc();
-            if self.seldom.allows("stale answer", now, MINUTE) {
+            if self.log_limiter.allows("stale answer", now, MINUTE) {
                 warn!(
                     leader_epoch = answer.coordinator_term,
                     highest_seen = term,

@@ -94,7 +94,7 @@ impl Control {
     pub(super) fn lacks_only_machines(&self, key: &NeedKey) -> bool {
         !self.is_halted()
             && self.outage.is_none()
-            && (self.sessions.of(&key.cluster).is_some() || self.config.local_bootstrap)
+            && !self.lacks_operator(&key.cluster)
             && !self.demand.is_replacement(key)
             && self.obstacle(key).is_none_or(|obstacle| {
                 matches!(
