@@ -7,7 +7,7 @@ use bigfleet_cluster_sim::property::{self, Rule};
 
 const SEEDS: u64 = 24;
 /// Seeds beyond those, each of which has shown a fault in BigFleet or in a check.
-const REGRESSION_SEEDS: [u64; 5] = [96, 181, 276, 475, 489];
+const REGRESSION_SEEDS: [u64; 8] = [96, 181, 276, 475, 489, 1152, 1180, 1422];
 
 #[test]
 fn the_guarantees_hold_on_random_scenarios() {
@@ -21,6 +21,13 @@ fn the_guarantees_hold_on_random_scenarios() {
     for kind in ["joins", "reclaims", "evictions", "warnings"] {
         assert!(seen.contains(kind), "the scenarios have no {kind}");
     }
+}
+
+/// In this scenario the scheduler gives an evicted pod the room that another one needs, on either of two nodes.
+#[test]
+fn a_scale_down_that_the_scheduler_defeats_is_not_repeated_every_hour() {
+    let counts = property::check(733, Mode::Placement).unwrap();
+    assert!(counts["uncordons"] > 0, "no scale-down is cancelled");
 }
 
 /// Shows that the checks can fail.

@@ -160,6 +160,46 @@ fn a_stateful_set_pod_with_zone_anti_affinity_moves_within_its_zone() {
 }
 
 #[test]
+fn a_stateful_set_pod_stays_while_a_pending_replica_could_take_its_zone() {
+    let mut sim = Sim::new();
+    leave_alone_in_its_zone(&mut sim, Workload::stateful_set("web", 2, "1"));
+    sim.expect("running==2 pending==1 machines==2 evictions==0");
+    assert_eq!(sim.count(|event| matches!(event, Event::Cordoned { .. })), 0);
+}
+
+#[test]
+fn a_pod_stays_while_a_pending_replica_could_take_its_place_in_the_spread() {
+    let zones = vec!["zone-b".to_owned()];
+    let mut sim = Sim::on(&[
+        MachineClass::default(),
+        MachineClass { zones, ..MachineClass::new("only", 1, "8", "32Gi", 0.4) },
+    ]);
+    // zone-b is full, which limits zone-a to one replica.
+    sim.run(&Workload::bare_pod("full", "8").select(ZONE, "zone-b"), 1);
+    sim.run(&Workload::deployment("filler", 1, "7"), 2);
+    sim.run(&Workload::deployment("web", 2, "1").spread(ZONE), 3);
+    sim.run(&Workload::bare_pod("anchor", "3"), 4);
+    sim.kubectl("delete deployment filler");
+    sim.wait(1200);
+    sim.expect("running==3 pending==1 machines==3 evictions==0");
+    assert_eq!(sim.count(|event| matches!(event, Event::Cordoned { .. })), 0);
+}
+
+#[test]
+fn pods_follow_their_anchor_to_a_cheaper_machine() {
+    for zone in ["zone-a", "zone-c"] {
+        let mut sim = with_cheap_machines_in(zone);
+        sim.run(&Workload::deployment("filler", 1, "6"), 1);
+        sim.run(&Workload::deployment("cache", 1, "500m"), 2);
+        sim.run(&Workload::deployment("web", 1, "1").affinity(ZONE, "cache"), 3);
+        sim.kubectl("delete deployment filler");
+        sim.wait(1200);
+        sim.expect("running==2 machines==1 evictions==2 joins==2");
+        assert!(sim.world.cost(0) < 0.2);
+    }
+}
+
+#[test]
 fn a_cheaper_replacement_may_be_in_any_zone_that_anti_affinity_allows() {
     let small =
         MachineClass { zones: vec!["zone-b".to_owned()], ..MachineClass::new("small", 4, "2", "8Gi", 0.11) };

@@ -77,7 +77,7 @@ pub(super) fn run<'a>(trial: &mut Trial<'a>, scope: Scope<'_>) -> Outcomes<'a> {
     outcomes.sort_by_cached_key(|(pod, _)| (Reverse(pod.pod.spec.priority), by_size(pod)));
     for (pod, outcome) in &mut outcomes {
         if let Some(node) = nominated(cluster, pod, scope) {
-            trial.put(&pod.pod.spec, &pod.template.size, Site::Node(node), false);
+            trial.put(&pod.pod.spec, &pod.template.size, Site::Node(node));
             *outcome = Outcome::Assigned(node.name.clone());
         }
     }
@@ -98,8 +98,7 @@ fn nominated<'a>(cluster: &'a Cluster, pod: &PodState, scope: Scope<'_>) -> Opti
 fn assign_replicas<'a>(trial: &mut Trial<'a>, scope: Scope<'_>, replicas: &mut [(&'a PodState, Outcome)]) {
     let first = replicas[0].0;
     let usable = scope.usable(first);
-    let mut search =
-        Search::new(trial, &first.template, first.template.size.clone(), false).map_err(Arc::from);
+    let mut search = Search::new(trial, &first.template, first.template.size.clone()).map_err(Arc::from);
     let mut full = false;
     for (pod, outcome) in replicas.iter_mut().filter(|(_, outcome)| *outcome == Outcome::Waiting) {
         match &mut search {

@@ -9,6 +9,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use super::assign::{Outcome, Outcomes};
 use super::cluster::{Cluster, NodeState, PodState};
 use super::scale_down::pods_to_move;
+use super::topology::is_follower;
 use crate::io::Uid;
 
 /// The time that a controller gets to create the replacement of an evicted pod.
@@ -65,18 +66,26 @@ impl Evacuation {
         self.progress.after(SETTLE)
     }
 
-    /// The next step, given that the node's remaining pods may be evicted and have room.
+    /// The next step, given that the node's remaining pods may be evicted. `room` says why they cannot all move.
     pub(super) fn step(
         &mut self,
         now: UnixNanos,
         stall_timeout: Duration,
         (cluster, node): (&Cluster, &NodeState),
         outcomes: &Outcomes<'_>,
+        room: Result<(), String>,
     ) -> Step {
         let running = || cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
         let counts = (cluster.workload_pods(node).count(), running().count());
         if std::mem::replace(&mut self.counts, counts) != counts {
             self.progress = now;
+        }
+        if let Err(reason) = room {
+            // Until an evicted pod is recreated, the pods that must be near it have nowhere to go.
+            let may_lack_anchor = !self.workloads.is_empty()
+                && now < self.settles()
+                && running().any(|pod| is_follower(cluster, &pod.pod.spec));
+            return if may_lack_anchor { Step::Wait } else { Step::Cancel(reason) };
         }
         let replacements = || outcomes.iter().filter(|(pod, _)| self.workloads.contains(pod.workload()));
         if let Some((pod, _)) = replacements().find(|(_, outcome)| !matches!(outcome, Outcome::Assigned(_))) {

@@ -1,6 +1,6 @@
 //! What keeps a pod or a node from being removed to save money.
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{UnixNanos, keys};
 
 use super::cluster::{Cluster, NodeState, PodState};
 use super::matching::selects;
@@ -45,6 +45,23 @@ fn of_pod(cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
         None if spec.owner.is_none() => Some("has no controller that would recreate it"),
         None => pod.template.owner_is("Job").then_some("belongs to a running Job"),
     }
+}
+
+/// Why one of a node's pods would lose its place in a topology spread: the scheduler gives it to a pod that already waits.
+pub(super) fn of_spread(cluster: &Cluster, node: &NodeState) -> Option<String> {
+    cluster.workload_pods(node).find_map(|pod| {
+        let spec = &pod.pod.spec;
+        let rival =
+            spec.spread.iter().filter(|spread| spread.topology_key != keys::HOSTNAME).find_map(|spread| {
+                cluster.pending_pods().find(|other| {
+                    let other = &other.pod;
+                    other.unschedulable
+                        && other.spec.namespace == spec.namespace
+                        && other.spec.spread.contains(spread)
+                })
+            })?;
+        Some(format!("the Pending pod {} would take the place of pod {}", rival.display(), pod.display()))
+    })
 }
 
 /// Why a disruption budget would refuse the eviction of one of a node's pods now.

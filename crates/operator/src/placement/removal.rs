@@ -16,7 +16,7 @@ use super::machines::{Binding, Health, Machines};
 use super::node_marks::NodeMarks;
 use super::replacement::Replacement;
 use super::report::Report;
-use super::scale_down::{Kept, ScaleDown, View};
+use super::scale_down::{Kept, Purpose, ScaleDown, View};
 use super::trial::Trial;
 use super::{ByNode, Config, protection};
 use crate::io::Uid;
@@ -230,12 +230,12 @@ impl Removal {
                 continue;
             };
             let protected = protection::of_node(object).or_else(|| protection::of_pods(view.cluster, node));
-            let obstacle = protected
-                .or_else(|| self.scale_down.relocate(trial, view, node, true).err().map(Kept::reason));
-            match obstacle.map_or_else(
-                || evacuation.step(view.now, config.drain_stall_timeout, (view.cluster, node), outcomes),
-                Step::Cancel,
-            ) {
+            let step = || {
+                let room =
+                    self.scale_down.relocate(trial, view, node, Purpose::Evacuation).map_err(Kept::reason);
+                evacuation.step(view.now, config.drain_stall_timeout, (view.cluster, node), outcomes, room)
+            };
+            match protected.map_or_else(step, Step::Cancel) {
                 Step::Wait => {}
                 Step::Evict(pods) => self.commands.push(Command::Evict { node: name.clone(), pods }),
                 Step::Cancel(reason) => cancelled.push((name.clone(), reason)),

@@ -17,7 +17,7 @@ use super::requests::Penalties;
 use super::scale_down::{View, pods_to_move};
 use super::search::Search;
 use super::supply::Supply;
-use super::topology::SpreadCounts;
+use super::topology::{SpreadCounts, is_anchor};
 use super::trial::Trial;
 
 /// The group of the replacement row.
@@ -161,7 +161,7 @@ fn request<'a>(
     Some(Request { node: node.name.clone(), row, key, machine: None, answered: view.now })
 }
 
-/// What one pod requires of the new machine, to which all `neighbours` move.
+/// What one pod requires of the new machine, to which all `neighbours` move in their order.
 fn pod_conditions<'a>(
     trial: &Trial<'a>,
     translator: Translator<'a>,
@@ -170,7 +170,7 @@ fn pod_conditions<'a>(
     neighbours: &[&PodState],
 ) -> Option<Conditions> {
     let spec = &pod.pod.spec;
-    let search = Search::new(trial, &pod.template, Resources::EMPTY, true).ok()?;
+    let search = Search::new(trial, &pod.template, Resources::EMPTY).ok()?;
     if search.topology.starts_group() {
         return None;
     }
@@ -179,7 +179,11 @@ fn pod_conditions<'a>(
     let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));
     conditions.extend(exclusion_conditions(&search.topology));
-    conditions.extend(affinity_conditions(&search.topology).ok()?);
+    let mut earlier = neighbours.iter().take_while(|other| other.template.id != pod.template.id);
+    // An anchor that moves first meets the affinity wherever the new machine is.
+    if search.topology.self_affine || !earlier.any(|other| is_anchor(trial.cluster, spec, &other.pod.spec)) {
+        conditions.extend(affinity_conditions(&search.topology).ok()?);
+    }
     for spread in &search.topology.spread {
         let counts = |other: &PodSpec| {
             other.namespace == spec.namespace && selects(spread.constraint.selector.as_ref(), &other.labels)

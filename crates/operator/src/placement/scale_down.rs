@@ -13,6 +13,7 @@ use super::machines::{Binding, Health, Machines};
 use super::protection;
 use super::requests::Penalties;
 use super::search::Search;
+use super::topology::is_follower;
 use super::trial::Trial;
 
 /// The most new candidates that one scan checks.
@@ -71,6 +72,18 @@ impl Kept {
             Self::Other(reason) => reason,
         }
     }
+}
+
+/// Why destinations are looked for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// To offer a node. The pods go to the fullest nodes that stay.
+    Offer,
+    /// To offer a node whose scale-down has failed before, perhaps because the scheduler gave one pod the room that was meant
+    /// for another. The pods go to the emptiest nodes, so that the same evictions are not repeated every hour.
+    Retry,
+    /// To go on evicting. Any node will do, also one that could go itself.
+    Evacuation,
 }
 
 #[derive(Debug, Default)]
@@ -175,13 +188,14 @@ impl ScaleDown {
             return keep("its last scale-down failed, so it is kept for an hour");
         }
         let protected = protection::of_node(object).or_else(|| protection::of_pods(view.cluster, node));
-        if let Some(reason) = protected.or_else(|| protection::of_budgets(view.cluster, node)) {
+        let protected = protected.or_else(|| protection::of_budgets(view.cluster, node));
+        if let Some(reason) = protected.or_else(|| protection::of_spread(view.cluster, node)) {
             return Err(Kept::Other(reason));
         }
-        self.relocate(trial, view, node, false)
+        self.relocate(trial, view, node, if until.is_some() { Purpose::Retry } else { Purpose::Offer })
     }
 
-    /// Places a node's pods on other nodes and reserves those. `any_node`: also on nodes that could go themselves.
+    /// Places a node's pods on other nodes and reserves those.
     ///
     /// # Errors
     /// A pod has no destination; the trial is unchanged then.
@@ -190,22 +204,29 @@ impl ScaleDown {
         trial: &mut Trial<'a>,
         view: View<'a>,
         node: &'a NodeState,
-        any_node: bool,
+        purpose: Purpose,
     ) -> Result<(), Kept> {
         let stays = |other: &NodeState| {
             self.reserved.contains(&other.name)
                 || !(self.offered.contains(&other.name) || view.is_unused(other))
         };
-        let mut result = move_pods(trial, view, node, stays);
+        let on_emptiest = purpose == Purpose::Retry;
+        let mut result = move_pods(trial, view, node, on_emptiest, stays);
         if result.is_err() {
+            // On the fullest node, an anchor may be where its followers have no room.
+            let has_followers =
+                || view.cluster.workload_pods(node).any(|pod| is_follower(view.cluster, &pod.pod.spec));
             for cheaper in cheaper_unused_nodes(view, node, &self.were_reserved) {
-                result = result.or_else(|_| {
-                    move_pods(trial, view, node, |other| other.name == *cheaper || stays(other))
-                });
+                let accepts = |other: &NodeState| other.name == *cheaper || stays(other);
+                result = result.or_else(|_| move_pods(trial, view, node, on_emptiest, accepts));
+                if result.is_err() && !on_emptiest && has_followers() {
+                    result = move_pods(trial, view, node, true, accepts);
+                }
             }
         }
-        if any_node {
-            result = result.or_else(|_| move_pods(trial, view, node, |_| true));
+        if purpose == Purpose::Evacuation {
+            result = result.or_else(|_| move_pods(trial, view, node, false, |_| true));
+            result = result.or_else(|_| move_pods(trial, view, node, true, |_| true));
         }
         for destination in result? {
             self.changed.insert(destination.clone());
@@ -272,21 +293,24 @@ fn cheaper_unused_nodes<'a>(
     cheaper.into_iter().take(CHEAPER_TRIES).map(|(_, name)| name).collect()
 }
 
-/// The pods of a node that will need room elsewhere, in the order of their eviction. A StatefulSet recreates a
-/// terminating pod only once it is gone; other controllers already have.
+/// The pods of a node that will need room elsewhere, in the order of their eviction: those that follow other pods come
+/// after them. A StatefulSet recreates a terminating pod only once it is gone; other controllers already have.
 pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec<&'a PodState> {
     let pods = cluster.workload_pods(node);
     let mut pods: Vec<_> =
         pods.filter(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet")).collect();
-    pods.sort_by_cached_key(|pod| (pod.pod.operator_itself, by_size(pod)));
+    pods.sort_by_cached_key(|pod| {
+        (pod.pod.operator_itself, is_follower(cluster, &pod.pod.spec), by_size(pod))
+    });
     pods
 }
 
-/// Gives the destinations.
+/// Gives the destinations. Each pod goes to the fullest node, or with `on_emptiest` to the emptiest.
 fn move_pods<'a>(
     trial: &mut Trial<'a>,
     view: View<'a>,
     node: &'a NodeState,
+    on_emptiest: bool,
     accepts: impl Fn(&NodeState) -> bool,
 ) -> Result<BTreeSet<Arc<str>>, Kept> {
     let (checkpoint, newly_vacated) = (trial.checkpoint(), trial.vacated.insert(&node.name));
@@ -295,16 +319,22 @@ fn move_pods<'a>(
     let pods = pods_to_move(view.cluster, node);
     let result = pods.chunk_by(|a, b| a.template.id == b.template.id).try_for_each(|replicas| {
         let first = replicas[0];
-        let search = Search::new(trial, &first.template, view.cluster.replacement_size(first), true);
+        let search = Search::new(trial, &first.template, view.cluster.replacement_size(first));
         let mut search =
             search.map_err(|why| Kept::Other(format!("pod {} cannot move: {why}", first.display())))?;
         for pod in replicas {
-            let destination = search.place(trial, &usable).ok_or_else(|| Kept::NoRoom(pod.display()))?;
-            destinations.insert(destination.name.clone());
+            let destination = if on_emptiest {
+                search.place_on_emptiest(trial, &usable)
+            } else {
+                search.place(trial, &usable)
+            };
+            destinations.insert(destination.ok_or_else(|| Kept::NoRoom(pod.display()))?.name.clone());
         }
         Ok(())
     });
-    if result.is_err() {
+    if result.is_ok() {
+        trial.finish_move(checkpoint);
+    } else {
         trial.roll_back(checkpoint);
         if newly_vacated {
             trial.vacated.remove(&*node.name);

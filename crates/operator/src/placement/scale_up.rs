@@ -95,7 +95,7 @@ impl<'a> Lister<'a, '_> {
         if needed_keys(spec).any(|key| translator.supply.values(key).is_none()) {
             return;
         }
-        let Ok(mut search) = Search::new(trial, &first.template, first.template.size.clone(), false) else {
+        let Ok(mut search) = Search::new(trial, &first.template, first.template.size.clone()) else {
             return;
         };
         let penalties = trial.cluster.requests.penalties(&first.pod);

@@ -11,16 +11,15 @@ use super::matching;
 use super::templates::Template;
 use super::topology::Topology;
 use super::trial::{Site, Trial};
-use crate::io::NodeTerm;
+use crate::io::{Node, NodeTerm};
 
-/// Finds nodes for consecutive pods of one template, fullest node first. No other pod may be placed while it is in use.
+/// Finds nodes for consecutive pods of one template. No other pod may be placed while it is in use.
 #[derive(Debug)]
 pub(super) struct Search<'a> {
     template: &'a Template,
     size: Resources,
     volumes: Vec<&'a [NodeTerm]>,
     pub(super) topology: Topology<'a>,
-    moves: bool,
     /// The nodes with enough of each indexed resource. A node that fits is in both, so the shorter range ends the search.
     ranges: [btree_set::Range<'a, (i64, Arc<str>)>; 2],
     seen: HashSet<&'a str>,
@@ -29,16 +28,11 @@ pub(super) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    /// For pods that each take `size`; `moves` when they are bound elsewhere now.
+    /// For pods that each take `size`.
     ///
     /// # Errors
     /// Why the pods cannot be placed anywhere, and what to do, for their owner.
-    pub(super) fn new(
-        trial: &Trial<'a>,
-        template: &'a Template,
-        size: Resources,
-        moves: bool,
-    ) -> Result<Self, String> {
+    pub(super) fn new(trial: &Trial<'a>, template: &'a Template, size: Resources) -> Result<Self, String> {
         let cluster = trial.cluster;
         if template.spec.resource_claims {
             return Err(
@@ -51,7 +45,6 @@ impl<'a> Search<'a> {
             template,
             volumes: cluster.storage.node_terms(&template.spec)?,
             topology: Topology::new(trial, &template.spec),
-            moves,
             ranges: [0, 1].map(|at| cluster.room[at].range((size.get(INDEXED[at]), Arc::from(""))..)),
             size,
             seen: HashSet::new(),
@@ -64,7 +57,7 @@ impl<'a> Search<'a> {
         &self.volumes
     }
 
-    /// Places one pod on a node that `usable` accepts. `usable` must be the same in every call.
+    /// Places one pod on the fullest node that `usable` accepts. `usable` must be the same in every call.
     pub(super) fn place(
         &mut self,
         trial: &mut Trial<'a>,
@@ -89,10 +82,27 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Like [`Self::place`], but on the emptiest node, as the scheduler does. It looks at every node with room.
+    pub(super) fn place_on_emptiest(
+        &mut self,
+        trial: &mut Trial<'a>,
+        usable: &impl Fn(&NodeState) -> bool,
+    ) -> Option<&'a NodeState> {
+        while self.look_further(trial, usable).is_some() {}
+        let is_allowed = |object: &Node| !self.topology.excludes(object) && self.topology.allows(object);
+        let fits = |node: &&NodeState| {
+            trial.has_room(node, &self.size) && node.object.as_deref().is_some_and(is_allowed)
+        };
+        let node =
+            self.open.iter().copied().filter(fits).max_by_key(|node| trial.emptiness(node, &self.size))?;
+        self.put(trial, Site::Node(node));
+        Some(node)
+    }
+
     /// Puts one pod at a site, whether or not it fits.
     pub(super) fn put(&mut self, trial: &mut Trial<'a>, site: Site<'a>) {
         self.topology.add(&site);
-        trial.put(&self.template.spec, &self.size, site, self.moves);
+        trial.put(&self.template.spec, &self.size, site);
     }
 
     /// Looks at the next node of each range; `None` when there are no more candidates.

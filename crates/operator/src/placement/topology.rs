@@ -1,5 +1,6 @@
 //! The constraints that other pods put on one pod: host ports, affinity, anti-affinity and topology spread.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_types::keys;
@@ -95,7 +96,7 @@ impl<'a> Topology<'a> {
             excluded: BTreeMap::new(),
             self_excluding: spec.anti_affinity.iter().filter(matches_itself).collect(),
             required: spec.affinity.iter().map(|term| (&*term.topology_key, BTreeSet::new())).collect(),
-            self_affine: !spec.affinity.is_empty() && spec.affinity.iter().all(|term| matches_itself(&term)),
+            self_affine: is_anchor(cluster, spec, spec),
             spread: spec.spread.iter().map(|constraint| spread_counts(trial, spec, constraint)).collect(),
         };
         topology.read_exclusions(trial);
@@ -109,10 +110,14 @@ impl<'a> Topology<'a> {
             ports_conflict(spec, other) || other.anti_affinity.iter().any(|term| matches(cluster, term, spec))
         };
         // An evicted pod holds its domain until it has terminated, and only a StatefulSet waits for that before it
-        // creates the replacement.
+        // creates the replacement. Even then, a pending pod that waits for the domain may take it first.
         let stateful_set = spec.owner.as_ref().filter(|owner| owner.kind == "StatefulSet");
+        let has_rival = LazyCell::new(|| {
+            cluster.pending_pods().any(|pod| repel_across_nodes(cluster, spec, &pod.pod.spec))
+        });
         let is_present = |other: &Occupant<'_>| {
             !(other.vacated && stateful_set.is_some() && other.spec.owner.as_ref() == stateful_set)
+                || *has_rival
         };
         for other in trial.repelling(spec, repels).filter(is_present) {
             if let (Site::Node(node), true) = (&other.site, ports_conflict(spec, other.spec)) {
@@ -132,8 +137,8 @@ impl<'a> Topology<'a> {
     fn read_affinity(&mut self, trial: &Trial<'a>) {
         let Some((first, rest)) = self.spec.affinity.split_first() else { return };
         for other in term_occupants(trial, first) {
-            // A pod that is about to move is no anchor for another workload, because its destination is the
-            // scheduler's choice. A group that moves has to stay in its domain, because it moves pod by pod.
+            // A pod that is about to move is an anchor only for the pods of its own node, which are evicted once it is
+            // bound again. A group that moves has to stay in its domain, because it moves pod by pod.
             let anchors = self.self_affine || !(other.vacated || other.moved);
             if anchors && rest.iter().all(|term| matches(trial.cluster, term, other.spec)) {
                 self.require(&other.site);
@@ -244,6 +249,16 @@ fn covers(cluster: &Cluster, term: &PodTerm, namespace: &str) -> bool {
 
 fn matches(cluster: &Cluster, term: &PodTerm, pod: &PodSpec) -> bool {
     covers(cluster, term, &pod.namespace) && selects(term.selector.as_ref(), &pod.labels)
+}
+
+/// Whether a pod has pod affinity, and `other` meets all of it.
+pub(super) fn is_anchor(cluster: &Cluster, spec: &PodSpec, other: &PodSpec) -> bool {
+    !spec.affinity.is_empty() && spec.affinity.iter().all(|term| matches(cluster, term, other))
+}
+
+/// Whether a pod must be near the pods of another workload.
+pub(super) fn is_follower(cluster: &Cluster, spec: &PodSpec) -> bool {
+    !spec.affinity.is_empty() && !is_anchor(cluster, spec, spec)
 }
 
 /// Whether anti-affinity, in either direction, keeps two pods apart by more than a host.

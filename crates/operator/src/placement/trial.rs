@@ -6,7 +6,7 @@ use std::rc::Rc;
 use bigfleet_types::Resources;
 use hashbrown::HashMap;
 
-use super::cluster::{Cluster, NodeState};
+use super::cluster::{Cluster, INDEXED, NodeState};
 use super::matching;
 use super::objects::{Labels, PodSpec};
 use super::templates::{Entry, is_exclusive};
@@ -38,7 +38,7 @@ pub(super) struct Occupant<'a> {
     pub(super) live: u32,
     /// They are bound to a node that this trial empties.
     pub(super) vacated: bool,
-    /// This trial moved them here from such a node.
+    /// This trial moved them here from such a node, and has finished with that node.
     pub(super) moved: bool,
 }
 
@@ -66,7 +66,7 @@ impl<'a> Trial<'a> {
     }
 
     /// Puts a pod at a site, whether or not it fits.
-    pub(super) fn put(&mut self, spec: &'a PodSpec, size: &Resources, site: Site<'a>, moved: bool) {
+    pub(super) fn put(&mut self, spec: &'a PodSpec, size: &Resources, site: Site<'a>) {
         if let Site::Node(node) = &site {
             let taken = self.taken.entry(&node.name).or_default();
             *taken = taken.add(size);
@@ -77,12 +77,17 @@ impl<'a> Trial<'a> {
         for (key, value) in &spec.labels {
             self.labelled.entry((key, value)).or_default().push(self.placed.len());
         }
-        self.placed.push((Occupant { spec, site, live: 1, vacated: false, moved }, size.clone()));
+        self.placed.push((Occupant { spec, site, live: 1, vacated: false, moved: false }, size.clone()));
     }
 
     /// What [`Self::roll_back`] returns to.
     pub(super) fn checkpoint(&self) -> usize {
         self.placed.len()
+    }
+
+    /// Marks the pods that were placed since a checkpoint as moved.
+    pub(super) fn finish_move(&mut self, checkpoint: usize) {
+        self.placed[checkpoint..].iter_mut().for_each(|(occupant, _)| occupant.moved = true);
     }
 
     /// Takes back the pods that were placed since a checkpoint.
@@ -105,6 +110,17 @@ impl<'a> Trial<'a> {
         size.iter().all(|(name, amount)| {
             node.free.get(name.as_str()) - taken.map_or(0, |taken| taken.get(name.as_str())) >= amount
         })
+    }
+
+    /// The sum of the shares of a node's CPU and memory that stay free with one more pod, in thousandths. The scheduler
+    /// prefers the node with the most.
+    pub(super) fn emptiness(&self, node: &NodeState, size: &Resources) -> i128 {
+        let taken = self.taken.get(&*node.name);
+        let share = |name: &str| {
+            let free = node.free.get(name) - taken.map_or(0, |taken| taken.get(name)) - size.get(name);
+            1000 * i128::from(free) / i128::from(node.status.allocatable.get(name).max(1))
+        };
+        INDEXED.into_iter().map(share).sum()
     }
 
     /// The bound and placed pods that a selector matches in some namespaces.
