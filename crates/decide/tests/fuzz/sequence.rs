@@ -182,7 +182,7 @@ impl Pair {
     fn compare_snapshot(&mut self) {
         let engine = &mut self.remembers;
         engine.advance_snapshot(1 + self.steps % 8);
-        if self.steps % 7 != 0 {
+        if !self.steps.is_multiple_of(7) {
             return;
         }
         let ((sliced, marks), whole) = (engine.take_snapshot(), engine.content());
