@@ -120,7 +120,7 @@ impl World {
             None
         };
         let (tell, failed) = watch::channel(None);
-        let shards = shards::start(options, data_dir, coordinators.as_ref(), &tell, &stop).await?;
+        let shards = Box::pin(shards::start(options, data_dir, coordinators.as_ref(), &tell, &stop)).await?;
         let places = Places {
             provider: provider.dial_addr(),
             shard: shards[0].address,
