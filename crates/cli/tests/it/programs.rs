@@ -33,8 +33,11 @@ fn completions_are_a_script_that_bash_takes() {
     for word in ["_bigfleet", "all-in-one", "--provider-addr", "machines"] {
         assert!(script.contains(word), "{word} is not completed");
     }
+    // The script is longer than one argument may be.
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, script).unwrap();
     let mut bash = Command::new("bash");
-    bash.args(["-n", "-c", &script]);
+    bash.arg("-n").arg(file.path());
     let parsed = finish(bash);
     assert!(parsed.status.success(), "{}", stderr(&parsed));
     assert_eq!(run(&["completions", "cmd.exe"]).status.code(), Some(2));
