@@ -72,6 +72,13 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     let have = || format!("{TO} has {} nodes", to.memory().view().nodes.len());
     director.wait(&format!("every pod of {TO} runs"), content, have).await?;
     director.wait("every pod runs", || world.all_run().then_some(()), have).await?;
+    // A node runs pods before the provider has noticed that it joined.
+    let joining =
+        || world.control().machines().iter().filter(|m| state(m) == Some(MachineState::Configuring)).count();
+    let joined = || (joining() == 0).then_some(());
+    director
+        .wait("the provider lists them as Configured", joined, || format!("{} are joining", joining()))
+        .await?;
     let after = director.list().await?;
 
     let idle = between.iter().filter(|m| state(m) == Some(MachineState::Idle));
