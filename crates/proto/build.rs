@@ -27,6 +27,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         .btree_map(".")
         // A blob or a revision is shared, not copied, on its way through.
         .bytes(".")
+        // `PoolCount` was released with these, and prost does not derive them for a message that contains a map.
+        .type_attribute(".bigfleet.v1alpha1.PoolCount", "#[derive(Eq, Hash)]")
+        .type_attribute(".bigfleet.v1alpha1.Resources", "#[derive(Eq, Hash)]")
         .compile_fds(set)?;
 
     // The same service once more, with frames whose roll-ups stay bytes; only a server of ours is interested.

@@ -201,7 +201,7 @@ fn nothing_is_accepted_past_a_break() {
     // As if the build had something that is not committed yet.
     let older = built.clone().filtered(|subject| subject.owner() != "bigfleet.v1alpha1.PoolCount").to_text();
     let report = check(&older).unwrap();
-    assert_eq!(report.additions.len(), 8, "{report}");
+    assert_eq!(report.additions.len(), 11, "{report}");
     assert_eq!(accept(&older).unwrap(), text);
     assert_eq!(accept("").unwrap(), text);
 }
