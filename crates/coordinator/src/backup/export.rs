@@ -67,7 +67,7 @@ impl Export {
         files::sync_directory(&self.dir)
     }
 
-    /// Deletes only this group's exports: a group that formed anew after the loss of all disks must not delete the
+    /// Deletes only this group's exports: a new group formed after the loss of all disks must not delete the
     /// backups of the lost one.
     fn prune(&self, current: &Meta, newest: &Path) -> io::Result<()> {
         let mut older = Vec::new();

@@ -10,7 +10,7 @@ use siphasher::sip::SipHasher13;
 use crate::state::{Refusal, RefusalKind, check_count, shown};
 
 const REGION: &str = "topology.kubernetes.io/region";
-/// Providers seldom declare this resource; a pool without it is not limited by it.
+/// Providers rarely declare this resource; a pool without it is not limited by it.
 const PODS: &str = "pods";
 
 /// A hash that is the same in every process.

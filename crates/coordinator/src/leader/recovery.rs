@@ -88,7 +88,7 @@ impl Leader {
         let mut holders = Holders::new();
         for (id, shard) in state.shards() {
             if self.peer(state, id.as_str()).is_some_and(|peer| !peer.can(TAKES_SETS)) {
-                // It cannot say what it holds, and is sent its domains anew anyway.
+                // It cannot say what it holds, and is sent its domains again anyway.
                 for domain in shard.granted.union(&shard.withheld) {
                     holders.entry(domain.clone()).or_default().push((id, shard.granted.contains(domain)));
                 }
