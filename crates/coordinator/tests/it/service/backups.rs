@@ -189,27 +189,35 @@ async fn restore_refuses_a_used_directory_and_with_force_keeps_the_old_files() {
 async fn exports_move_the_latest_link_and_only_the_newest_of_this_group_stay() {
     let root = tempfile::tempdir().unwrap();
     let dir = root.path().join("exports");
-    let lost = exporting(&dir).await;
+    let mut lost = exporting(&dir).await;
     lost.register(&["a"]).await;
     exported(&dir, 0).await;
+    lost.stop(0).await;
     let of_lost_group = dir.join("latest").canonicalize().unwrap();
-    drop(lost);
     std::fs::create_dir(dir.join(".partial-crashed")).unwrap();
 
     let group = exporting(&dir).await;
     group.register(&["a"]).await;
-    let mut paths = Vec::new();
     for domains in 1..=3 {
         call!(group, public.assign_domain(assign("a", &format!("r{domains}")))).unwrap();
         exported(&dir, domains).await;
-        paths.push(dir.join("latest").canonicalize().unwrap());
     }
-    eventually("pruning", async || (names(&dir).len() == 4).then_some(())).await;
-    assert!(of_lost_group.exists() && !paths[0].exists() && paths[1].exists());
-    assert_eq!((mode(&paths[2]), mode(&paths[2].join("state"))), (0o700, 0o600));
-    assert_eq!(Backup::read(&paths[1]).unwrap().counts().domains, 2);
+    // A registration is several commands, so how often the lost group exported depends on timing. It had no domain.
+    let domains_in =
+        |name: &String| Backup::read(&dir.join(name)).map_or(usize::MAX, |backup| backup.counts().domains);
+    eventually("pruning", async || {
+        let mut kept: Vec<usize> =
+            names(&dir).iter().map(domains_in).filter(|domains| *domains > 0).collect();
+        kept.sort_unstable();
+        // The link is the second 3.
+        (kept == [2, 3, 3]).then_some(())
+    })
+    .await;
+    let newest = dir.join("latest").canonicalize().unwrap();
+    assert!(of_lost_group.exists());
+    assert_eq!((mode(&newest), mode(&newest.join("state"))), (0o700, 0o600));
 
-    std::fs::write(paths[2].join("state"), "damaged").unwrap();
+    std::fs::write(newest.join("state"), "damaged").unwrap();
     let restored = Group::restored(1, &exported(&dir, 3).await).await;
     assert_eq!(restored.assignments().await, ["r1>a", "r2>a", "r3>a"]);
 }
