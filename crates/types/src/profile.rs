@@ -16,6 +16,8 @@ pub mod keys {
     pub const ZONE: &str = "topology.kubernetes.io/zone";
     /// Older name of [`ZONE`].
     pub const ZONE_BETA: &str = "failure-domain.beta.kubernetes.io/zone";
+    /// The machine's region.
+    pub const REGION: &str = "topology.kubernetes.io/region";
     /// The node's name; a machine without the label is a domain of its own, named by its id.
     pub const HOSTNAME: &str = "kubernetes.io/hostname";
     /// `bare-metal`, `reserved`, `on-demand` or `spot`; the first-class field of a machine answers it.

@@ -247,6 +247,11 @@ impl World {
         self.clusters.iter().all(|cluster| cluster.is_content(&cluster.memory().view()))
     }
 
+    /// How many of the provider's machines are in such a state.
+    pub(crate) fn count(&self, is: impl Fn(MachineState) -> bool) -> usize {
+        self.control.machines().iter().filter(|machine| state(machine).is_some_and(&is)).count()
+    }
+
     /// Breaks a machine of the cluster as a spot reclaim would: spot ones first. Gives which; `None` when the cluster
     /// has none. The cloud replaces it after a while.
     pub(crate) async fn kill(&self, cluster: &Cluster) -> anyhow::Result<Option<String>> {

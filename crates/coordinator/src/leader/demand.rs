@@ -9,7 +9,6 @@ use siphasher::sip::SipHasher13;
 
 use crate::state::{Refusal, RefusalKind, check_count, shown};
 
-const REGION: &str = "topology.kubernetes.io/region";
 /// Providers rarely declare this resource; a pool without it is not limited by it.
 const PODS: &str = "pods";
 
@@ -91,7 +90,7 @@ impl Pool {
         let value = match key {
             keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => &self.instance_type,
             keys::ZONE | keys::ZONE_BETA => &self.zone,
-            REGION => &self.region,
+            keys::REGION => &self.region,
             keys::CAPACITY_TYPE => self.capacity_type.label()?,
             _ => return None,
         };

@@ -11,7 +11,7 @@ use super::limits;
 use super::refusal::{Refusal, check_text};
 
 /// The keys with a known nesting, most specific first.
-const NESTED_KEYS: [&str; 3] = ["topology.kubernetes.io/rack", keys::ZONE, "topology.kubernetes.io/region"];
+const NESTED_KEYS: [&str; 3] = ["topology.kubernetes.io/rack", keys::ZONE, keys::REGION];
 
 /// Sorts keys with the most specific first: unknown keys by name, then rack, zone and region.
 pub(crate) fn specificity(key: &str) -> (Option<usize>, &str) {

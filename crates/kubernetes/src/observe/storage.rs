@@ -2,14 +2,13 @@
 
 use bigfleet_operator::io::NodeTerm;
 use bigfleet_operator::placement::{Claim, Observation, StorageClass, Volume};
+use bigfleet_types::keys::{REGION, ZONE};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, TopologySelectorTerm};
 use k8s_openapi::api::storage::v1 as storage;
 
 use super::constraints::{is_in, selector_terms};
 use super::{annotation, namespaced_name};
 
-const ZONE: &str = "topology.kubernetes.io/zone";
-const REGION: &str = "topology.kubernetes.io/region";
 /// A volume's topology labels, narrowest first, each with the node label that it is compared with.
 const TOPOLOGY_LABELS: [(&str, &str); 4] = [
     (ZONE, ZONE),

@@ -17,7 +17,6 @@ pub(super) type Conditions = Vec<NodeCondition>;
 
 /// The most alternatives that are tried for one pod.
 const MAX_ALTERNATIVES: usize = 32;
-const REGION: &str = "topology.kubernetes.io/region";
 /// The values of the OS and architecture labels other than `linux` and `amd64`.
 const OTHER_SYSTEMS: [&str; 3] = ["darwin", "freebsd", "windows"];
 const OTHER_ARCHITECTURES: [&str; 7] = ["386", "arm", "arm64", "loong64", "ppc64le", "riscv64", "s390x"];
@@ -133,7 +132,8 @@ impl Translator<'_> {
         };
         // A cluster's nodes share their region, so any node answers for it.
         let is_our_region = |one: &NodeCondition| {
-            one.key == REGION && self.cluster.label_values(REGION).any(|region| holds(one, Some(region)))
+            one.key == keys::REGION
+                && self.cluster.label_values(keys::REGION).any(|region| holds(one, Some(region)))
         };
         let (learned, rest): (Conditions, Conditions) = written.iter().cloned().partition(|one| {
             let needs_label =

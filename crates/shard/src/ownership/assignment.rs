@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_proto::v1alpha1::{AssignDomain, AssignmentSet, QuotaSlice};
-use bigfleet_types::{CapacityType, Machine};
+use bigfleet_types::{CapacityType, Machine, keys};
 use serde::{Deserialize, Serialize};
-
-const REGION_LABEL: &str = "topology.kubernetes.io/region";
 
 /// Label values by label key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +65,7 @@ impl Slice {
 /// The region whose quota a machine counts against; empty if it has no region label. `None`: it is not elastic.
 pub(crate) fn quota_region(machine: &Machine) -> Option<&str> {
     let is_elastic = matches!(machine.capacity_type, CapacityType::OnDemand | CapacityType::Spot);
-    is_elastic.then(|| machine.attribute(REGION_LABEL).unwrap_or(""))
+    is_elastic.then(|| machine.attribute(keys::REGION).unwrap_or(""))
 }
 
 /// An `AssignmentSet`, indexed for lookups.

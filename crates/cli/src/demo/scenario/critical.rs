@@ -43,11 +43,8 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     let level = level + TAKEN;
     director.say(format!("{CRITICAL} asks for {TAKEN} levels more: critical {level}"));
     critical.set_level(Tier::Critical, level)?;
-    let moving = || {
-        let on_its_way = |m: &std::sync::Arc<Machine>| state(m).is_some_and(MachineState::is_transitional);
-        world.control().machines().iter().any(on_its_way)
-    };
-    let served = || critical.is_content(&critical.memory().view()) && !moving();
+    let served =
+        || critical.is_content(&critical.memory().view()) && world.count(MachineState::is_transitional) == 0;
     let have = || format!("{CRITICAL} has {} nodes", critical.memory().view().nodes.len());
     director.wait("every critical pod runs", || served().then_some(()), have).await?;
     let after = director.list().await?;

@@ -73,8 +73,7 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     director.wait(&format!("every pod of {TO} runs"), content, have).await?;
     director.wait("every pod runs", || world.all_run().then_some(()), have).await?;
     // A node runs pods before the provider has noticed that it joined.
-    let joining =
-        || world.control().machines().iter().filter(|m| state(m) == Some(MachineState::Configuring)).count();
+    let joining = || world.count(|state| state == MachineState::Configuring);
     let joined = || (joining() == 0).then_some(());
     director
         .wait("the provider lists them as Configured", joined, || format!("{} are joining", joining()))
