@@ -90,7 +90,11 @@ enum Command {
     /// Plays the workloads of e2e/cases and the fleet scenarios on real control planes, with shortened timers (needs Go).
     E2eCases(e2e::cases::Options),
     /// Takes three coordinators, two shards and a provider through rebalancing, failures and a restore.
-    E2eFleet,
+    E2eFleet {
+        /// How long all coordinators are down before the shards have to bind and reclaim without them.
+        #[arg(long, default_value_t = 0)]
+        outage_minutes: u32,
+    },
     /// Plays a host of e2e; `fakecloud` runs it.
     #[command(hide = true)]
     E2eBoot {
@@ -115,7 +119,7 @@ fn main() -> ExitCode {
         Command::Bench(what) => bench::run(&what),
         Command::E2e(options) => e2e::run(&options),
         Command::E2eCases(options) => e2e::cases::run(&options),
-        Command::E2eFleet => e2e_fleet::run(),
+        Command::E2eFleet { outage_minutes } => e2e_fleet::run(outage_minutes),
         Command::E2eBoot { folder } => e2e::boot::run(&folder),
     };
     match result {

@@ -9,7 +9,7 @@ mod fleet;
 mod gate;
 mod history;
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bigfleet_proto::v1alpha1::MachineState;
 use serde_json::{Value, json};
@@ -183,6 +183,9 @@ fn outage(fleet: &mut Fleet) {
     fleet.wait_until_assignments_are_applied();
     fleet.history.hand_over("d", "shard-a");
     fleet.coordinators.kill_all();
+    let (before, minutes) = (fleet.bindings(), std::env::var("BIGFLEET_OUTAGE_MINUTES"));
+    std::thread::sleep(Duration::from_mins(minutes.map_or(0, |minutes| minutes.parse().unwrap())));
+    assert_eq!(fleet.bindings(), before);
 
     let began = Instant::now();
     fleet.run_pods(EAST, "local", 3);
