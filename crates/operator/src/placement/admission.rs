@@ -5,7 +5,8 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 use hashbrown::HashMap;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, PodState};
+use super::supply::RETRY_AFTER;
 use crate::io::Uid;
 
 /// A batch closes when no pod has joined it for this long.
@@ -19,14 +20,16 @@ pub(super) struct Admission {
     pods: HashMap<Uid, bool>,
     /// When the first and the last pod joined the open batch.
     batch: Option<(UnixNanos, UnixNanos)>,
-    started: bool,
+    /// When the first plan ran.
+    started: Option<UnixNanos>,
 }
 
 impl Admission {
     pub(super) fn update(&mut self, now: UnixNanos, cluster: &Cluster) {
         self.pods.retain(|uid, _| cluster.pending.contains(uid));
         // Pods that waited before this process started may have machines coming: they are listed at once.
-        let admitted = !std::mem::replace(&mut self.started, true);
+        let admitted = self.started.is_none();
+        self.started.get_or_insert(now);
         for pod in cluster.pending_pods().map(|pod| &pod.pod) {
             if pod.unschedulable && !self.pods.contains_key(&pod.uid) && cluster.requests.of(pod).is_some() {
                 self.pods.insert(pod.uid.clone(), admitted);
@@ -42,6 +45,11 @@ impl Admission {
     /// Whether a pod may be listed.
     pub(super) fn admits(&self, pod: &str) -> bool {
         self.pods.get(pod) == Some(&true)
+    }
+
+    /// Whether a pod may be waiting because of a shortage that this process has forgotten or has never been told of.
+    pub(super) fn is_retry(&self, now: UnixNanos, pod: &PodState) -> bool {
+        Some(pod.since) <= self.started || now.since(pod.since) >= RETRY_AFTER
     }
 
     /// When the open batch closes.

@@ -111,7 +111,16 @@ impl<'a> Lister<'a, '_> {
             )
         };
         let (usable, exclusion) = (self.inputs.scope.usable(first), exclusion(spec));
+        // The spread limits before the first retried pod for which the shard has not confirmed a machine.
+        let mut confirmed_limits = None;
         for (pod, outcome) in replicas.iter_mut().filter(|replica| is_due(replica)) {
+            if confirmed_limits
+                .as_ref()
+                .is_some_and(|limits: &Vec<_>| search.topology.allows_more_than(limits))
+            {
+                // If that pod's domain has no machine left, machines for the next pods would not be used.
+                break;
+            }
             // A pod listed in one domain can raise the spread's minimum, and so open existing room in another.
             if let Some(node) = (!spec.spread.is_empty()).then(|| search.place(trial, &usable)).flatten() {
                 *outcome = Outcome::Assigned(node.name.clone());
@@ -121,6 +130,12 @@ impl<'a> Lister<'a, '_> {
                 choices.as_mut().map_err(|why| why.clone()).and_then(|all| all.next(&search.topology));
             *outcome = match choices.and_then(|choices| self.list(pod, &choices, exclusion)) {
                 Ok((outcome, site)) => {
+                    if let Outcome::Listed { key, .. } = &outcome
+                        && translator.supply.verdict(key).is_none()
+                        && admission.is_retry(self.inputs.scope.now, pod)
+                    {
+                        confirmed_limits.get_or_insert_with(|| search.topology.spread_limits());
+                    }
                     site.into_iter().for_each(|site| search.put(trial, site));
                     outcome
                 }

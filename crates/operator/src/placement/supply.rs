@@ -11,7 +11,7 @@ use hashbrown::HashMap;
 use super::listing::{UnitKey, without_part};
 
 /// A unit that could not be served is tried again after this time, unless its pods are served elsewhere.
-const RETRY_AFTER: Duration = Duration::from_secs(60);
+pub(super) const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// The most label keys that a node report may ask for.
 const MAX_KEYS: usize = 64;
 

@@ -183,6 +183,19 @@ impl<'a> Topology<'a> {
         self.required.iter().all(near) && self.spread.iter().all(balanced)
     }
 
+    /// The limit of each spread constraint.
+    pub(super) fn spread_limits(&self) -> Vec<Option<u32>> {
+        self.spread.iter().map(SpreadCounts::limit).collect()
+    }
+
+    /// Whether a limit has risen since [`Self::spread_limits`] gave `earlier`.
+    pub(super) fn allows_more_than(&self, earlier: &[Option<u32>]) -> bool {
+        self.spread
+            .iter()
+            .zip(earlier)
+            .any(|(spread, earlier)| earlier.is_some() && spread.limit() > *earlier)
+    }
+
     /// Counts one more pod of this spec.
     pub(super) fn add(&mut self, site: &Site<'a>) {
         if let (Site::Node(node), false) = (site, self.spec.host_ports.is_empty()) {
