@@ -35,6 +35,8 @@ pub struct Config {
     pub election_timeout: Duration,
     /// Log entries between snapshots. A quarter as many are kept behind a snapshot.
     pub snapshot_every: u64,
+    /// TLS to and from other replicas; `None` is plaintext.
+    pub tls: Option<bigfleet_net::tls::Tls>,
 }
 
 impl Config {
@@ -52,6 +54,7 @@ impl Config {
             bootstrap_expect: None,
             election_timeout: DEFAULT_ELECTION_TIMEOUT,
             snapshot_every: 4096,
+            tls: None,
         }
     }
 }

@@ -5,6 +5,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use bigfleet_net::channel;
+use bigfleet_net::tls::{Expect, Tls};
 use parking_lot::Mutex;
 use tonic::transport::Channel;
 use tonic::{Response, Status};
@@ -18,6 +19,7 @@ const TABLE_LIMIT: usize = 256;
 
 pub(crate) struct Peers {
     timers: Timers,
+    pub(crate) tls: Option<Tls>,
     /// Raft addresses that replicas gave for themselves. They override the membership, which cannot be corrected
     /// without a quorum, and there is none after most replicas have moved.
     addresses: Mutex<HashMap<u64, String>>,
@@ -41,8 +43,9 @@ pub(crate) async fn within<T>(
 }
 
 impl Peers {
-    pub(crate) fn new(timers: Timers) -> Self {
-        Self { timers, addresses: Mutex::default(), channels: Mutex::default() }
+    pub(crate) fn new(timers: Timers, tls: Option<&Tls>) -> Self {
+        let tls = tls.map(|tls| tls.expecting(Expect::Replica));
+        Self { timers, tls, addresses: Mutex::default(), channels: Mutex::default() }
     }
 
     pub(crate) fn learn(&self, node_id: u64, raft_addr: &str) {
@@ -68,7 +71,7 @@ impl Peers {
             connect_timeout: limit,
             keep_alive_interval: limit,
             keep_alive_timeout: limit,
-            ..channel::Options::default()
+            tls: self.tls.clone(),
         };
         let channel = channel::connect_lazy(addr, &options)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;

@@ -5,6 +5,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bigfleet_net::listen::{self, Listener};
+use bigfleet_net::tls::Tls;
+use bigfleet_net::tls::access::{REPLICAS, Rule};
 use bigfleet_net::{grpc, limits};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::oneshot;
@@ -27,6 +29,12 @@ use crate::transport::client::Network;
 use crate::transport::server::RaftService;
 use crate::wire::pb::raft_server::RaftServer;
 use crate::wire::{Types, pb};
+
+/// Who may call the Raft port under TLS.
+const ACCESS: &[Rule] = &[
+    ("bigfleet.raft.v1.Raft", &["Append", "Vote", "InstallSnapshot", "TransferLeader"], REPLICAS),
+    PeerService::ACCESS,
+];
 
 /// A running node. Dropping it stops the node without handing leadership over.
 pub(crate) struct Runner {
@@ -87,7 +95,7 @@ fn run(
     let store = Store::open(&config.data_dir, &config.id, machine, &health)?;
     let log = store.log.clone();
     let result = runtime.block_on(async {
-        let node = Box::pin(build(record, &settings, store, health)).await?;
+        let node = Box::pin(build(record, &settings, config.tls.as_ref(), store, health)).await?;
         if let Some(started) = started.take() {
             drop(started.send(Ok(node.clone())));
         }
@@ -107,11 +115,12 @@ fn runtime() -> std::io::Result<Runtime> {
 async fn build(
     record: pb::Node,
     settings: &Settings,
+    tls: Option<&Tls>,
     store: Store,
     health: Arc<Health>,
 ) -> Result<Arc<Node>, StartError> {
     let (Store { node_id, log, state }, timers) = (store, settings.timers);
-    let peers = Arc::new(Peers::new(timers));
+    let peers = Arc::new(Peers::new(timers, tls));
     let raft_addr = record.raft_addr.clone();
     let network = Network { node_id, raft_addr, timers, log: log.clone(), peers: peers.clone() };
     let restarted = log.cluster().is_some();
@@ -142,7 +151,10 @@ async fn build(
 
 async fn serve(node: &Arc<Node>, settings: Settings, listener: Listener, stop: &CancellationToken) {
     let raft = RaftServer::new(RaftService(node.clone())).max_decoding_message_size(limits::CALL_BYTES);
-    let server = grpc::Server::new(listener).add_service(raft).add_service(PeerService::new(node.clone()));
+    let server = grpc::Server::new(listener)
+        .tls_with_rules(node.peers.tls.as_ref(), "raft", ACCESS)
+        .add_service(raft)
+        .add_service(PeerService::new(node.clone()));
     let discovery = Discovery { node: node.clone(), join: settings.join, bootstrap: settings.bootstrap };
     let failure = tokio::select! {
         biased;

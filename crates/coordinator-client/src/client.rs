@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::backoff::Backoff;
+use bigfleet_net::tls::{Expect, Tls};
 use bigfleet_net::{channel, limits};
 use bigfleet_proto::v1alpha1::coordinator_client::CoordinatorClient;
 use futures::StreamExt as _;
@@ -42,6 +43,7 @@ pub fn coordinator(channel: Channel) -> CoordinatorClient<Channel> {
 #[derive(Debug, Clone)]
 pub struct Client {
     names: Arc<[String]>,
+    tls: Option<Tls>,
     leader: Arc<Mutex<Option<(SocketAddr, Channel)>>>,
 }
 
@@ -83,7 +85,13 @@ impl Client {
             channel::connect_lazy(address, &channel::Options::default())?;
             Ok(address.trim_start_matches("http://").trim_start_matches("dns:///").to_owned())
         });
-        Ok(Self { names: names.collect::<Result<_, channel::Error>>()?, leader: Arc::default() })
+        Ok(Self { names: names.collect::<Result<_, channel::Error>>()?, tls: None, leader: Arc::default() })
+    }
+
+    /// Uses TLS, and accepts only servers with a replica's certificate. `None` is plaintext.
+    #[must_use]
+    pub fn with_tls(self, tls: Option<&Tls>) -> Self {
+        Self { tls: tls.map(|tls| tls.expecting(Expect::Replica)), leader: Arc::default(), ..self }
     }
 
     /// The replica that answered the last call, unless that call failed.
@@ -224,7 +232,8 @@ impl Client {
             }
         };
         let kept = self.leader.lock().clone().filter(|(leader, _)| *leader == address);
-        let connect = || channel::connect_lazy(&address.to_string(), &channel::Options::default());
+        let connect =
+            || channel::connect_lazy(&address.to_string(), &channel::Options::with_tls(self.tls.clone()));
         let channel = match kept.map_or_else(connect, |(_, channel)| Ok(channel)) {
             Ok(channel) => channel,
             Err(error) => return failed(error.to_string()),

@@ -41,6 +41,8 @@ pub struct Options {
     pub export: Option<Export>,
     /// The timers of rebalancing and shard liveness.
     pub leader: leader::Config,
+    /// TLS on both ports and to the other replicas; `None` is plaintext.
+    pub tls: Option<bigfleet_net::tls::Tls>,
 }
 
 impl Options {
@@ -61,6 +63,7 @@ impl Options {
             election_timeout: DEFAULT_ELECTION_TIMEOUT,
             export: None,
             leader: leader::Config::default(),
+            tls: None,
         }
     }
 
@@ -73,6 +76,7 @@ impl Options {
         config.join.clone_from(&self.join);
         config.bootstrap_expect = self.bootstrap_expect;
         config.election_timeout = self.election_timeout;
+        config.tls.clone_from(&self.tls);
         config
     }
 }

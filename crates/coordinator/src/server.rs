@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bigfleet_consensus::{Fatal, Replica};
 use bigfleet_net::admin::{self, BuildInfo, Pages, Readiness, Supervised};
-use bigfleet_net::grpc;
 use bigfleet_net::listen::{self, Listener};
+use bigfleet_net::{grpc, tls};
 use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -111,12 +111,15 @@ impl Bound {
         let (health, health_service) = tonic_health::server::health_reporter();
         let probes = Probes { readiness: Readiness::settable(NO_LEADER), health };
         probes.set(Some(NO_LEADER)).await;
-        let server = rpc::add_services(grpc::Server::new(self.0), &node)?.add_service(health_service);
+        let mut registry = Registry::default();
+        let tls = options.tls.as_ref().inspect(|tls| tls.register_rejections(&mut registry));
+        let _transport = tls::monitor(tls, Some(self.0.local_addr()), &mut registry);
+        let server = rpc::add_services(grpc::Server::new(self.0), &node, tls)?.add_service(health_service);
 
         let (readiness, stop, stop_metrics) =
             (probes.readiness.clone(), CancellationToken::new(), CancellationToken::new());
         let _stop_metrics = stop_metrics.clone().drop_guard();
-        let metrics = serve_metrics(&options.metrics_addr, &node, &readiness, stop_metrics).await;
+        let metrics = serve_metrics(&options.metrics_addr, registry, &node, &readiness, stop_metrics).await;
         tracing::info!(
             version = env!("CARGO_PKG_VERSION"),
             id = %options.id,
@@ -127,18 +130,29 @@ impl Bound {
         );
         let weak = Arc::downgrade(&node);
         let task = AbortOnDropHandle::new(tokio::spawn(run(node, options, server, probes, stop.clone())));
-        Ok(Handle { grpc_addr, raft_addr, metrics, readiness, node: weak, stop, task, _stop_metrics })
+        Ok(Handle {
+            grpc_addr,
+            raft_addr,
+            metrics,
+            readiness,
+            node: weak,
+            stop,
+            task,
+            _stop_metrics,
+            _transport,
+        })
     }
 }
 
 async fn serve_metrics(
     addr: &admin::Addr,
+    mut registry: Registry,
     node: &Arc<Node>,
     readiness: &Readiness,
     stop: CancellationToken,
 ) -> Option<Supervised> {
     let admin::Addr::On(addr) = addr else { return None };
-    let (mut registry, build) = (Registry::default(), BuildInfo::this("coordinator"));
+    let build = BuildInfo::this("coordinator");
     build.register(&mut registry);
     registry.register_collector(Box::new(Scrape(Arc::downgrade(node))));
     let pages = Pages { registry: Arc::new(registry), readiness: readiness.clone(), build };
@@ -199,6 +213,7 @@ pub struct Handle {
     stop: CancellationToken,
     task: AbortOnDropHandle<Result<(), Failure>>,
     _stop_metrics: DropGuard,
+    _transport: AbortOnDropHandle<()>,
 }
 
 impl Handle {

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, bail, ensure};
+use bigfleet_net::tls::issue::Authority;
+use bigfleet_net::tls::{Files, Identity, Tls};
 use bigfleet_net::{channel, limits};
 use bigfleet_proto::v1alpha1::{ListFilter, MachineState};
 use serde::{Deserialize, Serialize};
@@ -53,6 +55,8 @@ pub struct Setup {
     pub exe: PathBuf,
     /// Flags for the shard, in addition to its addresses and data directory.
     pub shard_flags: Vec<String>,
+    /// Whether every connection uses mutual TLS.
+    pub tls: bool,
     /// How the operators behave.
     pub operator: operator::Options,
     /// The time between the last session's start and the first measurement, for the initial capacity hints.
@@ -71,7 +75,39 @@ pub struct Fleet {
     /// The provider.
     pub provider: Server,
     limit: Duration,
+    certificates: Certificates,
     _folder: TempDir,
+}
+
+/// Issues certificates on demand; none in plaintext.
+#[derive(Debug)]
+struct Certificates(Option<(Authority, PathBuf)>);
+
+impl Certificates {
+    fn new(tls: bool, folder: &Path) -> Result<Self> {
+        Ok(Self(
+            tls.then(|| Authority::open(folder)).transpose()?.map(|authority| (authority, folder.to_owned())),
+        ))
+    }
+
+    fn files(&self, name: &str) -> Result<Option<Files>> {
+        let Some((authority, folder)) = &self.0 else { return Ok(None) };
+        let identity = Identity::of_uri(&format!("bigfleet://{name}")).context("invalid identity")?;
+        let until = SystemTime::now() + Duration::from_hours(48);
+        Ok(Some(authority.issue(&folder.join(name), &identity, &["127.0.0.1".to_owned()], until)?))
+    }
+
+    fn client(&self, name: &str) -> Result<Option<Tls>> {
+        Ok(self.files(name)?.map(Tls::load).transpose()?)
+    }
+
+    fn flags(&self, name: &str) -> Result<Vec<String>> {
+        let paths = self
+            .files(name)?
+            .into_iter()
+            .flat_map(|files| [("cert", files.cert), ("key", files.key), ("ca", files.ca)]);
+        Ok(paths.map(|(flag, path)| format!("--tls-{flag}={}", path.display())).collect())
+    }
 }
 
 impl Fleet {
@@ -96,13 +132,9 @@ impl Fleet {
         let deadline = Instant::now() + setup.limit;
         for n in 0..size.sessions {
             let (cluster, phase) = (format!("kwok-cluster-{n}"), f64::from(n) / f64::from(size.sessions));
-            fleet.operators.push(Operator::start(
-                &fleet.shard.addr,
-                cluster,
-                needs.clone(),
-                &setup.operator,
-                phase,
-            ));
+            let mut options = setup.operator.clone();
+            options.channel.tls = fleet.certificates.client(&format!("cluster/{cluster}"))?;
+            fleet.operators.push(Operator::start(&fleet.shard.addr, cluster, needs.clone(), &options, phase));
             if fleet.operators.len().is_multiple_of(CONNECT_BATCH) || n + 1 == size.sessions {
                 let connected = fleet.settle_by(deadline).await?;
                 ensure!(connected, "fewer than {} sessions are up after {:?}", n + 1, setup.limit);
@@ -120,15 +152,23 @@ impl Fleet {
              --seed-cluster-total {}",
             size.sessions
         );
-        let args: Vec<&str> = args.split(' ').collect();
+        let certificates = Certificates::new(setup.tls, &folder.path().join("certs"))?;
+        let (provider_tls, shard_tls) =
+            (certificates.flags("provider/fakecloud")?, certificates.flags("shard/shard-0")?);
+        let args: Vec<&str> = args.split(' ').chain(provider_tls.iter().map(String::as_str)).collect();
         let provider = Server::start(&setup.exe, &args, folder.path().join("provider.log")).await?;
         let data = folder.path().join("data");
         let data = data.to_str().context("the temporary folder's name is not UTF-8")?;
         let mut args = vec!["shard", "--listen", "127.0.0.1:0", "--data-dir", data];
         args.extend(["--provider-addr", &provider.addr]);
-        args.extend(setup.shard_flags.iter().map(String::as_str));
+        args.extend(setup.shard_flags.iter().chain(&shard_tls).map(String::as_str));
         let shard = Server::start(&setup.exe, &args, folder.path().join("shard.log")).await?;
-        Ok(Self { operators: Vec::new(), shard, provider, limit: setup.limit, _folder: folder })
+        Ok(Self { operators: Vec::new(), shard, provider, limit: setup.limit, certificates, _folder: folder })
+    }
+
+    /// The TLS flags for `ctl`, if it needs any.
+    pub(crate) fn ctl_flags(&self) -> Result<Vec<String>> {
+        self.certificates.flags("readonly")
     }
 
     /// Waits until every cluster has exactly the machines that it asks for. Returns false when the limit passes first.
@@ -201,7 +241,10 @@ impl Fleet {
 
     async fn bound_machines(&self) -> Result<BTreeMap<String, Counts>> {
         use MachineState::{Configured, Configuring, Creating, Draining, Failed};
-        let channel = channel::connect_lazy(&self.provider.addr, &channel::Options::default())?;
+        let channel = channel::connect_lazy(
+            &self.provider.addr,
+            &channel::Options::with_tls(self.certificates.client("readonly")?),
+        )?;
         let mut client = tonic::client::Grpc::new(channel).max_decoding_message_size(limits::LIST_BYTES);
         client.ready().await?;
         let states = [Creating, Configuring, Configured, Draining, Failed].map(i32::from).into();

@@ -125,7 +125,7 @@ impl Args {
     fn setups(&self) -> Result<Vec<(Variant, Setup)>> {
         let mut variants = self.variant.clone();
         if variants.is_empty() {
-            variants = vec![Variant::Plain, Variant::Reports];
+            variants = vec![Variant::Plain, Variant::Reports, Variant::Tls];
             variants.extend(self.baseline.is_some().then_some(Variant::Baseline));
         }
         let setup = |variant| {
@@ -134,9 +134,12 @@ impl Args {
                 _ => (self.exe.clone().map_or_else(built_executable, Ok)?, self.shard_flag.clone()),
             };
             ensure!(exe.is_file(), "{} is not a file; name a bigfleet executable", exe.display());
-            let operator = operator::Options { reports: variant == Variant::Reports, ..Default::default() };
+            let operator = operator::Options {
+                reports: matches!(variant, Variant::Reports | Variant::Tls),
+                ..Default::default()
+            };
             let (warm_up, limit) = (Duration::from_secs(6), Duration::from_secs(self.limit));
-            Ok((variant, Setup { exe, shard_flags, operator, warm_up, limit }))
+            Ok((variant, Setup { exe, shard_flags, tls: variant == Variant::Tls, operator, warm_up, limit }))
         };
         variants.into_iter().map(setup).collect()
     }

@@ -18,6 +18,8 @@ pub enum Variant {
     Plain,
     /// Roll-ups with units and node reports.
     Reports,
+    /// As `Reports`, with mutual TLS on every connection.
+    Tls,
     /// The baseline executable, without units and node reports.
     Baseline,
 }

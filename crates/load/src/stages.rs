@@ -164,8 +164,11 @@ pub async fn steady(setup: &Setup, size: Size, window: Duration) -> Result<Stead
 
 async fn ctl_peak_rss(setup: &Setup, fleet: &Fleet) -> Result<f64> {
     let (shard, provider) = (&fleet.shard.addr, &fleet.provider.addr);
-    let args = format!("ctl --shard {shard} --provider {provider} --timeout 600 machines --state Failed");
-    let args: Vec<String> = args.split(' ').map(str::to_owned).collect();
+    let args = format!(
+        "ctl --shard {shard} --provider {provider} --timeout 600 machines --state Failed {}",
+        fleet.ctl_flags()?.join(" ")
+    );
+    let args: Vec<String> = args.split_whitespace().map(str::to_owned).collect();
     let (exe, limit) = (setup.exe.clone(), setup.limit);
     tokio::task::spawn_blocking(move || peak_rss(&exe, &args, limit)).await?
 }

@@ -122,6 +122,7 @@ impl Table {
         let (newest, mut table) = (Newest(measurements), Self(Vec::new()));
         table.add_ramps(&newest);
         table.add_steady_cpu(&newest);
+        table.add_tls(&newest);
         table.add_memory(&newest);
         table
     }
@@ -175,6 +176,21 @@ impl Table {
             let cells =
                 SIZES.into_iter().filter_map(|size| newest.steady(v, size, |result| result.extra_cycles()));
             cells.max_by(|a, b| a.value.total_cmp(&b.value))
+        });
+    }
+
+    fn add_tls(&mut self, newest: &Newest<'_>) {
+        let mut compare = |figure: String, cpu: &dyn Fn(Variant) -> Option<Cell>| {
+            self.add(figure, 2, Target::AtMost(1.3), |v| {
+                ratio(cpu(Variant::Tls), cpu(v)).filter(|_| v == Variant::Reports)
+            });
+        };
+        let size = Size::LARGE;
+        compare(format!("CPU per bind at {size}, TLS against plaintext (ratio)"), &|v| {
+            newest.ms_per_bind(v, Ramp::of(size))
+        });
+        compare(format!("CPU with unchanged roll-ups at {size}, TLS against plaintext (ratio)"), &|v| {
+            newest.steady(v, size, |result| result.cpu_percent)
         });
     }
 

@@ -3,11 +3,13 @@
 
 use std::io;
 
-use rustix::process::{DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpable_behavior, setrlimit};
+#[cfg(target_os = "linux")]
+use rustix::process::{DumpableBehavior, set_dumpable_behavior};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Makes the kernel write no dump of this process when it dies, neither to a file nor to a collecting program. Programs
-/// that it starts write no file either, unless they raise their limit themselves. Debuggers of other users than root
-/// cannot attach from here on.
+/// that it starts write no file either, unless they raise their limit themselves. On Linux, debuggers of other users
+/// than root cannot attach from here on.
 ///
 /// # Errors
 /// The kernel refuses; dumps may be written then.
@@ -15,10 +17,12 @@ pub fn disable() -> io::Result<()> {
     // A collecting program gets a dump whatever this limit is; only the process's own mark keeps it from one.
     let limit = Rlimit { current: Some(0), ..getrlimit(Resource::Core) };
     setrlimit(Resource::Core, limit)?;
-    Ok(set_dumpable_behavior(DumpableBehavior::NotDumpable)?)
+    #[cfg(target_os = "linux")]
+    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    Ok(())
 }
 
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
 

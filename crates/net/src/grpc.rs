@@ -19,7 +19,8 @@ use tonic::service::Routes;
 
 use crate::limits;
 use crate::listen::Listener;
-use crate::tls::Tls;
+use crate::tls::access::Rule;
+use crate::tls::{Access, Tls};
 use accept::{Room, accept};
 
 pub use socket::Connection;
@@ -51,6 +52,7 @@ pub struct Server {
     routes: Routes,
     keep_alive: (Duration, Duration),
     tls: Option<Tls>,
+    rules: Option<(Access, &'static [Rule])>,
     connections: usize,
     refused: Counter,
     age: Duration,
@@ -65,6 +67,7 @@ impl Server {
             routes: Routes::default(),
             keep_alive: (limits::KEEP_ALIVE_INTERVAL, limits::KEEP_ALIVE_TIMEOUT),
             tls: None,
+            rules: None,
             connections: limits::CONNECTIONS,
             refused: Counter::default(),
             age: jittered(limits::CONNECTION_AGE),
@@ -98,6 +101,20 @@ impl Server {
         self
     }
 
+    /// As [`Self::tls`], and refuses every call that no rule allows for the caller's role. `component` labels the refusals.
+    #[must_use]
+    pub fn tls_with_rules(
+        mut self,
+        tls: Option<&Tls>,
+        component: &'static str,
+        rules: &'static [Rule],
+    ) -> Self {
+        let access = Access::new(component, tls);
+        access.start_counting_rules(rules);
+        self.rules = tls.map(|_| (access, rules));
+        self.tls(tls.cloned())
+    }
+
     /// Replaces the limit of connections at one time; what is above is closed at once and counted in `refused`.
     #[must_use]
     pub fn connections(mut self, limit: usize, refused: Counter) -> Self {
@@ -125,7 +142,12 @@ impl Server {
     /// # Errors
     /// When the transport fails before `stop`.
     pub async fn serve(self, stop: CancellationToken, grace: Duration) -> Result<Stopped, Error> {
-        let Self { listener, routes, keep_alive: (interval, timeout), tls, connections, refused, age } = self;
+        let Self { listener, routes, keep_alive: (interval, timeout), tls, rules, connections, refused, age } =
+            self;
+        let routes = match rules {
+            Some((access, rules)) => enforce(routes, access, rules),
+            None => routes,
+        };
         let addr = listener.local_addr();
         let cut = CancellationToken::new();
         let _cut_on_drop = cut.clone().drop_guard();
@@ -157,6 +179,19 @@ impl Server {
         }
         Ok(Stopped::Cut)
     }
+}
+
+fn enforce(routes: Routes, access: Access, rules: &'static [Rule]) -> Routes {
+    let check = move |request: axum::extract::Request, next: axum::middleware::Next| {
+        let allowed = access.check_path(rules, request.uri().path(), request.extensions());
+        async move {
+            match allowed {
+                Ok(()) => next.run(request).await,
+                Err(refusal) => refusal.into_http(),
+            }
+        }
+    };
+    routes.into_axum_router().layer(axum::middleware::from_fn(check)).into()
 }
 
 /// A time within a fifth of `time`, so that servers which started together do not send their peers away together.

@@ -1,15 +1,21 @@
 //! Mutual TLS: one certificate, one key and one bundle of authorities for every edge of a process.
 //!
 //! Version 1.3 only. A server asks every client for a certificate of the bundle, and a client checks its server against
-//! the same bundle. Who the other side is stands in its certificate ([`identity`]); what it may do is for the service to
-//! say, from the [`Peer`] of each request.
+//! the same bundle. Who the other side is stands in its certificate ([`identity`]); a server's rules say what it may do
+//! ([`access`]), and a client's [`Expect`] whom it accepts.
 //!
 //! The files are read again when they change, for new connections only. What cannot be read leaves the last good pair
 //! in force. Two more files take rights away, from connections that are open too: [`Guards`].
 
+pub mod access;
+mod client;
+pub(crate) mod explain;
 mod guard;
 pub mod identity;
+#[cfg(feature = "issue")]
+pub mod issue;
 mod material;
+mod own;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,14 +25,17 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use tokio_rustls::rustls::{ClientConfig, ServerConfig};
+use tokio_rustls::rustls::ServerConfig;
 
 use crate::metrics::{Labels, register};
 
+pub use access::Access;
+pub use client::Expect;
 pub use guard::Guards;
 pub(crate) use guard::Leaf;
 pub use identity::{Identity, Peer, Role};
 use material::{Material, Stamp};
+pub use own::{Summary, monitor};
 
 /// How often the files are looked at, at most.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -134,6 +143,8 @@ pub struct Tls {
     state: Arc<Mutex<State>>,
     not_after: Gauge,
     reloads: Family<Labels<1>, Counter>,
+    rejections: access::Rejections,
+    expect: Expect,
 }
 
 #[derive(Debug)]
@@ -142,6 +153,8 @@ struct State {
     stamp: Stamp,
     looked: Instant,
     warned: Option<Instant>,
+    /// A replacement of the certificate must have one of these, unless there are none.
+    identities: Vec<Identity>,
 }
 
 /// Two are the same when they share what is in force.
@@ -183,9 +196,10 @@ impl Tls {
     pub fn guarded(files: Files, guards: Guards) -> Result<Self, Error> {
         let stamp = Stamp::of(&files, &guards);
         let material = Material::read(&files, &guards)?;
-        let state = State { material, stamp, looked: Instant::now(), warned: None };
+        let state = State { material, stamp, looked: Instant::now(), warned: None, identities: Vec::new() };
         let state = Arc::new(Mutex::new(state));
-        let tls = Self { files, guards, state, not_after: Gauge::default(), reloads: Family::default() };
+        let (not_after, reloads, rejections, expect) = Default::default();
+        let tls = Self { files, guards, state, not_after, reloads, rejections, expect };
         tls.tell_end(&mut tls.lock());
         Ok(tls)
     }
@@ -211,8 +225,8 @@ impl Tls {
         Arc::clone(&self.current().material.server)
     }
 
-    pub(crate) fn client(&self) -> Arc<ClientConfig> {
-        Arc::clone(&self.current().material.client)
+    pub(crate) fn files(&self) -> &Files {
+        &self.files
     }
 
     /// Who the other end of a new connection counts as.
@@ -237,7 +251,16 @@ impl Tls {
             if stamp != state.stamp {
                 // Also after a failure: the same files are not read in vain a second time.
                 state.stamp = stamp;
-                let result = match Material::read(&self.files, &self.guards) {
+                let read = Material::read(&self.files, &self.guards).and_then(|material| {
+                    // An unchanged certificate is not checked, so that its expiry cannot block a new deny list.
+                    if material.own.validity != state.material.own.validity
+                        || material.own.peer != state.material.own.peer
+                    {
+                        material.own.check(&self.files, &state.identities)?;
+                    }
+                    Ok(material)
+                });
+                let result = match read {
                     Ok(material) => {
                         state.material = material;
                         tracing::info!(cert = %self.files.cert.display(), "TLS files changed and were read again");
@@ -257,7 +280,7 @@ impl Tls {
 
     /// Shows when our certificate ends, and warns in the last part of its life.
     fn tell_end(&self, state: &mut State) {
-        let Some((begin, end)) = state.material.validity else { return };
+        let Some((begin, end)) = state.material.own.validity else { return };
         let since_1970 = end.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         self.not_after.set(i64::try_from(since_1970.as_secs()).unwrap_or(i64::MAX));
         let life = end.duration_since(begin).unwrap_or_default();

@@ -43,6 +43,10 @@ pub struct Settings {
     pub session: SessionSettings,
     /// Those for sharing a provider with other shards.
     pub ownership: crate::ownership::Settings,
+    /// TLS for operators and readers; `None` is plaintext.
+    pub tls: Option<bigfleet_net::tls::Tls>,
+    /// TLS to the provider; `None` is plaintext.
+    pub provider_tls: Option<bigfleet_net::tls::Tls>,
 }
 
 /// Settings of operator sessions.

@@ -82,16 +82,17 @@ impl ProviderClient {
     /// The address is none.
     pub fn new(options: Options, metrics: Metrics) -> Result<Self, channel::Error> {
         let own_ids = OwnIds::new([&options.shard]);
-        Self::with_own_ids(options, own_ids, metrics)
+        Self::with_own_ids(options, own_ids, None, metrics)
     }
 
-    /// [`Self::new`] for a shard that also owns the machines bound under other ids.
+    /// [`Self::new`] for a shard that also owns the machines bound under other ids, or uses TLS.
     pub(crate) fn with_own_ids(
         options: Options,
         own_ids: OwnIds,
+        tls: Option<bigfleet_net::tls::Tls>,
         metrics: Metrics,
     ) -> Result<Self, channel::Error> {
-        let channel = channel::connect_lazy(&options.addr, &channel::Options::default())?;
+        let channel = channel::connect_lazy(&options.addr, &channel::Options::with_tls(tls))?;
         let calls = CapacityProviderClient::new(channel.clone())
             .max_encoding_message_size(limits::CALL_BYTES)
             .max_decoding_message_size(limits::CALL_BYTES);

@@ -16,13 +16,15 @@ use std::time::{Duration, Instant};
 
 use bigfleet_net::admin::{self, BuildInfo, Pages, Readiness, Supervised};
 use bigfleet_net::clock::SystemClock;
+use bigfleet_net::tls::access::{READERS, Rule};
+use bigfleet_net::tls::{self, Access, Role};
 use bigfleet_net::{channel, grpc, ids, listen};
 use bigfleet_types::Clock;
 use prometheus_client::registry::Registry;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
-use tokio_util::task::TaskTracker;
+use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use tracing::Instrument as _;
 
 use crate::audit::{self, Audit, Reopen, Ring};
@@ -42,6 +44,18 @@ use supervise::{Running, STREAMS_GRACE, Stops};
 const INPUTS: usize = 4096;
 /// How long the start waits to learn the admin listener's port.
 const ADMIN_BOUND_WITHIN: Duration = Duration::from_secs(1);
+
+/// Who may call what under TLS. A session must also be for the certificate's own cluster.
+const ACCESS: &[Rule] = &[
+    ("bigfleet.v1alpha1.Shard", &["Session"], &[Role::Cluster]),
+    ("bigfleet.v1alpha1.ShardRead", &["InspectNeeds"], READERS),
+    (
+        "bigfleet.v1alpha1.ShardInspect",
+        &["ListNeeds", "ListMachines", "ListSessions", "ListDomains"],
+        READERS,
+    ),
+    ("bigfleet.v1alpha1.ShardInspect", &["ListActions", "FollowActions", "GetStatus", "GetHistory"], READERS),
+];
 
 /// Why a shard did not start. Nothing is left running.
 #[derive(Debug, thiserror::Error)]
@@ -99,6 +113,7 @@ pub struct Handle {
     stop: CancellationToken,
     _stop_on_drop: DropGuard,
     ended: JoinHandle<Result<(), Failure>>,
+    _transport: AbortOnDropHandle<()>,
 }
 
 impl Shard {
@@ -117,7 +132,7 @@ impl Shard {
     /// # Errors
     /// As [`Self::start`].
     pub async fn start_with(options: Options, settings: Settings) -> Result<Handle, StartError> {
-        Self::start_with_metrics(options, settings, Registry::default()).await
+        Box::pin(Self::start_with_metrics(options, settings, Registry::default())).await
     }
 
     /// [`Self::start_with`], also serving the caller's metrics that are in `registry`.
@@ -149,7 +164,9 @@ impl Shard {
         build.register(&mut registry);
 
         let listener = listen::bind_addr(&options.listen).await?;
-        let server = grpc::Server::new(listener);
+        let tls = settings.tls.as_ref().inspect(|tls| tls.register_rejections(&mut registry));
+        let transport = tls::monitor(tls, Some(listener.local_addr()), &mut registry);
+        let server = grpc::Server::new(listener).tls_with_rules(tls, "shard", ACCESS);
         let grpc_addr = server.dial_addr();
         let mut ownership = settings.ownership.clone();
         (ownership.id, ownership.provider_addr) = (options.id.clone(), options.provider_addr.clone());
@@ -164,7 +181,12 @@ impl Shard {
             epoch: epoch.value(),
             max_list_bytes: options.max_list_bytes,
         };
-        let provider = ProviderClient::with_own_ids(provider, core.own_ids(), metrics.clone())?;
+        let provider = ProviderClient::with_own_ids(
+            provider,
+            core.own_ids(),
+            settings.provider_tls.clone(),
+            metrics.clone(),
+        )?;
         let audit = options.audit_log.as_deref().map(|path| {
             let lost = metrics.audit_records_lost.clone();
             Audit::open_rotating(path, &options.id, epoch.value(), lost, settings.audit.max_bytes)
@@ -190,6 +212,7 @@ impl Shard {
         let server = server
             .add_service(
                 SessionService::new(sessions.clone(), inputs.clone(), span.clone())
+                    .checking(Access::new("shard", tls), metrics.session_identity_rejected.clone())
                     .into_server(options.max_rollup_bytes),
             )
             .add_service(needs.into_server())
@@ -239,6 +262,7 @@ impl Shard {
             _stop_on_drop: stop.clone().drop_guard(),
             stop,
             ended,
+            _transport: transport,
         })
     }
 }

@@ -6,6 +6,7 @@
 //! | End of a stream | Status |
 //! |---|---|
 //! | first frame is no usable Hello, or none within 10 s; a later Hello of another cluster | INVALID_ARGUMENT |
+//! | under TLS, a Hello for another cluster than the certificate's | PERMISSION_DENIED |
 //! | unknown protocol version | UNIMPLEMENTED |
 //! | a newer session of the cluster | ABORTED |
 //! | too many sessions, a frame above the limit, an operator that does not read | RESOURCE_EXHAUSTED |
@@ -18,10 +19,13 @@ mod rollup;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bigfleet_net::grpc::Connection;
+use bigfleet_net::tls::{Access, Role};
 use bigfleet_proto::frames::shard_server::{Shard, ShardServer};
 use bigfleet_proto::frames::{OperatorFrame, Payload};
 use bigfleet_proto::gate::{self, Problem};
 use bigfleet_types::ClusterId;
+use prometheus_client::metrics::counter::Counter;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -48,6 +52,8 @@ pub(crate) struct SessionService {
     sessions: Sessions,
     inputs: mpsc::Sender<Message>,
     decode_budget: Arc<Semaphore>,
+    access: Access,
+    identity_rejected: Counter,
     /// Marks what its tasks log.
     span: tracing::Span,
 }
@@ -56,7 +62,13 @@ impl SessionService {
     /// A service that installs its streams in `sessions` and hands what they say to `inputs`.
     pub(crate) fn new(sessions: Sessions, inputs: mpsc::Sender<Message>, span: tracing::Span) -> Self {
         let decode_budget = Arc::new(Semaphore::new(DECODE_BUDGET_KIB));
-        Self { sessions, inputs, decode_budget, span }
+        let (access, identity_rejected) = (Access::new("shard", None), Counter::default());
+        Self { sessions, inputs, decode_budget, access, identity_rejected, span }
+    }
+
+    /// Requires that a session is for the cluster in the operator's certificate.
+    pub(crate) fn checking(self, access: Access, identity_rejected: Counter) -> Self {
+        Self { access, identity_rejected, ..self }
     }
 
     /// The gRPC service, taking frames of up to `max_frame_bytes`.
@@ -76,10 +88,10 @@ impl Shard for SessionService {
         request: Request<Streaming<OperatorFrame>>,
     ) -> Result<Response<Outgoing>, Status> {
         let (outbox, outgoing) = Outbox::new();
-        let service = self.clone();
+        let (service, connection) = (self.clone(), request.extensions().get::<Connection>().cloned());
         // The answer begins at once: an operator may wait for it before it says Hello.
         let serving = async move {
-            let end = service.run(request.into_inner(), &outbox).await;
+            let end = service.run(request.into_inner(), connection, &outbox).await;
             outbox.end(end);
         };
         tokio::spawn(serving.instrument(self.span.clone()));
@@ -89,7 +101,12 @@ impl Shard for SessionService {
 
 impl SessionService {
     /// Serves one stream; the status with which it is to end.
-    async fn run(&self, mut stream: Streaming<OperatorFrame>, outbox: &Outbox) -> Status {
+    async fn run(
+        &self,
+        mut stream: Streaming<OperatorFrame>,
+        connection: Option<Connection>,
+        outbox: &Outbox,
+    ) -> Status {
         let cluster = match tokio::time::timeout(HELLO_WITHIN, hello(&mut stream)).await {
             Ok(Ok(cluster)) => cluster,
             Ok(Err(status)) => return status,
@@ -100,6 +117,13 @@ impl SessionService {
                 ));
             }
         };
+        // Before the session is installed, which would end the cluster's real one.
+        if let Err(refusal) =
+            self.access.require_own(connection.as_ref(), "Session", Role::Cluster, cluster.as_str())
+        {
+            self.identity_rejected.inc();
+            return refusal;
+        }
         let installed = self.sessions.install(&cluster, outbox, &self.inputs).await;
         let (session, ended) = match installed {
             Ok(installed) => installed,

@@ -4,6 +4,8 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use bigfleet_net::tls::Access;
+use bigfleet_net::tls::access::{REPLICAS, Rule};
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, http};
 use tonic::server::NamedService;
@@ -15,7 +17,7 @@ use crate::node::Node;
 use crate::wire::pb;
 use crate::wire::pb::peer_server::{self, PeerServer};
 
-struct Handler(Arc<Node>);
+struct Handler(Arc<Node>, Access);
 
 #[tonic::async_trait]
 impl peer_server::Peer for Handler {
@@ -27,6 +29,7 @@ impl peer_server::Peer for Handler {
     }
 
     async fn join(&self, request: Request<pb::JoinRequest>) -> Result<Response<pb::JoinResponse>, Status> {
+        self.1.require_replica(request.extensions().get(), "Join", &request.get_ref().name)?;
         let request = request.into_inner();
         membership::join(&self.0, &request.name, &request.raft_addr).await.map_err(|error| match error {
             Error::NotLeader(_) => Status::failed_precondition(error.to_string()),
@@ -44,8 +47,12 @@ impl peer_server::Peer for Handler {
 pub struct PeerService(PeerServer<Handler>);
 
 impl PeerService {
+    /// Who may call it under TLS.
+    pub const ACCESS: Rule = (peer_server::SERVICE_NAME, &["Describe", "Join"], REPLICAS);
+
     pub(crate) fn new(node: Arc<Node>) -> Self {
-        Self(PeerServer::new(Handler(node)))
+        let access = Access::new("raft", node.peers.tls.as_ref());
+        Self(PeerServer::new(Handler(node, access)))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_net::log_limit::LogLimit;
+use bigfleet_net::tls::{Access, Role};
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_proto::v1alpha1::coordinator_server::Coordinator;
 use bigfleet_proto::v1alpha1::snapshot_save_chunk::Payload;
@@ -23,18 +24,25 @@ type Reply<T> = Result<Response<T>, Status>;
 #[derive(Debug)]
 pub(super) struct Service {
     node: Arc<Node>,
+    access: Access,
     refusals: Mutex<LogLimit>,
 }
 
 impl Service {
-    pub(super) fn new(node: Arc<Node>) -> Self {
-        Self { node, refusals: Mutex::default() }
+    pub(super) fn new(node: Arc<Node>, access: Access) -> Self {
+        Self { node, access, refusals: Mutex::default() }
     }
 }
 
 #[tonic::async_trait]
 impl Coordinator for Service {
     async fn report_shard(&self, request: Request<pb::ShardReport>) -> Reply<pb::ReportAck> {
+        self.access.require_own(
+            request.extensions().get(),
+            "ReportShard",
+            Role::Shard,
+            &request.get_ref().shard_id,
+        )?;
         report::handle(&self.node, &self.refusals, request.into_inner()).await.map(Response::new)
     }
 
@@ -112,8 +120,9 @@ impl Coordinator for Service {
         &self,
         request: Request<pb::JoinRaftClusterRequest>,
     ) -> Reply<pb::JoinRaftClusterResponse> {
-        self.node.check_leader()?;
         let pb::JoinRaftClusterRequest { node_id, raft_address } = request.get_ref();
+        self.access.require_replica(request.extensions().get(), "JoinRaftCluster", node_id)?;
+        self.node.check_leader()?;
         self.node.replica.join(node_id, raft_address).await.map_err(status::failed)?;
         Ok(Response::new(pb::JoinRaftClusterResponse {}))
     }

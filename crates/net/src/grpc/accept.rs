@@ -14,14 +14,16 @@ use tokio_util::sync::CancellationToken;
 use super::socket::{Socket, Transport};
 use crate::listen::{Listener, next_connection};
 use crate::log_limit::LogLimit;
-use crate::tls::{Leaf, Tls};
+use crate::tls::{Leaf, Tls, explain};
 
 /// Handshakes at one time; more connections wait in the listener's queue.
 const HANDSHAKES: usize = 256;
 /// How long one may take.
 const HANDSHAKE: Duration = Duration::from_secs(10);
-/// How often the files of TLS are looked at while nobody connects.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// The least time between two log lines about failed handshakes.
+const LOG_FAILURES_EVERY: Duration = Duration::from_secs(1);
+/// How long a refused client has to read why.
+const LINGER: Duration = Duration::from_millis(250);
 /// How often it is asked whether an open connection may go on.
 const WATCH_EVERY: Duration = Duration::from_secs(5);
 
@@ -99,27 +101,17 @@ fn secure(
     cut: CancellationToken,
 ) -> impl Stream<Item = std::io::Result<Socket>> {
     let (done, ready) = mpsc::channel(1);
-    let looking = tokio::spawn({
-        let tls = tls.clone();
-        async move {
-            loop {
-                tokio::time::sleep(LOOK_EVERY).await;
-                tls.look();
-            }
-        }
-    });
-    let looking = tokio_util::task::AbortOnDropHandle::new(looking);
     let accepting = tokio::spawn(async move {
-        let _looking = looking;
+        let failures = Arc::new(Mutex::new(LogLimit::every(LOG_FAILURES_EVERY)));
         let socket = listener.into_socket();
         let slots = Arc::new(Semaphore::new(HANDSHAKES));
         // Closed by nobody; were it, the listener would end visibly.
         while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
             let stream = next_connection(&socket).await;
             let Some(place) = room.take(&stream) else { continue };
-            let (tls, cut, done) = (tls.clone(), cut.clone(), done.clone());
+            let (tls, cut, done, failures) = (tls.clone(), cut.clone(), done.clone(), failures.clone());
             tokio::spawn(async move {
-                if let Some(socket) = handshake(stream, &tls, place, oldest, cut).await {
+                if let Some(socket) = handshake(stream, &tls, place, oldest, cut, &failures).await {
                     drop(slot);
                     // A server that has stopped wants no more connections.
                     let _ = done.send(Ok(socket)).await;
@@ -140,28 +132,30 @@ async fn handshake(
     place: OwnedSemaphorePermit,
     oldest: Duration,
     cut: CancellationToken,
+    failures: &Mutex<LogLimit>,
 ) -> Option<Socket> {
     let from = stream.peer_addr().map_or_else(|_| "unknown".to_owned(), |addr| addr.to_string());
-    let accepting = TlsAcceptor::from(tls.server()).accept(stream);
-    match cut.run_until_cancelled(timeout(HANDSHAKE, accepting)).await? {
+    let accepting = TlsAcceptor::from(tls.server()).accept(stream).into_fallible();
+    let (error, refused) = match cut.run_until_cancelled(timeout(HANDSHAKE, accepting)).await? {
         Ok(Ok(stream)) => {
             let leaf = Leaf::of(stream.get_ref().1.peer_certificates());
             let peer = tls.judge(&leaf);
             // Ends with its connection, or ends it.
             let cut = cut.child_token();
             tokio::spawn(watch(tls.clone(), leaf, from, oldest, cut.clone()));
-            Some(Socket::new(Transport::Tls(Box::new(stream)), Some(peer), place, cut))
+            return Some(Socket::new(Transport::Tls(Box::new(stream)), Some(peer), place, cut));
         }
-        // The other side learns no more than that it failed, so the reason must stand here.
-        Ok(Err(error)) => {
-            tracing::warn!(from, %error, "TLS handshake failed");
-            None
-        }
-        Err(_elapsed) => {
-            tracing::warn!(from, limit = ?HANDSHAKE, "TLS handshake took too long");
-            None
-        }
+        Ok(Err((error, _))) if explain::is_hang_up(&error) => return None,
+        Ok(Err((error, stream))) => (explain::handshake(&error, "client", tls.files()), Some(stream)),
+        Err(_elapsed) => (format!("it took longer than {HANDSHAKE:?}"), None),
+    };
+    let suppressed = failures.lock().unwrap_or_else(PoisonError::into_inner).pass();
+    if let Some(suppressed) = suppressed {
+        tracing::warn!(from, error, suppressed, "TLS handshake failed");
     }
+    // Closing a socket with unread data resets it, and the client would lose the alert that gives the reason.
+    let _ = timeout(LINGER, tokio::io::copy(&mut refused?, &mut tokio::io::sink())).await;
+    None
 }
 
 /// Cuts a connection whose certificate has lost its rights, or that is too old.

@@ -26,12 +26,30 @@ pub enum Role {
 }
 
 impl Role {
-    const NAMED: [(Self, &'static str); 4] = [
-        (Self::Cluster, "cluster"),
-        (Self::Shard, "shard"),
-        (Self::Coordinator, "coordinator"),
-        (Self::Provider, "provider"),
-    ];
+    /// Every role.
+    pub const ALL: &'static [Self] =
+        &[Self::Cluster, Self::Shard, Self::Coordinator, Self::Provider, Self::Admin, Self::Readonly];
+
+    /// Its name in a URI.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Cluster => "cluster",
+            Self::Shard => "shard",
+            Self::Coordinator => "coordinator",
+            Self::Provider => "provider",
+            Self::Admin => "admin",
+            Self::Readonly => "readonly",
+        }
+    }
+
+    fn has_id(self) -> bool {
+        !matches!(self, Self::Admin | Self::Readonly)
+    }
+
+    pub(super) fn either(roles: &[Self]) -> String {
+        Vec::from_iter(roles.iter().map(|role| role.name())).join(" or ")
+    }
 }
 
 /// A role with its id, such as `shard/shard-0`.
@@ -45,14 +63,8 @@ pub struct Identity {
 
 impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.role {
-            Role::Admin => f.write_str("admin"),
-            Role::Readonly => f.write_str("readonly"),
-            role => {
-                let name = Role::NAMED.iter().find(|(named, _)| *named == role).map_or("", |(_, name)| name);
-                write!(f, "{name}/{}", self.id)
-            }
-        }
+        f.write_str(self.role.name())?;
+        if self.role.has_id() { write!(f, "/{}", self.id) } else { Ok(()) }
     }
 }
 
@@ -71,14 +83,10 @@ impl Identity {
 
     /// Reads the part after `bigfleet://`, without any decoding: ids have no characters that would need one.
     fn parse(text: &str) -> Option<Self> {
-        match text {
-            "admin" => return Some(Self { role: Role::Admin, id: String::new() }),
-            "readonly" => return Some(Self { role: Role::Readonly, id: String::new() }),
-            _ => {}
-        }
-        let (name, id) = text.split_once('/')?;
-        let (role, _) = Role::NAMED.into_iter().find(|(_, named)| *named == name)?;
-        is_id(id).then(|| Self { role, id: id.to_owned() })
+        let (name, id) = text.split_once('/').map_or((text, None), |(name, id)| (name, Some(id)));
+        let role = *Role::ALL.iter().find(|role| role.name() == name)?;
+        let is_valid = id.map_or(!role.has_id(), |id| role.has_id() && is_id(id));
+        is_valid.then(|| Self { role, id: id.unwrap_or_default().to_owned() })
     }
 }
 

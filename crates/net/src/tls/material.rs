@@ -13,8 +13,9 @@ use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier}
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 
-use super::guard::{Guarded, Guards, validity};
-use super::{Error, Files};
+use super::client::AnyHost;
+use super::guard::{Guarded, Guards};
+use super::{Error, Files, Summary};
 
 /// What gRPC speaks; peers of the public implementation refuse a connection without it.
 const ALPN: &[u8] = b"h2";
@@ -23,9 +24,9 @@ const ALPN: &[u8] = b"h2";
 pub(super) struct Material {
     pub(super) server: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
+    pub(super) client_of_any_host: Arc<ClientConfig>,
     pub(super) guarded: Guarded,
-    /// When our own certificate begins and ends.
-    pub(super) validity: Option<(SystemTime, SystemTime)>,
+    pub(super) own: Summary,
 }
 
 impl Material {
@@ -67,16 +68,19 @@ impl Material {
             .allow_unknown_revocation_status()
             .build()
             .map_err(|error| problem("tls-ca", &files.ca, &error))?;
-        let validity = chain.first().and_then(validity);
+        let own = Summary::of(&chain);
         let mut client = ClientConfig::builder_with_provider(crypto)
             .with_protocol_versions(&[&TLS13])
             .map_err(|error| pair(&error))?
-            .with_webpki_verifier(servers)
+            .with_webpki_verifier(Arc::clone(&servers))
             .with_client_auth_cert(chain, key)
             .map_err(|error| pair(&error))?;
         client.resumption = Resumption::disabled();
         client.alpn_protocols = vec![ALPN.to_vec()];
-        Ok(Self { server: Arc::new(server), client: Arc::new(client), guarded, validity })
+        let mut any_host = client.clone();
+        any_host.dangerous().set_certificate_verifier(Arc::new(AnyHost(servers)));
+        let [client, client_of_any_host] = [client, any_host].map(Arc::new);
+        Ok(Self { server: Arc::new(server), client, client_of_any_host, guarded, own })
     }
 }
 
@@ -95,7 +99,8 @@ fn certificates(flag: &'static str, path: &Path) -> Result<Vec<CertificateDer<'s
 
 fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     let key = PrivateKeyDer::from_pem_file(path).map_err(|error| problem("tls-key", path, &error))?;
-    if std::fs::metadata(path).is_ok_and(|meta| meta.permissions().mode() & 0o077 != 0) {
+    if std::fs::metadata(path).is_ok_and(|meta| meta.permissions().mode() & 0o007 != 0) {
+        // Not the group's bits: in a pod, a Secret belongs to root and is read through the group.
         tracing::warn!(path = %path.display(), "the private key can be read by others than its owner; chmod 600 it");
     }
     Ok(key)

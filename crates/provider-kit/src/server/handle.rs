@@ -2,11 +2,9 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bigfleet_net::admin::{self, BuildInfo, Pages, Readiness, Supervised};
 use bigfleet_net::listen::Listener;
-use bigfleet_net::metrics::gauge;
 use bigfleet_net::{grpc, limits};
 use bigfleet_proto::v1alpha1::capacity_provider_server::CapacityProviderServer;
 use prometheus_client::registry::Registry;
@@ -20,10 +18,6 @@ use super::{Options, Provider, Seeds, StartError, desk};
 use crate::backend::Backend;
 use crate::faults::{Faults, NoFaults};
 use crate::store::Store;
-
-/// How often a provider that everybody may call says so.
-const WARN_EVERY: Duration = Duration::from_secs(60 * 60);
-const NO_TLS: &str = "no TLS: whoever reaches the port may move machines; run on a trusted network only";
 
 /// The server ended although nobody asked it to.
 #[derive(Debug, thiserror::Error)]
@@ -98,14 +92,11 @@ impl Provider {
             Some(path) => Some((desk::bind(path).await?, path.clone())),
         };
         let (reflection, tls) = (options.reflection, options.tls.clone());
-        let exposed = tls.is_none() && !listener.local_addr().ip().is_loopback();
-        let secure = gauge(&mut registry, "bigfleet_transport_secure", "1 with TLS, 0 in plaintext");
-        secure.set(i64::from(tls.is_some()));
-        let help = "1 in plaintext on an address that other machines reach";
-        gauge(&mut registry, "bigfleet_insecure_transport", help).set(i64::from(exposed));
-        match &tls {
-            Some(tls) => tls.register(&mut registry),
-            None => tracing::warn!("{NO_TLS}"),
+        let monitor = bigfleet_net::tls::monitor(tls.as_ref(), Some(listener.local_addr()), &mut registry);
+        if tls.is_none() {
+            tracing::warn!(
+                "no TLS: whoever reaches the port may move machines; run on a trusted network only"
+            );
         }
         let provider = Self::open(backend, faults, options, store, seeds, &mut registry).await?;
 
@@ -133,14 +124,12 @@ impl Provider {
         tokio::spawn({
             let stop = stop.clone();
             async move {
+                let _monitor = monitor;
                 stop.cancelled().await;
                 health.set_not_serving::<CapacityProviderServer<Service>>().await;
             }
         });
         provider.look_now_and_then();
-        if exposed {
-            provider.warn_now_and_then();
-        }
         if let Some((listener, path)) = desk {
             provider.open_desk(listener, path);
         }
@@ -171,15 +160,6 @@ impl Provider {
                 readiness.set_unready(format!(
                     "the store takes no change any more ({reason}); restart the provider once the cause is removed"
                 ));
-            }
-        });
-    }
-
-    fn warn_now_and_then(&self) {
-        let stop = self.shared.stop.clone();
-        self.shared.tasks.spawn(async move {
-            while stop.run_until_cancelled(tokio::time::sleep(WARN_EVERY)).await.is_some() {
-                tracing::warn!("{NO_TLS}");
             }
         });
     }

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use bigfleet_net::metrics::{Buckets, Labels, code_label, counter, counters, histograms};
+use bigfleet_net::tls::Access;
+use bigfleet_net::tls::access::Rejections;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
@@ -12,8 +14,6 @@ use tonic::Code;
 use crate::faults::Method;
 use crate::kind::Kind;
 
-/// Every `reason` of [`Rejected::count`].
-const REJECTIONS: [&str; 6] = ["none", "ambiguous", "malformed", "unreadable", "denied", "not_allowed"];
 /// Every status that the kit itself answers with.
 const CODES: [Code; 10] = [
     Code::Ok,
@@ -28,21 +28,10 @@ const CODES: [Code; 10] = [
     Code::Unavailable,
 ];
 
-/// Calls refused for who made them. Not the provider's own: its name is the same in all programs.
-#[derive(Debug, Clone)]
-pub(super) struct Rejected(Family<Labels<3>, Counter>);
-
-impl Rejected {
-    pub(super) fn count(&self, method: Method, reason: &'static str) {
-        let labels = [("component", "provider"), ("rpc", method.name()), ("reason", reason)];
-        self.0.get_or_create(&labels).inc();
-    }
-}
-
 /// What all programs count alike.
 #[derive(Debug)]
 pub(super) struct Security {
-    pub(super) rejected: Rejected,
+    pub(super) rejected: Rejections,
     pub(super) connections: Counter,
     fenced: Counter,
 }
@@ -51,7 +40,7 @@ impl Security {
     /// Registers everything.
     pub(super) fn register(registry: &mut Registry) -> Self {
         let help = "Calls refused for who made them, by call and reason; any is a security event";
-        let rejected = Rejected(counters(registry, "bigfleet_identity_rejected", help));
+        let rejected = counters(registry, "bigfleet_identity_rejected", help);
         let help = "Calls of a superseded process, or seen before, by direction; any wants a look";
         let fenced: Family<Labels<1>, Counter> = counters(registry, "bigfleet_fenced", help);
         let fenced = fenced.get_or_create(&[("direction", "shard_to_provider")]).clone();
@@ -59,13 +48,7 @@ impl Security {
             counters(registry, "bigfleet_limit_hit", "What was turned away because there was too much of it");
         let connections = limits.get_or_create(&[("limit", "connections")]).clone();
         for method in Method::ALL {
-            for reason in REJECTIONS {
-                drop(rejected.0.get_or_create(&[
-                    ("component", "provider"),
-                    ("rpc", method.name()),
-                    ("reason", reason),
-                ]));
-            }
+            Access::start_counting(&rejected, "provider", method.name());
         }
         Self { rejected, connections, fenced }
     }

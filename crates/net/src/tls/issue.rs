@@ -1,0 +1,139 @@
+//! A small certificate authority, for a first installation and for tests.
+
+use std::io::Write as _;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PublicKeyData as _, SanType,
+};
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
+use x509_parser::prelude::{FromDer as _, X509Certificate};
+
+use super::{Files, Identity, Peer, Role};
+
+const AUTHORITY_LIFETIME: Duration = Duration::from_secs(10 * 365 * 86_400);
+/// Certificates begin this long ago, for machines whose clocks are behind.
+const BACKDATE: Duration = Duration::from_secs(300);
+
+/// A file cannot be read, written or used.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {problem}", path.display())]
+pub struct Error {
+    path: PathBuf,
+    problem: String,
+}
+
+fn at<E: ToString>(path: &Path) -> impl Fn(E) -> Error {
+    move |problem| Error { path: path.to_owned(), problem: problem.to_string() }
+}
+
+/// `ca.crt` and `ca.key` in a directory.
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    /// All of `ca.crt`. The first certificate signs; others are trusted too, while an authority is being replaced.
+    bundle: String,
+}
+
+impl std::fmt::Debug for Authority {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Authority").finish_non_exhaustive()
+    }
+}
+
+impl Authority {
+    /// Loads the authority in `dir`, or creates one that lasts ten years when neither file exists.
+    ///
+    /// # Errors
+    /// Only one of the files exists, or they cannot be read, written or used.
+    pub fn open(dir: &Path) -> Result<Self, Error> {
+        let (cert_file, key_file) = (dir.join("ca.crt"), dir.join("ca.key"));
+        if !cert_file.exists() && !key_file.exists() {
+            let mut params = parameters("BigFleet CA", SystemTime::now() + AUTHORITY_LIFETIME);
+            params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+            params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+            let key = KeyPair::generate().map_err(at(&key_file))?;
+            let certificate = params.self_signed(&key).map_err(at(&cert_file))?;
+            write_private(&key_file, &key.serialize_pem())?;
+            write_private(&cert_file, &certificate.pem())?;
+        }
+        let read = |path: &Path| {
+            let remedy =
+                "an authority needs both ca.crt and ca.key; restore the file, or choose another directory";
+            std::fs::read_to_string(path).map_err(|error| at(path)(format!("{error}; {remedy}")))
+        };
+        let bundle = read(&cert_file)?;
+        let key = KeyPair::from_pem(&read(&key_file)?)
+            .map_err(|_| at(&key_file)("holds no PKCS #8 key in PEM form"))?;
+        let first = CertificateDer::from_pem_slice(bundle.as_bytes());
+        let first = first.map_err(|_| at(&cert_file)("holds no certificate in PEM form"))?;
+        let (_, parsed) = X509Certificate::from_der(&first).map_err(at(&cert_file))?;
+        if parsed.public_key().subject_public_key.data != key.der_bytes() {
+            return Err(at(&key_file)("is not the key of the first certificate in ca.crt"));
+        }
+        let issuer = Issuer::from_ca_cert_der(&first, key).map_err(at(&cert_file))?;
+        Ok(Self { issuer, bundle })
+    }
+
+    /// Writes `tls.crt`, `tls.key` and `ca.crt` into `dir`, replacing an earlier certificate of the same identity.
+    /// `hosts` are DNS names or IP addresses. Clusters and readers get a certificate that no server can use.
+    ///
+    /// # Errors
+    /// A host is invalid, `dir` holds another identity's certificate, or a file cannot be written.
+    pub fn issue(
+        &self,
+        dir: &Path,
+        identity: &Identity,
+        hosts: &[String],
+        until: SystemTime,
+    ) -> Result<Files, Error> {
+        let files = Files { cert: dir.join("tls.crt"), key: dir.join("tls.key"), ca: dir.join("ca.crt") };
+        if let Ok(earlier) = CertificateDer::from_pem_file(&files.cert)
+            && let Peer(Ok(other)) = Peer::of(Some(&[earlier]))
+            && other != *identity
+        {
+            return Err(at(&files.cert)(format!(
+                "is the certificate of {other}, not {identity}; choose another id"
+            )));
+        }
+        let mut params = parameters(identity.role.name(), until);
+        params.is_ca = IsCa::ExplicitNoCa;
+        params.use_authority_key_identifier_extension = true;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        if !matches!(identity.role, Role::Cluster | Role::Readonly) {
+            params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
+            params.subject_alt_names = CertificateParams::new(hosts).map_err(at(dir))?.subject_alt_names;
+        }
+        params.subject_alt_names.push(SanType::URI(identity.uri().try_into().map_err(at(dir))?));
+        let key = KeyPair::generate().map_err(at(&files.key))?;
+        let certificate = params.signed_by(&key, &self.issuer).map_err(at(&files.cert))?;
+        write_private(&files.ca, &self.bundle)?;
+        write_private(&files.key, &key.serialize_pem())?;
+        write_private(&files.cert, &certificate.pem())?;
+        Ok(files)
+    }
+}
+
+fn parameters(common_name: &str, until: SystemTime) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, common_name);
+    params.not_before = (until.min(SystemTime::now()) - BACKDATE).into();
+    params.not_after = until.into();
+    params
+}
+
+/// Replaces a file atomically with one that only its owner can read. Creates missing directories likewise.
+///
+/// # Errors
+/// The file cannot be written.
+pub fn write_private(path: &Path, text: &str) -> Result<(), Error> {
+    let dir = path.parent().unwrap_or(Path::new("."));
+    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(at(dir))?;
+    let mut file = tempfile::NamedTempFile::new_in(dir).map_err(at(dir))?;
+    file.write_all(text.as_bytes()).and_then(|()| file.as_file().sync_all()).map_err(at(path))?;
+    file.persist(path).map(drop).map_err(at(path))
+}
