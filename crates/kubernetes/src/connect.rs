@@ -1,8 +1,11 @@
 //! From a kubeconfig, or from inside a pod, to an API server.
 
+mod renew;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use hyper_util::client::proxy::matcher::Matcher;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 
@@ -41,17 +44,55 @@ pub enum Error {
 /// # Errors
 /// [`Error::Kubeconfig`] and [`Error::Nowhere`].
 pub async fn config(kubeconfig: Option<&Path>) -> Result<Config, Error> {
-    let mut config = match kubeconfig {
-        None => Config::infer().await.map_err(Error::Nowhere)?,
+    let (mut config, file) = match kubeconfig {
+        None => (Config::infer().await.map_err(Error::Nowhere)?, Kubeconfig::read().ok()),
         Some(path) => {
             let wrap = |source| Error::Kubeconfig { path: path.to_owned(), source };
             let file = Kubeconfig::read_from(path).map_err(wrap)?;
-            Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await.map_err(wrap)?
+            (
+                Config::from_custom_kubeconfig(file.clone(), &KubeConfigOptions::default())
+                    .await
+                    .map_err(wrap)?,
+                Some(file),
+            )
         }
     };
+    if let Some(file) = file {
+        config.proxy_url = proxy(&file, &config.cluster_url, |name| std::env::var(name).ok());
+    }
     config.default_retry = false;
     config.connect_timeout = Some(CONNECT);
     Ok(config)
+}
+
+/// The proxy for `server`, chosen as kubectl does. kube's own choice compares `NO_PROXY` with the proxy's address instead
+/// of the server's.
+fn proxy(
+    file: &Kubeconfig,
+    server: &http::Uri,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Option<http::Uri> {
+    let context = file.contexts.iter().find(|named| Some(&named.name) == file.current_context.as_ref());
+    let name = context.and_then(|named| named.context.as_ref()).map(|context| &context.cluster);
+    let cluster = file.clusters.iter().find(|named| Some(&named.name) == name);
+    if let Some(url) =
+        cluster.and_then(|named| named.cluster.as_ref()?.proxy_url.as_ref()).filter(|url| !url.is_empty())
+    {
+        return url.parse().ok();
+    }
+    let either = |name: &str| {
+        [variable(name), variable(&name.to_lowercase())].into_iter().flatten().find(|text| !text.is_empty())
+    };
+    let url = either("HTTPS_PROXY")?;
+    let url = if url.contains("://") { url } else { format!("http://{url}") };
+    let excluded = format!("localhost,127.0.0.0/8,::1,{}", either("NO_PROXY").unwrap_or_default());
+    // Only its verdict is used, because it strips the credentials from the URL.
+    Matcher::builder()
+        .https(url.clone())
+        .no(excluded)
+        .build()
+        .intercept(server)
+        .and_then(|_| url.parse().ok())
 }
 
 /// A client. Nothing is dialled before its first call.
@@ -68,5 +109,36 @@ pub async fn client(kubeconfig: Option<&Path>) -> Result<Client, Error> {
 /// [`Error::Client`].
 pub fn client_of(config: Config) -> Result<Client, Error> {
     let url = config.cluster_url.to_string();
-    Client::try_from(config).map_err(|source| Error::Client { url, source: Box::new(source) })
+    let client =
+        Client::try_from(config.clone()).map_err(|source| Error::Client { url, source: Box::new(source) })?;
+    Ok(renew::renewing(client, config))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_proxy_is_compared_with_the_server() {
+        let chosen = |server: &str, own: &str, no_proxy: &str| {
+            let file = format!(
+                "current-context: c\ncontexts: [{{name: c, context: {{cluster: k}}}}]\n\
+                 clusters: [{{name: k, cluster: {{server: '{server}', proxy-url: '{own}'}}}}]"
+            );
+            let variable = |name: &str| match name {
+                "https_proxy" => Some("me:secret@10.0.0.9:3128".to_owned()),
+                "NO_PROXY" => Some(no_proxy.to_owned()),
+                _ => None,
+            };
+            proxy(&Kubeconfig::from_yaml(&file).unwrap(), &server.parse().unwrap(), variable)
+                .map(|url| url.to_string())
+        };
+        let from_environment = Some("http://me:secret@10.0.0.9:3128/".to_owned());
+        assert_eq!(chosen("https://api.example:6443", "", ""), from_environment);
+        assert_eq!(chosen("https://api.example:6443", "", "10.0.0.0/8"), from_environment);
+        assert_eq!(chosen("https://api.example:6443", "", "other,.example"), None);
+        assert_eq!(chosen("https://10.1.2.3", "", "10.0.0.0/8"), None);
+        assert_eq!(chosen("https://127.0.0.1:6443", "", ""), None);
+        assert_eq!(chosen("https://api.example", "socks5://own:1", "*"), Some("socks5://own:1/".to_owned()));
+    }
 }

@@ -1,7 +1,9 @@
 //! `bigfleet operator` as a running thing: election, watches, the operator core, metrics and probes.
 
+mod endpoint;
 mod metrics;
 mod statics;
+mod tokens;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +26,10 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::client::{self, Limits};
 use crate::lease::{self, Elector, Leadership};
 use crate::shell::{self, KubernetesShell};
+pub use endpoint::external_endpoint;
 use metrics::Running;
 pub use statics::statics;
+pub use tokens::Minting;
 
 /// How long the session may take to end.
 const SESSION_END: Duration = Duration::from_secs(4);
@@ -33,6 +37,8 @@ const SESSION_END: Duration = Duration::from_secs(4);
 const ADMIN_END: Duration = Duration::from_secs(2);
 /// How often an unready operator logs the reason.
 const LOG_UNREADY_EVERY: Duration = Duration::from_secs(10);
+/// How long the session waits for the first bootstrap token. Scale-down needs none.
+const FIRST_TOKEN_WITHIN: Duration = Duration::from_secs(5);
 /// The readiness reason until the first call after the election is answered.
 const NO_VERSION: &str = "not read yet: the API server's version";
 
@@ -51,6 +57,16 @@ pub struct Options {
     pub metrics_addr: Addr,
     /// Makes bootstrap blobs.
     pub bootstrap: Bootstrap,
+}
+
+/// What [`run_with`] does beyond [`run`]. Start from [`Features::default`], which is nothing.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Features {
+    /// As in [`run_with_placement`].
+    pub placement: Option<placement::Config>,
+    /// Mints bootstrap tokens for `.Token` while it leads.
+    pub tokens: Option<Minting>,
 }
 
 /// Why an operator ended though nobody asked it to.
@@ -83,7 +99,7 @@ pub async fn run(
     listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
     stop: CancellationToken,
 ) -> Result<(), Error> {
-    serve(client, options, None, listening, stop).await
+    run_with(client, options, Features::default(), listening, stop).await
 }
 
 /// Like [`run`], but roll-ups list the pods that need a machine and report on every node. Placement saves its state in
@@ -98,19 +114,25 @@ pub async fn run_with_placement(
     listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
     stop: CancellationToken,
 ) -> Result<(), Error> {
-    serve(client, options, Some(placement), listening, stop).await
+    run_with(client, options, Features { placement: Some(placement), tokens: None }, listening, stop).await
 }
 
-async fn serve(
+/// Like [`run`], with more features.
+///
+/// # Errors
+/// See [`Error`]; the cluster is left as it is.
+pub async fn run_with(
     client: Client,
     options: Options,
-    placement: Option<placement::Config>,
+    features: Features,
     listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
     stop: CancellationToken,
 ) -> Result<(), Error> {
     let clock = Arc::new(SystemClock::start());
     let mut registry = Registry::default();
     BuildInfo::this("operator").register(&mut registry);
+    let _transport =
+        bigfleet_net::tls::monitor(options.service.session.channel.tls.as_ref(), None, &mut registry);
     let calls = client::calls(&mut registry, "bigfleet_operator");
     let client = client::limited(client, options.limits, calls);
     let readiness = Readiness::settable(match &options.lease {
@@ -154,8 +176,10 @@ async fn serve(
             Some(supervised)
         }
     };
-    let elector = options.lease.as_ref().map(|lease| Elector::new(client, lease.clone(), clock.clone()));
-    let leader = Leader { shell, running, readiness, halt, clock, rendering, placement, stop: stop.clone() };
+    let elector =
+        options.lease.as_ref().map(|lease| Elector::new(client.clone(), lease.clone(), clock.clone()));
+    let leader =
+        Leader { client, shell, running, readiness, halt, clock, rendering, features, stop: stop.clone() };
     let result = leader.run(elector, options.service, options.bootstrap).await;
     let result = result.map_err(|end| match end {
         End::Error(error) => error,
@@ -192,14 +216,14 @@ enum End {
 }
 
 struct Leader {
+    client: Client,
     shell: Arc<KubernetesShell>,
     running: Running,
     readiness: Readiness,
     halt: CancellationToken,
     clock: Arc<SystemClock>,
     rendering: Histogram,
-    /// `None` for plain roll-ups.
-    placement: Option<placement::Config>,
+    features: Features,
     stop: CancellationToken,
 }
 
@@ -241,25 +265,42 @@ impl Leader {
         result
     }
 
+    fn start_minting(&self, minting: Minting) -> (watch::Receiver<tokens::Current>, AbortOnDropHandle<()>) {
+        let (sender, current) = watch::channel(tokens::Current::default());
+        (
+            current,
+            AbortOnDropHandle::new(tokio::spawn(tokens::mint_forever(self.client.clone(), minting, sender))),
+        )
+    }
+
     async fn lead(
         &self,
         options: service::Options,
         bootstrap: Bootstrap,
         lost: &CancellationToken,
     ) -> Result<(), End> {
+        let (mut token, _minter) =
+            self.features.tokens.clone().map(|minting| self.start_minting(minting)).unzip();
+        let prepare = async {
+            self.shell.prime().await;
+            if let Some(token) = &mut token {
+                let _ = timeout(FIRST_TOKEN_WITHIN, token.wait_for(tokens::Current::is_known)).await;
+            }
+        };
         tokio::select! {
-            () = self.shell.prime() => {}
+            () = prepare => {}
             () = self.stop.cancelled() => return Ok(()),
             () = lost.cancelled() => return Err(End::Lost),
         }
         let render = Arc::new(VersionedRender {
             bootstrap,
             version: self.shell.version(),
+            token,
             rendering: self.rendering.clone(),
         });
         // A token of its own: the session ends in `Leader::run`, after writing has.
         let (shell, clock, stop) = (Arc::clone(&self.shell), self.clock.clone(), CancellationToken::new());
-        let handle = match self.placement.clone() {
+        let handle = match self.features.placement.clone() {
             Some(config) => service::start_with_placement(options, config, render, shell, clock, &stop),
             None => service::start(options, render, shell, clock, &stop),
         }
@@ -280,6 +321,7 @@ impl Leader {
 struct VersionedRender {
     bootstrap: Bootstrap,
     version: watch::Receiver<Option<String>>,
+    token: Option<watch::Receiver<tokens::Current>>,
     rendering: Histogram,
 }
 
@@ -287,7 +329,12 @@ impl Render for VersionedRender {
     fn render(&self, request: &BootstrapRequest) -> Result<Rendered, String> {
         let version = self.version.borrow().clone();
         let began = Instant::now();
-        let rendered = self.bootstrap.for_version(version).render(request);
+        let mut bootstrap = self.bootstrap.for_version(version);
+        if let Some(current) = &self.token {
+            let (token, ttl) = current.borrow().get()?;
+            bootstrap = bootstrap.with_token(&token, ttl);
+        }
+        let rendered = bootstrap.render(request);
         self.rendering.observe(began.elapsed().as_secs_f64());
         rendered
     }

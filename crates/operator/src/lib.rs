@@ -9,6 +9,7 @@ pub mod aggregate;
 pub mod core;
 pub mod io;
 pub mod memory;
+mod node_labels;
 pub mod placement;
 pub mod service;
 pub mod session;

@@ -4,8 +4,8 @@
 //! * [`bootstrap`]: what a bootstrap request offers a template, and the answer made of it.
 //!
 //! The subset: field chains, `if`/`else if`/`else`, `with`, `range` with up to two variables, variable
-//! declarations, pipelines, parentheses, comments, `{{-` and `-}}`, and the functions `eq ne lt gt and or not len
-//! index printf quote join b64enc toJson`. A field that does not exist is an error, never an empty text.
+//! declarations, pipelines, parentheses, comments, `{{-` and `-}}`, and the functions in `docs/joining.md`. A field that
+//! does not exist is an error, never an empty text.
 
 pub mod bootstrap;
 mod eval;
@@ -13,11 +13,15 @@ mod func;
 mod lex;
 mod parse;
 mod printf;
+mod taints;
+mod text;
+mod untrusted;
 mod value;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+pub use taints::NodeTaints;
 pub use value::Value;
 
 /// The largest text that a template may produce, in bytes.
@@ -142,6 +146,6 @@ impl Template {
     /// # Errors
     /// When an expression has no value or a limit is passed.
     pub fn render(&self, data: &Value) -> Result<String, RenderError> {
-        eval::render(&self.nodes, data)
+        eval::render(&self.nodes, data, untrusted::Untrusted::default())
     }
 }

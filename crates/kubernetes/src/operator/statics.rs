@@ -1,23 +1,39 @@
 //! What a bootstrap template may know of the API server.
 
+use std::fmt::Write as _;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bigfleet_operator::template::bootstrap::Statics;
 use kube::Config;
+use sha2::{Digest as _, Sha256};
 
 /// Characters in a line of PEM.
 const LINE: usize = 64;
 
 /// The values of a template that come from how we reach the API server. `endpoint` is how machines reach it, when that
-/// differs from how we do. There is no token: a template brings its own.
+/// differs from how we do. Tokens are added at each rendering.
 #[must_use]
 pub fn statics(config: &Config, endpoint: Option<&str>) -> Statics {
     let ours = || config.cluster_url.to_string().trim_end_matches('/').to_owned();
+    let ca_bundle = ca_bundle(config);
     Statics {
         api_server_endpoint: Some(endpoint.map_or_else(ours, str::to_owned)),
-        ca_bundle: ca_bundle(config),
+        ca_hash: ca_bundle.as_deref().and_then(ca_hash),
+        ca_bundle,
         ..Statics::default()
     }
+}
+
+/// The pin of the first certificate's public key, as kubeadm's `--discovery-token-ca-cert-hash` takes it.
+fn ca_hash(bundle: &str) -> Option<String> {
+    let (_, first) = x509_parser::pem::parse_x509_pem(bundle.as_bytes()).ok()?;
+    let digest = Sha256::digest(first.parse_x509().ok()?.public_key().raw);
+    Some(digest.iter().fold("sha256:".to_owned(), |mut hash, byte| {
+        // Writing to a String cannot fail.
+        let _ = write!(hash, "{byte:02x}");
+        hash
+    }))
 }
 
 fn ca_bundle(config: &Config) -> Option<String> {

@@ -6,6 +6,7 @@ mod client_faults;
 mod crd_manifest;
 mod crd_objects;
 mod fake_api;
+mod kubeconfig;
 mod leader;
 mod observe;
 mod placement_effects;

@@ -14,6 +14,7 @@ use super::nodes::{self, Resolution};
 use super::phase::{Belongs, Verdict, verdict};
 use super::writes::Key;
 use crate::io::{Phase, UpcomingNode, Write};
+use crate::node_labels;
 
 /// Bytes of an error that are kept.
 const ERROR_BYTES: usize = 1024;
@@ -242,18 +243,24 @@ impl Core {
         self.delete_left_nodes(now);
     }
 
-    /// Puts the machine's id on its Node, where it is missing.
+    /// Puts the machine's id on its Node, and the labels that a kubelet may not set, where they are missing.
     fn label_node(&mut self, now: UnixNanos, id: &MachineId) {
-        let bound = |machine: &Machine| matches!(machine.frame, Some((_, Verdict::Put(_))));
-        let node = self.machines.get(id).filter(|m| bound(m)).and_then(|machine| machine.node.clone());
-        let Some(node) = node.and_then(|name| self.nodes.get(&name)).filter(|n| nodes::label(n).is_none())
+        let Some(Machine { frame: Some((frame, Verdict::Put(_))), node: Some(name), .. }) =
+            self.machines.get(id)
         else {
             return;
         };
+        let Some(node) = self.nodes.get(name) else { return };
+        let is_missing = |(key, value): &(&String, &String)| {
+            node_labels::is_set_by_operator(key, value) && !node.labels.contains_key(*key)
+        };
+        let mut labels: BTreeMap<String, String> =
+            frame.labels.iter().filter(is_missing).map(|(key, value)| (key.clone(), value.clone())).collect();
+        if nodes::label(node).is_none() && names::is_label_value(id.as_str()) {
+            labels.insert(keys::MACHINE_ID.to_owned(), id.to_string());
+        }
         let key = Key::Label(node.name.clone());
-        if self.session.is_some() && names::is_label_value(id.as_str()) && self.writes.latest(&key).is_none()
-        {
-            let labels = BTreeMap::from([(keys::MACHINE_ID.to_owned(), id.to_string())]);
+        if self.session.is_some() && !labels.is_empty() && self.writes.latest(&key).is_none() {
             self.writes.want(
                 now,
                 key,

@@ -45,7 +45,13 @@ impl End {
     /// The end that a status stands for.
     #[must_use]
     pub fn of(status: &Status) -> Self {
-        let text = format!("{:?}: {}", status.code(), status.message());
+        let mut text = format!("{:?}: {}", status.code(), status.message());
+        // The transport's own message hides the cause, such as a refused certificate.
+        let cause =
+            std::iter::successors(std::error::Error::source(status), |error| (*error).source()).last();
+        if let Some(cause) = cause.map(ToString::to_string).filter(|cause| !text.contains(cause)) {
+            text = format!("{text}: {cause}");
+        }
         match status.code() {
             Code::PermissionDenied | Code::Unauthenticated | Code::InvalidArgument => Self::Refused(text),
             Code::ResourceExhausted => Self::TooLarge(text),

@@ -1,17 +1,25 @@
 //! Bootstrap blobs: a template and the values that it may use.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::BootstrapRequest;
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
-use bigfleet_types::ClusterId;
+use bigfleet_proto::v1alpha1::{BootstrapRequest, NodeSelectorRequirement, Taint};
+use bigfleet_types::{ClusterId, keys};
 use bytes::Bytes;
 
-use super::{RenderError, Template, Value};
+use super::untrusted::Untrusted;
+use super::{NodeTaints, RenderError, Template, Value, eval, taints};
 use crate::core::bootstrap::kubelet_version;
+use crate::core::names::is_label_value;
 use crate::io::{Render, Rendered};
+use crate::node_labels;
+
+const NO_TOKEN: &str = ".Token has no value: start the operator with --mint-bootstrap-tokens";
+const NO_ENDPOINT: &str = ".APIServerEndpoint has no value: set --api-server-endpoint";
+const NO_BUNDLE: &str = ".CABundle has no value: the kubeconfig names no certificate authority";
+const NO_HASH: &str = ".CAHash has no value: the kubeconfig names no certificate authority";
 
 /// Values that no request carries. `None` has no source yet: a template that prints it gets an error.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -45,6 +53,7 @@ pub struct Bootstrap {
     cluster: ClusterId,
     template: Option<Arc<Template>>,
     statics: Statics,
+    taints: Arc<NodeTaints>,
     ttl: Duration,
 }
 
@@ -57,7 +66,62 @@ impl Bootstrap {
             tracing::warn!(%cluster, "no bootstrap template: machines get a stub that cannot join the cluster");
         }
         let ttl = ttl.max(Duration::from_secs(1));
-        Self { cluster, template: template.map(Arc::new), statics, ttl }
+        Self { cluster, template: template.map(Arc::new), statics, taints: Arc::default(), ttl }
+    }
+
+    /// Adds these taints to those that a request carries.
+    #[must_use]
+    pub fn with_taints(self, taints: NodeTaints) -> Self {
+        Self { taints: Arc::new(taints), ..self }
+    }
+
+    /// Uses a token that is valid for `ttl` from now.
+    #[must_use]
+    pub fn with_token(mut self, token: &str, ttl: Duration) -> Self {
+        self.statics.token = Some(token.to_owned());
+        Self { ttl, ..self }
+    }
+
+    /// Renders sample requests, to find at start what would fail every machine. `with_token` says whether tokens will
+    /// be supplied. Other failures may depend on the sample, and are only logged.
+    ///
+    /// # Errors
+    /// The template uses a field that does not exist or has no source.
+    pub fn try_out(&self, with_token: bool) -> Result<(), RenderError> {
+        let mut trial = self.for_version(Some("v1.31.0".to_owned()));
+        if with_token {
+            trial = trial.with_token("abcdef.0123456789abcdef", self.ttl);
+        }
+        let bare = BootstrapRequest { machine_id: "machine-1".to_owned(), ..BootstrapRequest::default() };
+        let requirement = NodeSelectorRequirement {
+            key: keys::ZONE.to_owned(),
+            operator: Operator::In.into(),
+            values: vec!["zone-a".to_owned()],
+        };
+        let full = BootstrapRequest {
+            requirements: vec![requirement],
+            labels: [keys::ZONE, keys::INSTANCE_TYPE].map(|key| (key.to_owned(), "sample".to_owned())).into(),
+            taints: vec![Taint {
+                key: "sample".to_owned(),
+                value: "true".to_owned(),
+                effect: "NoSchedule".to_owned(),
+            }],
+            ..bare.clone()
+        };
+        let is_certain = |problem: &str| {
+            problem.starts_with(eval::UNKNOWN_FIELD)
+                || [NO_TOKEN, NO_ENDPOINT, NO_BUNDLE, NO_HASH].contains(&problem)
+        };
+        for (sample, is_typical) in [(bare, false), (full, true)] {
+            let Err(BootstrapError::Render(error)) = trial.blob(&sample) else { continue };
+            if matches!(&error, RenderError::Failed { problem, .. } if is_certain(problem)) {
+                return Err(error);
+            }
+            if is_typical {
+                tracing::warn!(%error, "the bootstrap template fails for a sample machine");
+            }
+        }
+        Ok(())
     }
 
     /// The same, for an API server of this version.
@@ -75,7 +139,11 @@ impl Bootstrap {
     pub fn blob(&self, request: &BootstrapRequest) -> Result<Rendered, BootstrapError> {
         let text = match &self.template {
             None => format!("#cloud-config\n# stub for cluster {}: it joins nothing\n", self.cluster),
-            Some(template) => template.render(&self.data(request, self.kubelet(request)?))?,
+            Some(template) => {
+                let mut untrusted = Untrusted::default();
+                let data = self.data(request, self.kubelet(request)?, &mut untrusted);
+                eval::render(&template.nodes, &data, untrusted)?
+            }
         };
         Ok(Rendered { user_data: Bytes::from(text), ttl: self.ttl })
     }
@@ -89,68 +157,70 @@ impl Bootstrap {
         Ok(Some(asked.unwrap_or_else(|| server.clone())))
     }
 
-    fn data(&self, request: &BootstrapRequest, kubelet: Option<String>) -> Value {
-        let requirements = request.requirements.iter().map(|r| {
-            Value::Record(
-                [
-                    ("Key", Value::text(&r.key)),
-                    ("Operator", Value::text(operator_name(r.operator()))),
-                    ("Values", Value::texts(&r.values)),
-                ]
-                .into(),
-            )
-        });
-        let taints = request.taints.iter().map(|taint| {
-            Value::Record(
-                [
-                    ("Key", Value::text(&taint.key)),
-                    ("Value", Value::text(&taint.value)),
-                    ("Effect", Value::text(&taint.effect)),
-                ]
-                .into(),
-            )
-        });
-        let or_absent = |value: Option<&String>, reason: &'static str| {
-            value.map_or(Value::Absent(reason), |value| Value::text(value))
+    fn data(&self, request: &BootstrapRequest, kubelet: Option<String>, untrusted: &mut Untrusted) -> Value {
+        let record = |fields: [(&'static str, Value); 3]| Value::Record(fields.into());
+        let requirement = |requirement: &NodeSelectorRequirement| {
+            record([
+                ("Key", untrusted.text(&requirement.key)),
+                ("Operator", Value::text(operator_name(requirement.operator()))),
+                (
+                    "Values",
+                    Value::List(requirement.values.iter().map(|value| untrusted.text(value)).collect()),
+                ),
+            ])
         };
-        let machine = Some(&request.machine_id).filter(|id| !id.is_empty());
-        let labels: BTreeMap<String, String> =
-            request.labels.iter().map(|(k, v)| (k.clone(), v.clone())).collect();
+        let requirements = Value::List(request.requirements.iter().map(requirement).collect());
+        let mut taints: Vec<&Taint> = request
+            .taints
+            .iter()
+            .filter(|taint| taints::is_valid(taint))
+            .chain(self.taints.of(&request.labels))
+            .collect();
+        // The API server refuses a Node that has a key and an effect twice.
+        let mut seen = BTreeSet::new();
+        taints.retain(|taint| seen.insert((&taint.key, &taint.effect)));
+        let taint = |Taint { key, value, effect }: &Taint| {
+            record([
+                ("Key", Value::text(key)),
+                ("Value", Value::text(value)),
+                ("Effect", Value::text(effect)),
+            ])
+        };
+        let mut labels: BTreeMap<String, String> = request.labels.clone();
+        labels.retain(|key, value| node_labels::is_set_by_kubelet(key, value));
+        let own = Some((keys::MACHINE_ID, request.machine_id.as_str())).filter(|(_, id)| is_label_value(id));
+        let others = labels
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.as_str()))
+            .filter(|(key, _)| *key != keys::MACHINE_ID);
+        let label_list =
+            Vec::from_iter(own.into_iter().chain(others).map(|(key, value)| format!("{key}={value}")));
+        let machine = match request.machine_id.as_str() {
+            "" => Value::Absent(".MachineID has no value: the shard named no machine"),
+            id => untrusted.text(id),
+        };
+        let kubelet = match kubelet {
+            Some(version) => untrusted.text(&version),
+            None => Value::Absent(".KubeletVersion has no value: the API server's version is not known"),
+        };
+        let or_absent =
+            |value: &Option<String>, reason| value.as_deref().map_or(Value::Absent(reason), Value::text);
         let s = &self.statics;
+        let no_version = ".KubernetesVersion has no value: the API server's version is not known";
         Value::Record(
             [
                 ("ClusterID", Value::text(self.cluster.as_str())),
-                ("MachineID", or_absent(machine, ".MachineID has no value: the shard named no machine")),
-                ("Requirements", Value::List(requirements.collect())),
+                ("MachineID", machine),
+                ("Requirements", requirements),
                 ("NodeLabels", Value::Map(Arc::new(labels))),
-                ("Taints", Value::List(taints.collect())),
-                ("Token", or_absent(s.token.as_ref(), ".Token has no value: no token is configured")),
-                (
-                    "APIServerEndpoint",
-                    or_absent(
-                        s.api_server_endpoint.as_ref(),
-                        ".APIServerEndpoint has no value: no endpoint is configured",
-                    ),
-                ),
-                (
-                    "CABundle",
-                    or_absent(s.ca_bundle.as_ref(), ".CABundle has no value: no bundle is configured"),
-                ),
-                ("CAHash", or_absent(s.ca_hash.as_ref(), ".CAHash has no value: no hash is configured")),
-                (
-                    "KubernetesVersion",
-                    or_absent(
-                        s.kubernetes_version.as_ref(),
-                        ".KubernetesVersion has no value: the API server's version is not known",
-                    ),
-                ),
-                (
-                    "KubeletVersion",
-                    or_absent(
-                        kubelet.as_ref(),
-                        ".KubeletVersion has no value: the API server's version is not known",
-                    ),
-                ),
+                ("KubeletLabels", Value::text(&label_list.join(","))),
+                ("Taints", Value::List(taints.into_iter().map(taint).collect())),
+                ("Token", or_absent(&s.token, NO_TOKEN)),
+                ("APIServerEndpoint", or_absent(&s.api_server_endpoint, NO_ENDPOINT)),
+                ("CABundle", or_absent(&s.ca_bundle, NO_BUNDLE)),
+                ("CAHash", or_absent(&s.ca_hash, NO_HASH)),
+                ("KubernetesVersion", or_absent(&s.kubernetes_version, no_version)),
+                ("KubeletVersion", kubelet),
             ]
             .into(),
         )

@@ -2,19 +2,28 @@
 
 use super::func::{self, Function};
 use super::parse::{Base, Branch, BranchKind, Command, Node, Pipe, Term};
+use super::untrusted::{MUST_BE_QUOTED, Untrusted};
 use super::{OUTPUT_BYTES, Position, RenderError, STEPS, Value};
+
+/// How the message about a misspelt field begins.
+pub(super) const UNKNOWN_FIELD: &str = "unknown field";
 
 struct Evaluator {
     out: String,
     steps: u32,
     /// Innermost last; the first is `$`.
     variables: Vec<(String, Value)>,
+    untrusted: Untrusted,
 }
 
 /// The text that `nodes` make of `data`.
-pub(super) fn render(nodes: &[Node], data: &Value) -> Result<String, RenderError> {
-    let mut evaluator =
-        Evaluator { out: String::new(), steps: 0, variables: vec![("$".to_owned(), data.clone())] };
+pub(super) fn render(nodes: &[Node], data: &Value, untrusted: Untrusted) -> Result<String, RenderError> {
+    let mut evaluator = Evaluator {
+        out: String::new(),
+        steps: 0,
+        variables: vec![("$".to_owned(), data.clone())],
+        untrusted,
+    };
     evaluator.nodes(nodes, data)?;
     Ok(evaluator.out)
 }
@@ -52,6 +61,9 @@ impl Evaluator {
                     } else {
                         present(pipe.at, &value)?;
                         self.charge(pipe.at, value.weight())?;
+                        if self.untrusted.is_in(&value) {
+                            return failed(pipe.at, MUST_BE_QUOTED);
+                        }
                         if let Value::Text(text) = &value {
                             self.write(pipe.at, text)?;
                         } else {
@@ -144,7 +156,7 @@ impl Evaluator {
             arguments.push(self.term(term, dot)?);
         }
         arguments.extend(piped);
-        if function != Function::Not {
+        if !matches!(function, Function::Not | Function::Default) {
             for argument in &arguments {
                 present(at, argument)?;
             }
@@ -154,6 +166,7 @@ impl Evaluator {
             func::call(function, &arguments).map_err(|problem| RenderError::Failed { at, problem })?;
         let weight = value.weight();
         self.charge(at, weight)?;
+        self.untrusted.follow(function, &arguments, &value);
         // A variable that holds what can never be printed would only let texts grow without bound.
         if weight > 4 * OUTPUT_BYTES { Err(RenderError::TooLarge { at }) } else { Ok(value) }
     }
@@ -201,7 +214,7 @@ fn field(at: Position, of: &Value, name: &str) -> Result<Value, RenderError> {
             Some((_, value)) => Ok(value.clone()),
             None => {
                 let known: Vec<String> = fields.iter().map(|(known, _)| format!(".{known}")).collect();
-                failed(at, format!("unknown field .{name}; known are {}", known.join(" ")))
+                failed(at, format!("{UNKNOWN_FIELD} .{name}; known are {}", known.join(" ")))
             }
         },
         Value::Map(entries) => match entries.get(name) {

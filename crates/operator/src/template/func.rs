@@ -2,8 +2,7 @@
 
 use base64::Engine as _;
 
-use super::Value;
-use super::printf;
+use super::{Value, printf, text};
 
 /// A known function.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,10 +21,29 @@ pub(super) enum Function {
     Join,
     B64enc,
     ToJson,
+    Le,
+    Ge,
+    Print,
+    Println,
+    Slice,
+    Default,
+    Indent,
+    Nindent,
+    Trim,
+    TrimPrefix,
+    TrimSuffix,
+    Upper,
+    Lower,
+    Replace,
+    Contains,
+    HasPrefix,
+    HasSuffix,
+    Sha256sum,
+    ShellQuote,
 }
 
 /// Name, function, fewest and most arguments.
-const ALL: [(&str, Function, usize, usize); 14] = [
+const ALL: [(&str, Function, usize, usize); 33] = [
     ("eq", Function::Eq, 2, usize::MAX),
     ("ne", Function::Ne, 2, 2),
     ("lt", Function::Lt, 2, 2),
@@ -40,6 +58,25 @@ const ALL: [(&str, Function, usize, usize); 14] = [
     ("join", Function::Join, 2, 2),
     ("b64enc", Function::B64enc, 1, 1),
     ("toJson", Function::ToJson, 1, 1),
+    ("le", Function::Le, 2, 2),
+    ("ge", Function::Ge, 2, 2),
+    ("print", Function::Print, 0, usize::MAX),
+    ("println", Function::Println, 0, usize::MAX),
+    ("slice", Function::Slice, 1, 3),
+    ("default", Function::Default, 2, 2),
+    ("indent", Function::Indent, 2, 2),
+    ("nindent", Function::Nindent, 2, 2),
+    ("trim", Function::Trim, 1, 1),
+    ("trimPrefix", Function::TrimPrefix, 2, 2),
+    ("trimSuffix", Function::TrimSuffix, 2, 2),
+    ("upper", Function::Upper, 1, 1),
+    ("lower", Function::Lower, 1, 1),
+    ("replace", Function::Replace, 3, 3),
+    ("contains", Function::Contains, 2, 2),
+    ("hasPrefix", Function::HasPrefix, 2, 2),
+    ("hasSuffix", Function::HasSuffix, 2, 2),
+    ("sha256sum", Function::Sha256sum, 1, 1),
+    ("shellQuote", Function::ShellQuote, 1, 1),
 ];
 
 impl Function {
@@ -69,7 +106,7 @@ impl Function {
 /// # Errors
 /// When the arguments are of the wrong kind.
 pub(super) fn call(function: Function, arguments: &[Value]) -> Result<Value, String> {
-    use Function::{And, B64enc, Eq, Gt, Index, Join, Len, Lt, Ne, Not, Or, Printf, Quote, ToJson};
+    use Function::{B64enc, Eq, Ge, Gt, Index, Join, Le, Len, Lt, Ne, Not, Printf, Quote, Slice, ToJson};
     match (function, arguments) {
         (Eq, [first, others @ ..]) => {
             for other in others {
@@ -82,6 +119,10 @@ pub(super) fn call(function: Function, arguments: &[Value]) -> Result<Value, Str
         (Ne, [a, b]) => Ok(Value::Bool(!equal(a, b)?)),
         (Lt, [a, b]) => Ok(Value::Bool(order(a, b)?.is_lt())),
         (Gt, [a, b]) => Ok(Value::Bool(order(a, b)?.is_gt())),
+        (Le, [a, b]) => Ok(Value::Bool(order(a, b)?.is_le())),
+        (Ge, [a, b]) => Ok(Value::Bool(order(a, b)?.is_ge())),
+        (Slice, [of, bounds @ ..]) => text::slice(of, bounds),
+        (Function::Default, [default, given]) => Ok(if given.is_true() { given } else { default }.clone()),
         (Not, [a]) => Ok(Value::Bool(!a.is_true())),
         (Len, [a]) => len(a),
         (Index, [of, keys @ ..]) => keys.iter().try_fold(of.clone(), |of, key| index(&of, key)),
@@ -100,9 +141,11 @@ pub(super) fn call(function: Function, arguments: &[Value]) -> Result<Value, Str
         }
         (B64enc, [other]) => Err(format!("b64enc takes a text, not {}", other.kind())),
         (ToJson, [value]) => Ok(Value::text(&value.to_json().to_string())),
-        (And | Or | Ne | Lt | Gt | Eq | Not | Len | Index | Printf | Join | B64enc | ToJson, _) => {
-            Err("wrong number of arguments".to_owned())
-        }
+        _ => text::call(function, arguments).unwrap_or_else(|| {
+            let name = ALL.iter().find(|(_, known, ..)| *known == function).map_or("", |(name, ..)| name);
+            let kinds = Vec::from_iter(arguments.iter().map(Value::kind));
+            Err(format!("{name} cannot take {}", kinds.join(" and ")))
+        }),
     }
 }
 

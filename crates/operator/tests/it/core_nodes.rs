@@ -6,7 +6,7 @@ use bigfleet_operator::io::{Input, Node, Write, WriteError};
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{MachineState, NodeStateUpdate, ReclaimInstruction};
 
-use crate::core_kit::{Rig, node, pod, state_update};
+use crate::core_kit::{Rig, node, pod, state_update, strings};
 
 /// The node that the operator finds for a host reference, among nodes given as name and provider id.
 fn resolved(host: &str, nodes: &[(&str, &str)]) -> Option<String> {
@@ -96,4 +96,21 @@ fn a_node_that_was_left_behind_is_uncordoned_as_soon_as_its_machine_is_configure
     }
     rig.state("m-1", MachineState::Configured);
     assert!(uncordons(&mut rig));
+}
+
+#[test]
+fn the_operator_adds_the_labels_that_a_kubelet_may_not_set() {
+    let mut rig = Rig::running();
+    rig.input(Input::Node(Arc::new(node("n-1", "m-1"))));
+    let rack = ("topology.kubernetes.io/rack", "r1");
+    let labels = strings(&[rack, ("pool", "a"), ("node-role.kubernetes.io/control-plane", "")]);
+    rig.frame(Down::NodeStateUpdate(NodeStateUpdate {
+        labels,
+        ..state_update("m-1", MachineState::Configured)
+    }));
+    let added = rig.take_writes().into_iter().find_map(|write| match write {
+        Write::LabelNode { labels, .. } => Some(labels),
+        _ => None,
+    });
+    assert_eq!(added, Some(strings(&[rack])));
 }

@@ -25,4 +25,5 @@ mod placement_units;
 mod session_client;
 mod session_service;
 mod template_bootstrap;
+mod template_joining;
 mod template_language;

@@ -1,0 +1,79 @@
+//! The labels of a new node: which are valid, and which a kubelet may set itself.
+
+use crate::core::names::{is_label_value, is_subdomain};
+
+/// The reserved keys that a kubelet may set, beside those under [`KUBELET_DOMAINS`].
+const KUBELET_KEYS: [&str; 11] = [
+    "kubernetes.io/hostname",
+    "kubernetes.io/os",
+    "kubernetes.io/arch",
+    "beta.kubernetes.io/os",
+    "beta.kubernetes.io/arch",
+    "beta.kubernetes.io/instance-type",
+    "node.kubernetes.io/instance-type",
+    "topology.kubernetes.io/zone",
+    "topology.kubernetes.io/region",
+    "failure-domain.beta.kubernetes.io/zone",
+    "failure-domain.beta.kubernetes.io/region",
+];
+const KUBELET_DOMAINS: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
+const RESERVED_DOMAINS: [&str; 2] = ["kubernetes.io", "k8s.io"];
+/// These attract control-plane pods, so a provider's word is not enough for them.
+const CONTROL_PLANE_KEYS: [&str; 2] =
+    ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
+
+/// Whether Kubernetes accepts this label, or a taint with this key and value.
+pub(crate) fn is_valid(key: &str, value: &str) -> bool {
+    let is_key = match key.split_once('/') {
+        Some((domain, name)) => is_subdomain(domain) && is_label_value(name),
+        None => is_label_value(key),
+    };
+    is_key && (value.is_empty() || is_label_value(value))
+}
+
+/// A kubelet refuses to start with any other label in `--node-labels`.
+pub(crate) fn is_set_by_kubelet(key: &str, value: &str) -> bool {
+    let domain = key.split_once('/').map_or("", |(domain, _)| domain);
+    let is_under = |parent: &&str| {
+        domain.strip_suffix(*parent).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+    };
+    let is_allowed = !RESERVED_DOMAINS.iter().any(is_under)
+        || KUBELET_DOMAINS.iter().any(is_under)
+        || KUBELET_KEYS.contains(&key);
+    is_allowed && is_valid(key, value)
+}
+
+/// Whether the operator adds this label of a machine once its Node exists.
+pub(crate) fn is_set_by_operator(key: &str, value: &str) -> bool {
+    is_valid(key, value) && !is_set_by_kubelet(key, value) && !CONTROL_PLANE_KEYS.contains(&key)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_label_is_set_by_the_kubelet_the_operator_or_nobody() {
+        for (key, value, expected) in [
+            ("pool", "", (true, false)),
+            ("example.com/pool", "a", (true, false)),
+            ("notkubernetes.io/x", "a", (true, false)),
+            ("topology.kubernetes.io/zone", "a", (true, false)),
+            ("x.node.kubernetes.io/y", "a", (true, false)),
+            ("topology.kubernetes.io/rack", "r1", (false, true)),
+            ("node-role.kubernetes.io/worker", "", (false, true)),
+            ("node-restriction.kubernetes.io/team", "a", (false, true)),
+            ("topology.k8s.io/x", "a", (false, true)),
+            ("node-role.kubernetes.io/control-plane", "", (false, false)),
+            ("pool", "$(reboot)", (false, false)),
+            ("a/b/c", "a", (false, false)),
+            ("a,b", "a", (false, false)),
+        ] {
+            assert_eq!(
+                (is_set_by_kubelet(key, value), is_set_by_operator(key, value)),
+                expected,
+                "{key}={value}"
+            );
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! The taints with which new nodes register.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use bigfleet_proto::v1alpha1::Taint;
+
+use crate::node_labels;
+
+const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
+
+/// Taints for all machines, or for those with a label. Parsed from a comma-separated list of
+/// `KEY[=VALUE]:EFFECT[@LABEL=VALUE]`; the error names the entry that is wrong.
+#[derive(Debug, Clone, Default)]
+pub struct NodeTaints(Vec<(Taint, Option<(String, String)>)>);
+
+impl NodeTaints {
+    /// The taints of a machine with these labels.
+    pub(super) fn of<'a>(&'a self, labels: &'a BTreeMap<String, String>) -> impl Iterator<Item = &'a Taint> {
+        let has = |(key, value): &(String, String)| labels.get(key) == Some(value);
+        self.0.iter().filter(move |(_, label)| label.as_ref().is_none_or(has)).map(|(taint, _)| taint)
+    }
+}
+
+pub(super) fn is_valid(taint: &Taint) -> bool {
+    node_labels::is_valid(&taint.key, &taint.value) && EFFECTS.contains(&taint.effect.as_str())
+}
+
+fn entry(text: &str) -> Option<(Taint, Option<(String, String)>)> {
+    let (taint, label) = match text.split_once('@') {
+        Some((taint, label)) => {
+            (taint, Some(label.split_once('=').filter(|(k, v)| node_labels::is_valid(k, v))?))
+        }
+        None => (text, None),
+    };
+    let (pair, effect) = taint.split_once(':')?;
+    let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
+    let taint = Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() };
+    is_valid(&taint).then(|| (taint, label.map(|(key, value)| (key.to_owned(), value.to_owned()))))
+}
+
+impl FromStr for NodeTaints {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let entries = text.split(',').map(str::trim).filter(|text| !text.is_empty());
+        let refuse = |text| {
+            format!(
+                "{text:?} is no taint; write KEY=VALUE:EFFECT with an effect of {}, and optionally @LABEL=VALUE to \
+                 choose machines",
+                EFFECTS.join(", ")
+            )
+        };
+        entries.map(|text| entry(text).ok_or_else(|| refuse(text))).collect::<Result<_, _>>().map(Self)
+    }
+}
