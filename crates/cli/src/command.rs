@@ -1,6 +1,7 @@
 //! The subcommands, and the way from a command line to one of them.
 
 mod all_in_one;
+mod certs;
 mod completions;
 mod conformance;
 mod coordinator;
@@ -19,17 +20,8 @@ use std::process::ExitCode;
 
 use clap::{ArgMatches, Command};
 
-use crate::config::{self, Later, Program, Values};
+use crate::config::{self, Program, Values};
 use crate::{ctl, logging};
-
-/// Settings of the transport that every program will have.
-pub(crate) const TLS_LATER: [Later; 3] = [
-    Later { name: "tls-cert", reason: NO_TLS },
-    Later { name: "tls-key", reason: NO_TLS },
-    Later { name: "tls-ca", reason: NO_TLS },
-];
-const NO_TLS: &str =
-    "this version has no TLS yet; run on a trusted network, or leave the flag out to accept plaintext";
 
 /// Parts that the public programs have and this version does not.
 const LATER_PARTS: [&str; 1] = ["dashboard"];
@@ -59,6 +51,7 @@ pub(crate) fn tree() -> Command {
                 .subcommand(crds::INSTALL.command())
                 .subcommand(crds::UPGRADE.command()),
         )
+        .subcommand(certs::command())
         .subcommand(decide::command())
         .subcommand(simulate::command())
         .subcommand(ctl::command())
@@ -84,13 +77,14 @@ pub(crate) fn run(matches: &ArgMatches) -> ExitCode {
             Some(("upgrade", m)) => start(&crds::UPGRADE, m, crds::run_upgrade),
             _ => usage("unknown subcommand of crds"),
         },
+        Some(("certs", m)) => finish(certs::run(m)),
         Some(("decide", m)) => finish(decide::run(m)),
         Some(("simulate", m)) => finish(simulate::run(m)),
         Some(("ctl", m)) => finish(ctl::run(m)),
         Some(("version", m)) => finish(version::run(m)),
         Some(("completions", m)) => finish(completions::run(m)),
         Some((later, _)) => usage(&format!(
-            "`bigfleet {later}` is not built yet; this version has demo, all-in-one, shard, coordinator, operator, provider, conformance, pod-controller, crds, decide, simulate, ctl, version and completions"
+            "`bigfleet {later}` is not built yet; this version has demo, all-in-one, shard, coordinator, operator, provider, conformance, pod-controller, crds, certs, decide, simulate, ctl, version and completions"
         )),
         None => usage(&format!("no subcommand given\n\n{}", tree().render_help())),
     }

@@ -9,6 +9,7 @@ mod args;
 mod audit;
 mod client;
 mod coordinator;
+mod doctor;
 mod domains;
 mod explain;
 mod flags;
@@ -26,6 +27,8 @@ mod watch;
 
 use std::time::Duration;
 
+use bigfleet_net::channel;
+use bigfleet_net::tls::{Expect, Files, Role, Tls};
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
@@ -44,6 +47,37 @@ struct Context {
     timeout: Duration,
     format: Format,
     headers: bool,
+    tls: Option<Tls>,
+}
+
+impl Context {
+    fn to_shard(&self) -> fleet::Target<'_> {
+        self.target(&self.shard, Expect::Role(Role::Shard))
+    }
+
+    fn to_provider(&self) -> fleet::Target<'_> {
+        self.target(&self.provider, Expect::Host)
+    }
+
+    fn target<'a>(&self, address: &'a str, expect: Expect) -> fleet::Target<'a> {
+        let options = channel::Options::with_tls(self.tls.as_ref().map(|tls| tls.expecting(expect)));
+        fleet::Target { address, options, timeout: self.timeout }
+    }
+}
+
+/// `doctor` reports an expired certificate itself.
+fn tls(matches: &ArgMatches) -> Result<Option<Tls>, bigfleet_net::tls::Error> {
+    let path = |flag: &str| {
+        let from_environment = || std::env::var(crate::config::variable(flag)).ok();
+        let path = matches.get_one::<String>(flag).cloned().or_else(from_environment);
+        path.filter(|path| !path.is_empty()).map(Into::into)
+    };
+    let tls =
+        Files::from_flags(path("tls-cert"), path("tls-key"), path("tls-ca"))?.map(Tls::load).transpose()?;
+    if let Some(tls) = tls.as_ref().filter(|_| matches.subcommand_name() != Some("doctor")) {
+        tls.require_identity(Vec::new())?;
+    }
+    Ok(tls)
 }
 
 /// The value of a flag; empty when it is not given.
@@ -66,8 +100,10 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
             _ => Format::Table,
         },
         headers: !matches.get_flag("no-headers"),
+        tls: tls(matches).map_err(|error| Failure::Usage(output::printable(&error.to_string())))?,
     };
     let outcome = match matches.subcommand() {
+        Some(("doctor", _)) => block_on(doctor::run(&context, given)),
         Some(("needs", m)) => block_on(needs::run(&context, m)),
         Some(("explain", m)) => block_on(explain::run(&context, m)),
         Some(("machines", m)) => block_on(machines::run(&context, m)),

@@ -12,6 +12,7 @@ mod demo;
 mod logging;
 mod reporting;
 mod stop;
+mod transport;
 
 use std::process::ExitCode;
 

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bigfleet_coordinator_client::Client;
+use bigfleet_net::tls::{Expect, Identity, Role, Tls};
 use bigfleet_net::{admin, listen};
 use bigfleet_provider_kit::FileStore;
 use bigfleet_provider_kit::fakecloud::{self, FakeCloud, Profile};
@@ -14,12 +15,14 @@ use bigfleet_types::ShardId;
 use prometheus_client::registry::Registry;
 use tokio::sync::oneshot;
 
-use super::shard::{RAILS, SETTINGS, address, announce, options, serve, settings};
-use super::{Failure, Outcome, TLS_LATER, block_on, ready};
+use super::shard::{
+    PROVIDER_TLS, RAILS, SETTINGS, address, announce, options, provider_tls, serve, settings,
+};
+use super::{Failure, Outcome, block_on, ready};
 use crate::config::{Flag, Kind, Later, Program, Values};
-use crate::logging;
 use crate::reporting::start_reporting_shard_with_metrics;
 use crate::stop::Signals;
+use crate::{logging, transport};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -63,17 +66,13 @@ const OWN: &[Flag] = &[
     },
 ];
 
-const LATER: &[Later] = &[
-    TLS_LATER[0],
-    TLS_LATER[1],
-    TLS_LATER[2],
-    Later { name: "dashboard-addr", reason: "this version has no dashboard yet; use `bigfleet ctl`" },
-];
+const LATER: &[Later] =
+    &[Later { name: "dashboard-addr", reason: "this version has no dashboard yet; use `bigfleet ctl`" }];
 
 pub(super) const PROGRAM: Program = Program {
     name: "all-in-one",
     about: "A shard, a coordinator and a simulated provider in one process",
-    flags: &[OWN, embedded::FLAGS, RAILS, SETTINGS, logging::FLAGS],
+    flags: &[OWN, embedded::FLAGS, RAILS, SETTINGS, transport::FLAGS, PROVIDER_TLS, logging::FLAGS],
     later: LATER,
 };
 
@@ -85,12 +84,19 @@ pub(super) fn run(values: &Values) -> Outcome {
     let data_dir = Path::new(values.text("data-dir")).to_owned();
     // Looked at before anything starts, so that a bad flag has no side effect.
     options(values, "127.0.0.1:1")?;
-    let settings = settings(values)?;
+    let mut settings = settings(values)?;
+    let tls = transport::load_as(values, Role::Shard, id.as_str())?;
+    (settings.provider_tls, settings.tls) = (provider_tls(values, tls.as_ref())?, tls.clone());
     let plan = embedded::Plan::new(values, &data_dir)?;
     block_on(async {
         let signals = Signals::listen()?;
         let provider = match values.text("provider-addr") {
-            "" => Some(start_provider(values, &data_dir.join("provider")).await?),
+            "" => {
+                // It serves with the shard's own certificate.
+                let own = Expect::Identity(Identity { role: Role::Shard, id: id.to_string() });
+                settings.provider_tls = tls.as_ref().map(|tls| tls.expecting(own));
+                Some(start_provider(values, &data_dir.join("provider"), tls.clone()).await?)
+            }
             _ => None,
         };
         let provider_addr = match &provider {
@@ -107,13 +113,14 @@ pub(super) fn run(values: &Values) -> Outcome {
         };
         let (mut shard, reporter) = match &coordinator {
             Some(coordinator) => {
-                let client = Client::new(&coordinator.grpc_addr().to_string())?;
+                let client = Client::new(&coordinator.grpc_addr().to_string())?.with_tls(tls.as_ref());
                 let start =
                     start_reporting_shard_with_metrics(options, settings, client, REPORT_INTERVAL, registry);
                 start.await.map(|(shard, reporter)| (shard, Some(reporter)))?
             }
             None => (Shard::start_with(options, settings).await?, None),
         };
+        transport::warn_of_plaintext(tls.as_ref());
         announce(&shard)?;
         let (shard_running, shard_ended) = oneshot::channel::<()>();
         let run_shard = async {
@@ -128,7 +135,11 @@ pub(super) fn run(values: &Values) -> Outcome {
     })
 }
 
-async fn start_provider(values: &Values, folder: &Path) -> Result<fakecloud::Handle, Failure> {
+async fn start_provider(
+    values: &Values,
+    folder: &Path,
+    tls: Option<Tls>,
+) -> Result<fakecloud::Handle, Failure> {
     let options = fakecloud::Options {
         profile: Profile::named(values.text("seed-profile")),
         ..fakecloud::Options::default()
@@ -137,7 +148,7 @@ async fn start_provider(values: &Values, folder: &Path) -> Result<fakecloud::Han
     let listener = listen::bind_addr(&addr).await?;
     let store = FileStore::open(folder)?;
     let options = options.take_environment(|name| std::env::var(name).ok());
-    let provider = FakeCloud::new(options)?.store(store).start(listener).await?;
+    let provider = FakeCloud::new(options)?.store(store).kit(|kit| kit.tls = tls).start(listener).await?;
     ready("provider", provider.dial_addr())?;
     Ok(provider)
 }

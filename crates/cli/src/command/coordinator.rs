@@ -4,12 +4,13 @@ use std::num::NonZeroUsize;
 
 use bigfleet_coordinator::backup::Export;
 use bigfleet_coordinator::{Coordinator, Handle, Options, StartError};
+use bigfleet_net::tls::Role;
 
 use super::shard::address;
-use super::{Failure, Outcome, TLS_LATER, block_on, print, ready};
+use super::{Failure, Outcome, block_on, print, ready};
 use crate::config::{Flag, Kind, Program, Values};
-use crate::logging;
 use crate::stop::Signals;
+use crate::{logging, transport};
 
 const fn flag(name: &'static str, kind: Kind, default: &'static str, help: &'static str) -> Flag {
     Flag { name, kind, default: Some(default), help }
@@ -52,8 +53,8 @@ const FLAGS: &[Flag] = &[
 pub(super) const PROGRAM: Program = Program {
     name: "coordinator",
     about: "Record which shard owns what, and move capacity between shards",
-    flags: &[FLAGS, logging::FLAGS],
-    later: &TLS_LATER,
+    flags: &[FLAGS, transport::FLAGS, logging::FLAGS],
+    later: &[],
 };
 
 fn options(values: &Values) -> Result<Options, Failure> {
@@ -76,6 +77,7 @@ fn options(values: &Values) -> Result<Options, Failure> {
         interval: values.duration("snapshot-export-interval"),
         keep: NonZeroUsize::new(values.count("snapshot-export-keep")).unwrap_or(NonZeroUsize::MIN),
     });
+    options.tls = transport::load_as(values, Role::Coordinator, &options.id)?;
     let leader = &mut options.leader;
     leader.rebalance_interval = values.duration("rebalance-interval");
     leader.grace = values.duration("rebalance-grace");
@@ -96,8 +98,10 @@ pub(super) fn run(values: &Values) -> Outcome {
     let options = options(values)?;
     block_on(async {
         let mut signals = Signals::listen()?;
+        let tls = options.tls.clone();
         let mut coordinator =
             Coordinator::start(options).await.map_err(|error| not_started(error, "listen"))?;
+        transport::warn_of_plaintext(tls.as_ref());
         announce(&coordinator)?;
         tokio::select! {
             signal = signals.next() => tracing::info!(signal, "stopping"),

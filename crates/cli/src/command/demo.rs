@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bigfleet_provider_kit::fakecloud::Profile;
 
 use super::shard::{RAILS, address, options};
-use super::{Failure, Outcome, TLS_LATER, block_on};
+use super::{Failure, Outcome, block_on};
 use crate::config::{Flag, Kind, Later, Program, Values};
 use crate::demo::{self, Afterwards, Pace, Scenario, Settings, Stage};
 use crate::logging;
@@ -116,12 +116,13 @@ const SIZES: &[Flag] = &[
     Flag { name: "gcp-spot", kind: Kind::Count(0), default: Some("12"), help: "Spot slots, $0.10 an hour" },
 ];
 
+const NO_TLS: &str = "the demo runs in plaintext; to try TLS, use `bigfleet all-in-one`";
 const NO_COORDINATOR: &str =
     "only --scenario rebalance runs coordinators, and it chooses their ports; leave the flag out";
 const LATER: &[Later] = &[
-    TLS_LATER[0],
-    TLS_LATER[1],
-    TLS_LATER[2],
+    Later { name: "tls-cert", reason: NO_TLS },
+    Later { name: "tls-key", reason: NO_TLS },
+    Later { name: "tls-ca", reason: NO_TLS },
     Later {
         name: "dashboard-addr",
         reason: "this version has no dashboard yet; the demo shows itself in the terminal",

@@ -1,21 +1,22 @@
 //! `bigfleet operator`.
 
+mod joining;
+
 use std::time::Duration;
 
 use bigfleet_kubernetes::client::Limits;
-use bigfleet_kubernetes::operator::{self, Options};
+use bigfleet_kubernetes::operator::{self, Features, Options};
 use bigfleet_kubernetes::{connect, crd, lease, shell};
-use bigfleet_operator::template::Template;
-use bigfleet_operator::template::bootstrap::Bootstrap;
+use bigfleet_net::tls::{Expect, Role};
 use bigfleet_operator::{placement, service};
 use bigfleet_types::ClusterId;
 use tokio_util::sync::CancellationToken;
 
 use super::shard::address;
-use super::{Failure, Outcome, TLS_LATER, block_on, ready};
-use crate::config::{Flag, Kind, Later, Program, Values};
-use crate::logging;
+use super::{Failure, Outcome, block_on, ready};
+use crate::config::{Flag, Kind, Program, Values};
 use crate::stop::Signals;
+use crate::{logging, transport};
 
 /// What `--rollup-interval=0` means.
 const ROLLUP_INTERVAL: Duration = Duration::from_secs(10);
@@ -32,6 +33,12 @@ const FLAGS: &[Flag] = &[
         help: "The cluster's id in the fleet, for life",
     },
     Flag { name: "shard-addr", kind: Kind::Required, default: None, help: "The cluster's shard, host:port" },
+    Flag {
+        name: "shard-id",
+        kind: Kind::Text,
+        default: Some(""),
+        help: "Under TLS, require the certificate of shard/ID; without it, that of any shard that names the host of --shard-addr",
+    },
     Flag {
         name: "kubeconfig",
         kind: Kind::Path,
@@ -118,24 +125,6 @@ const FLAGS: &[Flag] = &[
         help: "Send growing demand ahead of the period",
     },
     Flag {
-        name: "bootstrap-template-file",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "The template of what machines boot with; without it they get a stub that joins nothing",
-    },
-    Flag {
-        name: "bootstrap-ttl",
-        kind: Kind::PositiveDuration,
-        default: Some("600s"),
-        help: "How long what a machine boots with may be used",
-    },
-    Flag {
-        name: "api-server-endpoint",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "How machines reach the API server (.APIServerEndpoint); without it as the operator does",
-    },
-    Flag {
         name: "leader-elect",
         kind: Kind::Bool,
         default: Some("true"),
@@ -185,21 +174,11 @@ const FLAGS: &[Flag] = &[
     },
 ];
 
-const LATER: &[Later] = &[
-    TLS_LATER[0],
-    TLS_LATER[1],
-    TLS_LATER[2],
-    Later {
-        name: "mint-bootstrap-tokens",
-        reason: "this version mints no tokens; put what lets a machine join into the template, and leave the flag out",
-    },
-];
-
 pub(super) const PROGRAM: Program = Program {
     name: "operator",
     about: "Speak for a Kubernetes cluster: state its demand, carry out what its shard decides",
-    flags: &[FLAGS, logging::FLAGS],
-    later: LATER,
+    flags: &[FLAGS, joining::FLAGS, transport::FLAGS, logging::FLAGS],
+    later: &[],
 };
 
 /// The core's and the session's options.
@@ -211,6 +190,8 @@ fn service_options(values: &Values) -> Result<service::Options, Failure> {
         other if (ROLLUP_INTERVALS.0..=ROLLUP_INTERVALS.1).contains(&other) => other,
         _ => return Err(Failure::Usage("--rollup-interval: is neither 0 nor within 1s and 5m".to_owned())),
     };
+    let tls = transport::load_as(values, Role::Cluster, cluster.as_str())?;
+    let shard = transport::demanded(values, "shard-id", Role::Shard)?;
     let mut options = service::Options::new(cluster, values.text("shard-addr"));
     let core = &mut options.core;
     core.rollup_interval = interval;
@@ -221,6 +202,8 @@ fn service_options(values: &Values) -> Result<service::Options, Failure> {
     core.daemonset_overhead = values.text("daemonset-overhead") == "auto";
     core.seed = bigfleet_net::ids::random_u64()?;
     let session = &mut options.session;
+    session.channel.tls =
+        tls.map(|tls| tls.expecting(shard.map_or(Expect::Role(Role::Shard), Expect::Identity)));
     session.initial_backoff = values.duration("reconnect-initial-backoff");
     session.max_backoff = values.duration("reconnect-max-backoff");
     session.channel.keep_alive_interval = values.duration("keepalive-interval");
@@ -260,9 +243,7 @@ pub(super) fn run(values: &Values) -> Outcome {
     let service = service_options(values)?;
     let limits = limits(values)?;
     let metrics_addr = address(values, "metrics-addr")?;
-    let template = values.path("bootstrap-template-file").map(|path| Template::load(&path)).transpose();
-    // The message already holds its cause.
-    let template = template.map_err(|error| anyhow::anyhow!("{error}"))?;
+    let joining = joining::Joining::read(values)?;
     block_on(async {
         let mut signals = Signals::listen()?;
         // Dials nothing: an address that is none should not wait for the lease to be found out.
@@ -273,12 +254,12 @@ pub(super) fn run(values: &Values) -> Outcome {
         if !values.text("namespace").is_empty() {
             config.default_namespace = values.text("namespace").to_owned();
         }
-        let endpoint = Some(values.text("api-server-endpoint")).filter(|text| !text.is_empty());
-        let statics = operator::statics(&config, endpoint);
-        let cluster = service.core.cluster.clone();
-        let bootstrap = Bootstrap::new(cluster, template, statics, values.duration("bootstrap-ttl"));
         let (lease, own_pod) = place(values, crd::OPERATOR, &config.default_namespace);
-        let client = connect::client_of(config)?;
+        let client = connect::client_of(config.clone())?;
+        let mut features = Features::default();
+        (features.placement, features.tokens) = (placement_config(values), joining.tokens.clone());
+        let bootstrap = Box::pin(joining.bootstrap(service.core.cluster.clone(), &client, &config)).await?;
+        transport::warn_of_plaintext(service.session.channel.tls.as_ref());
         let stop = CancellationToken::new();
         let stopping = stop.clone();
         tokio::spawn(async move {
@@ -293,10 +274,6 @@ pub(super) fn run(values: &Values) -> Outcome {
                 tracing::warn!("standard output is closed; the metrics address was not printed");
             }
         };
-        match placement_config(values) {
-            Some(config) => operator::run_with_placement(client, options, config, listening, stop).await?,
-            None => operator::run(client, options, listening, stop).await?,
-        }
-        Ok(())
+        Ok(operator::run_with(client, options, features, listening, stop).await?)
     })
 }

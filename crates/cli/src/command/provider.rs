@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bigfleet_net::listen::Listener;
-use bigfleet_net::tls::{Files, Guards, Tls};
+use bigfleet_net::tls::Tls;
 use bigfleet_net::{admin, listen};
 use bigfleet_provider_kit::program::Program as LocalProgram;
 use bigfleet_provider_kit::server::desk::socket_beside;
@@ -77,7 +77,7 @@ impl Common {
             seed_count: u64::try_from(values.count("seed-count")).unwrap_or(u64::MAX),
             state: values.path("state"),
             admin_socket: values.path("admin-socket").or_else(|| socket_beside(&values.path("state")?)),
-            tls: tls(values, &label(values, name))?,
+            tls: crate::transport::load(values, &label(values, name))?,
             strict_epoch: values.switch("strict-epoch"),
         })
     }
@@ -102,15 +102,6 @@ impl Common {
     fn store(&self) -> Result<Option<FileStore>, Failure> {
         Ok(self.state.as_ref().map(FileStore::open).transpose()?)
     }
-}
-
-/// TLS as its flags ask for it; `name` stands for `{id}` in their paths.
-fn tls(values: &Values, name: &str) -> Result<Option<Tls>, Failure> {
-    let files = Files::from_flags(values.path("tls-cert"), values.path("tls-key"), values.path("tls-ca"));
-    let refuse = |error: bigfleet_net::tls::Error| Failure::Usage(error.to_string());
-    let files = files.map_err(refuse)?.map(|files| files.of_id(name));
-    let guards = Guards { crl: values.path("tls-crl"), denylist: values.path("identity-denylist") };
-    Tls::from_flags(files, guards, values.switch("require-tls")).map_err(refuse)
 }
 
 /// What hosts call their provider, if the flags say.

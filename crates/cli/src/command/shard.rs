@@ -4,16 +4,17 @@ mod ownership;
 mod settings;
 
 use bigfleet_coordinator_client::Client;
+use bigfleet_net::tls::{Expect, Role, Tls};
 use bigfleet_shard::options::Options;
 use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::ShardId;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::command::{Failure, Outcome, TLS_LATER, block_on, ready};
+use crate::command::{Failure, Outcome, block_on, ready};
 use crate::config::{Flag, Kind, Later, Program, Values};
-use crate::logging;
 use crate::reporting::start_reporting_shard;
 use crate::stop::Signals;
+use crate::{logging, transport};
 pub(crate) use settings::{SETTINGS, settings};
 
 /// The rails and timings of a shard: flags that `all-in-one` and `demo` share with it.
@@ -173,13 +174,26 @@ const OWN: &[Flag] = &[
     },
 ];
 
+/// How the provider is dialled under TLS; shared with `all-in-one`.
+pub(crate) const PROVIDER_TLS: &[Flag] = &[
+    Flag {
+        name: "provider-id",
+        kind: Kind::Text,
+        default: Some(""),
+        help: "Require the certificate of provider/ID; without it, one that names the host of --provider-addr",
+    },
+    Flag {
+        name: "provider-plaintext",
+        kind: Kind::Bool,
+        default: Some("false"),
+        help: "Dial the provider without TLS although the shard has it, as for a provider in the same pod",
+    },
+];
+
 const SEEDS: &str = "belongs to `bigfleet provider fakecloud`";
 
 /// Flags of the public shard that this version refuses.
 pub(crate) const LATER: &[Later] = &[
-    TLS_LATER[0],
-    TLS_LATER[1],
-    TLS_LATER[2],
     Later {
         name: "local-bootstrap",
         reason: "this version always asks the operator for the bootstrap blob; leave the flag out",
@@ -208,7 +222,7 @@ pub(crate) const LATER: &[Later] = &[
 pub(super) const PROGRAM: Program = Program {
     name: "shard",
     about: "Own machines and serve clusters",
-    flags: &[OWN, ownership::FLAGS, RAILS, SETTINGS, logging::FLAGS],
+    flags: &[OWN, ownership::FLAGS, RAILS, SETTINGS, transport::FLAGS, PROVIDER_TLS, logging::FLAGS],
     later: LATER,
 };
 
@@ -247,6 +261,19 @@ pub(crate) fn options(values: &Values, provider_addr: &str) -> Result<Options, F
     Ok(options)
 }
 
+/// Reads the flags of [`PROVIDER_TLS`]. `tls` is the shard's.
+pub(crate) fn provider_tls(values: &Values, tls: Option<&Tls>) -> Result<Option<Tls>, Failure> {
+    let identity = transport::demanded(values, "provider-id", Role::Provider)?;
+    if !values.switch("provider-plaintext") {
+        return Ok(tls.map(|tls| tls.expecting(identity.map_or(Expect::Host, Expect::Identity))));
+    }
+    if identity.is_some() || values.switch("require-tls") {
+        let message = "--provider-plaintext: contradicts --provider-id and --require-tls; leave one side out";
+        return Err(Failure::Usage(message.to_owned()));
+    }
+    Ok(None)
+}
+
 /// Reads an address that the table has already found well-formed.
 pub(crate) fn address<T: std::str::FromStr>(values: &Values, flag: &str) -> Result<T, Failure>
 where
@@ -263,6 +290,8 @@ pub(super) fn run(values: &Values) -> Outcome {
     options.data_dir = values.text("data-dir").into();
     let mut settings = settings(values)?;
     settings.ownership = ownership::settings(values)?;
+    let tls = transport::load_as(values, Role::Shard, options.id.as_str())?;
+    (settings.provider_tls, settings.tls) = (provider_tls(values, tls.as_ref())?, tls.clone());
     crate::allocator::return_large_blocks();
     block_on(async {
         let signals = Signals::listen()?;
@@ -270,13 +299,14 @@ pub(super) fn run(values: &Values) -> Outcome {
             "" => (Shard::start_with(options, settings).await?, None),
             addresses => {
                 let usage = |error| Failure::Usage(format!("--coordinator-addr: {error}"));
-                let coordinator = Client::new(addresses).map_err(usage)?;
+                let coordinator = Client::new(addresses).map_err(usage)?.with_tls(tls.as_ref());
                 let interval = values.duration("coordinator-heartbeat-interval");
                 let (shard, reporter) =
                     start_reporting_shard(options, settings, coordinator, interval).await?;
                 (shard, Some(reporter))
             }
         };
+        transport::warn_of_plaintext(tls.as_ref());
         announce(&shard)?;
         serve(&mut shard, signals).await
     })

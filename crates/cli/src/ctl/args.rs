@@ -57,8 +57,16 @@ pub(crate) fn command() -> Command {
             global("timeout", "SECONDS", "10", "How long one call may take").value_parser(timeout_seconds),
             global("output", "FORMAT", "table", "How answers look").value_parser(["table", "json", "yaml"]),
             switch("no-headers", "Leave out the header row of tables").global(true),
+            option("tls-cert", "FILE", "An admin or readonly certificate (PEM) [env: BIGFLEET_TLS_CERT]").global(true),
+            option("tls-key", "FILE", "Its private key (PEM) [env: BIGFLEET_TLS_KEY]").global(true),
+            option("tls-ca", "FILE", "Authorities that sign the servers' certificates (PEM) [env: BIGFLEET_TLS_CA]")
+                .global(true),
         ])
         .subcommands([
+            Command::new("doctor").about("Check connections, certificates, versions, clocks and safety limits").after_help(
+                "Checks the shard, and the coordinator and the provider if their flags are given. With only those \
+                 flags, the shard is left out. Exits with 1 when a check fails.",
+            ),
             Command::new("status").about("The shard's cycles, safety limits, open breakers and totals"),
             needs(),
             Command::new("explain")

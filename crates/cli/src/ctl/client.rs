@@ -61,7 +61,7 @@ impl<'a> Shard<'a> {
     /// Connects at the first call.
     pub(super) fn new(context: &'a Context) -> anyhow::Result<Self> {
         let channel =
-            channel::connect_lazy(&context.shard, &channel::Options::default()).context("--shard")?;
+            channel::connect_lazy(&context.shard, &context.to_shard().options).context("--shard")?;
         Ok(Self {
             context,
             client: ShardInspectClient::new(channel).max_decoding_message_size(limits::CALL_BYTES),

@@ -14,6 +14,19 @@ use bigfleet_proto::v1alpha1::{
 };
 use bigfleet_types::MachineState;
 
+/// A server, and how it is called.
+pub(crate) struct Target<'a> {
+    pub(crate) address: &'a str,
+    pub(crate) options: channel::Options,
+    pub(crate) timeout: Duration,
+}
+
+impl<'a> Target<'a> {
+    pub(crate) fn plaintext(address: &'a str, timeout: Duration) -> Self {
+        Self { address, options: channel::Options::default(), timeout }
+    }
+}
+
 /// What a shard last decided.
 pub(crate) struct Needs {
     /// When and for how many.
@@ -23,9 +36,10 @@ pub(crate) struct Needs {
 }
 
 /// Asks a shard what became of the Needs of one cluster, or of all for the empty id.
-pub(crate) async fn needs(shard: &str, cluster: &str, timeout: Duration) -> anyhow::Result<Needs> {
+pub(crate) async fn needs(shard: Target<'_>, cluster: &str) -> anyhow::Result<Needs> {
+    let Target { address: shard, options, timeout } = shard;
     let ask = async {
-        let channel = channel::connect_lazy(shard, &channel::Options::default())?;
+        let channel = channel::connect_lazy(shard, &options)?;
         let mut client = ShardReadClient::new(channel).max_decoding_message_size(limits::CALL_BYTES);
         let request = InspectNeedsRequest { cluster_id: cluster.to_owned(), limit: 0 };
         let mut frames = client.inspect_needs(request).await?.into_inner();
@@ -45,18 +59,15 @@ pub(crate) async fn needs(shard: &str, cluster: &str, timeout: Duration) -> anyh
 }
 
 /// Asks a provider for all its machines, sorted by id.
-pub(crate) async fn machines(provider: &str, timeout: Duration) -> anyhow::Result<Vec<Machine>> {
-    machines_in(provider, Vec::new(), timeout).await
+pub(crate) async fn machines(provider: Target<'_>) -> anyhow::Result<Vec<Machine>> {
+    machines_in(provider, Vec::new()).await
 }
 
 /// Asks a provider for its machines in these states, or in all for none; sorted by id.
-pub(super) async fn machines_in(
-    provider: &str,
-    states: Vec<i32>,
-    timeout: Duration,
-) -> anyhow::Result<Vec<Machine>> {
+pub(super) async fn machines_in(provider: Target<'_>, states: Vec<i32>) -> anyhow::Result<Vec<Machine>> {
+    let Target { address: provider, options, timeout } = provider;
     let ask = async {
-        let channel = channel::connect_lazy(provider, &channel::Options::default())?;
+        let channel = channel::connect_lazy(provider, &options)?;
         let mut client = CapacityProviderClient::new(channel).max_decoding_message_size(limits::LIST_BYTES);
         let mut machines =
             client.list(ListFilter { states, ..ListFilter::default() }).await?.into_inner().machines;

@@ -144,7 +144,7 @@ fn is_of_cluster(matches: &ArgMatches, cluster: &str) -> bool {
 
 /// A provider filters by state only, and may ignore even that.
 async fn from_provider(context: &Context, matches: &ArgMatches, filter: &MachineFilter) -> Outcome {
-    let machines = fleet::machines_in(&context.provider, filter.states.clone(), context.timeout).await?;
+    let machines = fleet::machines_in(context.to_provider(), filter.states.clone()).await?;
     let cluster = &filter.cluster_id;
     if !cluster.is_empty() && !machines.iter().any(|machine| machine.cluster == *cluster) {
         // Listing the other states only to check the name would cost what the state filter saves.

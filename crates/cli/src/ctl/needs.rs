@@ -129,11 +129,11 @@ impl<'a> Pages<'a> {
     }
 
     async fn stream(&self, request: &ListNeedsRequest) -> Result<Page, Failure> {
-        let (Context { shard, timeout, .. }, cluster) = (self.context, &request.cluster_id);
-        let needs = fleet::needs(shard, cluster, *timeout).await?;
+        let (context @ Context { shard, .. }, cluster) = (self.context, &request.cluster_id);
+        let needs = fleet::needs(context.to_shard(), cluster).await?;
         let computed = needs.header.cycle > 0;
         if computed && needs.views.is_empty() && !cluster.is_empty() {
-            let all = fleet::needs(shard, "", *timeout).await?.views;
+            let all = fleet::needs(context.to_shard(), "").await?.views;
             let known = all.iter().map(|view| view.cluster_id.as_str());
             return Err(names::unknown_cluster(cluster, &format!("has no Need in shard {shard}"), known));
         }

@@ -51,10 +51,8 @@ pub(super) async fn run(context: &Context, interval: Duration, count: Option<u64
 }
 
 async fn look(context: &Context) -> anyhow::Result<Look> {
-    let (needs, machines) = futures::try_join!(
-        fleet::needs(&context.shard, "", context.timeout),
-        fleet::machines(&context.provider, context.timeout)
-    )?;
+    let (needs, machines) =
+        futures::try_join!(fleet::needs(context.to_shard(), ""), fleet::machines(context.to_provider()))?;
     let place = |m: &bigfleet_proto::v1alpha1::Machine| match m.cluster.as_str() {
         "" => fleet::state(m),
         cluster => format!("{} in {cluster}", fleet::state(m)),

@@ -204,12 +204,12 @@ impl World {
 
     /// The provider's machines, asked for over the wire.
     pub(crate) async fn list(&self) -> anyhow::Result<Vec<Machine>> {
-        fleet::machines(&self.places.provider.to_string(), PATIENCE).await
+        fleet::machines(fleet::Target::plaintext(&self.places.provider.to_string(), PATIENCE)).await
     }
 
     /// What the shard says about every Need, asked for over the wire.
     pub(crate) async fn needs(&self) -> anyhow::Result<fleet::Needs> {
-        fleet::needs(&self.places.shard.to_string(), "", PATIENCE).await
+        fleet::needs(fleet::Target::plaintext(&self.places.shard.to_string(), PATIENCE), "").await
     }
 
     /// What the shard says its machines cost, in dollars an hour, quota slots aside.

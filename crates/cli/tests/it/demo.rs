@@ -279,7 +279,7 @@ fn a_story_that_never_ends_is_a_failure() {
 fn what_is_not_there_yet_is_refused() {
     for (args, text) in [
         (["--scenario=move", "--dashboard-addr=:0"], "no dashboard yet"),
-        (["--scenario=move", "--tls-cert=x"], "no TLS yet"),
+        (["--scenario=move", "--tls-cert=x"], "the demo runs in plaintext"),
     ] {
         let output = run(&[&["demo"][..], &args].concat());
         assert_eq!(output.status.code(), Some(2), "{args:?}");

@@ -12,6 +12,7 @@ async fn run_every_stage(reports: bool) {
     let setup = Setup {
         exe: env!("CARGO_BIN_EXE_bigfleet").into(),
         shard_flags: ["--reclaim-after=0", "--reclaim-cap-fraction=0"].map(str::to_owned).into(),
+        tls: reports,
         operator: operator::Options {
             reports,
             rollup_interval: Duration::from_millis(100),

@@ -14,6 +14,7 @@ async fn a_shard_serves_5000_sessions_and_at_sigterm_ends_them_without_touching_
     let setup = Setup {
         exe: env!("CARGO_BIN_EXE_bigfleet").into(),
         shard_flags: Vec::new(),
+        tls: false,
         operator: operator::Options { rollup_interval: Duration::from_secs(3_600), ..Default::default() },
         warm_up: Duration::ZERO,
         limit: 3 * PATIENCE,

@@ -258,18 +258,18 @@ fn flags_of_later_parts_are_refused_with_the_reason() {
     const SHARD: &str = "--provider-addr=127.0.0.1:1";
     const OPERATOR: [&str; 3] = ["operator", "--cluster-id=c", "--shard-addr=127.0.0.1:1"];
     all_refused(&[
-        (&["shard", SHARD, "--tls-cert=a.pem"], "--tls-cert: this version has no TLS yet"),
+        (&["shard", SHARD, "--tls-cert=a.pem"], "--tls-key, --tls-ca missing beside --tls-cert"),
         (&["provider", "fakecloud", "--tls-key=a.pem"], "--tls-cert, --tls-ca missing beside --tls-key"),
-        (&["all-in-one", "--tls-ca=a.pem"], "--tls-ca: this version has no TLS yet"),
+        (&["all-in-one", "--tls-ca=a.pem"], "--tls-cert, --tls-key missing beside --tls-ca"),
         (&["shard", SHARD, "--require-assignment"], "set --coordinator-addr too"),
         (&["shard", SHARD, "--coordinator-addr=c:1,no-port"], "--coordinator-addr: "),
         (&["all-in-one", "--dashboard-addr=:1"], "--dashboard-addr: this version has no dashboard yet"),
         (&["shard", SHARD, "--seed-machines=3"], "--seed-machines: belongs to `bigfleet provider fakecloud`"),
         (
             &[OPERATOR[0], OPERATOR[1], OPERATOR[2], "--mint-bootstrap-tokens"],
-            "--mint-bootstrap-tokens: this version mints no tokens",
+            "--mint-bootstrap-tokens: nothing would use them",
         ),
-        (&["coordinator", "--tls-cert=a.pem"], "--tls-cert: this version has no TLS yet"),
+        (&["coordinator", "--tls-cert=a.pem"], "--tls-key, --tls-ca missing beside --tls-cert"),
         (&["dashboard"], "`bigfleet dashboard` is not built yet"),
     ]);
 }

@@ -404,13 +404,31 @@ async fn a_new_provider_compiles_and_is_certified_unedited() {
 }
 
 #[test]
-fn a_new_provider_asks_for_its_kit_when_there_is_none() {
+fn without_a_checkout_a_new_provider_gets_a_copy_of_the_kit() {
     let folder = tempfile::tempdir().unwrap();
     let mut command = crate::process::bigfleet(&["provider", "new", "mine", "here"]);
     command.current_dir(folder.path());
     let output = crate::process::finish(command);
-    assert_eq!(output.status.code(), Some(2));
-    assert!(stderr(&output).contains("--kit: no checkout of BigFleet"), "{}", stderr(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    let mut resolve = std::process::Command::new(env!("CARGO"));
+    resolve.args(["tree", "--offline", "--prefix=none"]).current_dir(folder.path().join("here"));
+    let resolved = crate::process::finish(resolve);
+    assert!(resolved.status.success(), "{}", stderr(&resolved));
+    // The test above builds these same files.
+    for name in ["provider-kit", "net", "proto", "types"] {
+        let copy = folder.path().join("here/bigfleet/crates").join(name);
+        assert!(
+            stdout(&resolved).contains(&format!("({})", copy.display())),
+            "{name}: {}",
+            stdout(&resolved)
+        );
+        let mut compare = std::process::Command::new("diff");
+        compare
+            .args(["-r", "-x", "tests", "-x", "clippy.toml", "-x", "schema.txt"])
+            .arg(&copy)
+            .arg(root().join("crates").join(name));
+        assert_eq!(stdout(&crate::process::finish(compare)), "");
+    }
     for (name, kit) in [("Mine", "."), ("9mine", "."), ("mine-", "."), ("mine", "/tmp")] {
         let output = run(&["provider", "new", name, "/tmp/never-written", "--kit", kit]);
         assert_eq!(output.status.code(), Some(2), "{name}");

@@ -21,6 +21,8 @@ pub(crate) struct Quorum {
     folder: PathBuf,
     flags: &'static [&'static str],
     replicas: Vec<Replica>,
+    /// The TLS flags of the replicas, and of `ctl`.
+    tls: (Vec<String>, Vec<String>),
 }
 
 fn id(ordinal: usize) -> String {
@@ -33,7 +35,15 @@ impl Quorum {
         let address = || SocketAddr::from(([127, 0, 0, 1], lasting_port()));
         let replicas =
             (0..size).map(|_| Replica { grpc: address(), raft: address(), program: None }).collect();
-        Self { folder: folder.to_owned(), flags, replicas }
+        Self { folder: folder.to_owned(), flags, replicas, tls: Default::default() }
+    }
+
+    pub(crate) fn use_tls(&mut self, replica_flags: Vec<String>, ctl_flags: Vec<String>) {
+        self.tls = (replica_flags, ctl_flags);
+    }
+
+    pub(crate) fn raft_address(&self, ordinal: usize) -> SocketAddr {
+        self.replicas[ordinal].raft
     }
 
     pub(crate) fn address(&self, ordinal: usize) -> SocketAddr {
@@ -58,7 +68,7 @@ impl Quorum {
             format!("--data-dir={}", self.data_dir(ordinal)),
         ];
         flags.extend((self.replicas.len() > 1).then(|| format!("--join-addr={}", self.addresses())));
-        let flags = Vec::from_iter(flags.iter().map(String::as_str));
+        let flags = Vec::from_iter(flags.iter().chain(&self.tls.0).map(String::as_str));
         let args = [&COMMON[..], self.flags, &flags].concat();
         let log = self.folder.join(format!("{}.log", id(ordinal)));
         self.replicas[ordinal].program.insert(Program::start(&args, &log)).ready("coordinator");
@@ -93,7 +103,7 @@ impl Quorum {
     /// The arguments after `ctl` for `command`, which is split at spaces. The timeout outlasts any election.
     pub(crate) fn args(&self, command: &str) -> Vec<String> {
         let line = format!("--coordinator={} --timeout=50 {command}", self.addresses());
-        line.split(' ').map(str::to_owned).collect()
+        line.split(' ').map(str::to_owned).chain(self.tls.1.clone()).collect()
     }
 
     /// Runs `ctl`, which must end with `code`. Returns standard output for 0, else standard error.

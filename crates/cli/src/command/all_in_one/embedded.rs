@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use bigfleet_coordinator::{Bound, Coordinator, Handle, Options, StartError};
+use bigfleet_net::tls::Role;
 use bigfleet_net::{admin, listen};
 use prometheus_client::registry::Registry;
 
@@ -13,6 +14,7 @@ use crate::command::Failure;
 use crate::command::coordinator::{announce, not_started};
 use crate::command::shard::address;
 use crate::config::{Flag, Kind, Values};
+use crate::transport;
 
 /// The ports that `ctl` dials by default.
 const SHARD_PORT: u16 = 7780;
@@ -57,7 +59,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// `None` when the coordinator is switched off.
+    /// `None` when the coordinator is switched off, or has no certificate and no flag asked for it.
     pub(super) fn new(values: &Values, data_dir: &Path) -> Result<Option<Self>, Failure> {
         let listen = match values.text("coordinator-listen") {
             "0" => return Ok(None),
@@ -65,6 +67,16 @@ impl Plan {
             _ => Some(address(values, "coordinator-listen")?),
         };
         let mut options = Options::new(values.text("coordinator-id"), data_dir.join("coord"));
+        options.tls = match transport::load_as(values, Role::Coordinator, &options.id) {
+            Err(Failure::Usage(problem)) if listen.is_none() => {
+                tracing::warn!(
+                    problem,
+                    "running without a coordinator; put {{id}} in the TLS paths to give it a certificate"
+                );
+                return Ok(None);
+            }
+            loaded => loaded?,
+        };
         options.raft_bind = address::<listen::Addr>(values, "raft-bind")?.to_string();
         let shares_metrics =
             ["", values.text("shard-metrics-addr")].contains(&values.text("coordinator-metrics-addr"));

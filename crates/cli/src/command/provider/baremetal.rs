@@ -24,7 +24,7 @@ const FLAGS: &[Flag] = &[
 pub(in crate::command) const BAREMETAL: Program = Program {
     name: "baremetal",
     about: "Machines of an inventory, switched on and joined by local programs",
-    flags: &[FLAGS, flags::COMMON, logging::FLAGS],
+    flags: &[FLAGS, flags::COMMON, crate::transport::FLAGS, logging::FLAGS],
     later: &[],
 };
 

@@ -29,7 +29,7 @@ const FLAGS: &[Flag] = &[
 pub(in crate::command) const EXEC: Program = Program {
     name: "exec",
     about: "Any program as a back end: one JSON request on standard input, one JSON answer",
-    flags: &[FLAGS, flags::COMMON, logging::FLAGS],
+    flags: &[FLAGS, flags::COMMON, crate::transport::FLAGS, logging::FLAGS],
     later: &[],
 };
 

@@ -197,7 +197,7 @@ const FLAGS: &[Flag] = &[
 pub(in crate::command) const FAKECLOUD: Program = Program {
     name: "fakecloud",
     about: "A cloud that is not there: simulated machines, prices and faults",
-    flags: &[FLAGS, flags::COMMON, logging::FLAGS],
+    flags: &[FLAGS, flags::COMMON, crate::transport::FLAGS, logging::FLAGS],
     later: &[],
 };
 

@@ -16,7 +16,7 @@ const FLAGS: &[Flag] = &[
 pub(in crate::command) const FAULT: Program = Program {
     name: "fault",
     about: "A provider whose work fails when the wire asks for it, to certify how failures are borne",
-    flags: &[FLAGS, flags::COMMON, logging::FLAGS],
+    flags: &[FLAGS, flags::COMMON, crate::transport::FLAGS, logging::FLAGS],
     later: &[],
 };
 

@@ -51,32 +51,6 @@ pub(super) const COMMON: &[Flag] = &[
         help: "Socket for `bigfleet provider repair`; with --state it is admin.sock in that folder",
     },
     Flag {
-        name: "tls-cert",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "Certificate chain (PEM) for mutual TLS; with --tls-key and --tls-ca, or none of them for plaintext; {id} in a path is the --provider",
-    },
-    Flag { name: "tls-key", kind: Kind::Path, default: Some(""), help: "Private key of --tls-cert (PEM)" },
-    Flag { name: "tls-ca", kind: Kind::Path, default: Some(""), help: "Authorities that sign callers (PEM)" },
-    Flag {
-        name: "tls-crl",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "Revoked certificates (PEM); read again when it changes, and open connections end",
-    },
-    Flag {
-        name: "identity-denylist",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "Identities bigfleet://ROLE/ID that are not let in, one a line; read again likewise",
-    },
-    Flag {
-        name: "require-tls",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Refuse to start in plaintext",
-    },
-    Flag {
         name: "strict-epoch",
         kind: Kind::Bool,
         default: Some("false"),

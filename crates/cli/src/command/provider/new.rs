@@ -16,6 +16,10 @@ const FILES: [(&str, &str); 5] = [
 ];
 /// Where in a checkout the kit is.
 const KIT: &str = "crates/provider-kit/Cargo.toml";
+/// A workspace with the kit and what it needs, by path. Empty in an executable that was installed from a registry.
+const KIT_SOURCES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/kit_sources.rs"));
+/// Where in the new crate [`KIT_SOURCES`] are written.
+const VENDORED: &str = "bigfleet";
 
 pub(super) fn command() -> Command {
     Command::new("new")
@@ -26,7 +30,7 @@ pub(super) fn command() -> Command {
             Arg::new("kit")
                 .long("kit")
                 .value_name("DIR")
-                .help("A checkout of BigFleet; searched for upwards from here and from the new folder"),
+                .help("A checkout of BigFleet; searched for upwards from here and from the new folder. Without one, the kit is copied into the new folder"),
         )
 }
 
@@ -45,14 +49,26 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     if dir.exists() && std::fs::read_dir(dir)?.next().is_some() {
         return Err(Failure::Usage(format!("DIR {}: is not empty; nothing was written", dir.display())));
     }
-    for (path, content) in FILES {
-        let path = dir.join(path);
-        if let Some(parent) = path.parent() {
-            std::fs::create_dir_all(parent)?;
+    let write = |path: &Path, content: &[u8]| {
+        path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(path, content))
+    };
+    let source = match kit {
+        Some(kit) => {
+            format!("path = {}", serde_json::json!(kit.join("crates/provider-kit").to_string_lossy()))
         }
-        let kit = kit.display().to_string().replace('\\', "\\\\").replace('"', "\\\"");
-        let content = content.replace("{{name}}", name).replace("{{kit}}", &kit);
-        std::fs::write(&path, content.replace("{{metrics}}", &name.replace('-', "_")))?;
+        None if KIT_SOURCES.is_empty() => format!("version = \"{}\"", env!("CARGO_PKG_VERSION")),
+        None => {
+            for (path, content) in KIT_SOURCES {
+                // The lock file goes to the new crate, which then builds with the versions that were tested.
+                let folder = if *path == "Cargo.lock" { dir.to_owned() } else { dir.join(VENDORED) };
+                write(&folder.join(path), content)?;
+            }
+            format!("path = \"{VENDORED}/crates/provider-kit\"")
+        }
+    };
+    for (path, content) in FILES {
+        let content = content.replace("{{name}}", name).replace("{{metrics}}", &name.replace('-', "_"));
+        write(&dir.join(path), content.replace("{{kit}}", &source).as_bytes())?;
     }
     print(&format!(
         "wrote {0}; next:\n  cd {0}\n  cargo run -- --use-fake-backend --addr 127.0.0.1:9000\n\
@@ -61,21 +77,16 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     ))
 }
 
-/// The checkout whose kit the new crate builds on, as an absolute path.
-fn kit(asked: Option<&Path>, dir: &Path) -> Result<PathBuf, Failure> {
+/// The checkout whose kit the new crate builds on, as an absolute path, if there is one.
+fn kit(asked: Option<&Path>, dir: &Path) -> Result<Option<PathBuf>, Failure> {
     if let Some(asked) = asked {
         if !asked.join(KIT).is_file() {
             return Err(Failure::Usage(format!("--kit {}: holds no {KIT}", asked.display())));
         }
-        return Ok(asked.canonicalize()?);
+        return Ok(Some(asked.canonicalize()?));
     }
     let here = std::env::current_dir()?;
     let starts = [here.clone(), here.join(dir)];
     let found = starts.iter().flat_map(|start| start.ancestors()).find(|folder| folder.join(KIT).is_file());
-    found.map(Path::to_owned).ok_or_else(|| {
-        Failure::Usage(format!(
-            "--kit: no checkout of BigFleet above {}; name one, so that the new crate can use its kit",
-            here.display()
-        ))
-    })
+    Ok(found.map(Path::to_owned))
 }

@@ -94,7 +94,7 @@ pub(super) struct Coordinator<'a> {
 impl<'a> Coordinator<'a> {
     /// Connects at the first call.
     pub(super) fn new(context: &'a Context) -> Result<Self, Failure> {
-        let client = Client::new(&context.coordinator);
+        let client = Client::new(&context.coordinator).map(|client| client.with_tls(context.tls.as_ref()));
         Ok(Self {
             context,
             client: client.map_err(|error| Failure::Usage(format!("--coordinator: {error}")))?,

@@ -1,0 +1,138 @@
+//! `bigfleet certs`: a certificate authority and certificates for a first installation.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use base64::Engine as _;
+use bigfleet_net::tls::issue::{Authority, write_private};
+use bigfleet_net::tls::{Files, Identity, Role};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+
+use super::{Failure, Outcome, print};
+
+/// Holds the Secrets of all servers. No id can have this name.
+const SERVER_SECRETS: &str = "control_plane";
+
+pub(super) fn command() -> Command {
+    let option = |name: &'static str, value: &'static str, help: &'static str| {
+        Arg::new(name).long(name).value_name(value).help(help)
+    };
+    let count = |name, help| {
+        option(name, "N", help).default_value("0").value_parser(value_parser!(u16).range(..=2000))
+    };
+    Command::new("certs")
+        .about("Create a certificate authority, and issue or renew certificates")
+        .after_help(
+            "Each identity gets DIR/ID/tls.crt, tls.key and ca.crt. The Secrets that the Helm charts mount are in \
+             DIR/control_plane/ for servers and in DIR/ID/secret.yaml for a cluster. DIR/ca.key can issue any identity: \
+             keep it off the clusters.",
+        )
+        .args([
+            Arg::new("identities")
+                .value_name("IDENTITY")
+                .num_args(0..)
+                .value_parser(identity)
+                .help("admin, readonly, cluster/ID, shard/ID, coordinator/ID or provider/ID"),
+            option("dir", "DIR", "Holds the authority, which is created if it is missing")
+                .default_value("certs")
+                .value_parser(value_parser!(PathBuf)),
+            count("shards", "Also issue shard/bigfleet-shard-0 and so on, as the chart names them"),
+            count("coordinators", "Also issue coordinator/bigfleet-coordinator-0 and so on"),
+            option("host", "NAME", "A further DNS name or IP address of the shards and providers; may be repeated")
+                .action(ArgAction::Append)
+                .value_parser(host),
+            option("namespace", "NAME", "The namespace of the Secrets and Services")
+                .default_value("bigfleet-system")
+                .value_parser(host),
+            option("days", "N", "How long the certificates last")
+                .default_value("365")
+                .value_parser(value_parser!(u16).range(1..=3650)),
+        ])
+}
+
+fn identity(text: &str) -> Result<Identity, &'static str> {
+    Identity::of_uri(&format!("bigfleet://{}", text.trim_start_matches("bigfleet://"))).ok_or(
+        "write admin, readonly, or ROLE/ID with the role cluster, shard, coordinator or provider and an id of \
+         lower-case letters and digits, with `.` and `-` between them",
+    )
+}
+
+fn host(text: &str) -> Result<String, &'static str> {
+    let is_label =
+        |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
+    let is_host =
+        text.parse::<std::net::IpAddr>().is_ok() || text.trim_start_matches("*.").split('.').all(is_label);
+    is_host.then(|| text.to_owned()).ok_or("write a DNS name or an IP address, without a scheme or a port")
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Outcome {
+    let number = |name| matches.get_one::<u16>(name).copied().unwrap_or_default();
+    let mut identities: Vec<Identity> =
+        matches.get_many("identities").into_iter().flatten().cloned().collect();
+    for (role, count) in [(Role::Shard, number("shards")), (Role::Coordinator, number("coordinators"))] {
+        identities.extend((0..count).map(|n| Identity { role, id: format!("bigfleet-{}-{n}", role.name()) }));
+    }
+    if identities.is_empty() {
+        let example = "bigfleet certs --shards 1 --coordinators 3 admin cluster/prod";
+        return Err(Failure::Usage(format!("name at least one identity, as in `{example}`")));
+    }
+    let dir = matches.get_one::<PathBuf>("dir").map_or(Path::new("."), PathBuf::as_path);
+    let namespace = matches.get_one::<String>("namespace").map_or("", String::as_str);
+    let until = SystemTime::now() + Duration::from_hours(24 * u64::from(number("days")));
+    let authority = Authority::open(dir)?;
+    for identity in &identities {
+        let name = if identity.id.is_empty() { identity.role.name() } else { &identity.id };
+        let mut hosts = service_names(identity, namespace);
+        if matches!(identity.role, Role::Shard | Role::Provider) {
+            hosts.extend(matches.get_many::<String>("host").into_iter().flatten().cloned());
+        }
+        let files = authority.issue(&dir.join(name), identity, &hosts, until)?;
+        if let Some(secret) = secret_name(identity) {
+            let path = match identity.role {
+                Role::Cluster => dir.join(name).join("secret.yaml"),
+                _ => dir.join(SERVER_SECRETS).join(format!("{secret}.yaml")),
+            };
+            write_private(&path, &manifest(&secret, namespace, &files)?)?;
+        }
+        print(&format!("issued {identity} in {}\n", dir.join(name).display()))?;
+    }
+    Ok(())
+}
+
+/// The names under which the charts' Services reach a server. Loopback is for `kubectl port-forward`.
+fn service_names(identity: &Identity, namespace: &str) -> Vec<String> {
+    let id = &identity.id;
+    let services = match identity.role {
+        Role::Shard => vec![format!("{id}.bigfleet-shard-headless"), "bigfleet-shard".to_owned(), id.clone()],
+        Role::Coordinator => vec![format!("{id}.bigfleet-coordinator"), "bigfleet-coordinator".to_owned()],
+        Role::Provider => vec![id.clone()],
+        _ => return Vec::new(),
+    };
+    let forms = |service: &String| {
+        ["", ".svc", ".svc.cluster.local"].map(|end| format!("{service}.{namespace}{end}"))
+    };
+    services.iter().flat_map(forms).chain(["localhost", "127.0.0.1", "::1"].map(str::to_owned)).collect()
+}
+
+/// The name that the charts expect by default.
+fn secret_name(identity: &Identity) -> Option<String> {
+    let with_ordinal = identity.id.rsplit_once('-').filter(|(_, ordinal)| ordinal.parse::<u16>().is_ok());
+    match (identity.role, with_ordinal) {
+        (Role::Admin | Role::Readonly, _) => None,
+        (Role::Cluster, _) => Some("bigfleet-operator-tls".to_owned()),
+        (_, Some((name, ordinal))) => Some(format!("{name}-tls-{ordinal}")),
+        (_, None) => Some(format!("{}-tls", identity.id)),
+    }
+}
+
+fn manifest(name: &str, namespace: &str, files: &Files) -> std::io::Result<String> {
+    let encoded =
+        |path| std::fs::read(path).map(|bytes| base64::engine::general_purpose::STANDARD.encode(bytes));
+    Ok(format!(
+        "apiVersion: v1\nkind: Secret\nmetadata:\n  name: {name:?}\n  namespace: {namespace:?}\ntype: kubernetes.io/tls\n\
+         data:\n  tls.crt: {}\n  tls.key: {}\n  ca.crt: {}\n",
+        encoded(&files.cert)?,
+        encoded(&files.key)?,
+        encoded(&files.ca)?
+    ))
+}

@@ -1,0 +1,345 @@
+//! `bigfleet ctl doctor`.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, SystemTime};
+
+use bigfleet_coordinator_client::Client;
+use bigfleet_net::channel;
+use bigfleet_net::tls::{Expect, Summary};
+use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
+use bigfleet_proto::v1alpha1::coordinator_admin_client::CoordinatorAdminClient;
+use bigfleet_proto::v1alpha1::{
+    CoordinatorStatusRequest, GetStatusRequest, GetStatusResponse, ListShardStatusesRequest, MachineRef,
+    ShardLiveness,
+};
+use serde::Serialize;
+use tonic::Code;
+
+use super::client::{Shard, plain};
+use super::fleet::Target;
+use super::output::List;
+use super::{Context, time};
+use crate::command::{Failure, Outcome};
+
+/// A certificate is due when less is left than this and than a fifth of its life.
+const RENEW_WITHIN: Duration = Duration::from_hours(14 * 24);
+const CLOCK_WARNS: Duration = Duration::from_secs(5);
+/// Tokens and new certificates stop working at about this difference.
+const CLOCK_FAILS: Duration = Duration::from_secs(60);
+/// How old a shard's last List may be, beyond three cycle intervals.
+const LIST_SLACK: f64 = 30.0;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "UPPERCASE")]
+enum Verdict {
+    Ok,
+    Warn,
+    Fail,
+}
+
+#[derive(Debug, Serialize)]
+struct Check {
+    result: Verdict,
+    target: String,
+    check: &'static str,
+    message: String,
+}
+
+#[derive(Default)]
+struct Report {
+    checks: Vec<Check>,
+    /// What the next checks are about.
+    target: String,
+}
+
+/// `given` says whether a flag is on the command line.
+pub(super) async fn run(context: &Context, given: impl Fn(&'static str) -> bool) -> Outcome {
+    let mut report = Report { target: "ctl".to_owned(), ..Report::default() };
+    match &context.tls {
+        Some(tls) => report.certificate(&tls.certificate()),
+        None => report.add(
+            Verdict::Warn,
+            "tls",
+            "no TLS, so nobody is authenticated; see `bigfleet certs --help`",
+        ),
+    }
+    if given("shard") || !(given("coordinator") || given("provider")) {
+        Box::pin(report.shard(context)).await;
+    }
+    if given("coordinator") {
+        Box::pin(report.coordinator(context)).await?;
+    }
+    if given("provider") {
+        Box::pin(report.provider(context)).await;
+    }
+    let mut list = List::new(context, ["RESULT", "TARGET", "CHECK", "MESSAGE"]);
+    list.page(&report.checks, |row| {
+        [
+            format!("{:?}", row.result).to_uppercase(),
+            row.target.clone(),
+            row.check.to_owned(),
+            row.message.clone(),
+        ]
+    })?;
+    list.finish()?;
+    if report.checks.iter().any(|check| check.result == Verdict::Fail) {
+        Err(Failure::Said(1))
+    } else {
+        Ok(())
+    }
+}
+
+fn minor_version(version: &str) -> Option<(u64, u64)> {
+    let mut parts = version.trim_start_matches('v').split('.');
+    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
+}
+
+impl Report {
+    fn add(&mut self, result: Verdict, check: &'static str, message: impl Into<String>) {
+        self.checks.push(Check { result, target: self.target.clone(), check, message: message.into() });
+    }
+
+    /// Whether calls can be made.
+    async fn connect(&mut self, kind: &str, mut target: Target<'_>) -> bool {
+        self.target = format!("{kind} {}", target.address);
+        target.options.connect_timeout = target.timeout;
+        let probed = channel::probe(target.address, &target.options).await;
+        match &probed {
+            Ok(certificate) => {
+                self.add(Verdict::Ok, "connection", "it answers");
+                certificate.iter().for_each(|certificate| self.certificate(certificate));
+            }
+            Err(problem) => self.add(Verdict::Fail, "connection", problem),
+        }
+        probed.is_ok()
+    }
+
+    fn certificate(&mut self, certificate: &Summary) {
+        let peer = &certificate.peer;
+        let Some((begin, end)) = certificate.validity else {
+            return self.add(Verdict::Warn, "certificate", format!("{peer}; its validity cannot be read"));
+        };
+        let due = RENEW_WITHIN.min(end.duration_since(begin).unwrap_or_default() / 5);
+        let (result, state) = match end.duration_since(SystemTime::now()) {
+            Err(ago) => {
+                (Verdict::Fail, format!("expired {} ago; renew it", time::span(ago.duration().as_secs())))
+            }
+            Ok(left) if left < due => {
+                (Verdict::Warn, format!("expires in {}; renew it", time::span(left.as_secs())))
+            }
+            Ok(left) => (Verdict::Ok, format!("expires in {}", time::span(left.as_secs()))),
+        };
+        self.add(result, "certificate", format!("{peer}; {state}"));
+    }
+
+    fn version(&mut self, theirs: &str) {
+        let ours = env!("CARGO_PKG_VERSION");
+        let is_near = |(a, b): ((u64, u64), (u64, u64))| a.0 == b.0 && a.1.abs_diff(b.1) <= 1;
+        if theirs == ours {
+            self.add(Verdict::Ok, "version", theirs);
+        } else if minor_version(theirs).zip(minor_version(ours)).is_some_and(is_near) {
+            self.add(Verdict::Warn, "version", format!("{theirs}, and ctl is {ours}; finish the upgrade"));
+        } else {
+            let message =
+                format!("{theirs} is more than one minor version from ctl's {ours}; upgrade the older one");
+            self.add(Verdict::Fail, "version", message);
+        }
+    }
+
+    /// The peer read its clock between `asked` and now.
+    fn clock(&mut self, asked: SystemTime, unix_nanos: i64) {
+        let theirs = SystemTime::UNIX_EPOCH + Duration::from_nanos(unix_nanos.try_into().unwrap_or(0));
+        let (skew, direction) = match asked.duration_since(theirs) {
+            Ok(behind) => (behind, "behind"),
+            Err(_) => (theirs.duration_since(SystemTime::now()).unwrap_or_default(), "ahead of"),
+        };
+        if skew < CLOCK_WARNS {
+            return self.add(Verdict::Ok, "clock", "agrees with this machine's");
+        }
+        let result = if skew < CLOCK_FAILS { Verdict::Warn } else { Verdict::Fail };
+        let span = time::span(skew.as_secs());
+        self.add(result, "clock", format!("{span} {direction} this machine's; synchronise both with NTP"));
+    }
+
+    async fn shard(&mut self, context: &Context) {
+        if !self.connect("shard", context.to_shard()).await {
+            return;
+        }
+        let Ok(shard) = Shard::new(context) else { return };
+        let asked = SystemTime::now();
+        match shard.call(async |client| client.get_status(GetStatusRequest {}).await).await {
+            Ok(status) => self.shard_status(asked, &status),
+            Err(status) => {
+                self.add(Verdict::Fail, "status", format!("{:#}", shard.error("its status", status)))
+            }
+        }
+    }
+
+    fn shard_status(&mut self, asked: SystemTime, status: &GetStatusResponse) {
+        let now = status.freshness.unwrap_or_default().now_unix_nanos;
+        self.version(&status.version);
+        self.clock(asked, now);
+        let provider = &status.provider_address;
+        let limit =
+            Duration::try_from_secs_f64(3.0 * status.cycle_interval_seconds + LIST_SLACK).unwrap_or_default();
+        match time::seconds_since(status.listed_unix_nanos, now) {
+            Some(age) if age <= limit.as_secs() => {
+                self.add(Verdict::Ok, "provider", format!("{provider} answers"))
+            }
+            age => {
+                let since =
+                    age.map_or("the shard started".to_owned(), |age| format!("{} ago", time::span(age)));
+                self.add(
+                    Verdict::Fail,
+                    "provider",
+                    format!("no List from {provider} since {since}; see the shard's log"),
+                );
+            }
+        }
+        let (result, message) = if status.paused {
+            (
+                Verdict::Fail,
+                "paused; remove the file PAUSE from the data directory, or --actuation-paused".to_owned(),
+            )
+        } else if status.dry_run {
+            (Verdict::Warn, "dry run; nothing is executed until --dry-run is removed".to_owned())
+        } else if status.halted.is_empty() {
+            (Verdict::Ok, "executed".to_owned())
+        } else {
+            (Verdict::Fail, format!("halted: {}", status.halted))
+        };
+        self.add(result, "actions", message);
+        status.breakers.iter().for_each(|breaker| self.add(Verdict::Warn, "breaker", &breaker.message));
+        let totals = status.totals.clone().unwrap_or_default();
+        let mut warn_of = |count: i64, check, what: &str| {
+            if count > 0 {
+                self.add(Verdict::Warn, check, format!("{count} {what}"));
+            }
+        };
+        warn_of(
+            totals.unreported_clusters,
+            "clusters",
+            "hold machines and have not reported; see `ctl sessions`",
+        );
+        warn_of(totals.held_rollups, "clusters", "have a roll-up that is held; see `ctl sessions`");
+        warn_of(totals.shortfalls, "demand", "Needs are not met; see `ctl needs --unmet`");
+    }
+
+    async fn coordinator(&mut self, context: &Context) -> Outcome {
+        let client = Client::new(&context.coordinator)
+            .map_err(|error| Failure::Usage(format!("--coordinator: {error}")))?;
+        let client = client.with_tls(context.tls.as_ref());
+        let ask = |channel| async move {
+            let asked = SystemTime::now();
+            let answer =
+                CoordinatorAdminClient::new(channel).coordinator_status(CoordinatorStatusRequest {}).await?;
+            Ok(answer.map(|status| (asked, status)))
+        };
+        let (mut leaders, mut held) = (BTreeSet::new(), 0);
+        for (address, answer) in client.call_each(context.timeout, ask).await {
+            if !self.connect("coordinator", context.target(&address, Expect::Replica)).await {
+                continue;
+            }
+            match answer {
+                Ok((asked, status)) => {
+                    self.version(&status.version);
+                    self.clock(asked, status.now_unix_ns);
+                    held = held.max(status.shards_awaiting_acceptance);
+                    leaders.extend(Some(status.leader).filter(|leader| !leader.is_empty()));
+                }
+                Err(problem) => self.add(Verdict::Fail, "status", problem),
+            }
+        }
+        "coordinator".clone_into(&mut self.target);
+        if leaders.is_empty() {
+            self.add(
+                Verdict::Fail,
+                "leader",
+                "no replica names a leader; most replicas must run and reach each other",
+            );
+            return Ok(());
+        }
+        self.add(Verdict::Ok, "leader", Vec::from_iter(leaders).join(", "));
+        if held > 0 {
+            self.add(Verdict::Fail, "restore", "assignments are on hold; see `ctl list-assignment-drift`");
+        }
+        let list = |channel| async move {
+            CoordinatorAdminClient::new(channel)
+                .list_shard_statuses(ListShardStatusesRequest::default())
+                .await
+        };
+        match client.call(context.timeout, list).await {
+            Err(error) => self.add(Verdict::Fail, "shards", error.to_string()),
+            Ok(listed) => {
+                for shard in listed.shards {
+                    let result = match shard.liveness() {
+                        ShardLiveness::Dead => Verdict::Fail,
+                        ShardLiveness::Suspect => Verdict::Warn,
+                        _ => continue,
+                    };
+                    self.add(
+                        result,
+                        "shards",
+                        format!("{} does not report; check that it runs", shard.shard_id),
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn provider(&mut self, context: &Context) {
+        let target = context.to_provider();
+        if !self.connect("provider", context.to_provider()).await {
+            return;
+        }
+        let Ok(channel) = channel::connect_lazy(target.address, &target.options) else { return };
+        let mut client = CapacityProviderClient::new(channel);
+        let get = client.get(MachineRef { id: "bigfleet-doctor".to_owned() });
+        match tokio::time::timeout(target.timeout, get).await {
+            Ok(Err(status)) if status.code() != Code::NotFound => {
+                self.add(Verdict::Fail, "calls", plain(status).to_string())
+            }
+            Ok(_) => self.add(Verdict::Ok, "calls", "Get is answered"),
+            Err(_) => self.add(
+                Verdict::Fail,
+                "calls",
+                "Get is not answered within --timeout; see the provider's log",
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn last(check: impl FnOnce(&mut Report)) -> (Verdict, String) {
+        let mut report = Report::default();
+        check(&mut report);
+        report.checks.pop().map(|check| (check.result, check.message)).unwrap()
+    }
+
+    #[test]
+    fn a_skewed_clock_is_found_in_both_directions() {
+        let at = |offset: i64| {
+            let now = SystemTime::now();
+            let seconds =
+                i64::try_from(now.duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs()).unwrap();
+            last(|report| report.clock(now, (seconds + offset) * 1_000_000_000))
+        };
+        assert_eq!(
+            [at(0).0, at(-20).0, at(-600).0, at(600).0],
+            [Verdict::Ok, Verdict::Warn, Verdict::Fail, Verdict::Fail]
+        );
+        assert!(at(-600).1.contains("behind") && at(600).1.contains("ahead"));
+    }
+
+    #[test]
+    fn versions_may_differ_by_one_minor_version() {
+        let (major, minor) = minor_version(env!("CARGO_PKG_VERSION")).unwrap();
+        let of = |ahead: u64| last(|report| report.version(&format!("{major}.{}.99", minor + ahead))).0;
+        assert_eq!([of(0), of(1), of(2)], [Verdict::Warn, Verdict::Warn, Verdict::Fail]);
+        assert_eq!(last(|report| report.version("")).0, Verdict::Fail);
+    }
+}

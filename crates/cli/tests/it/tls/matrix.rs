@@ -1,0 +1,149 @@
+//! Every method of every server, called with every role.
+
+use std::net::SocketAddr;
+
+use bigfleet_net::channel;
+use bigfleet_net::tls::{Expect, Role};
+use bigfleet_proto::v1alpha1 as pb;
+use prost::Message as _;
+use tonic::Code;
+
+use super::fleet::Fleet;
+use crate::process::{eventually, metric};
+
+const CALLERS: [&str; 7] = ["east", "shard-0", "coordinator-1", "fakecloud", "admin", "readonly", "nameless"];
+
+/// Who gets past the role check with an empty request. No certificate matches the empty id in a report or a mutation.
+fn allowed(service: &str, method: &str) -> &'static [&'static str] {
+    let reads =
+        ["List", "Get", "Inspect", "Follow", "CoordinatorStatus"].iter().any(|verb| method.starts_with(verb));
+    match (service, method) {
+        ("Shard", _) => &["east"],
+        ("CapacityProvider", _) if reads => &["shard-0", "admin", "readonly"],
+        ("CapacityProvider", _) | (_, "ReportShard") => &[],
+        ("Raft", _) | ("Peer", "Describe") => &["coordinator-1", "admin"],
+        _ if reads => &["admin", "readonly"],
+        _ => &["admin"],
+    }
+}
+
+async fn call<T: prost::Message + 'static>(
+    fleet: &Fleet,
+    caller: &str,
+    to: (SocketAddr, &Expect),
+    path: &str,
+    request: T,
+) -> Code {
+    let channel =
+        channel::connect_lazy(&to.0.to_string(), &fleet.certs.options(caller, to.1.clone())).unwrap();
+    let mut client = tonic::client::Grpc::new(channel);
+    client.ready().await.unwrap();
+    let codec = tonic_prost::ProstCodec::<T, ()>::default();
+    let answer = client.server_streaming(tonic::Request::new(request), path.parse().unwrap(), codec).await;
+    let Err(status) = answer else { return Code::Ok };
+    assert!(std::error::Error::source(&status).is_none(), "{caller} {path}: {status:?}");
+    status.code()
+}
+
+/// A certificate of the fleet's authority without a URI, as public providers have.
+pub(super) fn issue_nameless(fleet: &Fleet) {
+    let read = |name: &str| std::fs::read_to_string(fleet.certs.dir().join(name)).unwrap();
+    let issuer =
+        rcgen::Issuer::from_ca_cert_pem(&read("ca.crt"), rcgen::KeyPair::from_pem(&read("ca.key")).unwrap())
+            .unwrap();
+    let key = rcgen::KeyPair::generate().unwrap();
+    let leaf =
+        rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().signed_by(&key, &issuer).unwrap();
+    let files = fleet.certs.files("nameless");
+    for (path, text) in
+        [(files.cert, leaf.pem()), (files.key, key.serialize_pem()), (files.ca, read("ca.crt"))]
+    {
+        bigfleet_net::tls::issue::write_private(&path, &text).unwrap();
+    }
+}
+
+#[test]
+fn every_method_admits_exactly_its_roles_on_the_leader_and_on_a_follower() {
+    let fleet = Fleet::start(3);
+    issue_nameless(&fleet);
+    let leader = fleet.coordinators.leader();
+    let replicas = [leader, (leader + 1) % 3];
+    let (shard, replica) = (Expect::Role(Role::Shard), Expect::Replica);
+    let schema = prost_types::FileDescriptorSet::decode(bigfleet_proto::FILE_DESCRIPTOR_SET).unwrap();
+    let mut methods = Vec::new();
+    for service in schema.file.iter().flat_map(|file| &file.service) {
+        let servers = match service.name() {
+            "CapacityProvider" => vec![(fleet.provider_addr, &Expect::Host)],
+            name if name.starts_with("Shard") => vec![(fleet.shard_addr, &shard)],
+            _ => replicas.map(|ordinal| (fleet.coordinators.address(ordinal), &replica)).into(),
+        };
+        for (method, server) in
+            service.method.iter().flat_map(|method| servers.iter().map(move |to| (method, *to)))
+        {
+            methods.push((server, "bigfleet.v1alpha1", service.name(), method.name()));
+        }
+    }
+    let raft = (fleet.coordinators.raft_address(leader), &replica);
+    methods.extend(
+        ["Append", "Vote", "InstallSnapshot", "TransferLeader"]
+            .map(|name| (raft, "bigfleet.raft.v1", "Raft", name)),
+    );
+    for server in [raft, (fleet.coordinators.address(leader), &replica)] {
+        methods.extend(["Describe", "Join"].map(|name| (server, "bigfleet.raft.v1", "Peer", name)));
+    }
+    assert!(methods.len() > 80, "{}", methods.len());
+    fleet.runtime.block_on(async {
+        for (server, package, service, method) in methods {
+            let (path, mut admitted) = (format!("/{package}.{service}/{method}"), Vec::new());
+            for caller in CALLERS {
+                if Box::pin(call(&fleet, caller, server, &path, ())).await != Code::PermissionDenied {
+                    admitted.push(caller);
+                }
+            }
+            assert_eq!(admitted, allowed(service, method), "{path}");
+        }
+        let unknown = call(&fleet, "admin", (fleet.shard_addr, &shard), "/bigfleet.v1alpha1.Shard/New", ());
+        assert_eq!(Box::pin(unknown).await, Code::PermissionDenied);
+    });
+    let series = r#"bigfleet_identity_rejected_total{component="shard",rpc="Session",reason="not_allowed"}"#;
+    assert_eq!(metric(fleet.shard_metrics, series), Some(5.0));
+}
+
+#[test]
+fn an_id_in_a_request_must_be_the_one_in_the_certificate() {
+    let fleet = Fleet::start(1);
+    let honest = fleet.operator("east");
+    fleet.settle(&honest, 2);
+    let impostor = fleet.operator("west");
+    let error = eventually("the refusal", || impostor.status().error);
+    assert!(
+        error.contains("needs a certificate of cluster/west") && error.contains("cluster/east"),
+        "{error}"
+    );
+    assert_eq!(metric(fleet.shard_metrics, "bigfleet_shard_session_identity_rejected_total"), Some(1.0));
+    assert_eq!(metric(fleet.shard_metrics, "bigfleet_shard_active_sessions"), Some(1.0));
+
+    let to = (fleet.coordinators.address(0), &Expect::Replica);
+    let report = pb::ShardReport { shard_id: "other".into(), ..Default::default() };
+    let join = pb::JoinRaftClusterRequest { node_id: "coordinator-2".into(), ..Default::default() };
+    fleet.runtime.block_on(async {
+        for (caller, is_own) in [("other", true), ("shard-0", false)] {
+            let code = Box::pin(call(
+                &fleet,
+                caller,
+                to,
+                "/bigfleet.v1alpha1.Coordinator/ReportShard",
+                report.clone(),
+            ))
+            .await;
+            assert_eq!(code != Code::PermissionDenied, is_own, "{caller}");
+        }
+        // Both requests have the name in field 1.
+        for path in ["/bigfleet.v1alpha1.Coordinator/JoinRaftCluster", "/bigfleet.raft.v1.Peer/Join"] {
+            for (caller, is_own) in [("coordinator-2", true), ("coordinator-1", false)] {
+                let code = Box::pin(call(&fleet, caller, to, path, join.clone())).await;
+                assert_eq!(code != Code::PermissionDenied, is_own, "{caller} {path}");
+            }
+        }
+    });
+}
