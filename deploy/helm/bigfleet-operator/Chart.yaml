@@ -1,0 +1,7 @@
+apiVersion: v2
+name: bigfleet-operator
+description: BigFleet's operator, which speaks for one Kubernetes cluster
+type: application
+version: 0.1.0
+appVersion: "0.1.0"
+kubeVersion: ">= 1.31.0-0"

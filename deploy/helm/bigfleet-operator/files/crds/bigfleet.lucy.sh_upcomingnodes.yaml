@@ -1,0 +1,158 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: upcomingnodes.bigfleet.lucy.sh
+spec:
+  group: bigfleet.lucy.sh
+  names:
+    categories:
+    - fleet
+    kind: UpcomingNode
+    listKind: UpcomingNodeList
+    plural: upcomingnodes
+    shortNames:
+    - upn
+    singular: upcomingnode
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .status.nodeRef.name
+      name: Node
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .spec.machineID
+      name: Machine
+      priority: 1
+      type: string
+    - jsonPath: .spec.labels.node\.kubernetes\.io/instance-type
+      name: Type
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          A machine that is being brought up for, or is bound to, this cluster. Written
+          by the operator alone; it vanishes when the machine has left.
+        properties:
+          spec:
+            description: What the machine will be as a node.
+            properties:
+              labels:
+                additionalProperties:
+                  maxLength: 63
+                  type: string
+                description: Labels that the node registers with.
+                maxProperties: 128
+                type: object
+              machineID:
+                description: The fleet's id of the machine, as it is.
+                maxLength: 1024
+                minLength: 1
+                type: string
+              resources:
+                additionalProperties:
+                  maxLength: 64
+                  minimum: 0
+                  pattern: >-
+                    ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                  x-kubernetes-int-or-string: true
+                description: What the machine offers pods (its allocatable), quantities by resource name.
+                maxProperties: 64
+                type: object
+              taints:
+                description: Taints that the node registers with.
+                items:
+                  properties:
+                    effect:
+                      description: What happens to pods that do not tolerate it.
+                      enum:
+                      - NoSchedule
+                      - PreferNoSchedule
+                      - NoExecute
+                      type: string
+                    key:
+                      description: The taint's key.
+                      maxLength: 317
+                      minLength: 1
+                      type: string
+                    timeAdded:
+                      description: When it was added.
+                      format: date-time
+                      type: string
+                    value:
+                      description: The taint's value.
+                      maxLength: 63
+                      type: string
+                  required:
+                  - effect
+                  - key
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+            required:
+            - resources
+            type: object
+          status:
+            description: How far the machine is.
+            properties:
+              lastError:
+                description: Why it failed, while it is Failed.
+                maxLength: 1024
+                type: string
+              nodeRef:
+                description: The node, once it is known.
+                properties:
+                  apiVersion:
+                    type: string
+                  fieldPath:
+                    type: string
+                  kind:
+                    type: string
+                  name:
+                    type: string
+                  namespace:
+                    type: string
+                  resourceVersion:
+                    type: string
+                  uid:
+                    type: string
+                type: object
+                x-kubernetes-map-type: atomic
+              phase:
+                description: How far the machine is on its way into, or out of, the cluster.
+                enum:
+                - Provisioning
+                - Launched
+                - Registered
+                - Ready
+                - Draining
+                - Drained
+                - Failed
+                type: string
+              providerID:
+                description: The provider's own name of the host, for looking it up there.
+                type: string
+              provisioningStartTime:
+                description: When the operator first heard of the machine.
+                format: date-time
+                type: string
+            required:
+            - phase
+            type: object
+        required:
+        - spec
+        type: object
+    selectableFields:
+    - jsonPath: .status.phase
+    served: true
+    storage: true
+    subresources:
+      status: {}

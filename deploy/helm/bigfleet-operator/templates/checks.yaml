@@ -1,0 +1,14 @@
+{{- $_ := required "clusterID is empty: set it to this cluster's id in the fleet" .Values.clusterID }}
+{{- $_ := required "shardAddress is empty: set it to the host:port of this cluster's shard" .Values.shardAddress }}
+{{- if and .Values.tls.enabled (not (regexMatch "^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$" .Values.clusterID)) }}
+  {{- fail "clusterID cannot be put in a certificate: use lower-case letters and digits, with . and - between them" }}
+{{- end }}
+{{- if and (not .Values.tls.enabled) (or .Values.shardID .Values.tls.certManager.enabled) }}
+  {{- fail "tls.enabled is false, but shardID or tls.certManager.enabled is set: set tls.enabled, or remove them" }}
+{{- end }}
+{{- if and .Values.tls.certManager.enabled (not .Values.tls.certManager.issuerRef.name) }}
+  {{- fail "tls.certManager.issuerRef.name is empty: name an issuer whose CA the shard trusts" }}
+{{- end }}
+{{- if and .Values.bootstrap.mintTokens (not (include "bigfleet.bootstrapTemplate" .)) }}
+  {{- fail "bootstrap.mintTokens is set, but nothing would use the tokens: set bootstrapTemplate or bootstrap.distribution" }}
+{{- end }}

@@ -1,0 +1,153 @@
+{{- $it := list $ "bigfleet-operator" }}
+{{- $namespace := include "bigfleet.namespace" . }}
+{{- if .Values.serviceAccount.create }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "bigfleet.metadata" (list $ .Values.serviceAccount.name) | nindent 2 }}
+{{- end }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: bigfleet-operator
+  labels:
+    {{- include "bigfleet.labels" $it | nindent 4 }}
+rules:
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [capacityrequests]
+    verbs: [get, list, watch]
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [capacityrequests/status]
+    verbs: [patch]
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [upcomingnodes]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [upcomingnodes/status]
+    verbs: [patch]
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [availablecapacities]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [""]
+    resources: [nodes]
+    # delete: the Node of a released machine, when pods are stuck on it.
+    verbs: [get, list, watch, patch, delete]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list, watch]
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
+  # What decides where a pod fits and whether it may move. --rollup-mode=aggregate does without these four rules, except
+  # that --daemonset-overhead=auto lists DaemonSets.
+  - apiGroups: [""]
+    resources: [namespaces, persistentvolumeclaims, persistentvolumes]
+    verbs: [list, watch]
+  - apiGroups: [apps]
+    resources: [daemonsets, replicasets, statefulsets]
+    verbs: [list, watch]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list, watch]
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses]
+    verbs: [list, watch]
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create, patch]
+  {{- if .Values.forceDeleteAtDeadline }}
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [delete]
+  {{- end }}
+  {{- if and (include "bigfleet.bootstrapTemplate" .) (not .Values.bootstrap.apiServerEndpoint) }}
+  # Where machines reach the API server.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [cluster-info]
+    verbs: [get]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    resourceNames: [kubernetes]
+    verbs: [get]
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bigfleet-operator
+  labels:
+    {{- include "bigfleet.labels" $it | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: bigfleet-operator}
+subjects:
+  - {kind: ServiceAccount, name: {{ .Values.serviceAccount.name }}, namespace: {{ $namespace | quote }}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: bigfleet-operator
+  namespace: {{ $namespace | quote }}
+  labels:
+    {{- include "bigfleet.labels" $it | nindent 4 }}
+rules:
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [get, create, update, patch]
+  # The state that survives a restart. It is created by server-side apply, so the name restricts `create` too.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [bigfleet-operator-state]
+    verbs: [get, create, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: bigfleet-operator
+  namespace: {{ $namespace | quote }}
+  labels:
+    {{- include "bigfleet.labels" $it | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: bigfleet-operator}
+subjects:
+  - {kind: ServiceAccount, name: {{ .Values.serviceAccount.name }}, namespace: {{ $namespace | quote }}}
+{{- if include "bigfleet.tokenGroup" . }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: bigfleet-operator-tokens
+  namespace: kube-system
+  labels:
+    {{- include "bigfleet.labels" $it | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: bigfleet-operator-tokens
+  namespace: kube-system
+  labels:
+    {{- include "bigfleet.labels" $it | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: bigfleet-operator-tokens}
+subjects:
+  - {kind: ServiceAccount, name: {{ .Values.serviceAccount.name }}, namespace: {{ $namespace | quote }}}
+{{- if not .Values.bootstrap.distribution }}
+{{- range $name, $role := dict "request" "system:node-bootstrapper" "approve" "system:certificates.k8s.io:certificatesigningrequests:nodeclient" }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: bigfleet-{{ $name }}-kubelet-certificates
+  labels:
+    {{- include "bigfleet.labels" $it | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $role }}}
+subjects:
+  - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: {{ include "bigfleet.tokenGroup" $ | quote }}}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,62 @@
+{{/* Each of these takes (list $ NAME VALUES). */}}
+
+{{/* Not empty when each replica has a Secret of its own. */}}
+{{- define "bigfleet.perOrdinal" -}}
+{{- $tls := (index . 2).tls }}
+{{- if or $tls.perOrdinal (not $tls.secretName) }}yes{{ end }}
+{{- end }}
+
+{{/* The Secret's name, or the prefix of the replicas' Secrets. */}}
+{{- define "bigfleet.secret" -}}
+{{ (index . 2).tls.secretName | default (print (index . 1) "-tls") }}
+{{- end }}
+
+{{- define "bigfleet.serverTlsArgs" -}}
+{{- $tls := (index . 0).Values.tls }}
+{{- if $tls.enabled -}}
+{{ include "bigfleet.tlsArgs" (ternary "/etc/bigfleet/tls/{id}" "/etc/bigfleet/tls" (not (empty (include "bigfleet.perOrdinal" .)))) }}
+- --identity-denylist=/etc/bigfleet/tls/denylist
+{{- if $tls.crl }}
+- --tls-crl=/etc/bigfleet/tls/crl.pem
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The pods of a StatefulSet share one template, so each mounts all replicas' Secrets and reads its own. */}}
+{{- define "bigfleet.tlsVolume" -}}
+{{- $name := index . 1 }}
+{{- $secret := include "bigfleet.secret" . -}}
+- name: tls
+  projected:
+    defaultMode: 0440
+    sources:
+      - configMap:
+          name: bigfleet-revocations
+      {{- if include "bigfleet.perOrdinal" . }}
+      {{- range $ordinal := until (int (index . 2).replicas) }}
+      - secret:
+          name: {{ $secret }}-{{ $ordinal }}
+          items:
+            {{- range list "tls.crt" "tls.key" "ca.crt" }}
+            - {key: {{ . }}, path: {{ $name }}-{{ $ordinal }}/{{ . }}}
+            {{- end }}
+      {{- end }}
+      {{- else }}
+      - secret:
+          name: {{ $secret }}
+      {{- end }}
+{{- end }}
+
+{{- define "bigfleet.claim" -}}
+{{- $storage := (index . 2).storage -}}
+- metadata:
+    name: data
+  spec:
+    accessModes: [ReadWriteOnce]
+    {{- with $storage.storageClassName }}
+    storageClassName: {{ quote . }}
+    {{- end }}
+    resources:
+      requests:
+        storage: {{ $storage.size }}
+{{- end }}

@@ -1,0 +1,105 @@
+# For `promtool test rules`: nothing fires while all is healthy, and each fault fires exactly its alerts.
+rule_files: [../../deploy/helm/bigfleet-operator/files/alerts.yaml]
+tests:
+  - name: healthy
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_session_reconnects_total', values: 0x90}
+      - {series: 'bigfleet_operator_outbox_dropped_total', values: 0x90}
+      - {series: 'bigfleet_operator_acknowledge_duration_seconds_bucket{le="10.24"}', values: 0+10x90}
+      - {series: 'bigfleet_operator_acknowledge_duration_seconds_bucket{le="20.48"}', values: 0+10x90}
+      - {series: 'bigfleet_operator_acknowledge_duration_seconds_bucket{le="+Inf"}', values: 0+10x90}
+      - {series: 'bigfleet_operator_rollup_duration_seconds_bucket{le="0.512"}', values: 0+10x90}
+      - {series: 'bigfleet_operator_rollup_duration_seconds_bucket{le="2.048"}', values: 0+10x90}
+      - {series: 'bigfleet_operator_rollup_duration_seconds_bucket{le="+Inf"}', values: 0+10x90}
+      - {series: 'bigfleet_operator_bootstrap_total{result="render_error"}', values: 0x90}
+      - {series: 'bigfleet_operator_mass_node_failure', values: 0x90}
+      - {series: 'bigfleet_tls_cert_not_after_seconds{job="bigfleet-operator"}', values: 500000x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples: []
+  - name: BigFleetOperatorDisconnected
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 0x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetOperatorDisconnected"}', value: 1}
+  - name: BigFleetOperatorReconnects
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_session_reconnects_total', values: 0+1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetOperatorReconnects"}', value: 1}
+  - name: BigFleetOutboxDropped
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_outbox_dropped_total', values: 0+1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetOutboxDropped"}', value: 1}
+  - name: BigFleetAckSlow
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_acknowledge_duration_seconds_bucket{le="10.24"}', values: 0x90}
+      - {series: 'bigfleet_operator_acknowledge_duration_seconds_bucket{le="20.48"}', values: 0+10x90}
+      - {series: 'bigfleet_operator_acknowledge_duration_seconds_bucket{le="+Inf"}', values: 0+10x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetAckSlow"}', value: 1}
+  - name: BigFleetRollupSlow
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_rollup_duration_seconds_bucket{le="0.512"}', values: 0x90}
+      - {series: 'bigfleet_operator_rollup_duration_seconds_bucket{le="2.048"}', values: 0+10x90}
+      - {series: 'bigfleet_operator_rollup_duration_seconds_bucket{le="+Inf"}', values: 0+10x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetRollupSlow"}', value: 1}
+  - name: BigFleetBootstrapFailing
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_bootstrap_total{result="render_error"}', values: 0+1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetBootstrapFailing"}', value: 1}
+  - name: BigFleetMassNodeFailure
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_mass_node_failure', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetMassNodeFailure"}', value: 1}
+  - name: BigFleetOperatorCertificateExpiring
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_tls_cert_not_after_seconds{job="bigfleet-operator"}', values: 80000x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetOperatorCertificateExpiring"}', value: 1}
