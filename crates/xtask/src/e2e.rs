@@ -9,6 +9,7 @@ pub(crate) mod cases;
 mod certs;
 mod fleet;
 mod http;
+pub(crate) mod install;
 mod kubebox;
 mod kubectl;
 mod plane;

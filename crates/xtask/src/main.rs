@@ -2,6 +2,7 @@
 
 mod bench;
 mod certify;
+mod dist;
 mod e2e;
 mod e2e_fleet;
 mod fuzz;
@@ -95,6 +96,11 @@ enum Command {
         #[arg(long, default_value_t = 0)]
         outage_minutes: u32,
     },
+    /// Installs, upgrades and uninstalls the Helm charts on a real API server, and runs their pods (needs Go, bubblewrap and
+    /// Prometheus).
+    E2eInstall(e2e::install::Options),
+    /// Builds a static executable, an OCI image, an SBOM and checksums for this machine's architecture.
+    Dist(dist::Options),
     /// Plays a host of e2e; `fakecloud` runs it.
     #[command(hide = true)]
     E2eBoot {
@@ -120,6 +126,8 @@ fn main() -> ExitCode {
         Command::E2e(options) => e2e::run(&options),
         Command::E2eCases(options) => e2e::cases::run(&options),
         Command::E2eFleet { outage_minutes } => e2e_fleet::run(outage_minutes),
+        Command::E2eInstall(options) => e2e::install::run(&options),
+        Command::Dist(options) => dist::run(&options),
         Command::E2eBoot { folder } => e2e::boot::run(&folder),
     };
     match result {

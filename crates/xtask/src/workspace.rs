@@ -37,6 +37,19 @@ pub(crate) fn run(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
+/// Runs `command` and returns its standard output.
+///
+/// Fails when it cannot be started or does not exit with 0; the error holds what it printed.
+pub(crate) fn output(command: &mut Command) -> Result<String> {
+    let shown = show(command);
+    let output = command.output().with_context(|| format!("cannot start `{shown}`"))?;
+    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    if !output.status.success() {
+        bail!("`{shown}` failed ({}): {out}{err}", output.status);
+    }
+    Ok(out.into_owned())
+}
+
 /// Files of the repository relative to `root`: committed ones and new ones that are not ignored.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let mut git = Command::new("git");

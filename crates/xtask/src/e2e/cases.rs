@@ -11,6 +11,7 @@ mod hosts;
 mod play;
 mod scenarios;
 mod testbed;
+mod upgrade;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -43,7 +44,7 @@ const SELECTION: [&str; 9] = [
 /// What to run.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// Cases in e2e/cases, or scenarios. Without names, --all or --file: the selection that CI runs.
+    /// Cases in e2e/cases, or scenarios. Without names, --all, --file or --upgrade-from: the selection that CI runs.
     names: Vec<String>,
     /// Every case and scenario.
     #[arg(long, conflicts_with = "names")]
@@ -51,6 +52,9 @@ pub(crate) struct Options {
     /// A case file outside e2e/cases; may be repeated.
     #[arg(long = "file", value_name = "PATH")]
     files: Vec<PathBuf>,
+    /// Upgrade from this older `bigfleet` and roll back to it, one program at a time.
+    #[arg(long, value_name = "PATH")]
+    upgrade_from: Option<PathBuf>,
     /// How many run at once. Each control plane takes about 1 GiB of memory.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=32))]
     jobs: u32,
@@ -72,6 +76,7 @@ pub(crate) struct Options {
 enum Job {
     Case(Case),
     Scenario(Scenario),
+    Upgrade(PathBuf),
 }
 
 impl Job {
@@ -79,6 +84,7 @@ impl Job {
         match self {
             Self::Case(case) => &case.name,
             Self::Scenario(scenario) => scenario.name,
+            Self::Upgrade(_) => "upgrade",
         }
     }
 }
@@ -140,6 +146,7 @@ fn run_job(job: &Job, setup: &Setup<'_>, keep_logs: bool) -> Result<()> {
     let result = match job {
         Job::Case(case) => play::run(case, setup),
         Job::Scenario(scenario) => (scenario.run)(setup),
+        Job::Upgrade(old) => upgrade::run(old, setup),
     };
     // Keeps the lines of one run together.
     let _stdout = std::io::stdout().lock();
@@ -161,7 +168,7 @@ fn run_job(job: &Job, setup: &Setup<'_>, keep_logs: bool) -> Result<()> {
 
 fn select(options: &Options) -> Result<Vec<Job>> {
     let folder = workspace::root().join("e2e/cases");
-    let mut jobs = Vec::new();
+    let mut jobs = Vec::from_iter(options.upgrade_from.clone().map(Job::Upgrade));
     if options.all {
         jobs.extend(scenarios::ALL.map(Job::Scenario));
         let mut cases =
@@ -169,7 +176,7 @@ fn select(options: &Options) -> Result<Vec<Job>> {
         cases.sort_by_key(|case| std::cmp::Reverse(case.waits()));
         jobs.extend(cases.into_iter().map(Job::Case));
     }
-    let names: Vec<&str> = if options.all || !options.names.is_empty() || !options.files.is_empty() {
+    let names: Vec<&str> = if !jobs.is_empty() || !options.names.is_empty() || !options.files.is_empty() {
         options.names.iter().map(String::as_str).collect()
     } else {
         SELECTION.to_vec()

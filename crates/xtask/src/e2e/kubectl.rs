@@ -23,6 +23,11 @@ impl Kubectl {
         Self { program, kubeconfig: kubeconfig.to_owned() }
     }
 
+    /// The same program for another identity.
+    pub(super) fn with_kubeconfig(&self, kubeconfig: &Path) -> Self {
+        Self::new(self.program.clone(), kubeconfig)
+    }
+
     /// The kubeconfig.
     pub(super) fn kubeconfig(&self) -> &Path {
         &self.kubeconfig

@@ -195,6 +195,7 @@ impl Plane {
             .args(["--tls-cert-file", "server.crt", "--tls-private-key-file", "server.key"])
             .args(["--client-ca-file", "ca.crt", "--cert-dir", ".", "--token-auth-file", "tokens.csv"])
             .args(["--authorization-mode", "Node,RBAC", "--allow-privileged"])
+            .args(["--enable-bootstrap-token-auth", "--enable-admission-plugins", "NodeRestriction"])
             .args(["--service-account-issuer", "https://kubernetes.default.svc"])
             .args(["--service-account-key-file", "sa.key", "--service-account-signing-key-file", "sa.key"])
             .args(["--service-cluster-ip-range", "10.0.0.0/16"])
@@ -235,6 +236,8 @@ impl Plane {
             .args(["--secure-port", &self.ports.controllers.to_string(), "--cert-dir", "."])
             .args(["--leader-elect=false", "--use-service-account-credentials"])
             .args(["--service-account-private-key-file", "sa.key", "--root-ca-file", "ca.crt"])
+            .args(["--cluster-signing-cert-file", "ca.crt", "--cluster-signing-key-file", "ca.key"])
+            .args(["--controllers", "*,bootstrapsigner"])
             .args(["--kube-api-qps", "500", "--kube-api-burst", "1000"]);
         if self.timing == Timing::Shortened {
             controllers.args(["--node-monitor-period", "1s"]);

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::super::kubebox::Kubebox;
 use super::super::plane::free_ports;
 use super::super::process::Reaper;
-use super::super::program::{Launcher, Program};
+use super::super::program::{self, Launcher, Program};
 use super::super::world::ensure;
 use super::catalogue::Class;
 use super::cluster::Cluster;
@@ -50,11 +50,19 @@ pub(super) struct Setup<'a> {
     pub(super) speed: u32,
 }
 
+/// A program, and how it was started.
+#[derive(Debug)]
+struct Launched {
+    program: Program,
+    name: String,
+    args: Vec<String>,
+}
+
 /// Everything of one run. Dropping it kills its processes.
 #[derive(Debug)]
 pub(super) struct Testbed {
     /// In the order of their start. They are dropped first, so that their logs do not end in connection errors.
-    programs: Vec<Program>,
+    programs: Vec<Launched>,
     pub(super) clusters: Vec<Cluster>,
     /// One for each cluster.
     hosts: Vec<Hosts>,
@@ -144,11 +152,26 @@ impl Testbed {
         paths: &[(&str, PathBuf)],
         flags: &[Vec<String>],
     ) -> Result<()> {
-        let more = more_flags(args[0], flags, self.speed);
-        let args: Vec<&str> = args.iter().copied().chain(more.iter().map(String::as_str)).collect();
-        let [port] = free_ports()?;
-        self.programs.push(self.launcher.run(name, &args, paths, format!("127.0.0.1:{port}"))?);
+        let mut all: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
+        all.extend(more_flags(args[0], flags, self.speed));
+        all.extend(paths.iter().map(|(flag, path)| format!("{flag}={}", path.display())));
+        self.run_program(name.to_owned(), all)
+    }
+
+    fn run_program(&mut self, name: String, args: Vec<String>) -> Result<()> {
+        let ([port], words) = (free_ports()?, Vec::from_iter(args.iter().map(String::as_str)));
+        let program = self.launcher.run(&name, &words, &[], format!("127.0.0.1:{port}"))?;
+        self.programs.push(Launched { program, name, args });
         Ok(())
+    }
+
+    /// Stops a program with SIGTERM and starts it with the same arguments.
+    pub(super) fn restart(&mut self, name: &str) -> Result<()> {
+        self.log(&format!("restart {name}"))?;
+        let at = self.programs.iter().position(|launched| launched.name == name);
+        let Launched { program, name, args } = self.programs.remove(at.context("no program has this name")?);
+        program::stop(program)?;
+        self.run_program(name, args)
     }
 
     /// The output of `bigfleet ctl`.
@@ -165,7 +188,7 @@ impl Testbed {
     fn tick(&mut self) -> Result<()> {
         let start = Instant::now();
         std::thread::sleep(TICK);
-        self.programs.iter_mut().try_for_each(|program| program.process.check())?;
+        self.programs.iter_mut().try_for_each(|launched| launched.program.process.check())?;
         for at in 0..self.clusters.len() {
             self.clusters[at].refresh()?;
             self.hosts[at].advance(&self.clusters[at])?;

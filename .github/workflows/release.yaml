@@ -1,0 +1,65 @@
+# A tag vX.Y.Z gives a draft release with executables, images, SBOMs, checksums and charts, and a multi-platform image.
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions:
+  contents: read
+jobs:
+  build:
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache: false
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: cargo xtask dist
+      - name: Check that the tag is the version that was built
+        run: ls dist/bigfleet-"$GITHUB_REF_NAME"-linux-*.oci.tar
+      - name: Install the charts with this image
+        run: |
+          sudo apt-get update && sudo apt-get install -y --no-install-recommends bubblewrap prometheus umoci
+          sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+          cargo xtask e2e-install --image dist/*.oci.tar
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.runner }}
+          path: dist/
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      packages: write
+      # For keyless signing.
+      id-token: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      # A repository variable, as HOST/OWNER/bigfleet. The registry must accept the workflow's token.
+      IMAGE: ${{ vars.IMAGE }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          path: dist
+          merge-multiple: true
+      - uses: sigstore/cosign-installer@v3
+      - name: Sign the checksums
+        run: for sums in dist/*.sha256; do cosign sign-blob --yes --bundle "$sums.bundle" "$sums"; done
+      - name: Push, sign and verify the image
+        if: env.IMAGE != ''
+        run: |
+          docker login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE%%/*}" <<<"$GH_TOKEN"
+          buildah manifest create bigfleet
+          for archive in dist/*.oci.tar; do buildah manifest add bigfleet "oci-archive:$archive"; done
+          buildah manifest push --all --digestfile digest bigfleet "docker://$IMAGE:$GITHUB_REF_NAME"
+          cosign sign --yes "$IMAGE@$(cat digest)"
+          cosign verify --certificate-identity "$GITHUB_SERVER_URL/$GITHUB_WORKFLOW_REF" \
+            --certificate-oidc-issuer https://token.actions.githubusercontent.com "$IMAGE@$(cat digest)"
+      - run: helm package --destination dist deploy/helm/*/
+      - run: gh release create "$GITHUB_REF_NAME" --draft --notes-file CHANGELOG.md dist/*

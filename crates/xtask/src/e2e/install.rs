@@ -1,0 +1,136 @@
+//! `cargo xtask e2e-install`: the Helm charts on a real API server, with their pods run as processes.
+//!
+//! Everything runs in a network namespace of its own, so the pods listen on the ports that the charts give them.
+
+mod charts;
+mod host;
+mod monitoring;
+mod pods;
+mod story;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
+
+use super::kubebox::Kubebox;
+use super::kubectl::Kubectl;
+use super::plane::{Plane, Timing};
+use super::process::Reaper;
+use crate::workspace;
+use charts::Helm;
+use pods::Pods;
+
+const NAMESPACE: &str = "bigfleet-system";
+/// How long one condition is waited for.
+const TIMEOUT: Duration = Duration::from_secs(180);
+
+/// What to install.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// Run the pods from this archive of `cargo xtask dist` (needs umoci), not from the development build.
+    #[arg(long, value_name = "FILE")]
+    image: Option<PathBuf>,
+    /// The run's folder; set for the process inside the network namespace.
+    #[arg(long, hide = true)]
+    inside: Option<PathBuf>,
+}
+
+/// Runs every step.
+///
+/// # Errors
+/// A tool is missing, or a step fails.
+pub(crate) fn run(options: &Options) -> Result<()> {
+    for (tool, package) in [("bwrap", "bubblewrap"), ("prometheus", "prometheus"), ("promtool", "prometheus")]
+    {
+        workspace::output(Command::new(tool).arg("--version"))
+            .with_context(|| format!("{tool} is needed; install the package {package}"))?;
+    }
+    let kubebox = Kubebox::find_or_build()?;
+    if let Some(folder) = &options.inside {
+        return run_steps(&kubebox, folder);
+    }
+    let folder = super::working_folder()?;
+    if let Some(image) = &options.image {
+        unpack(image, &folder)?;
+    } else {
+        super::build()?;
+        std::fs::create_dir_all(folder.join("image/rootfs"))?;
+        super::take_along(&super::built("bigfleet")?, &folder, "image/rootfs/bigfleet")?;
+    }
+    let mut isolated = Command::new("bwrap");
+    isolated
+        .args(["--unshare-net", "--die-with-parent", "--dev-bind", "/", "/"])
+        .arg(std::env::current_exe()?);
+    if let Err(error) = workspace::run(isolated.args(["e2e-install", "--inside"]).arg(&folder)) {
+        super::print_logs(&folder)?;
+        return Err(error);
+    }
+    Ok(std::fs::remove_dir_all(&folder)?)
+}
+
+/// Unpacks the image into `image/rootfs`.
+fn unpack(archive: &Path, folder: &Path) -> Result<()> {
+    let file = std::fs::File::open(archive).with_context(|| format!("--image {}", archive.display()))?;
+    tar::Archive::new(file).unpack(folder.join("layout"))?;
+    let reference = concat!("layout:v", env!("CARGO_PKG_VERSION"));
+    workspace::run(
+        Command::new("umoci")
+            .args(["unpack", "--rootless", "--image", reference, "image"])
+            .current_dir(folder),
+    )
+}
+
+/// What the steps work with.
+struct Installation {
+    folder: PathBuf,
+    reaper: Reaper,
+    plane: Plane,
+    kubectl: Kubectl,
+    helm: Helm,
+    pods: Pods,
+}
+
+impl Installation {
+    /// Retries `look` while keeping the pods' processes running.
+    fn until<T>(&mut self, what: &str, mut look: impl FnMut(&Self) -> Result<T>) -> Result<T> {
+        let start = Instant::now();
+        loop {
+            self.plane.check()?;
+            self.pods.sync()?;
+            match look(self) {
+                Ok(found) => return Ok(found),
+                Err(error) if start.elapsed() > TIMEOUT => bail!("timed out waiting for {what}: {error:#}"),
+                Err(_) => std::thread::sleep(Duration::from_millis(500)),
+            }
+        }
+    }
+
+    /// Runs `bigfleet` as an administrator would, in the run's folder.
+    fn bigfleet(&self, args: &str) -> Result<String> {
+        let mut command = Command::new(self.folder.join("image/rootfs/bigfleet"));
+        workspace::output(command.args(args.split(' ')).current_dir(&self.folder))
+    }
+}
+
+fn run_steps(kubebox: &Kubebox, folder: &Path) -> Result<()> {
+    let reaper = Reaper::start()?;
+    let plane = Plane::start(kubebox, folder, &reaper, Timing::Default)?;
+    let kubectl = plane.admin().clone();
+    let mut installation = Installation {
+        helm: Helm::new(kubebox.program("helm"), kubectl.kubeconfig()),
+        pods: Pods::new(&plane, folder, &reaper),
+        folder: folder.to_owned(),
+        reaper,
+        plane,
+        kubectl,
+    };
+    for (name, step) in story::STEPS {
+        let start = Instant::now();
+        step(&mut installation).with_context(|| format!("step `{name}`"))?;
+        println!("e2e-install: {:6.1} s  {name}", start.elapsed().as_secs_f64());
+    }
+    installation.plane.stop()
+}

@@ -1,0 +1,92 @@
+//! helm, and the checks of the charts that need no cluster.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Result, bail};
+
+use super::super::world::ensure;
+use super::{Installation, NAMESPACE};
+use crate::workspace;
+
+pub(super) const SERVERS: &str = "bigfleet";
+pub(super) const OPERATOR: &str = "bigfleet-operator";
+pub(super) const POD_CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
+
+/// A chart, wrong values, and what the error must say.
+const WRONG_VALUES: &[(&str, &str, &str)] = &[
+    (SERVERS, "shard.replicas=1", "shard.provider.addr is empty"),
+    (SERVERS, "fakecloud.enabled=true,coordinator.replicas=2", "use 1, 3, 5 or 7"),
+    (SERVERS, "fakecloud.enabled=true,shard.replicsa=2", "replicsa"),
+    (SERVERS, "fakecloud.enabled=true,shard.dryRun=maybe", "dryRun"),
+    (SERVERS, "fakecloud.enabled=true,shard.replicas=2,shard.tls.secretName=one", "set shard.tls.perOrdinal"),
+    (SERVERS, "fakecloud.enabled=true,shard.auditLog=/audit.log", "must be a file in shard.dataDir"),
+    (SERVERS, "fakecloud.enabled=true,tls.enabled=false,tls.certManager.enabled=true", "set tls.enabled"),
+    (OPERATOR, "shardAddress=s:1", "clusterID"),
+    (OPERATOR, "clusterID=a", "shardAddress"),
+    (OPERATOR, "clusterID=A_b,shardAddress=s:1", "use lower-case letters"),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.distribution=talos", "distribution"),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.mintTokens=true", "set bootstrapTemplate"),
+    (POD_CONTROLLER, "replicas=many", "replicas"),
+];
+
+/// Options that the installation does not use, and the kinds that they must add.
+const OPTIONS: &[(&str, &str, &[&str])] = &[
+    (
+        SERVERS,
+        "shard.replicas=2,shard.provider.addrs={a:1,b:2},tls.certManager.enabled=true,podMonitor.enabled=true,\
+         prometheusRule.enabled=true,grafanaDashboards.enabled=true",
+        &["Certificate", "Issuer", "PodMonitor", "PrometheusRule", "PodDisruptionBudget", "NetworkPolicy"],
+    ),
+    (
+        OPERATOR,
+        "clusterID=a,shardAddress=s:1,replicas=2,bootstrap.distribution=k3s,tls.certManager.enabled=true,\
+         tls.certManager.issuerRef.name=ca,podMonitor.enabled=true,prometheusRule.enabled=true",
+        &["Certificate", "PodMonitor", "PrometheusRule", "PodDisruptionBudget", "NetworkPolicy"],
+    ),
+    (POD_CONTROLLER, "podMonitor.enabled=true", &["PodMonitor", "NetworkPolicy"]),
+];
+
+/// helm as the cluster's administrator, in the directory of the charts.
+pub(super) struct Helm {
+    program: PathBuf,
+    kubeconfig: PathBuf,
+}
+
+impl Helm {
+    pub(super) fn new(program: PathBuf, kubeconfig: &Path) -> Self {
+        Self { program, kubeconfig: kubeconfig.to_owned() }
+    }
+
+    pub(super) fn run(&self, args: &[&str]) -> Result<String> {
+        let mut helm = Command::new(&self.program);
+        helm.args(["--namespace", NAMESPACE]).args(args).current_dir(directory());
+        helm.env("KUBECONFIG", &self.kubeconfig).env("HOME", self.kubeconfig.with_extension("helm"));
+        workspace::output(&mut helm)
+    }
+}
+
+pub(super) fn directory() -> PathBuf {
+    workspace::root().join("deploy/helm")
+}
+
+pub(super) fn check_values(it: &mut Installation) -> Result<()> {
+    for (chart, values, expected) in WRONG_VALUES {
+        match it.helm.run(&["template", chart, "--set", values]) {
+            Err(error) if error.to_string().contains(expected) => {}
+            other => bail!("{chart} with {values} must fail with {expected:?}, but gave {other:?}"),
+        }
+    }
+    let shared = |chart: &str| std::fs::read(directory().join(chart).join("templates/_pod.tpl"));
+    for (chart, values, kinds) in OPTIONS {
+        it.helm.run(&["lint", "--strict", chart, "--set", values])?;
+        let rendered = it.helm.run(&["template", chart, "--set", values])?;
+        for kind in *kinds {
+            ensure(rendered.contains(&format!("\nkind: {kind}\n")), || format!("{chart} renders no {kind}"))?;
+        }
+        ensure(shared(chart)? == shared(SERVERS)?, || {
+            format!("_pod.tpl of {chart} differs from that of {SERVERS}")
+        })?;
+    }
+    Ok(())
+}

@@ -1,0 +1,220 @@
+//! Runs the pods of the charts as a kubelet would: with their arguments, environment, volumes, user and service account,
+//! on a read-only root. All pods share one network, in which every Service name resolves to loopback.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, bail};
+use base64::Engine as _;
+use serde_json::Value;
+
+use super::super::http;
+use super::super::kubectl::Kubectl;
+use super::super::plane::Plane;
+use super::super::process::{Process, Reaper};
+use super::super::world::name;
+use super::NAMESPACE;
+
+/// Where `fakecloud`'s boot command leaves the bootstrap data; in the run's folder and in its pod.
+pub(super) const BOOTED: &str = "booted";
+
+/// A pod's process.
+struct Running {
+    process: Process,
+    pod: Value,
+}
+
+/// The processes of the pods in [`NAMESPACE`], by pod UID.
+pub(super) struct Pods {
+    kubectl: Kubectl,
+    folder: PathBuf,
+    reaper: Reaper,
+    server: String,
+    running: BTreeMap<String, Running>,
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+impl Pods {
+    pub(super) fn new(plane: &Plane, folder: &Path, reaper: &Reaper) -> Self {
+        let (kubectl, server) = (plane.admin().clone(), plane.server());
+        Self { kubectl, folder: folder.to_owned(), reaper: reaper.clone(), server, running: BTreeMap::new() }
+    }
+
+    /// Starts the pods that the scheduler has bound, and kills those that are gone. Fails when a process has ended.
+    pub(super) fn sync(&mut self) -> Result<()> {
+        let mut pods = self.kubectl.list(&["pods", "-n", NAMESPACE])?;
+        pods.retain(|pod| {
+            pod["spec"]["nodeName"].is_string() && pod["metadata"]["deletionTimestamp"].is_null()
+        });
+        self.running.retain(|uid, _| pods.iter().any(|pod| pod["metadata"]["uid"] == **uid));
+        for pod in pods {
+            let uid = text(&pod["metadata"]["uid"]).to_owned();
+            // The pod that it replaces has the same ports.
+            let is_port_free = std::net::TcpStream::connect(metrics_address(&pod)).is_err();
+            if !self.running.contains_key(&uid) && is_port_free {
+                let process = Process::start(name(&pod), self.command(&pod)?, &self.folder, &self.reaper)?;
+                self.running.insert(uid, Running { process, pod });
+            }
+        }
+        self.running.values_mut().try_for_each(|running| running.process.check())
+    }
+
+    /// The job label and metrics address of each pod.
+    pub(super) fn targets(&self) -> impl Iterator<Item = (&str, String)> {
+        let pods = self.running.values().map(|running| &running.pod);
+        pods.map(|pod| (text(&pod["metadata"]["labels"]["app.kubernetes.io/name"]), metrics_address(pod)))
+    }
+
+    /// Fails unless `count` pods run and pass all their probes.
+    pub(super) fn ready(&self, count: usize) -> Result<()> {
+        if self.running.len() != count {
+            bail!("{} pods run, not {count}", self.running.len());
+        }
+        for Running { pod, .. } in self.running.values() {
+            for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
+                let path = text(&pod["spec"]["containers"][0][probe]["httpGet"]["path"]);
+                http::get(&metrics_address(pod), path)
+                    .with_context(|| format!("{probe} of {}", name(pod)))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn command(&self, pod: &Value) -> Result<Command> {
+        let container = &pod["spec"]["containers"][0];
+        let mut command = Command::new("bwrap");
+        command.args([
+            "--die-with-parent",
+            "--clearenv",
+            "--unshare-user",
+            "--cap-drop",
+            "ALL",
+            "--chdir",
+            "/",
+        ]);
+        for (flag, field) in [("--uid", "runAsUser"), ("--gid", "runAsGroup")] {
+            command.args([flag, &pod["spec"]["securityContext"][field].to_string()]);
+        }
+        command.args(["--ro-bind", "/proc", "/proc", "--dev", "/dev"]);
+        command.arg("--ro-bind").arg(self.folder.join("image/rootfs/bigfleet")).arg("/bigfleet");
+        command.arg("--ro-bind").arg(self.hosts_file(pod)?).arg("/etc/hosts");
+        // The development build needs libraries, and fakecloud's hosts need a shell.
+        let is_cloud = name(pod).contains("fakecloud");
+        if is_cloud || !self.folder.join("layout").exists() {
+            command.args(
+                ["/bin", "/lib", "/lib64", "/usr"].iter().flat_map(|path| ["--ro-bind-try", path, path]),
+            );
+        }
+        if is_cloud {
+            std::fs::create_dir_all(self.folder.join(BOOTED))?;
+            command.arg("--bind").arg(self.folder.join(BOOTED)).arg(format!("/{BOOTED}"));
+        }
+        for mount in items(&container["volumeMounts"]) {
+            let volume = items(&pod["spec"]["volumes"]).find(|volume| volume["name"] == mount["name"]);
+            let directory = self.volume(pod, volume.context("a mount has no volume")?)?;
+            command.arg(if mount["readOnly"] == true { "--ro-bind" } else { "--bind" });
+            command.arg(directory).arg(text(&mount["mountPath"]));
+        }
+        let port = self.server.rsplit(':').next().unwrap_or_default();
+        command.args([
+            "--setenv",
+            "KUBERNETES_SERVICE_HOST",
+            "localhost",
+            "--setenv",
+            "KUBERNETES_SERVICE_PORT",
+            port,
+        ]);
+        let mut args: Vec<String> = items(&container["args"]).map(|arg| text(arg).to_owned()).collect();
+        for variable in items(&container["env"]) {
+            let value = variable["value"].as_str().unwrap_or_else(|| field(pod, &variable["valueFrom"]));
+            command.args(["--setenv", text(&variable["name"]), value]);
+            let reference = format!("$({})", text(&variable["name"]));
+            args = args.iter().map(|arg| arg.replace(&reference, value)).collect();
+        }
+        command.args(["--remount-ro", "/", "/bigfleet"]).args(args);
+        Ok(command)
+    }
+
+    /// The names that the cluster's DNS would have.
+    fn hosts_file(&self, pod: &Value) -> Result<PathBuf> {
+        let mut names = vec!["localhost".to_owned()];
+        for service in self.kubectl.list(&["services", "-n", NAMESPACE])? {
+            let host = format!("{}.{NAMESPACE}.svc", name(&service));
+            if service["spec"]["clusterIP"] == "None" {
+                names.push(format!(
+                    "{}-0.{host}",
+                    text(&service["spec"]["selector"]["app.kubernetes.io/name"])
+                ));
+            }
+            names.push(host);
+        }
+        let file = self.folder.join(format!("{}.hosts", name(pod)));
+        std::fs::write(&file, format!("127.0.0.1 {}\n", names.join("\n127.0.0.1 ")))?;
+        Ok(file)
+    }
+
+    fn volume(&self, pod: &Value, volume: &Value) -> Result<PathBuf> {
+        let own = format!("{}/{}", text(&pod["metadata"]["uid"]), text(&volume["name"]));
+        let claim = volume["persistentVolumeClaim"]["claimName"].as_str();
+        let directory = self.folder.join("volumes").join(claim.unwrap_or(&own));
+        std::fs::create_dir_all(&directory)?;
+        for source in items(&volume["projected"]["sources"]).chain([volume]) {
+            for (path, bytes) in self.files(pod, source)? {
+                let path = directory.join(path);
+                std::fs::create_dir_all(path.parent().unwrap_or(&directory))?;
+                std::fs::write(path, bytes)?;
+            }
+        }
+        Ok(directory)
+    }
+
+    /// The files of a volume or of one source of a projected volume.
+    fn files(&self, pod: &Value, source: &Value) -> Result<Vec<(String, Vec<u8>)>> {
+        let file = |item: &Value, bytes: &[u8]| (text(&item["path"]).to_owned(), bytes.to_vec());
+        let downward = items(&source["downwardAPI"]["items"]);
+        let mut files: Vec<_> = downward.map(|item| file(item, field(pod, item).as_bytes())).collect();
+        if let Some(item) = source.get("serviceAccountToken") {
+            let account = text(&pod["spec"]["serviceAccountName"]);
+            files.push(file(
+                item,
+                self.kubectl.run(&["create", "token", account, "-n", NAMESPACE])?.trim().as_bytes(),
+            ));
+        }
+        for kind in ["configMap", "secret"] {
+            let Some(reference) = source.get(kind) else { continue };
+            let object_name = reference["secretName"].as_str().unwrap_or_else(|| text(&reference["name"]));
+            let object = self.kubectl.get(&[kind, object_name, "-n", NAMESPACE])?;
+            for (key, value) in object["data"].as_object().into_iter().flatten() {
+                let bytes = match kind {
+                    "secret" => base64::engine::general_purpose::STANDARD.decode(text(value))?,
+                    _ => text(value).into(),
+                };
+                match reference.get("items") {
+                    None => files.push((key.clone(), bytes)),
+                    Some(chosen) => files.extend(
+                        items(chosen).find(|item| item["key"] == **key).map(|item| file(item, &bytes)),
+                    ),
+                }
+            }
+        }
+        Ok(files)
+    }
+}
+
+/// The pod's field that `selector.fieldRef` names.
+fn field<'a>(pod: &'a Value, selector: &Value) -> &'a str {
+    text(text(&selector["fieldRef"]["fieldPath"]).split('.').fold(pod, |value, key| &value[key]))
+}
+
+fn metrics_address(pod: &Value) -> String {
+    let port = items(&pod["spec"]["containers"][0]["ports"]).find(|port| port["name"] == "metrics");
+    format!("127.0.0.1:{}", port.map_or(&Value::Null, |port| &port["containerPort"]))
+}

@@ -1,0 +1,196 @@
+//! The steps of the installation test, in order. They follow `docs/install.md`.
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+
+use super::super::kubectl::list;
+use super::super::plane::KWOK;
+use super::super::suite::deployment;
+use super::super::world::{ensure, name};
+use super::charts::{self, OPERATOR, POD_CONTROLLER, SERVERS};
+use super::pods::BOOTED;
+use super::{Installation, NAMESPACE, host, monitoring};
+
+type Step = (&'static str, fn(&mut Installation) -> Result<()>);
+
+pub(super) const STEPS: &[Step] = &[
+    ("wrong values are refused, and all options render", charts::check_values),
+    ("alerts pass their rule tests and have runbooks", monitoring::test_rules),
+    ("a cluster with one node, volumes and restricted Pod Security", prepare_cluster),
+    ("the trial values install, run and uninstall", trial),
+    ("the three charts install with TLS, in dry-run mode", install),
+    ("after an upgrade a host joins, its pod runs, and the dashboards have data", first_node),
+    ("the operator can touch no other Secret", secrets_are_protected),
+    ("a rollback keeps the machine, and uninstalling keeps the pod and the data", roll_back_and_uninstall),
+];
+
+const ADMIN: &str =
+    "--tls-cert certs/admin/tls.crt --tls-key certs/admin/tls.key --tls-ca certs/admin/ca.crt";
+const SHARD_METRICS: &str = "127.0.0.1:8780";
+/// A coordinator, a shard, fakecloud, the operator and the pod controller.
+const PODS: usize = 5;
+
+fn prepare_cluster(it: &mut Installation) -> Result<()> {
+    let hardware = json!({"cpu": "16", "memory": "64Gi", "pods": "110"});
+    let info = json!({"apiVersion": "v1", "kind": "Config", "clusters": [{"name": "", "cluster": {"server": it.plane.server()}}]});
+    let mut objects = vec![
+        json!({"apiVersion": "v1", "kind": "Namespace",
+            "metadata": {"name": NAMESPACE, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}),
+        json!({"apiVersion": "v1", "kind": "Node", "status": {"allocatable": hardware, "capacity": hardware},
+            "metadata": {"name": "static", "labels": {"kubernetes.io/os": "linux"}, "annotations": {KWOK.0: KWOK.1}}}),
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cluster-info", "namespace": "kube-public"},
+            "data": {"kubeconfig": info.to_string()}}),
+    ];
+    // Three for the trial and three for the installation after it.
+    objects.extend((0..6).map(|n| {
+        json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": format!("disk-{n}")},
+            "spec": {"capacity": {"storage": "10Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/unused"}}})
+    }));
+    it.kubectl.call(&["create", "-f", "-"], &list(&objects)).map(drop)
+}
+
+fn trial(it: &mut Installation) -> Result<()> {
+    it.helm.run(&["install", SERVERS, SERVERS, "--values", "bigfleet/values-trial.yaml"])?;
+    it.until("the trial's pods to be ready", |it| it.pods.ready(3))?;
+    it.until("`ctl doctor` to pass", |it| it.bigfleet("ctl doctor"))?;
+    it.helm.run(&["uninstall", SERVERS])?;
+    it.until("the trial's pods to end", |it| it.pods.ready(0))?;
+    it.kubectl.run(&["delete", "pvc", "--all", "-n", NAMESPACE])?;
+    Ok(std::fs::remove_dir_all(it.folder.join("volumes"))?)
+}
+
+fn install(it: &mut Installation) -> Result<()> {
+    it.bigfleet("certs --shards 1 --coordinators 1 admin cluster/prod provider/bigfleet-fakecloud")?;
+    for secrets in ["certs/control_plane", "certs/prod/secret.yaml"] {
+        it.kubectl.run(&["apply", "-f", &it.folder.join(secrets).to_string_lossy()])?;
+    }
+    let boot = format!(
+        "--boot-command=/bin/sh -c 'cat >/{BOOTED}/.new && mv /{BOOTED}/.new /{BOOTED}/$BIGFLEET_OPERATION'"
+    );
+    let servers = json!({
+        "coordinator": {"replicas": 1},
+        "shard": {"dryRun": true, "provider": {"id": "bigfleet-fakecloud"}},
+        "fakecloud": {"enabled": true, "extraArgs": [boot]},
+    });
+    let template =
+        std::fs::read_to_string(charts::directory().join(OPERATOR).join("files/bootstrap/kubeadm.tmpl"))?;
+    // Not `distribution`, which relies on the role bindings of a cluster that kubeadm made.
+    let operator = json!({
+        "clusterID": "prod",
+        "shardAddress": format!("bigfleet-shard-0.{NAMESPACE}.svc:7780"),
+        "shardID": "bigfleet-shard-0",
+        "bootstrapTemplate": template,
+        "bootstrap": {"mintTokens": true, "ttl": "30s", "nodeTaints": ["fleet=true:NoSchedule"]},
+    });
+    for (chart, values) in [(SERVERS, servers), (OPERATOR, operator), (POD_CONTROLLER, json!({}))] {
+        let file = it.folder.join(format!("{chart}.json"));
+        std::fs::write(&file, values.to_string())?;
+        it.helm.run(&["install", chart, chart, "--values", &file.to_string_lossy()])?;
+    }
+    it.until("all pods to be ready", |it| it.pods.ready(PODS))?;
+    // The chart's copies of the definitions must be those of the executable.
+    let definitions = it.bigfleet("crds print")?;
+    it.kubectl.call(&["diff", "--server-side", "--force-conflicts", "-f", "-"], &definitions)?;
+
+    let pod = json!({
+        "nodeSelector": {"node.kubernetes.io/instance-type": "m6i.large"},
+        "tolerations": [{"key": "fleet", "operator": "Exists"}],
+        "containers": [{"name": "web", "image": "web:1", "resources": {"requests": {"cpu": "1"}}}],
+    });
+    it.kubectl.create(&[deployment("default", "web", 1, &pod)])?;
+    it.until("the shard to report what it would do", |_| {
+        ensure(shard_metric("bigfleet_shard_actions_dryrun_total", &[])? > 0.0, || "it has not".to_owned())
+    })?;
+    ensure(!it.folder.join(BOOTED).join("Configure").exists(), || "a host booted in dry-run mode".to_owned())
+}
+
+fn shard_metric(name: &str, labels: &[&str]) -> Result<f64> {
+    Ok(super::super::http::metric(SHARD_METRICS, name, labels)?.unwrap_or_default())
+}
+
+fn running_workload(it: &Installation) -> Result<Value> {
+    let pod = it.kubectl.list(&["pods", "-n", "default"])?.pop().context("there is no pod")?;
+    let runs = pod["status"]["phase"] == "Running" && pod["spec"]["nodeName"] == host::NODE;
+    ensure(runs, || format!("the pod is {}", pod["status"]))?;
+    Ok(pod)
+}
+
+fn first_node(it: &mut Installation) -> Result<()> {
+    let _prometheus = monitoring::start(it)?;
+    it.helm.run(&["upgrade", SERVERS, SERVERS, "--reuse-values", "--set", "shard.dryRun=false"])?;
+    let script = it.folder.join(BOOTED).join("Configure");
+    it.until("a host to boot", |_| Ok(script.metadata()?))?;
+    let token = host::join(it, &script)?;
+    it.until("the pod to run on the new node", running_workload)?;
+    let taints = it.kubectl.get(&["node", host::NODE])?["spec"]["taints"].take();
+    ensure(taints.to_string().contains("\"fleet\""), || format!("the node's taints are {taints}"))?;
+    it.until("`ctl doctor` to pass", |it| it.bigfleet(&format!("ctl {ADMIN} doctor")))?;
+    it.until("every query to return data", |_| monitoring::check())?;
+
+    let (id, secret) = token.split_once('.').context("the token has no dot")?;
+    it.until("the expired token to be deleted", |it| {
+        it.kubectl.refused(
+            &["get", "secret", &format!("bootstrap-token-{id}"), "-n", "kube-system"],
+            "",
+            "NotFound",
+        )
+    })?;
+    let expired = host::as_token(it, &token)?;
+    it.until("the expired token to be refused", |_| {
+        expired.refused(&["get", "--raw", "/api"], "", "logged in")
+    })?;
+    let mut outputs = vec![it.kubectl.run(&["get", "events,fleet,configmaps", "-A", "-o", "json"])?];
+    for entry in std::fs::read_dir(&it.folder)? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|extension| extension == "log") {
+            outputs.push(String::from_utf8_lossy(&std::fs::read(path)?).into_owned());
+        }
+    }
+    ensure(!outputs.iter().any(|text| text.contains(secret)), || {
+        "a log or an object holds the token".to_owned()
+    })
+}
+
+fn secrets_are_protected(it: &mut Installation) -> Result<()> {
+    let operator = it.kubectl.with_kubeconfig(&it.plane.service_account(OPERATOR, NAMESPACE)?);
+    let create = ["create", "secret", "generic", "other", "-n", "kube-system"];
+    operator.refused(&create, "", "only create and delete its own bootstrap tokens")?;
+    it.kubectl.run(&create)?;
+    operator.refused(&["delete", "secret", "other", "-n", "kube-system"], "", "its own bootstrap tokens")?;
+    operator.refused(&["get", "secret", "other", "-n", "kube-system"], "", "forbidden")
+}
+
+fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
+    let before = running_workload(it)?;
+    let shard = |it: &Installation| {
+        it.kubectl.run(&["get", "pod", "bigfleet-shard-0", "-n", NAMESPACE, "-o=jsonpath={.metadata.uid}"])
+    };
+    let old = shard(it)?;
+    it.helm.run(&["rollback", SERVERS])?;
+    it.until("the shard's pod to be replaced", |it| ensure(shard(it)? != old, || "it is not".to_owned()))?;
+    it.until("the new shard to know the machine", |it| {
+        it.pods.ready(PODS)?;
+        let machines = shard_metric("bigfleet_shard_inventory_machines", &["state=\"Configured\""])?;
+        ensure((machines - 1.0).abs() < 0.5, || format!("{machines} machines are Configured"))
+    })?;
+
+    it.helm.run(&["uninstall", SERVERS, OPERATOR, POD_CONTROLLER])?;
+    it.until("all pods to end", |it| it.pods.ready(0))?;
+    ensure(name(&running_workload(it)?) == name(&before), || "the pod was replaced".to_owned())?;
+    let kinds =
+        "all,roles,rolebindings,clusterroles,clusterrolebindings,networkpolicies,validatingadmissionpolicies";
+    it.until("the charts' objects to be deleted", |it| {
+        let left = it.kubectl.run(&[
+            "get",
+            kinds,
+            "-A",
+            "-l",
+            "app.kubernetes.io/part-of=bigfleet",
+            "-o",
+            "name",
+        ])?;
+        ensure(left.is_empty(), || format!("these are left: {left}"))
+    })?;
+    let kept = it.kubectl.list(&["crd,pvc", "-n", NAMESPACE])?;
+    ensure(kept.len() == 6, || format!("three definitions and three claims must stay, not {}", kept.len()))
+}
