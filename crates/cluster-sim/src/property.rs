@@ -221,7 +221,7 @@ impl Run {
             self.wait(seconds(30))?;
             let now = self.world.now;
             // A broken machine counts as failed ten minutes after its node was last seen, and so may its replacement.
-            let broken = settled::broken_machine(&self.world);
+            let broken = settled::broken_machine(&self.world, &self.monitor);
             broken_since = broken.map(|_| broken_since.unwrap_or(now));
             if settled::work_is_under_way(&self.world) || broken_since.is_some_and(|at| now.since(at) < QUIET)
             {

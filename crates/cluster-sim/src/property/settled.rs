@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use bigfleet_types::chance::{Chance as _, Seeded};
 use bigfleet_types::{MachineState, keys};
 
 use super::monitor::{Monitor, protection};
@@ -19,6 +20,9 @@ use crate::world::World;
 /// From Unschedulable to the Warning: 30 s after the verdict, which takes up to a roll-up period.
 const WARNING_LIMIT: Duration = seconds(40);
 
+/// How many random placements must succeed too before pods count as certain to fit.
+const RANDOM_PLACEMENTS: usize = 32;
+
 /// Whether a machine is in transition, a pod terminates or a Job runs.
 pub(super) fn work_is_under_way(world: &World) -> bool {
     let ends_by_itself = |cluster: &Cluster, pod: &Pod| {
@@ -33,11 +37,12 @@ pub(super) fn work_is_under_way(world: &World) -> bool {
             .any(|site| site.cluster.pods.values().any(|pod| ends_by_itself(&site.cluster, pod)))
 }
 
-/// A bound machine whose Node is missing or has no kubelet.
-pub(super) fn broken_machine(world: &World) -> Option<&Slot> {
+/// A bound machine whose Node is missing or has no kubelet. One that the user has cordoned is kept for the user.
+pub(super) fn broken_machine<'a>(world: &'a World, monitor: &Monitor) -> Option<&'a Slot> {
     world.provider.slots.values().find(|slot| {
-        slot.cluster().zip(slot.node()).is_some_and(|(at, node)| {
-            !world.sites[at].cluster.nodes.get(&node).is_some_and(|node| node.kubelet_runs)
+        slot.cluster().zip(slot.node()).is_some_and(|(at, name)| {
+            let node = world.sites[at].cluster.nodes.get(&name);
+            !node.is_some_and(|node| node.kubelet_runs || monitor.cordoned_by_user.contains(&name))
         })
     })
 }
@@ -72,7 +77,7 @@ impl<'a> Offer<'a> {
 
 /// `false` when it is too early to judge, and the check must be repeated after another [`QUIET`].
 pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool, Violation> {
-    if let Some(slot) = broken_machine(world) {
+    if let Some(slot) = broken_machine(world, monitor) {
         violated(Rule::WasteIsReleased, format!("{} has no working node and stays bound", slot.machine.id))?;
     }
     let cluster = &world.sites[at].cluster;
@@ -189,8 +194,8 @@ fn check_needed<'a>(
     Ok(None)
 }
 
-/// Whether the pods of node `from` fit on the `allowed` nodes however they are placed: on the fullest or on the
-/// emptiest node, and before or after the old pods have terminated. A fit that needs luck is not demanded of BigFleet.
+/// Whether the pods of node `from` fit on the `allowed` nodes however they are placed: on the fullest, the emptiest
+/// or any node, and before or after the old pods have terminated. A fit that needs luck is not demanded of BigFleet.
 fn certainly_fit<'a>(
     view: &View<'a>,
     from: usize,
@@ -199,14 +204,19 @@ fn certainly_fit<'a>(
 ) -> bool {
     let mut pods = pods.to_vec();
     pods.sort_by_key(|pod| Reverse((pod.requests.cpu, pod.requests.memory)));
-    [(1, true), (-1, true), (1, false), (-1, false)].into_iter().all(|(direction, terminated)| {
+    let mut chance = Seeded::new(0);
+    let directions = [Some(1), Some(-1)].into_iter().chain([None; RANDOM_PLACEMENTS]);
+    directions.flat_map(|direction| [(direction, true), (direction, false)]).all(|(direction, terminated)| {
         let mut view = view.clone();
         if terminated {
             pods.iter().for_each(|pod| view.nodes[from].remove(pod));
         }
         pods.iter().all(|pod| {
             let feasible = view.feasible(pod).into_iter().filter(|at| allowed(*at));
-            let chosen = feasible.min_by_key(|at| direction * view.nodes[*at].free.cpu);
+            let chosen = match direction {
+                Some(direction) => feasible.min_by_key(|at| direction * view.nodes[*at].free.cpu),
+                None => feasible.min_by_key(|_| chance.below(u64::MAX)),
+            };
             chosen.inspect(|at| view.nodes[*at].add(pod)).is_some()
         })
     })

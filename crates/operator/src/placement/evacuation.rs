@@ -45,6 +45,7 @@ pub(super) struct Evacuation {
     /// The pods on the node, and how many of them are not terminating, at the last progress.
     counts: (usize, usize),
     progress: UnixNanos,
+    started: UnixNanos,
 }
 
 impl Evacuation {
@@ -58,6 +59,7 @@ impl Evacuation {
             permitted,
             counts: (0, 0),
             progress: now,
+            started: now,
         }
     }
 
@@ -87,7 +89,10 @@ impl Evacuation {
                 && running().any(|pod| is_follower(cluster, &pod.pod.spec));
             return if may_lack_anchor { Step::Wait } else { Step::Cancel(reason) };
         }
-        let replacements = || outcomes.iter().filter(|(pod, _)| self.workloads.contains(pod.workload()));
+        // A pod that was pending before the first eviction replaces nothing, and may never fit anywhere.
+        let is_replacement =
+            |pod: &PodState| pod.since >= self.started && self.workloads.contains(pod.workload());
+        let replacements = || outcomes.iter().filter(|(pod, _)| is_replacement(pod));
         if let Some((pod, _)) = replacements().find(|(_, outcome)| !matches!(outcome, Outcome::Assigned(_))) {
             return Step::Cancel(format!("pod {} found no room on another node", pod.display()));
         }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bigfleet_types::chance::Seeded;
 use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
 
 use super::assign::by_size;
@@ -22,6 +23,8 @@ const CHECKS_PER_SCAN: usize = 100;
 const MAX_OFFERED: usize = 200;
 /// The most empty nodes that are tried as the cheaper destination of one candidate.
 const CHEAPER_TRIES: usize = 3;
+/// How many random placements must succeed before a scale-down that has failed is tried again.
+const RANDOM_PLACEMENTS: u64 = 32;
 /// How long a node is kept after its scale-down failed.
 pub(super) const KEEP_AFTER_FAILURE: Duration = Duration::from_secs(3600);
 
@@ -80,7 +83,7 @@ pub(super) enum Purpose {
     /// To offer a node. The pods go to the fullest nodes that stay.
     Offer,
     /// To offer a node whose scale-down has failed before, perhaps because the scheduler gave one pod the room that was meant
-    /// for another. The pods go to the emptiest nodes, so that the same evictions are not repeated every hour.
+    /// for another. The pods must fit wherever the scheduler puts them, so that the evictions are not repeated every hour.
     Retry,
     /// To go on evicting. Any node will do, also one that could go itself.
     Evacuation,
@@ -210,23 +213,23 @@ impl ScaleDown {
             self.reserved.contains(&other.name)
                 || !(self.offered.contains(&other.name) || view.is_unused(other))
         };
-        let on_emptiest = purpose == Purpose::Retry;
-        let mut result = move_pods(trial, view, node, on_emptiest, stays);
+        let choice = if purpose == Purpose::Retry { Choice::Any } else { Choice::Fullest };
+        let mut result = move_pods(trial, view, node, choice, stays);
         if result.is_err() {
             // On the fullest node, an anchor may be where its followers have no room.
             let has_followers =
                 || view.cluster.workload_pods(node).any(|pod| is_follower(view.cluster, &pod.pod.spec));
             for cheaper in cheaper_unused_nodes(view, node, &self.were_reserved) {
                 let accepts = |other: &NodeState| other.name == *cheaper || stays(other);
-                result = result.or_else(|_| move_pods(trial, view, node, on_emptiest, accepts));
-                if result.is_err() && !on_emptiest && has_followers() {
-                    result = move_pods(trial, view, node, true, accepts);
+                result = result.or_else(|_| move_pods(trial, view, node, choice, accepts));
+                if result.is_err() && choice == Choice::Fullest && has_followers() {
+                    result = move_pods(trial, view, node, Choice::Emptiest, accepts);
                 }
             }
         }
         if purpose == Purpose::Evacuation {
-            result = result.or_else(|_| move_pods(trial, view, node, false, |_| true));
-            result = result.or_else(|_| move_pods(trial, view, node, true, |_| true));
+            result = result.or_else(|_| move_pods(trial, view, node, Choice::Fullest, |_| true));
+            result = result.or_else(|_| move_pods(trial, view, node, Choice::Emptiest, |_| true));
         }
         for destination in result? {
             self.changed.insert(destination.clone());
@@ -305,33 +308,49 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
     pods
 }
 
-/// Gives the destinations. Each pod goes to the fullest node, or with `on_emptiest` to the emptiest.
+/// Which of the nodes with room a moved pod is expected on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Choice {
+    Fullest,
+    Emptiest,
+    /// The emptiest, and the pods must also fit when each goes to a random node.
+    Any,
+}
+
+/// Places a node's pods in the trial and returns the destinations. After an error the trial is unchanged.
 fn move_pods<'a>(
     trial: &mut Trial<'a>,
     view: View<'a>,
     node: &'a NodeState,
-    on_emptiest: bool,
+    choice: Choice,
     accepts: impl Fn(&NodeState) -> bool,
 ) -> Result<BTreeSet<Arc<str>>, Kept> {
     let (checkpoint, newly_vacated) = (trial.checkpoint(), trial.vacated.insert(&node.name));
     let usable = |other: &NodeState| !view.machines.is_joining(&other.name) && accepts(other);
-    let mut destinations = BTreeSet::new();
     let pods = pods_to_move(view.cluster, node);
-    let result = pods.chunk_by(|a, b| a.template.id == b.template.id).try_for_each(|replicas| {
-        let first = replicas[0];
-        let search = Search::new(trial, &first.template, view.cluster.replacement_size(first));
-        let mut search =
-            search.map_err(|why| Kept::Other(format!("pod {} cannot move: {why}", first.display())))?;
-        for pod in replicas {
-            let destination = if on_emptiest {
-                search.place_on_emptiest(trial, &usable)
-            } else {
-                search.place(trial, &usable)
-            };
-            destinations.insert(destination.ok_or_else(|| Kept::NoRoom(pod.display()))?.name.clone());
+    let place_all = |trial: &mut Trial<'a>, mut chance: Option<Seeded>| {
+        let mut destinations = BTreeSet::new();
+        for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {
+            let first = replicas[0];
+            let search = Search::new(trial, &first.template, view.cluster.replacement_size(first));
+            let mut search =
+                search.map_err(|why| Kept::Other(format!("pod {} cannot move: {why}", first.display())))?;
+            for pod in replicas {
+                let destination = if choice == Choice::Fullest {
+                    search.place(trial, &usable)
+                } else {
+                    search.place_like_scheduler(trial, &usable, chance.as_mut())
+                };
+                destinations.insert(destination.ok_or_else(|| Kept::NoRoom(pod.display()))?.name.clone());
+            }
         }
-        Ok(())
-    });
+        Ok(destinations)
+    };
+    // The seeds are fixed, so that every scan of an unchanged cluster has the same result.
+    let mut seeds = 0..if choice == Choice::Any && pods.len() > 1 { RANDOM_PLACEMENTS } else { 0 };
+    let random = seeds
+        .try_for_each(|seed| place_all(trial, Some(Seeded::new(seed))).map(|_| trial.roll_back(checkpoint)));
+    let result = random.and_then(|()| place_all(trial, None));
     if result.is_ok() {
         trial.finish_move(checkpoint);
     } else {
@@ -340,5 +359,5 @@ fn move_pods<'a>(
             trial.vacated.remove(&*node.name);
         }
     }
-    result.map(|()| destinations)
+    result
 }

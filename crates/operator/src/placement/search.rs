@@ -4,6 +4,7 @@ use std::collections::btree_set;
 use std::sync::Arc;
 
 use bigfleet_types::Resources;
+use bigfleet_types::chance::{Chance, Seeded};
 use hashbrown::HashSet;
 
 use super::cluster::{INDEXED, NodeState};
@@ -82,19 +83,24 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Like [`Self::place`], but on the emptiest node, as the scheduler does. It looks at every node with room.
-    pub(super) fn place_on_emptiest(
+    /// Like [`Self::place`], but on the emptiest node, as the scheduler prefers, or with `chance` on a random one. It looks
+    /// at every node with room.
+    pub(super) fn place_like_scheduler(
         &mut self,
         trial: &mut Trial<'a>,
         usable: &impl Fn(&NodeState) -> bool,
+        chance: Option<&mut Seeded>,
     ) -> Option<&'a NodeState> {
         while self.look_further(trial, usable).is_some() {}
         let is_allowed = |object: &Node| !self.topology.excludes(object) && self.topology.allows(object);
         let fits = |node: &&NodeState| {
             trial.has_room(node, &self.size) && node.object.as_deref().is_some_and(is_allowed)
         };
-        let node =
-            self.open.iter().copied().filter(fits).max_by_key(|node| trial.emptiness(node, &self.size))?;
+        let nodes = self.open.iter().copied().filter(fits);
+        let node = match chance {
+            Some(chance) => nodes.map(|node| (chance.next_u64(), node)).max_by_key(|(score, _)| *score)?.1,
+            None => nodes.max_by_key(|node| trial.emptiness(node, &self.size))?,
+        };
         self.put(trial, Site::Node(node));
         Some(node)
     }

@@ -38,8 +38,9 @@ struct Proposal {
 #[derive(Debug, Default)]
 pub(super) struct Proposals {
     open: BTreeMap<ClusterId, BTreeMap<MachineId, Proposal>>,
-    /// When the proposal for a machine was last refused or left unanswered. Kept while the machine stays Configured.
-    refused: BTreeMap<MachineId, UnixNanos>,
+    /// When the proposal for a machine was last refused or left unanswered, and whether its node was reported empty then.
+    /// Kept while the machine stays Configured.
+    refused: BTreeMap<MachineId, (UnixNanos, bool)>,
 }
 
 /// How a proposal ends.
@@ -142,7 +143,7 @@ impl Control {
             // Anything may have happened on the node since that session ended.
             return ReclaimStep::Wait;
         }
-        let pauses = |refused: &UnixNanos| now.since(*refused) < self.pause_after_refusal();
+        let pauses = |(refused, _): &(UnixNanos, bool)| now.since(*refused) < self.pause_after_refusal();
         match (self.reports.node_use(cluster, id), self.proposals.get(cluster, id)) {
             (Some(NodeUse::Failed), _) => ReclaimStep::Drain,
             // A DRAINED from before the acceptance may belong to an earlier proposal that was called off.
@@ -153,6 +154,10 @@ impl Control {
             _ if self.proposals.refused.get(id).is_some_and(pauses) => ReclaimStep::Wait,
             _ => ReclaimStep::Propose,
         }
+    }
+
+    fn is_reported_empty(&self, cluster: &ClusterId, id: &MachineId) -> bool {
+        self.reports.node_use(cluster, id) == Some(NodeUse::Empty)
     }
 
     fn pause_after_refusal(&self) -> Duration {
@@ -167,7 +172,10 @@ impl Control {
         }
         if !self.proposals.refused.is_empty() {
             actions.sort_by_cached_key(|action| {
-                self.proposals.refused.get(&action.machine).filter(|_| action.kind == ActionKind::Reclaim)
+                let cluster = action.cluster.as_ref().filter(|_| action.kind == ActionKind::Reclaim)?;
+                let (at, was_empty) = self.proposals.refused.get(&action.machine)?;
+                // A node that has become empty since goes before those with pods.
+                (*was_empty || !self.is_reported_empty(cluster, &action.machine)).then_some(at)
             });
         }
         let mut open: BTreeMap<&ClusterId, usize> = BTreeMap::new();
@@ -226,7 +234,7 @@ impl Control {
             match end {
                 End::Refused => self.refused(now, &cluster, &id),
                 End::Unanswered => {
-                    self.pause_proposals(now, &id);
+                    self.pause_proposals(now, &cluster, &id);
                     self.call_off(&cluster, &id, end, "the operator did not answer within a minute");
                 }
                 _ if self.reports.get(&cluster).is_none() => {
@@ -261,7 +269,7 @@ impl Control {
     }
 
     fn refused(&mut self, now: UnixNanos, cluster: &ClusterId, id: &MachineId) {
-        self.pause_proposals(now, id);
+        self.pause_proposals(now, cluster, id);
         let reason = match self.reports.reason(cluster, id) {
             "" => "the operator keeps the node".to_owned(),
             reason => reason.to_owned(),
@@ -269,8 +277,9 @@ impl Control {
         self.call_off(cluster, id, End::Refused, &reason);
     }
 
-    fn pause_proposals(&mut self, now: UnixNanos, id: &MachineId) {
-        self.proposals.refused.insert(id.clone(), now);
+    fn pause_proposals(&mut self, now: UnixNanos, cluster: &ClusterId, id: &MachineId) {
+        let was_empty = self.is_reported_empty(cluster, id);
+        self.proposals.refused.insert(id.clone(), (now, was_empty));
         self.timers.set(now.after(self.pause_after_refusal()), Timer::Wake);
     }
 

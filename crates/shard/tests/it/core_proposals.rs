@@ -207,6 +207,20 @@ fn machines_that_refused_before_are_proposed_last() {
 }
 
 #[test]
+fn a_node_that_has_become_empty_since_its_refusal_goes_before_one_with_pods() {
+    let names = ["m0", "m1"];
+    let mut world = world(config(), names.map(|name| node(name, "a")));
+    let mut a = Reporter::connect(&mut world, "a");
+    a.report(&mut world, &names.map(|name| (name, Movable)));
+    a.answer(&mut world, 1);
+    let first = a.proposed(&world).remove(0);
+    a.report(&mut world, &names.map(|name| (name, if name == first { Busy } else { Movable })));
+    a.report(&mut world, &names.map(|name| (name, if name == first { Empty } else { Movable })));
+    world.seconds(12);
+    assert_eq!(a.proposed(&world)[1], first);
+}
+
+#[test]
 fn open_proposals_are_bounded_and_hold_no_worker() {
     let names: Vec<String> = (0..300).map(|n| format!("m{n}")).collect();
     let config =
