@@ -94,7 +94,8 @@ pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool,
         }
     }
     let view = View::of(cluster);
-    for pod in world.pending_pods(at) {
+    // A pod that was bound to a dead node stays Pending there, and has been replaced.
+    for pod in world.pending_pods(at).filter(|pod| pod.node().is_none()) {
         check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod))?;
         check_told(pod, monitor)?;
     }
@@ -203,7 +204,9 @@ fn certainly_fit<'a>(
     allowed: impl Fn(usize) -> bool,
 ) -> bool {
     let mut pods = pods.to_vec();
-    pods.sort_by_key(|pod| Reverse((pod.requests.cpu, pod.requests.memory)));
+    // In the documented order of eviction: pods with affinity to another workload go last.
+    let follows = |pod: &Pod| affinity_terms(pod).iter().any(|term| !term_matches(term, pod, pod));
+    pods.sort_by_key(|pod| (follows(pod), Reverse((pod.requests.cpu, pod.requests.memory))));
     let mut chance = Seeded::new(0);
     let directions = [Some(1), Some(-1)].into_iter().chain([None; RANDOM_PLACEMENTS]);
     directions.flat_map(|direction| [(direction, true), (direction, false)]).all(|(direction, terminated)| {
