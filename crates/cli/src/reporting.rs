@@ -35,7 +35,14 @@ pub(crate) async fn start_reporting_shard(
     coordinator: Client,
     interval: Duration,
 ) -> Result<(Handle, Reporter), StartError> {
-    start_reporting_shard_with_metrics(options, settings, coordinator, interval, Registry::default()).await
+    Box::pin(start_reporting_shard_with_metrics(
+        options,
+        settings,
+        coordinator,
+        interval,
+        Registry::default(),
+    ))
+    .await
 }
 
 /// [`start_reporting_shard`], also serving the metrics in `registry`.
