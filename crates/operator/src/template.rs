@@ -138,6 +138,10 @@ impl Template {
         }
         let text = String::from_utf8(bytes)
             .map_err(|e| content(format!("it is not UTF-8 (byte {})", e.utf8_error().valid_up_to())))?;
+        // Saved on Windows, a script or a cloud-config would not be recognised or would not run on the machine.
+        let body = text.trim_start_matches('\u{feff}');
+        let is_for_unix = body.starts_with("#!") || body.starts_with("#cloud-config");
+        let text = if is_for_unix { body.replace("\r\n", "\n") } else { text };
         Self::parse(&text).map_err(|source| LoadError::Parse { path: path.to_owned(), source })
     }
 

@@ -216,6 +216,18 @@ fn work_and_output_are_bounded() {
 }
 
 #[test]
+fn a_script_saved_on_windows_is_loaded_with_unix_line_ends() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("join.tmpl");
+    for (saved, rendered) in
+        [("\u{feff}#!/bin/sh\r\ntrue\r\n", "#!/bin/sh\ntrue\n"), ("#ps1\r\n", "#ps1\r\n")]
+    {
+        std::fs::write(&path, saved).unwrap();
+        assert_eq!(Template::load(&path).unwrap().render(&data()).unwrap(), rendered);
+    }
+}
+
+#[test]
 fn files_are_loaded_with_errors_that_name_them() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("bootstrap.tmpl");
