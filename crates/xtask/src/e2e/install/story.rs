@@ -41,8 +41,8 @@ fn prepare_cluster(it: &mut Installation) -> Result<()> {
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cluster-info", "namespace": "kube-public"},
             "data": {"kubeconfig": info.to_string()}}),
     ];
-    // Three for the trial and three for the installation after it.
-    objects.extend((0..6).map(|n| {
+    // Three for the trial and four for the installation after it.
+    objects.extend((0..7).map(|n| {
         json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": format!("disk-{n}")},
             "spec": {"capacity": {"storage": "10Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/unused"}}})
     }));
@@ -64,11 +64,15 @@ fn install(it: &mut Installation) -> Result<()> {
     for secrets in ["certs/control_plane", "certs/prod/secret.yaml"] {
         it.kubectl.run(&["apply", "-f", &it.folder.join(secrets).to_string_lossy()])?;
     }
+    it.kubectl.create(&[json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups", "namespace": NAMESPACE},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+    })])?;
     let boot = format!(
         "--boot-command=/bin/sh -c 'cat >/{BOOTED}/.new && mv /{BOOTED}/.new /{BOOTED}/$BIGFLEET_OPERATION'"
     );
     let servers = json!({
-        "coordinator": {"replicas": 1},
+        "coordinator": {"replicas": 1, "snapshotExport": {"existingClaim": "backups"}},
         "shard": {"dryRun": true, "provider": {"id": "bigfleet-fakecloud"}},
         "fakecloud": {"enabled": true, "extraArgs": [boot]},
     });
@@ -139,7 +143,8 @@ fn first_node(it: &mut Installation) -> Result<()> {
     it.until("the expired token to be refused", |_| {
         expired.refused(&["get", "--raw", "/api"], "", "logged in")
     })?;
-    let mut outputs = vec![it.kubectl.run(&["get", "events,fleet,configmaps", "-A", "-o", "json"])?];
+    let mut outputs =
+        vec![it.kubectl.run(&["get", "events,upcomingnodes,configmaps", "-A", "-o", "json"])?];
     for entry in std::fs::read_dir(&it.folder)? {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "log") {
@@ -192,5 +197,5 @@ fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
         ensure(left.is_empty(), || format!("these are left: {left}"))
     })?;
     let kept = it.kubectl.list(&["crd,pvc", "-n", NAMESPACE])?;
-    ensure(kept.len() == 6, || format!("three definitions and three claims must stay, not {}", kept.len()))
+    ensure(kept.len() == 7, || format!("three definitions and four claims must stay, not {}", kept.len()))
 }
