@@ -33,11 +33,13 @@ pub(super) fn decide(pods: u64) -> Result<(Run, Decisions, Engine)> {
     }
     let mut driver = Driver::new();
     driver.rollups = Some(Vec::new());
+    // The pods arrive at a running operator. After a restart, spread pods would wait for the shard's verdicts.
+    driver.connect([])?;
+    driver.pass(Duration::from_secs(1))?;
 
     let mut laps = Laps::begin();
     observations.into_iter().for_each(|observation| driver.observe(observation));
     let observe = laps.end();
-    driver.connect([])?;
     // Pods with zone spread are listed by the plan that follows the shard's list of zones.
     let deadline = driver.now.after(Duration::from_secs(60));
     while driver.listed_pods < pods && driver.now < deadline {
