@@ -61,7 +61,8 @@ impl Leader {
         }
     }
 
-    /// Drops the offers of a donor whose shortfall is gone, or whose recipient is silent.
+    /// Drops the offers of a donor whose shortfall is gone, whose recipient is silent, or whose pool has got machines
+    /// back since the offer was planned: those may not move again yet.
     pub(super) fn drop_needless_offers(&mut self, donor: &ShardId, now: UnixNanos) {
         let Some(peer) = self.peers.get(donor) else { return };
         let is_needed = |offer: &Offer| {
@@ -69,8 +70,16 @@ impl Leader {
             self.live_peer(donor.as_str(), now).is_some()
                 && recipient.is_some_and(|recipient| recipient.shortfalls.contains_key(&offer.shortfall))
         };
-        let needless: Vec<_> =
-            peer.offers.iter().filter(|(_, o)| !is_needed(o)).map(|(id, _)| id.clone()).collect();
+        let recent = || self.recent.iter().filter(|recent| recent.from == *donor);
+        let is_resting = |id: &str| {
+            let mut pools =
+                recent().filter(|planned| planned.transfer == id).flat_map(|planned| &planned.pools);
+            pools.any(|pool| {
+                recent().any(|earlier| earlier.pools.contains(pool) && earlier.has_returned_to(peer))
+            })
+        };
+        let needless = peer.offers.iter().filter(|(id, offer)| !is_needed(offer) || is_resting(id));
+        let needless: Vec<_> = needless.map(|(id, _)| id.clone()).collect();
         if let Some(peer) = self.peers.get_mut(donor) {
             peer.offers.retain(|id, _| !needless.contains(id));
         }

@@ -113,6 +113,14 @@ pub(super) struct RecentMove {
     pub(super) until: UnixNanos,
 }
 
+impl RecentMove {
+    /// Whether the donor has some of this loan's machines back.
+    pub(super) fn has_returned_to(&self, donor: &Peer) -> bool {
+        let still_lent = donor.transfers.get(&self.transfer).map_or(0, |(lent, _)| lent.machine_ids.len());
+        !self.transfer.is_empty() && !donor.is_delivering(&self.transfer) && still_lent < self.count
+    }
+}
+
 impl Peer {
     pub(super) fn can(&self, capability: u32) -> bool {
         self.capabilities & capability != 0

@@ -148,15 +148,12 @@ impl Leader {
 
     fn cooldowns(&self) -> Plan<'_> {
         let mut plan = Plan::default();
-        for RecentMove { from, to, pools, transfer, count, .. } in &self.recent {
-            let donor =
-                self.peers.get(from).filter(|donor| !transfer.is_empty() && !donor.is_delivering(transfer));
-            let still_lent = donor
-                .map(|donor| donor.transfers.get(transfer).map_or(0, |(lent, _)| lent.machine_ids.len()));
+        for recent @ RecentMove { from, to, pools, .. } in &self.recent {
+            let has_returned = self.peers.get(from).is_some_and(|donor| recent.has_returned_to(donor));
             for pool in pools {
                 plan.cooling.extend([(from, to, *pool), (to, from, *pool)]);
                 // The leader cannot name the machines that came back, so their whole pool rests.
-                plan.resting.extend(still_lent.filter(|lent| lent < count).map(|_| (from, *pool)));
+                plan.resting.extend(has_returned.then_some((from, *pool)));
             }
         }
         plan

@@ -144,6 +144,22 @@ fn a_pool_cools_down_in_both_directions_and_that_causes_no_drain() {
 }
 
 #[test]
+fn an_offer_is_dropped_when_its_pool_gets_machines_back_before_it_is_sent() {
+    let mut fleet = short(shortfall(4), &[pool("m", 10)]);
+    assert_eq!(decision(&mut fleet), "idle a>b 1");
+    assert_eq!(ids(&fleet.report("a")), ["t-1-1.offer"]);
+    fleet.shard("a").acknowledge("t-1-1.offer", Outcome::Accepted);
+    fleet.shard("a").report.open_transfers.push(transfer("t-1-1", "b", Lent, &["m1"]));
+    fleet.shard("b").report.open_transfers.push(transfer("t-1-1", "a", Adopted, &["m1"]));
+    fleet.shard("c").report.shortfalls = std::mem::take(&mut fleet.shard("b").report.shortfalls);
+    fleet.run(130);
+    assert_eq!(decision(&mut fleet), "idle a>c 1");
+
+    fleet.shard("a").report.open_transfers.clear();
+    assert_eq!(ids(&fleet.report("a")), [""; 0]);
+}
+
+#[test]
 fn a_donor_that_finds_nothing_does_not_block_the_next_tier() {
     let mut fleet = short(requiring("disk", Operator::In, "ssd"), &[pool("m", 10)]);
     fleet.shard("c").pools().push(victims(0));
