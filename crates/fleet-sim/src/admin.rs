@@ -41,7 +41,7 @@ pub(crate) struct Admin<'a> {
     source: Source,
     /// The quota that the administrator has given out.
     pub(crate) quota: i32,
-    /// The most that the slices have ever added up to.
+    /// The most hosts that the administrator has ever allowed.
     pub(crate) peak_quota: i32,
     /// Machines may have changed the slice that they count against, so the fleet may exceed the sum of its slices.
     pub(crate) has_moved_domains: bool,
@@ -134,6 +134,8 @@ impl<'a> Admin<'a> {
                     let raised =
                         slices.iter().enumerate().map(|(at, slice)| slice.limit + i32::from(at == shard));
                     coordinator.commit(now, &set_quota(raised))?;
+                    // It adds a host also when a restore has left another shard above its slice.
+                    self.peak_quota += 1;
                     self.recount(coordinator);
                 }
             }
