@@ -54,6 +54,10 @@ impl Export {
         let partial =
             tempfile::Builder::new().prefix(PARTIAL).permissions(permissions).tempdir_in(&self.dir)?;
         backup.files.write_into(partial.path())?;
+        // Two groups can reach the same index and epoch in the same second. The next attempt has another name.
+        if Backup::read(path).is_ok_and(|other| other.meta().cluster_id != backup.meta().cluster_id) {
+            return Err(io::Error::other("another group's export has this name, and is kept"));
+        }
         if path.exists() {
             fs::remove_dir_all(path)?;
         }
