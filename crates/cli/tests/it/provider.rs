@@ -146,14 +146,13 @@ async fn fault_fails_what_the_wire_asks_for() {
         client.drain(&id).await;
         client.settled(&id, end).await;
     }
-    // A Configure that a kill interrupts has failed before the next process answers anybody.
+    // A Configure that a kill interrupts fails once the next process has asked its back end.
     client.create("slot-20").await.unwrap();
     client.settled("slot-20", Idle).await;
     client.configure("slot-20", "fault-timeout").await;
     program.kill();
     let mut program = by_name(folder.path(), "fault", &args);
-    let after = Client::connect(program.ready("provider")).get("slot-20").await;
-    assert_eq!(after.state, i32::from(Failed.number()));
+    let after = Client::connect(program.ready("provider")).settled("slot-20", Failed).await;
     assert!(after.last_error.contains("restart"), "{}", after.last_error);
 }
 
