@@ -31,6 +31,12 @@ fn a_scale_down_that_the_scheduler_defeats_is_not_repeated_every_hour() {
     assert!(counts["uncordons"] > 0, "no scale-down is cancelled");
 }
 
+/// In this scenario two workloads have pods of one size, and one of them must stay in its zone.
+#[test]
+fn a_pod_that_runs_anywhere_leaves_the_scarce_room_to_a_constrained_one() {
+    property::check(9247, Mode::Placement).unwrap();
+}
+
 /// Shows that the checks can fail.
 #[test]
 fn aggregate_roll_ups_break_the_guarantees() {

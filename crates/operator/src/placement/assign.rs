@@ -66,8 +66,13 @@ pub(super) fn are_alike(one: &PodState, other: &PodState) -> bool {
 /// Orders pods largest first, with replicas next to each other.
 pub(super) fn by_size(pod: &PodState) -> impl Ord + use<'_> {
     let spec = &pod.pod.spec;
-    let size = (spec.requests.len() > 2, spec.requests.get("cpu"), spec.requests.get("memory"));
-    (Reverse(size), &spec.namespace, pod.workload(), pod.pod.unschedulable, &pod.pod.name)
+    (largest_first(pod), &spec.namespace, pod.workload(), pod.pod.unschedulable, &pod.pod.name)
+}
+
+/// Equal for pods of one size.
+pub(super) fn largest_first(pod: &PodState) -> impl Ord + use<> {
+    let requests = &pod.pod.spec.requests;
+    Reverse((requests.len() > 2, requests.get("cpu"), requests.get("memory")))
 }
 
 /// Assigns every pending pod that has room; the others are [`Outcome::Waiting`] or [`Outcome::Blocked`].

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bigfleet_types::chance::Seeded;
 use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
 
-use super::assign::by_size;
+use super::assign::{by_size, largest_first};
 use super::cluster::{Cluster, NodeState, PodState};
 use super::machines::{Binding, Health, Machines};
 use super::protection;
@@ -303,9 +303,22 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
     let mut pods: Vec<_> =
         pods.filter(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet")).collect();
     pods.sort_by_cached_key(|pod| {
-        (pod.pod.operator_itself, is_follower(cluster, &pod.pod.spec), by_size(pod))
+        let follows = is_follower(cluster, &pod.pod.spec);
+        (pod.pod.operator_itself, follows, largest_first(pod), runs_anywhere(pod), by_size(pod))
     });
     pods
+}
+
+/// Of two pods of one size, the one that runs anywhere moves second, so that it does not take the other's only room.
+fn runs_anywhere(pod: &PodState) -> bool {
+    let spec = &pod.pod.spec;
+    spec.node_selector.is_empty()
+        && spec.node_terms.is_none()
+        && spec.claims.is_empty()
+        && spec.host_ports.is_empty()
+        && spec.affinity.is_empty()
+        && spec.anti_affinity.is_empty()
+        && spec.spread.is_empty()
 }
 
 /// Which of the nodes with room a moved pod is expected on.
