@@ -93,6 +93,6 @@ impl State {
     /// # Errors
     /// Those of `to`.
     pub fn write(&self, to: &mut impl Write) -> io::Result<Beside> {
-        self.input.write_with(&self.placement, to)
+        self.input.write_with(Some(&self.placement), to)
     }
 }

@@ -86,10 +86,17 @@ impl Input {
     /// # Errors
     /// Those of `to`.
     pub fn write(&self, to: &mut impl Write) -> io::Result<Beside> {
-        self.write_with(&Placement::default(), to)
+        self.write_with(None, to)
     }
 
-    pub(crate) fn write_with(&self, placement: &Placement, to: &mut impl Write) -> io::Result<Beside> {
+    /// Without a placement, the file has only the members that release 0.1.0 reads.
+    pub(crate) fn write_with(
+        &self,
+        placement: Option<&Placement>,
+        to: &mut impl Write,
+    ) -> io::Result<Beside> {
+        let (with_eligibility, plain) = (placement.is_some(), Placement::default());
+        let placement = placement.unwrap_or(&plain);
         let mut beside = Beside { format: "bigfleet.decide-beside/v1", ..Beside::default() };
         writeln!(to, "{{\n\"format\": \"bigfleet.decide/v1\",\n\"nowUnixNanos\": {},", self.now.0)?;
         write!(to, "\"policy\": ")?;
@@ -108,7 +115,12 @@ impl Input {
         lines(to, demand)?;
         write!(to, "],\n\"fleet\": [")?;
         let machines = &mut beside.machines;
-        lines(to, self.fleet.iter().filter_map(|(machine, facts)| entry(machine, facts, machines)))?;
+        lines(
+            to,
+            self.fleet
+                .iter()
+                .filter_map(|(machine, facts)| entry(machine, facts, with_eligibility, machines)),
+        )?;
         writeln!(to, "]\n}}")?;
         Ok(beside)
     }
@@ -213,6 +225,7 @@ fn lines<T: Serialize>(to: &mut impl Write, entries: impl Iterator<Item = T>) ->
 fn entry<'a>(
     machine: &'a Machine,
     facts: &'a Facts,
+    with_eligibility: bool,
     beside: &mut Vec<MachineBeside>,
 ) -> Option<EntryView<'a>> {
     let state = machine.state;
@@ -238,6 +251,7 @@ fn entry<'a>(
         preemptible,
         releasable,
     });
+    let (written, eligibility) = if with_eligibility { (eligibility, None) } else { (None, eligibility) };
     if eligibility.is_some() || !notes.is_empty() {
         beside.push(MachineBeside { id: machine.id.to_string(), eligibility, notes });
     }
@@ -260,5 +274,6 @@ fn entry<'a>(
         },
         preempted_for_unknown: purpose == Some(&Purpose::Unknown),
         withheld,
+        eligibility: written,
     })
 }

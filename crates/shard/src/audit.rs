@@ -22,7 +22,9 @@ use bigfleet_types::{ShardId, UnixNanos};
 use prometheus_client::metrics::counter::Counter;
 
 use crate::io::AuditRecord;
-pub(crate) use entry::{ALTERNATIVES, Entry, Offer, Started, cost_in_dollars, effective_cost, need_ref};
+pub(crate) use entry::{
+    ALTERNATIVES, Entry, Offer, Started, cost_in_dollars, effective_cost, need_ref, penalty_in_dollars,
+};
 pub use line::{Alternative, Cost, Line};
 pub(crate) use ring::Ring;
 #[cfg(test)]

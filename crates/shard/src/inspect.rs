@@ -5,7 +5,9 @@
 //! bounded slices.
 
 mod actions;
+mod cost;
 mod domains;
+mod export;
 mod facets;
 mod filter;
 mod gateway;

@@ -8,6 +8,7 @@ pub mod control;
 pub mod decision_audit;
 mod durable_file;
 pub mod epoch;
+mod export;
 pub mod inspect;
 pub mod io;
 pub mod metrics;

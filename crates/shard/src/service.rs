@@ -51,7 +51,7 @@ const ACCESS: &[Rule] = &[
     ("bigfleet.v1alpha1.ShardRead", &["InspectNeeds"], READERS),
     (
         "bigfleet.v1alpha1.ShardInspect",
-        &["ListNeeds", "ListMachines", "ListSessions", "ListDomains"],
+        &["ListNeeds", "ListMachines", "ListSessions", "ListDomains", "GetCost", "ExportState"],
         READERS,
     ),
     ("bigfleet.v1alpha1.ShardInspect", &["ListActions", "FollowActions", "GetStatus", "GetHistory"], READERS),

@@ -25,7 +25,11 @@ pub(super) fn read(node: Node<'_>, ids: &mut Ids) -> Result<(Machine, Facts), Re
     });
     let unknown = entry.take("preemptedForUnknown", Node::boolean).unwrap_or_default();
     let withheld = entry.take("withheld", Node::boolean).unwrap_or_default();
+    let eligibility = entry.take("eligibility", eligibility);
     entry.finish()?;
+    if withheld && eligibility.is_some() {
+        return Err(Refused::at("eligibility", "contradicts withheld; give one of them"));
+    }
     let Some(machine) = machine else {
         return Err(Refused::at("machine", "is missing"));
     };
@@ -52,13 +56,23 @@ pub(super) fn read(node: Node<'_>, ids: &mut Ids) -> Result<(Machine, Facts), Re
         (None, false) => Purpose::None,
     };
     let facts = Facts {
-        eligibility: if withheld { Eligibility::WITHHELD } else { Eligibility::ALL },
+        eligibility: if withheld { Eligibility::WITHHELD } else { eligibility.unwrap_or_default() },
         idle_since: idle_since.map(UnixNanos),
         created_for,
         preempted_for,
         excess_since: excess_since.map(UnixNanos),
     };
     Ok((machine, facts))
+}
+
+/// What the object leaves out is allowed.
+fn eligibility(node: Node<'_>) -> Result<Eligibility, Refused> {
+    let mut object = node.object()?;
+    let [acquirable, creditable, preemptible, releasable] =
+        ["acquirable", "creditable", "preemptible", "releasable"]
+            .map(|name| object.take(name, Node::boolean).unwrap_or(true));
+    object.finish()?;
+    Ok(Eligibility { acquirable, creditable, preemptible, releasable })
 }
 
 fn cannot_have(fact: &str, state: MachineState) -> Refused {

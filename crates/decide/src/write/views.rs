@@ -147,6 +147,8 @@ pub(super) struct EntryView<'a> {
     pub(super) preempted_for_unknown: bool,
     #[serde(skip_serializing_if = "is_false")]
     pub(super) withheld: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) eligibility: Option<super::EligibilityBeside>,
 }
 
 #[derive(Serialize)]

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::{
-    CapacityType, EffectiveCost, Machine, MachineId, MachineState, NanoDollars, Need, NeedKey, ShardId,
-    UnixNanos,
+    Attribution, CapacityType, EffectiveCost, Machine, MachineId, MachineState, NanoDollars, Need, NeedKey,
+    ShardId, StampedPenalty, UnixNanos,
 };
 
 use crate::io::AuditRecord;
@@ -35,7 +35,8 @@ pub(crate) struct Started {
     pub(crate) need: Option<(NeedKey, Arc<Need>)>,
     /// `None`: the machine is gone.
     pub(crate) chosen: Option<Offer>,
-    pub(crate) victim_priority: Option<i32>,
+    /// For a Preempt: what the machine was bound with.
+    pub(crate) victim: Option<Box<Attribution>>,
     /// The cheapest offerings for the Need, shared by its actions. The chosen one may be among them.
     pub(crate) cheapest: Option<Arc<[Offer]>>,
 }
@@ -54,6 +55,14 @@ pub(crate) struct Entry {
 #[allow(clippy::cast_precision_loss, reason = "for display; nothing decides by it")]
 pub(crate) fn cost_in_dollars(cost: EffectiveCost) -> f64 {
     if cost.infinite { f64::INFINITY } else { cost.half_nano as f64 / 2e9 }
+}
+
+/// Infinite when pinned.
+pub(crate) fn penalty_in_dollars(penalty: StampedPenalty) -> f64 {
+    match penalty {
+        StampedPenalty::Finite(amount) => amount.dollars(),
+        StampedPenalty::Infinite => f64::INFINITY,
+    }
 }
 
 /// What the machine costs the Need an hour.
@@ -124,6 +133,7 @@ impl Entry {
         let shape =
             |need: &Need| if need.min_unit.is_empty() { &need.aggregate } else { &need.min_unit }.into();
         let took = action.and_then(|action| action.at).map(|at| self.time.since(at));
+        let victim = action.and_then(|action| action.victim.as_deref());
         wire::ActionRecord {
             sequence: self.sequence,
             time_unix_nanos: self.time.0,
@@ -143,7 +153,11 @@ impl Entry {
             need: self.need_key().map(need_ref),
             priority: need.map(|need| need.profile.priority()),
             shape: need.map(|need| shape(need)),
-            victim_priority: action.and_then(|action| action.victim_priority),
+            victim_priority: victim.and_then(|victim| victim.priority),
+            victim_interruption_penalty: victim
+                .and_then(|victim| victim.interruption)
+                .map(penalty_in_dollars),
+            victim_reclamation_penalty: victim.and_then(|victim| victim.reclamation).map(penalty_in_dollars),
             chosen: action.and_then(|action| action.chosen.as_ref()).map(Offer::to_wire),
             alternatives: action.into_iter().flat_map(Started::alternatives).map(Offer::to_wire).collect(),
             duration_ms: took.map(|took| u64::try_from(took.as_millis()).unwrap_or(u64::MAX)),

@@ -66,7 +66,7 @@ impl Control {
             at: None,
             need: action.need_key.clone().zip(action.need.clone()),
             chosen: machine.map(|machine| Offer::new(machine, action.need.as_deref())),
-            victim_priority: victim.and_then(|machine| machine.attribution.priority),
+            victim: victim.map(|machine| Box::new(machine.attribution.clone())),
             cheapest: None,
         }
     }

@@ -16,7 +16,7 @@ const LARGE_FLEET: usize = 10_000;
 /// The shortest time between two audits of a large fleet, for each machine: 500 s at 500,000.
 const SPACING_PER_MACHINE: Duration = Duration::from_millis(1);
 /// How many machines and rows of demand are copied for an audit between two batches of inputs.
-const SLICE: usize = 4096;
+pub(super) const SLICE: usize = 4096;
 
 /// The rhythm of audits. At most one is under way.
 #[derive(Debug, Default)]
@@ -71,8 +71,13 @@ impl Control {
         {
             return None;
         }
+        Some(self.clusters_of_moving_machines())
+    }
+
+    /// The engine does not keep the cluster of every machine in transition.
+    pub(super) fn clusters_of_moving_machines(&self) -> BTreeMap<MachineId, ClusterId> {
         let moving = self.fleet.in_flight().filter_map(|(id, _)| self.machine(id));
-        Some(moving.filter_map(|machine| Some((machine.id.clone(), machine.cluster.clone()?))).collect())
+        moving.filter_map(|machine| Some((machine.id.clone(), machine.cluster.clone()?))).collect()
     }
 
     /// `answer` was decided at `version` of the engine and is to be audited.

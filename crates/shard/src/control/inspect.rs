@@ -1,6 +1,7 @@
 //! Answers to readers' questions, computed on request. Each call does a bounded amount of work and decides nothing.
 
 mod cycle_times;
+mod export;
 mod machines;
 mod sessions;
 mod status;

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use bigfleet_decide::{Input, Placement, Report, State};
+use bigfleet_decide::{Input, Report};
 use bigfleet_engine::{Decisions, Mark};
 use bigfleet_types::MachineId;
 
@@ -40,7 +40,7 @@ pub(super) fn keep(audit: &DecisionAudit, full: &Full, data_dir: &Path) -> Resul
     }
     fs::create_dir_all(&partial).map_err(at(&partial))?;
 
-    let content = State::new(input(audit), Placement::of(&audit.content));
+    let content = crate::export::state(&audit.content, &audit.homes, audit.now);
     let path = partial.join("state.json");
     let mut state = BufWriter::new(File::create(&path).map_err(at(&path))?);
     let beside = content.write(&mut state).map_err(at(&path))?;
@@ -59,32 +59,6 @@ pub(super) fn keep(audit: &DecisionAudit, full: &Full, data_dir: &Path) -> Resul
     fs::rename(&partial, &kept).map_err(at(&kept))?;
     prune(&folder)?;
     Ok(kept)
-}
-
-/// The content as a file has it.
-fn input(audit: &DecisionAudit) -> Input {
-    let content = &audit.content;
-    let mut fleet: Vec<_> = content.machines().collect();
-    for (machine, _) in &mut fleet {
-        if machine.cluster.is_none() && machine.state.is_bound() {
-            machine.cluster = audit.homes.get(&machine.id).cloned();
-        }
-    }
-    fleet.sort_unstable_by(|(a, _), (b, _)| a.id.cmp(&b.id));
-    let demand = content.demand().iter();
-    let mut demand: Vec<_> = demand
-        .map(|(cluster, rows)| (cluster.clone(), rows.iter().map(|need| (**need).clone()).collect()))
-        .collect();
-    demand.sort_unstable_by(|(a, _): &(_, Vec<_>), (b, _)| a.cmp(b));
-    Input {
-        now: audit.now,
-        fleet,
-        demand,
-        ready: content.heard().iter().cloned().collect(),
-        policy: content.policy().clone(),
-        // The cap is applied later; an answer is all that the engine decided.
-        reclaim_cap: None,
-    }
 }
 
 fn report(input: &Input, decisions: &Decisions, marks: &[Mark]) -> serde_json::Result<String> {

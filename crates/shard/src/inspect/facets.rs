@@ -73,11 +73,20 @@ impl Counter {
         }
     }
 
-    pub(super) fn finish(mut self) -> Facet {
+    pub(super) fn finish(self) -> Facet {
+        self.finish_listing(LISTED)
+    }
+
+    /// Lists every value that was counted.
+    pub(super) fn finish_whole(self) -> Facet {
+        self.finish_listing(COUNTED)
+    }
+
+    fn finish_listing(mut self, listed: usize) -> Facet {
         self.end_run();
         let mut values: Vec<(String, Sum)> = self.values.into_iter().collect();
         values.sort_unstable_by(|(a, one), (b, other)| (Reverse(one.rows), a).cmp(&(Reverse(other.rows), b)));
-        for (_, sum) in values.split_off(values.len().min(LISTED)) {
+        for (_, sum) in values.split_off(values.len().min(listed)) {
             self.other.add(sum);
         }
         Facet {

@@ -3,13 +3,13 @@
 use std::ops::ControlFlow;
 
 use bigfleet_proto::v1alpha1::{Disposition, ListMachinesRequest, ListMachinesResponse, MachineRow};
-use bigfleet_types::{Machine, StampedPenalty};
+use bigfleet_types::Machine;
 use tonic::Status;
 
 use super::facets::{Counter, Sum};
 use super::filter::{Collector, billed};
 use super::page;
-use crate::audit::{cost_in_dollars, effective_cost, need_ref};
+use crate::audit::{cost_in_dollars, effective_cost, need_ref, penalty_in_dollars};
 use crate::control::MachineStanding;
 
 const FACETS: [&str; 8] =
@@ -95,10 +95,6 @@ fn priority(machine: &Machine, standing: &MachineStanding) -> Option<i32> {
 }
 
 fn row(machine: &Machine, standing: &MachineStanding) -> MachineRow {
-    let penalty = |penalty| match penalty {
-        StampedPenalty::Finite(amount) => amount.dollars(),
-        StampedPenalty::Infinite => f64::INFINITY,
-    };
     let (cause, remedy) = explain(standing.disposition);
     MachineRow {
         machine: Some(machine.into()),
@@ -113,8 +109,8 @@ fn row(machine: &Machine, standing: &MachineStanding) -> MachineRow {
             .need
             .as_ref()
             .map(|(_, need)| cost_in_dollars(effective_cost(machine, need))),
-        interruption_penalty: machine.attribution.interruption.map(penalty),
-        reclamation_penalty: machine.attribution.reclamation.map(penalty),
+        interruption_penalty: machine.attribution.interruption.map(penalty_in_dollars),
+        reclamation_penalty: machine.attribution.reclamation.map(penalty_in_dollars),
         node_use: standing.node_use.map_or("", |node_use| node_use.name()).to_owned(),
     }
 }

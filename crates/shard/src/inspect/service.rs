@@ -15,7 +15,9 @@ use tonic::{Request, Response, Status};
 
 use super::ReadService;
 use super::actions::Actions;
+use super::cost::Cost;
 use super::domains::DomainPage;
+use super::export;
 use super::filter::Filter;
 use super::gateway::{Gateway, stopping};
 use super::history::{self, History};
@@ -58,6 +60,8 @@ pub(crate) struct InspectService {
     /// One scan of the verdicts runs at a time, so that readers cannot take every core.
     scanner: Arc<Semaphore>,
     history: Arc<Mutex<History>>,
+    /// An export holds a copy of the fleet, so one runs at a time.
+    exporter: Arc<Semaphore>,
 }
 
 fn admit(places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Status> {
@@ -84,6 +88,7 @@ impl InspectService {
             followers: Arc::new(Semaphore::new(READERS)),
             scanner: Arc::new(Semaphore::new(1)),
             history: Arc::default(),
+            exporter: Arc::new(Semaphore::new(1)),
             sources,
         });
         tokio::spawn(
@@ -198,6 +203,28 @@ impl ShardInspect for InspectService {
     type FollowActionsStream =
         Pin<Box<dyn Stream<Item = Result<wire::FollowActionsResponse, Status>> + Send>>;
 
+    type ExportStateStream = Pin<Box<dyn Stream<Item = Result<wire::ExportStateResponse, Status>> + Send>>;
+
+    async fn get_cost(&self, request: Request<wire::GetCostRequest>) -> Answer<wire::GetCostResponse> {
+        let _reading = admit(&self.readers)?;
+        let freshness = self.freshness();
+        let cost = Cost::new(self.sources.clock.now());
+        let response = match self.machine_filter(request.into_inner().filter).await? {
+            Some(filter) => filter.scan(&self.gateway, String::new(), cost).await?.finish(),
+            None => wire::GetCostResponse::default(),
+        };
+        Ok(Response::new(wire::GetCostResponse { freshness: Some(freshness), ..response }))
+    }
+
+    async fn export_state(&self, _: Request<wire::ExportStateRequest>) -> Answer<Self::ExportStateStream> {
+        if !self.freshness().computed {
+            return Err(Status::unavailable("the shard has not had its first List from the provider yet"));
+        }
+        let busy = |_| Status::resource_exhausted("another export is running; try again later");
+        let turn = self.exporter.clone().try_acquire_owned().map_err(busy)?;
+        Ok(Response::new(Box::pin(export::start(self.gateway.clone(), turn))))
+    }
+
     async fn list_needs(&self, request: Request<wire::ListNeedsRequest>) -> Answer<wire::ListNeedsResponse> {
         let _reading = admit(&self.readers)?;
         let query = NeedQuery::try_from(request.into_inner())?;
@@ -272,6 +299,7 @@ impl ShardInspect for InspectService {
             cluster: page::cluster(&request.cluster_id)?,
             text: Text::parse(&request.text)?,
             disconnected_only: request.disconnected_only,
+            held_only: request.held_only,
             after: request.page_token,
             size: page::size(request.page_size)?,
         };

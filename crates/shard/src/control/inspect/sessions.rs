@@ -19,6 +19,7 @@ pub(crate) struct SessionQuery {
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) text: Text,
     pub(crate) disconnected_only: bool,
+    pub(crate) held_only: bool,
     pub(crate) after: String,
     pub(crate) size: usize,
 }
@@ -52,6 +53,8 @@ impl Control {
         clusters.retain(|cluster| {
             query.text.is_in([cluster.as_str()])
                 && !(query.disconnected_only && self.sessions.of(cluster).is_some())
+                && (!query.held_only
+                    || self.demand.get(cluster).is_some_and(|demand| demand.guard.held() > 0))
         });
         let mut page =
             ListSessionsResponse { total: count(clusters.len()), ..ListSessionsResponse::default() };

@@ -61,6 +61,11 @@ impl Control {
             sessions: count(self.sessions.clusters().count()),
             totals: (self.cycle > 0).then(|| self.fleet_totals()),
             audit_records_lost: self.metrics.audit_records_lost.get(),
+            limits: Some(wire::SafetyLimits {
+                reclaim_cap_fraction: self.config.reclaim_cap_fraction,
+                reclaim_after_seconds: self.config.policy.reclaim_after.as_secs_f64(),
+                empty_rollup_guard: self.config.empty_rollup_guard,
+            }),
             ..GetStatusResponse::default()
         }
     }

@@ -1,0 +1,218 @@
+//! `GetCost`: declared prices summed in one scan of the machines.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bigfleet_proto::v1alpha1::{self as wire, CostFlag, Disposition, GetCostResponse};
+use bigfleet_types::{CapacityType, Machine, MachineState, StampedPenalty, UnixNanos};
+
+use super::facets::{Counter, Sum};
+use super::filter::{Collector, billed};
+use super::page::dollars;
+use crate::audit::penalty_in_dollars;
+use crate::control::MachineStanding;
+
+const DIMENSIONS: [&str; 5] = ["cluster", "instance_type", "zone", "capacity_type", "state"];
+const COUNTED_OFFERINGS: usize = 50_000;
+const LISTED_OFFERINGS: usize = 2000;
+const FLAGGED_IDS: usize = 5;
+/// From this interruption penalty on, in dollars, a workload on spot is flagged.
+const HIGH_PENALTY: f64 = 1024.0;
+
+/// Instance type, zone and capacity type.
+type OfferingKey = (Arc<str>, Arc<str>, CapacityType);
+
+#[derive(Debug)]
+pub(super) struct Cost {
+    now: UnixNanos,
+    billed: Sums,
+    waste: Sums,
+    penalties: Counter,
+    expected_interruption: f64,
+    /// With the price of their Configured machines, in nano-dollars an hour.
+    offerings: HashMap<OfferingKey, (wire::Offering, i128)>,
+    flags: BTreeMap<&'static str, (Sum, Vec<String>)>,
+}
+
+#[derive(Debug)]
+struct Sums {
+    total: Sum,
+    by: [Counter; DIMENSIONS.len()],
+}
+
+impl Sums {
+    fn new() -> Self {
+        Self { total: Sum::default(), by: DIMENSIONS.map(Counter::new) }
+    }
+
+    fn add(&mut self, machine: &Machine) {
+        let values = [
+            machine.cluster.as_ref().map_or("", |cluster| cluster.as_str()),
+            &machine.instance_type,
+            &machine.zone,
+            machine.capacity_type.label().unwrap_or_default(),
+            machine.state.name(),
+        ];
+        let sum = Sum::one(billed(machine));
+        self.total.add(sum);
+        self.by.iter_mut().zip(values).for_each(|(counter, value)| counter.add(value, sum));
+    }
+
+    fn finish(self) -> (Option<wire::FacetValue>, Vec<wire::Facet>) {
+        let [clusters, rest @ ..] = self.by;
+        let facets = std::iter::once(clusters.finish_whole()).chain(rest.map(Counter::finish));
+        (Some(self.total.to_wire(String::new())), facets.collect())
+    }
+}
+
+impl Cost {
+    pub(super) fn new(now: UnixNanos) -> Self {
+        Self {
+            now,
+            billed: Sums::new(),
+            waste: Sums::new(),
+            penalties: Counter::new("penalty"),
+            expected_interruption: 0.0,
+            offerings: HashMap::new(),
+            flags: BTreeMap::new(),
+        }
+    }
+
+    fn flag(&mut self, kind: &'static str, machine: &Machine) {
+        let (sum, ids) = self.flags.entry(kind).or_default();
+        sum.add(Sum::one(billed(machine)));
+        if ids.len() < FLAGGED_IDS {
+            ids.push(machine.id.to_string());
+        }
+    }
+
+    fn add_configured(&mut self, machine: &Machine) {
+        let penalty = machine.attribution.interruption;
+        let label = match penalty {
+            None => "unset".to_owned(),
+            Some(StampedPenalty::Infinite) => "pinned".to_owned(),
+            Some(StampedPenalty::Finite(amount)) => {
+                self.expected_interruption += amount.dollars() * machine.interruption_probability.value();
+                amount.dollars().to_string()
+            }
+        };
+        self.penalties.add(&format!("{}/{label}", machine.capacity_type.name()), Sum::one(billed(machine)));
+        let is_high = penalty.is_some_and(|penalty| penalty_in_dollars(penalty) >= HIGH_PENALTY);
+        if is_high && machine.capacity_type == CapacityType::Spot {
+            self.flag("high_penalty_on_spot", machine);
+        }
+    }
+
+    fn add_to_offering(&mut self, machine: &Machine) {
+        let key = (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type);
+        if self.offerings.len() >= COUNTED_OFFERINGS && !self.offerings.contains_key(&key) {
+            return;
+        }
+        let (price, probability) = (machine.price.dollars(), machine.interruption_probability.value());
+        let (offering, configured_price) = self.offerings.entry(key).or_insert_with(|| {
+            let offering = wire::Offering {
+                instance_type: machine.instance_type.to_string(),
+                zone: machine.zone.to_string(),
+                capacity_type: wire::CapacityType::from(machine.capacity_type).into(),
+                allocatable: Some(machine.capacity().into()),
+                min_price_per_hour: price,
+                min_interruption_probability: probability,
+                ..wire::Offering::default()
+            };
+            (offering, 0)
+        });
+        offering.min_price_per_hour = offering.min_price_per_hour.min(price);
+        offering.max_price_per_hour = offering.max_price_per_hour.max(price);
+        offering.min_interruption_probability = offering.min_interruption_probability.min(probability);
+        offering.max_interruption_probability = offering.max_interruption_probability.max(probability);
+        match machine.state {
+            MachineState::Speculative => offering.speculative += 1,
+            MachineState::Idle => offering.idle += 1,
+            MachineState::Failed => offering.failed += 1,
+            MachineState::Configured => {
+                offering.configured += 1;
+                *configured_price += i128::from(machine.price.nano());
+            }
+            _ => offering.in_transition += 1,
+        }
+    }
+
+    /// Dollars an hour, and the machines that have no on-demand price to compare with.
+    fn spot_saving(&self) -> (f64, i64) {
+        let (mut saving, mut without_basis) = (0, 0);
+        for ((instance_type, zone, capacity_type), (spot, price)) in &self.offerings {
+            if *capacity_type != CapacityType::Spot {
+                continue;
+            }
+            let on_demand =
+                self.offerings.get(&(instance_type.clone(), zone.clone(), CapacityType::OnDemand));
+            match on_demand
+                .and_then(|(other, _)| bigfleet_types::NanoDollars::from_dollars(other.min_price_per_hour))
+            {
+                Some(basis) => saving += i128::from(basis.nano()) * i128::from(spot.configured) - price,
+                None => without_basis += spot.configured,
+            }
+        }
+        (dollars(saving), without_basis)
+    }
+
+    pub(super) fn finish(self) -> GetCostResponse {
+        let (spot_saving_per_hour, spot_without_basis) = self.spot_saving();
+        let ((total, billed), (total_waste, waste)) = (self.billed.finish(), self.waste.finish());
+        let offerings = BTreeMap::from_iter(self.offerings);
+        let flag = |(kind, (sum, machine_ids)): (&str, (Sum, _))| {
+            let sum = sum.to_wire(kind.to_owned());
+            CostFlag {
+                kind: sum.value,
+                machines: sum.count,
+                dollars_per_hour: sum.dollars_per_hour,
+                machine_ids,
+            }
+        };
+        GetCostResponse {
+            freshness: None,
+            total,
+            billed,
+            total_waste,
+            waste,
+            penalties: Some(self.penalties.finish()),
+            expected_interruption_per_hour: self.expected_interruption,
+            spot_saving_per_hour,
+            spot_without_basis,
+            more_offerings: offerings.len() > LISTED_OFFERINGS,
+            offerings: offerings.into_values().take(LISTED_OFFERINGS).map(|(offering, _)| offering).collect(),
+            flags: self.flags.into_iter().map(flag).collect(),
+        }
+    }
+}
+
+impl Collector for Cost {
+    fn collect<'a>(
+        &mut self,
+        machine: &Machine,
+        standing: impl Fn() -> &'a MachineStanding,
+    ) -> ControlFlow<()> {
+        self.add_to_offering(machine);
+        if machine.state != MachineState::Speculative {
+            self.billed.add(machine);
+        }
+        if machine.capacity_type == CapacityType::Spot && machine.interruption_probability.nano() == 0 {
+            self.flag("spot_without_risk", machine);
+        }
+        match (machine.state, machine.capacity_type) {
+            (MachineState::Configured, _) => self.add_configured(machine),
+            (MachineState::Failed, _) if machine.host.is_some() => self.flag("failed_with_host", machine),
+            (MachineState::Idle, CapacityType::OnDemand | CapacityType::Spot) => {
+                self.waste.add(machine);
+                let MachineStanding { since, until, disposition, .. } = *standing();
+                let twice_the_hold = until.map(|until| until.after(until.since(since)));
+                if disposition == Disposition::Held && twice_the_hold.is_some_and(|end| end < self.now) {
+                    self.flag("idle_overdue", machine);
+                }
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+}
