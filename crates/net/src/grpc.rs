@@ -3,7 +3,7 @@
 //! Sessions are streams that last for ever, so a graceful stop alone would never return: new connections are refused
 //! and calls in flight get a limited time, then every connection that is left is cut, which drops its streams.
 
-mod accept;
+pub(crate) mod accept;
 mod socket;
 
 use std::convert::Infallible;

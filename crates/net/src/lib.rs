@@ -3,6 +3,7 @@
 //!
 //! * [`listen`]: `host:port` flags become bound listeners.
 //! * [`grpc`]: a server with keep-alive whose shutdown always ends.
+//! * [`http`]: a server for browsers, in plaintext or with mutual TLS.
 //! * [`channel`]: lazily connected client channels.
 //! * [`tls`]: certificates for both, and who stands behind them.
 //! * [`admin`]: `/metrics`, `/healthz`, `/readyz`, `/buildinfo`.
@@ -18,6 +19,7 @@ pub mod channel;
 pub mod clock;
 pub mod core_dump;
 pub mod grpc;
+pub mod http;
 pub mod ids;
 pub mod limits;
 pub mod listen;

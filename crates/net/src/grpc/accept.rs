@@ -29,7 +29,7 @@ const WATCH_EVERY: Duration = Duration::from_secs(5);
 
 /// Connections without end, until dropped: a failed accept is waited out, a failed handshake ends its connection only.
 /// Under TLS each ends when its certificate loses its rights, and when it is older than `oldest`.
-pub(super) fn accept(
+pub(crate) fn accept(
     listener: Listener,
     tls: Option<Tls>,
     room: Room,
@@ -44,7 +44,7 @@ pub(super) fn accept(
 
 /// How many connections there may be at one time. One that finds no room is closed at once.
 #[derive(Debug, Clone)]
-pub(super) struct Room {
+pub(crate) struct Room {
     places: Arc<Semaphore>,
     limit: usize,
     refused: Counter,
@@ -53,7 +53,7 @@ pub(super) struct Room {
 
 impl Room {
     /// Room for so many; `refused` counts those that found none.
-    pub(super) fn new(limit: usize, refused: Counter) -> Self {
+    pub(crate) fn new(limit: usize, refused: Counter) -> Self {
         let limit = limit.min(Semaphore::MAX_PERMITS);
         Self { places: Arc::new(Semaphore::new(limit)), limit, refused, said: Arc::default() }
     }

@@ -31,7 +31,7 @@ pub struct Connection {
 }
 
 /// Reads and writes fail once `cut` is cancelled; a waiting read is woken for it.
-pub(super) struct Socket {
+pub(crate) struct Socket {
     transport: Transport,
     connection: Connection,
     cut: CancellationToken,

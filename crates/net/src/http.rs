@@ -1,0 +1,50 @@
+//! Serves a router to browsers: HTTP/1 in plaintext, HTTP/2 with mutual TLS.
+
+use std::time::Duration;
+
+use axum::{Extension, Router};
+use futures::StreamExt as _;
+use hyper::server::conn::{http1, http2};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use prometheus_client::metrics::counter::Counter;
+use tokio_util::sync::CancellationToken;
+use tonic::transport::server::Connected as _;
+use tower::Layer as _;
+
+use crate::grpc::accept::{Room, accept};
+use crate::listen::Listener;
+use crate::tls::Tls;
+
+/// Further connections are closed at once.
+const CONNECTIONS: usize = 1024;
+/// How long a connection may be silent between requests, or while it sends a request's headers.
+const SILENCE: Duration = Duration::from_secs(30);
+/// The age at which a TLS connection has to show its certificate again.
+const TLS_AGE: Duration = Duration::from_secs(12 * 3600);
+/// Bytes of a request line and its headers together.
+const HEAD_BYTES: usize = 64 * 1024;
+
+/// Serves until `stop` is cancelled, which also closes every connection. Each request carries a
+/// [`crate::grpc::Connection`] as an extension.
+pub async fn serve(listener: Listener, tls: Option<Tls>, router: Router, stop: CancellationToken) {
+    let is_tls = tls.is_some();
+    let room = Room::new(CONNECTIONS, Counter::default());
+    let mut sockets = std::pin::pin!(accept(listener, tls, room, TLS_AGE, stop.clone()));
+    while let Some(Some(Ok(socket))) = stop.run_until_cancelled(sockets.next()).await {
+        let service = TowerToHyperService::new(Extension(socket.connect_info()).layer(router.clone()));
+        let io = TokioIo::new(socket);
+        // Errors of a connection are its client's: it went away, or spoke another protocol.
+        tokio::spawn(async move {
+            if is_tls {
+                let mut server = http2::Builder::new(TokioExecutor::new());
+                server.timer(TokioTimer::new()).keep_alive_interval(SILENCE);
+                let _ = server.serve_connection(io, service).await;
+            } else {
+                let mut server = http1::Builder::new();
+                server.timer(TokioTimer::new()).header_read_timeout(SILENCE).max_buf_size(HEAD_BYTES);
+                let _ = server.serve_connection(io, service).await;
+            }
+        });
+    }
+}
