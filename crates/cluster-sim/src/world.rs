@@ -142,6 +142,11 @@ impl World {
         [Process::Shard].into_iter().chain(in_clusters).collect()
     }
 
+    /// The first shard's state, as `bigfleet ctl export` saves it; `None` while it does not run.
+    pub fn export(&mut self) -> Option<bigfleet_decide::State> {
+        Some(self.shards[0].as_mut()?.control.export(self.now))
+    }
+
     /// Starts every process.
     pub fn start_all(&mut self) {
         self.processes().into_iter().for_each(|process| self.start(process));

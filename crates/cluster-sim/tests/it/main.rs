@@ -12,3 +12,4 @@ mod property;
 mod restarts;
 mod scale_down;
 mod scale_up;
+mod what_if;

@@ -1,0 +1,271 @@
+//! What happened in one run, and the difference between two.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_engine::{Action, ActionKind, Decisions, Packing, UnmetReason, Unserved};
+use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NanoDollars, NeedKey, Resources};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// Cluster, instance type, zone and capacity type.
+type Group = (Option<ClusterId>, Arc<str>, Arc<str>, CapacityType);
+/// Machines, and their price in nano-dollars an hour.
+type Sums = BTreeMap<Group, (i64, i128)>;
+
+/// What happened in one run.
+#[derive(Debug, Default)]
+pub(crate) struct Outcome {
+    lost: Sums,
+    bought: Sums,
+    released: Sums,
+    /// The billed machines at rest.
+    fleet: Sums,
+    /// Machines by the victim's and the preemptor's cluster and priority.
+    preempted: BTreeMap<(String, Option<i32>, String, i32), i64>,
+    unmet: BTreeMap<NeedKey, Demand>,
+}
+
+fn add(sums: &mut Sums, cluster: Option<&ClusterId>, machine: &Machine) {
+    let group =
+        (cluster.cloned(), machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type);
+    let (machines, price) = sums.entry(group).or_default();
+    *machines += 1;
+    *price += i128::from(machine.price.nano());
+}
+
+fn dollars(nano: i128) -> f64 {
+    let amount = NanoDollars::from_nano(i64::try_from(nano.abs()).unwrap_or(i64::MAX)).dollars();
+    if nano < 0 { -amount } else { amount }
+}
+
+impl Outcome {
+    pub(crate) fn lost(&mut self, machine: &Machine) {
+        if machine.state != MachineState::Speculative {
+            add(&mut self.lost, machine.cluster.as_ref(), machine);
+        }
+    }
+
+    /// `priority` is that of the machine's pods.
+    pub(crate) fn acted(&mut self, action: &Action, machine: &Machine, priority: Option<i32>) {
+        match (action.kind, &action.cluster, &action.need_key) {
+            (ActionKind::Provision, cluster, _) => add(&mut self.bought, cluster.as_ref(), machine),
+            (ActionKind::Delete, ..) => add(&mut self.released, None, machine),
+            (ActionKind::Preempt, Some(victim), Some(need)) => {
+                // A node without pods reports the lowest priority.
+                let priority = priority.filter(|priority| *priority != i32::MIN);
+                let key = (victim.to_string(), priority, need.cluster.to_string(), action.preemptor_priority);
+                *self.preempted.entry(key).or_default() += 1;
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) fn finish(
+        mut self,
+        machines: impl Iterator<Item = Arc<Machine>>,
+        last: &Decisions,
+        packings: &[Packing],
+    ) -> Self {
+        for machine in machines.filter(|machine| machine.state != MachineState::Speculative) {
+            add(&mut self.fleet, machine.cluster.as_ref(), &machine);
+        }
+        for verdict in last.verdicts.unordered().filter(|verdict| !verdict.satisfied) {
+            let packing = packings
+                .binary_search_by(|packing| packing.key.cmp(&verdict.key))
+                .ok()
+                .map(|at| &packings[at]);
+            let units = Vec::from_iter(
+                packing.iter().flat_map(|packing| &packing.units).filter(|unit| unit.unserved > 0),
+            );
+            let requests = units
+                .iter()
+                .map(|unit| unit.unit.resources.scale(i64::try_from(unit.unserved).unwrap_or(i64::MAX)));
+            let missing: Resources =
+                requests.reduce(|sum, more| sum.add(&more)).unwrap_or_else(|| verdict.residual.clone());
+            let demand = Demand {
+                cluster: verdict.key.cluster.to_string(),
+                priority: verdict.need.profile.priority(),
+                missing: missing.to_strings(),
+                pods: packing.map(|_| units.iter().map(|unit| unit.unserved).sum()),
+                reason: reason(verdict.reason, units.first().and_then(|unit| unit.reason)).to_owned(),
+            };
+            self.unmet.insert(verdict.key.clone(), demand);
+        }
+        self
+    }
+
+    fn price(&self) -> i128 {
+        self.fleet.values().map(|(_, price)| price).sum()
+    }
+
+    fn totals(&self) -> Totals {
+        let count = |sums: &Sums| sums.values().map(|(machines, _)| machines).sum();
+        Totals {
+            dollars_per_hour: dollars(self.price()),
+            machines: count(&self.fleet),
+            bought: count(&self.bought),
+            preempted: self.preempted.values().sum(),
+            unmet_needs: self.unmet.len(),
+        }
+    }
+}
+
+fn reason(reason: UnmetReason, of_pods: Option<Unserved>) -> &'static str {
+    match (of_pods, reason) {
+        (Some(Unserved::TooLarge), _) => "the pods are too large for every matching machine",
+        (Some(Unserved::NoMatchingMachine), _) | (None, UnmetReason::NoMatchingSupply) => {
+            "no machine of the fleet could serve it"
+        }
+        (Some(Unserved::NoDomain), _) | (None, UnmetReason::TopologyUnsatisfiable) => {
+            "no single domain can hold it"
+        }
+        _ => "every machine that would fit is in use and cannot be preempted",
+    }
+}
+
+/// The fleet at rest, and what was done to get there.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "WhatIfTotals")]
+#[non_exhaustive]
+pub struct Totals {
+    /// At declared prices.
+    pub dollars_per_hour: f64,
+    /// Without Speculative slots.
+    pub machines: i64,
+    /// Machines created.
+    pub bought: i64,
+    /// Machines taken from one cluster for a higher priority in another.
+    pub preempted: i64,
+    /// Needs that lack machines.
+    pub unmet_needs: usize,
+}
+
+/// How many more machines of one kind there are with the changes than without; negative for fewer.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "WhatIfMachines")]
+#[non_exhaustive]
+pub struct Machines {
+    /// `None` for machines that serve no cluster.
+    pub cluster: Option<String>,
+    /// Their type.
+    pub instance_type: String,
+    /// Their zone.
+    pub zone: String,
+    /// Such as `spot`.
+    pub capacity_type: String,
+    /// The difference in their number.
+    pub machines: i64,
+    /// The difference in their price.
+    pub dollars_per_hour: f64,
+}
+
+/// Machines that a cluster loses to a higher priority because of the changes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "WhatIfPreemption")]
+#[non_exhaustive]
+pub struct Preemption {
+    /// The cluster that loses them.
+    pub cluster: String,
+    /// The priority that they served, if that is known.
+    pub priority: Option<i32>,
+    /// The cluster that gets them.
+    pub by_cluster: String,
+    /// The priority that they serve there.
+    pub by_priority: i32,
+    /// How many.
+    pub machines: i64,
+}
+
+/// A Need that lacks machines at rest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "WhatIfDemand")]
+#[non_exhaustive]
+pub struct Demand {
+    /// Its cluster.
+    pub cluster: String,
+    /// Its priority.
+    pub priority: i32,
+    /// Kubernetes quantities by resource name.
+    pub missing: BTreeMap<String, String>,
+    /// The pods without a machine; `None` for a cluster that sends only totals.
+    pub pods: Option<u64>,
+    /// Why, in words.
+    pub reason: String,
+}
+
+/// The difference that the changes make, once the fleet has come to rest.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Prediction {
+    /// Without the changes. It differs from the present if the shard still has work to do.
+    pub without: Totals,
+    /// With the changes.
+    pub with: Totals,
+    /// `with` less `without`, in dollars an hour.
+    pub dollars_per_hour_change: f64,
+    /// Machines that the changes take away.
+    pub lost: Vec<Machines>,
+    /// Machines created.
+    pub bought: Vec<Machines>,
+    /// Machines given back to the provider.
+    pub released: Vec<Machines>,
+    /// The machines at rest.
+    pub fleet: Vec<Machines>,
+    /// Preemptions that happen only with the changes.
+    pub preempted: Vec<Preemption>,
+    /// Needs that lack machines with the changes, and lack none or another amount without.
+    pub unmet: Vec<Demand>,
+    /// Needs that lack machines only without the changes.
+    pub met: Vec<Demand>,
+    /// What was left out or estimated.
+    pub notes: Vec<String>,
+}
+
+fn difference(without: &Sums, with: &Sums) -> Vec<Machines> {
+    let groups: BTreeSet<&Group> = without.keys().chain(with.keys()).collect();
+    let row = |group: &Group| {
+        let [(before, old), (after, new)] =
+            [without, with].map(|sums| sums.get(group).copied().unwrap_or_default());
+        let (cluster, instance_type, zone, capacity_type) = group;
+        ((before, old) != (after, new)).then(|| Machines {
+            cluster: cluster.as_ref().map(ToString::to_string),
+            instance_type: instance_type.to_string(),
+            zone: zone.to_string(),
+            capacity_type: capacity_type.to_string(),
+            machines: after - before,
+            dollars_per_hour: dollars(new - old),
+        })
+    };
+    groups.into_iter().filter_map(row).collect()
+}
+
+impl Prediction {
+    pub(crate) fn new(without: &Outcome, with: &Outcome, notes: Vec<String>) -> Self {
+        let preempted = with.preempted.iter().filter_map(|(key, machines)| {
+            let machines = machines - without.preempted.get(key).unwrap_or(&0);
+            let (cluster, priority, by_cluster, by_priority) = key.clone();
+            (machines > 0).then_some(Preemption { cluster, priority, by_cluster, by_priority, machines })
+        });
+        let unmet = with.unmet.iter().filter(|(key, demand)| without.unmet.get(key) != Some(demand));
+        let met = without.unmet.iter().filter(|(key, _)| !with.unmet.contains_key(key));
+        Self {
+            without: without.totals(),
+            with: with.totals(),
+            dollars_per_hour_change: dollars(with.price() - without.price()),
+            lost: difference(&without.lost, &with.lost),
+            bought: difference(&without.bought, &with.bought),
+            released: difference(&without.released, &with.released),
+            fleet: difference(&without.fleet, &with.fleet),
+            preempted: preempted.collect(),
+            unmet: unmet.map(|(_, demand)| demand.clone()).collect(),
+            met: met.map(|(_, demand)| demand.clone()).collect(),
+            notes,
+        }
+    }
+}
