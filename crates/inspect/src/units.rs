@@ -3,10 +3,11 @@
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{CapacityNeed, NeedView, Unit, UnitVerdict};
 
-use super::fleet::vector;
+use crate::describe::vector;
 
 /// What a Need requests: its units (`3 x cpu 5`), or else its largest pod.
-pub(super) fn shape(need: &CapacityNeed) -> String {
+#[must_use]
+pub fn shape(need: &CapacityNeed) -> String {
     if need.units.is_empty() {
         let pod = if need.min_unit.is_empty() { &need.aggregate_resources } else { &need.min_unit };
         return vector(pod);
@@ -23,12 +24,13 @@ fn pods(count: i64, unit: &Unit) -> String {
 }
 
 /// Whether the Need asks for a cheaper machine for pods that already run.
-pub(super) fn is_replacement(view: &NeedView) -> bool {
+#[must_use]
+pub fn is_replacement(view: &NeedView) -> bool {
     view.need.as_ref().is_some_and(|need| need.max_effective_cost.is_some())
 }
 
 /// One sentence for each shape that gets no machine, and one for pods that no machine can help.
-pub(super) fn problems(view: &NeedView) -> Vec<String> {
+pub(crate) fn problems(view: &NeedView) -> Vec<String> {
     let unserved = view.unit_verdicts.iter().filter(|verdict| verdict.unserved > 0);
     let unserved = unserved.map(|verdict| {
         format!("{}: {}", pods(verdict.unserved, &verdict.unit.clone().unwrap_or_default()), reason(verdict))
@@ -46,7 +48,8 @@ pub(super) fn problems(view: &NeedView) -> Vec<String> {
 }
 
 /// Why some pods of a unit get no machine; empty when all do.
-pub(super) fn reason(verdict: &UnitVerdict) -> String {
+#[must_use]
+pub fn reason(verdict: &UnitVerdict) -> String {
     match verdict.reason() {
         _ if verdict.unserved == 0 => "",
         Reason::NoMatchingMachine => "no machine of this shard meets the requirements",

@@ -8,6 +8,8 @@ const NO_MATCH: &str =
 const TOO_LARGE: &str = "lower the pods' requests, or add a larger instance type to the provider";
 const IN_USE: &str = "add matching machines or quota at the provider, raise the pods' priority above that of the \
                       workloads that hold them, or scale those down";
+const EXHAUSTED: &str =
+    "add matching machines or quota at the provider, or let the pods use other types or zones";
 const NO_DOMAIN: &str = "make the gang smaller, use a wider topology key, or add machines to one domain \
                          (`bigfleet ctl domains --key`)";
 const BLOCKED: &str = "remove what blocks the pods in the cluster; see `kubectl describe pod`";
@@ -15,7 +17,8 @@ const HELD_UP: &str =
     "see the open breakers with `bigfleet ctl status`, and the errors with `bigfleet ctl actions`";
 
 /// One remedy for each cause; empty when there is nothing to do.
-pub(super) fn for_need(row: &NeedRow) -> Vec<&'static str> {
+#[must_use]
+pub fn for_need(row: &NeedRow) -> Vec<&'static str> {
     let Some(view) = &row.view else { return Vec::new() };
     match row.status() {
         NeedStatus::Unmet | NeedStatus::Waiting => {}
@@ -37,6 +40,7 @@ pub(super) fn for_need(row: &NeedRow) -> Vec<&'static str> {
     if remedies.is_empty() {
         remedies.extend_from_slice(match view.unmet_reason() {
             UnmetReason::NoMatchingSupply => &[NO_MATCH, TOO_LARGE],
+            UnmetReason::PriorityStarved if crate::describe::holds_all_supply(view) => &[EXHAUSTED],
             UnmetReason::PriorityStarved | UnmetReason::PreemptionExhausted => &[IN_USE],
             UnmetReason::TopologyUnsatisfiable => &[NO_DOMAIN],
             UnmetReason::Unspecified => &[],
@@ -50,7 +54,9 @@ pub(super) fn for_need(row: &NeedRow) -> Vec<&'static str> {
     obstacle.or((!view.note.is_empty()).then_some(HELD_UP)).into_iter().chain(remedies).collect()
 }
 
-fn for_obstacle(cause: &str) -> &'static str {
+/// The remedy for an obstacle or open breaker, by its stable name.
+#[must_use]
+pub fn for_obstacle(cause: &str) -> &'static str {
     match cause {
         "paused" => {
             "remove the PAUSE file from the shard's data directory, or restart it without --actuation-paused"

@@ -1,0 +1,229 @@
+// The tables of Needs, machines and actions, which several screens show.
+
+import type { ComponentChildren, VNode } from "preact";
+import type { Schema } from "../api";
+import { count, dollars, duration, parseQuantity, percent, price, sentence } from "../format";
+import { href } from "../router";
+import { Facts, Meter } from "./layout";
+import { Table } from "./table";
+import { Age, Clock, Name, Resources, Status, Unknown } from "./values";
+
+interface Props<Row> {
+  rows: Row[];
+  empty: ComponentChildren;
+}
+
+/** The share of a resource that the Need has machines for. */
+export function coverage(need: Schema<"Need">, resource: string): number {
+  const wanted = parseQuantity(need.aggregateResources[resource] ?? "0");
+  return wanted > 0 ? Math.max(0, 1 - parseQuantity(need.residualDeficit[resource] ?? "0") / wanted) : 1;
+}
+
+function Coverage({ need }: { need: Schema<"Need"> }): VNode {
+  const lacking = Object.keys(need.residualDeficit);
+  if (need.status === "unmet" && lacking.length === 0)
+    return <Unknown why="Its pods are blocked for another reason than resources" />;
+  const share = Math.min(1, ...lacking.map((resource) => coverage(need, resource)));
+  return (
+    <>
+      <Meter fraction={share} tone={share < 1 ? "warn" : "good"} /> {percent(share)}
+    </>
+  );
+}
+
+export function NeedTable({ rows, empty }: Props<Schema<"Need">>): VNode {
+  return (
+    <Table
+      {...{ rows, empty, label: "Needs" }}
+      id={(need) => `${need.shard} ${need.clusterId} ${need.key}`}
+      columns={[
+        [
+          "Need",
+          (need) => (
+            <>
+              <a href={href("need", { shard: need.shard, cluster: need.clusterId, key: need.key })}>
+                <Resources of={need.aggregateResources} none="no requests" />
+              </a>
+              <p class="muted small">
+                {[...need.requirements.map(({ text }) => text), need.group].filter(Boolean).join("; ")}
+              </p>
+            </>
+          ),
+          "prose",
+        ],
+        ["Status", (need) => <Status of={need.status} />],
+        ["Cluster", (need) => <Name of="cluster" id={need.clusterId} />],
+        ["Priority", (need) => count(need.priority), "number"],
+        ["Covered", (need) => <Coverage need={need} />],
+        ["Machines", (need) => count(need.claimedMachineCount), "number"],
+        ["Age", (need) => <Age of={need.firstSeen} />, "number"],
+        ["Why", (need) => (need.status === "satisfied" ? "" : sentence(need.cause)), "prose"],
+      ]}
+    />
+  );
+}
+
+export function MachineTable({ rows, empty }: Props<Schema<"Machine">>): VNode {
+  const why = (machine: Schema<"Machine">): VNode => (
+    <>
+      <b>{machine.why}</b>
+      {machine.until && (
+        <>
+          {" "}
+          for <Age of={machine.until} />
+        </>
+      )}
+      <p class="muted small">{machine.lastError ?? sentence(machine.cause)}</p>
+    </>
+  );
+  return (
+    <Table
+      {...{ rows, empty, label: "Machines" }}
+      id={(machine) => `${machine.shard} ${machine.id}`}
+      columns={[
+        ["Machine", (machine) => <Name of="machine" id={machine.id} />],
+        ["State", (machine) => <Status of={machine.state} />],
+        ["Cluster", (machine) => <Name of="cluster" id={machine.cluster} />],
+        [
+          "Type",
+          (machine) => (
+            <>
+              {machine.instanceType}
+              <p class="muted small">{machine.capacityType}</p>
+            </>
+          ),
+        ],
+        ["Zone", (machine) => machine.zone],
+        [
+          "Price",
+          (machine) => (
+            <span class={machine.state === "Speculative" ? "muted" : ""}>{price(machine.pricePerHour)}</span>
+          ),
+          "number",
+        ],
+        ["For", (machine) => <Age of={machine.since} />, "number"],
+        ["Why it is kept", why, "prose"],
+      ]}
+    />
+  );
+}
+
+const REASONS: Record<string, string> = {
+  Reclaim: "no Need claims it",
+  Delete: "its idle hold has ended",
+};
+
+function summary(action: Schema<"Action">): string {
+  if (action.outcome !== "success" && action.detail) return action.detail;
+  if (action.kind !== "Preempt")
+    return REASONS[action.kind] ?? `a Need at priority ${count(action.priority)} lacks a machine`;
+  return `priority ${count(action.victimPriority)} gives way to priority ${count(action.priority)} in ${action.need?.cluster ?? "another cluster"}`;
+}
+
+export function OfferTable({ action }: { action: Schema<"Action"> }): VNode {
+  return (
+    <Table
+      label="Machines considered"
+      rows={[...(action.chosen ? [action.chosen] : []), ...action.alternatives]}
+      empty="The machine was gone when this was recorded."
+      columns={[
+        ["Choice", (offer) => (offer === action.chosen ? <b>chosen</b> : "runner-up")],
+        ["Type", (offer) => `${offer.instanceType} (${offer.capacityType})`],
+        ["Zone", (offer) => offer.zone],
+        ["State", (offer) => offer.state],
+        ["Price", (offer) => price(offer.pricePerHour), "number"],
+        ["Effective cost", (offer) => price(offer.effectiveCost), "number"],
+      ]}
+    />
+  );
+}
+
+function ActionDetails({ action }: { action: Schema<"Action"> }): VNode {
+  const { need, priority, victimPriority } = action;
+  const isDrain = action.kind === "Preempt" || action.kind === "Reclaim";
+  const gap = priority == null || victimPriority == null ? null : priority - victimPriority;
+  return (
+    <>
+      <Facts
+        of={{
+          [action.kind === "Preempt" ? "Preemptor" : "For"]: need && (
+            <a href={href("need", { shard: action.shard, ...need })}>
+              a Need of {need.cluster} at priority {count(priority)}
+            </a>
+          ),
+          "Largest pod": need && <Resources of={action.shape} />,
+          Victim: action.kind === "Preempt" && `${action.cluster} at priority ${count(victimPriority)}`,
+          "Score terms":
+            action.kind === "Preempt" &&
+            `priority gap ${count(gap)}, interruption penalty ${dollars(action.victimInterruptionPenalty)}, reclamation penalty ` +
+              `${dollars(action.victimReclamationPenalty)}. The widest gap and the lowest penalties go first.`,
+          Grace: isDrain && duration(action.graceSeconds),
+          Took: action.durationMs != null && duration(action.durationMs / 1000),
+          Detail: action.detail,
+          Shard: <Name of="shard" id={action.shard} />,
+        }}
+      />
+      <OfferTable action={action} />
+    </>
+  );
+}
+
+export function ActionTable({ rows, empty }: Props<Schema<"Action">>): VNode {
+  return (
+    <Table
+      {...{ rows, empty, label: "Actions" }}
+      id={(action) => action.id}
+      details={(action) => <ActionDetails action={action} />}
+      columns={[
+        ["Time", (action) => <Clock of={action.time} />],
+        ["Action", (action) => <b>{action.kind}</b>],
+        ["Outcome", (action) => <Status of={action.outcome} />],
+        ["Machine", (action) => <Name of="machine" id={action.machine} />],
+        ["Cluster", (action) => <Name of="cluster" id={action.cluster} />],
+        ["Price", (action) => price(action.chosen?.pricePerHour), "number"],
+        ["Why", (action) => sentence(summary(action)), "prose"],
+      ]}
+    />
+  );
+}
+
+export function ClusterTable({ rows, empty }: Props<Schema<"Session">>): VNode {
+  return (
+    <Table
+      {...{ rows, empty, label: "Clusters" }}
+      id={(session) => `${session.shard} ${session.cluster}`}
+      columns={[
+        ["Cluster", (session) => <Name of="cluster" id={session.cluster} />],
+        ["Session", (session) => <Connection session={session} />],
+        ["Demand", (session) => demand(session), "prose"],
+        ["Last roll-up", (session) => <Age of={session.rollupAt} suffix=" ago" />, "number"],
+        ["Needs", (session) => count(session.rows), "number"],
+        ["Machines", (session) => count(session.configuredMachines), "number"],
+        ["Pending pods", (session) => count(session.pendingPods), "number"],
+        ["Shard", (session) => <Name of="shard" id={session.shard} />],
+      ]}
+    />
+  );
+}
+
+export function Connection({ session }: { session: Schema<"Session"> }): VNode {
+  return (
+    <>
+      <Status of={session.connected ? "connected" : "disconnected"} />
+      {session.since && (
+        <>
+          {" "}
+          for <Age of={session.since} />
+        </>
+      )}
+    </>
+  );
+}
+
+/** Whether the shard believes a cluster's demand. */
+export function demand(session: Schema<"Session">): string {
+  if (session.heldRollups > 0)
+    return `held ${session.heldRollups} of ${session.heldRollupsLimit}; the earlier demand stays in force`;
+  if (!session.reported) return "unknown; nothing is reclaimed";
+  return session.connected ? "reported" : "as last reported";
+}

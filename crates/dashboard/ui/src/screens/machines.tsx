@@ -1,0 +1,196 @@
+// Where is a machine, and why is it kept?
+
+import type { VNode } from "preact";
+import { useApi, type Schema } from "../api";
+import { Choice, counts, CsvLink, Filters, Input } from "../components/filters";
+import { Card, Columns, Facts, Notice, Page, Text, Tile, Tiles } from "../components/layout";
+import { ActionTable, MachineTable } from "../components/lists";
+import { Loaded } from "../components/loaded";
+import { Pager, Table } from "../components/table";
+import { Age, Command, Name, Resources, STATES, Status } from "../components/values";
+import { count, counted, dollars, percent, perHour, price, sentence } from "../format";
+import { href, useParams, withParams } from "../router";
+
+function States({ facet = [] }: { facet?: Schema<"Count">[] }): VNode {
+  const isAlwaysShown = (state: string): boolean => ["Configured", "Idle", "Failed", "Speculative"].includes(state);
+  const tiles = STATES.map((state) => ({ state, found: facet.find(({ value }) => value === state) }));
+  return (
+    <Tiles>
+      {tiles
+        .filter(({ state, found }) => found ?? isAlwaysShown(state))
+        .map(({ state, found }) => (
+          <Tile
+            key={state}
+            label={state}
+            link={withParams({ state })}
+            value={count(found?.count ?? 0)}
+            tone={state === "Failed" && found ? "bad" : undefined}
+            note={state === "Speculative" ? "slots, not billed" : perHour(found?.dollarsPerHour ?? 0)}
+          />
+        ))}
+    </Tiles>
+  );
+}
+
+export function Machines(): VNode {
+  const { page, ...filter } = useParams(
+    "shard",
+    "cluster",
+    "state",
+    "type",
+    "zone",
+    "capacity",
+    "why",
+    "label",
+    "q",
+    "page",
+  );
+  const machines = useApi("/machines", { ...filter, page });
+  const [matching, fleet] = [useApi("/machine-facets", filter).data, useApi("/machine-facets")];
+  const facets = fleet.data?.facets;
+  const errors = matching?.facets.last_error?.filter(({ value }) => value) ?? [];
+  return (
+    <Page
+      title="Machines"
+      question="What is there, what does it cost, and why is each machine kept?"
+      tools={<CsvLink view="machines" params={filter} />}
+    >
+      <Loaded reading={fleet}>{({ facets }) => <States facet={facets.state} />}</Loaded>
+      <Filters>
+        <Choice label="State" name="state" options={counts(facets?.state)} />
+        <Choice label="Why" name="why" options={counts(facets?.disposition)} />
+        <Choice label="Cluster" name="cluster" options={counts(facets?.cluster)} />
+        <Choice label="Type" name="type" options={counts(facets?.instance_type)} />
+        <Choice label="Capacity" name="capacity" options={counts(facets?.capacity_type)} />
+        <Choice label="Zone" name="zone" options={counts(facets?.zone)} />
+        <Input label="Contains" name="q" placeholder="id, host, error" />
+      </Filters>
+      {errors.length > 0 && (
+        <Card title="Errors" aside={errors.length > 10 && "the ten most frequent"}>
+          <Table
+            label="Errors"
+            rows={errors.slice(0, 10)}
+            empty=""
+            columns={[
+              ["Error", ({ value }) => value, "prose"],
+              ["Machines", (row) => count(row.count), "number"],
+              ["Price", (row) => perHour(row.dollarsPerHour), "number"],
+            ]}
+          />
+        </Card>
+      )}
+      <Card
+        title={matching?.total == null ? "Machines" : counted(matching.total, "machine")}
+        aside={[filter.label, matching && perHour(matching.dollarsPerHour)].filter(Boolean).join(", ")}
+      >
+        <Loaded reading={machines}>
+          {({ machines, nextPage }) => (
+            <>
+              <MachineTable
+                rows={machines}
+                empty={
+                  Object.values(filter).some(Boolean)
+                    ? "No machine matches these filters."
+                    : "The providers list no machine or slot."
+                }
+              />
+              <Pager next={nextPage} />
+            </>
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}
+
+function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
+  const labels = Object.entries(machine.labels).map(([key, value]) => (
+    <p key={key}>
+      <code>
+        {key}={value}
+      </code>
+    </p>
+  ));
+  return (
+    <>
+      <Notice tone={machine.state === "Failed" || machine.why === "stuck" ? "bad" : "info"}>
+        <h2>
+          {sentence(machine.why)}
+          {machine.until && (
+            <>
+              {" "}
+              for another <Age of={machine.until} />
+            </>
+          )}
+        </h2>
+        <p>{sentence(machine.cause)}.</p>
+        {machine.lastError && (
+          <p>
+            <b>Error:</b> {machine.lastError}
+          </p>
+        )}
+        {machine.remedy && (
+          <p>
+            <b>What to do:</b> {machine.remedy}.
+          </p>
+        )}
+      </Notice>
+      <Columns>
+        <Card title="What it does">
+          <Facts
+            of={{
+              State: (
+                <>
+                  <Status of={machine.state} /> for <Age of={machine.since} />
+                </>
+              ),
+              Cluster: <Name of="cluster" id={machine.cluster} />,
+              Node: machine.nodeUse,
+              Need: machine.need && (
+                <a href={href("need", { shard: machine.shard, ...machine.need })}>the Need that it serves</a>
+              ),
+              Priority: machine.priority != null && count(machine.priority),
+              Penalties:
+                machine.interruptionPenalty != null &&
+                `interruption ${dollars(machine.interruptionPenalty)}, reclamation ${dollars(machine.reclamationPenalty)}`,
+              "Effective cost": machine.effectiveCost != null && price(machine.effectiveCost),
+              Shard: <Name of="shard" id={machine.shard} />,
+            }}
+          />
+        </Card>
+        <Card title="What it is">
+          <Facts
+            of={{
+              Type: `${machine.instanceType} (${machine.capacityType})`,
+              Zone: machine.zone,
+              Price: price(machine.pricePerHour),
+              Interruption: `${percent(machine.interruptionProbability)} an hour`,
+              Allocatable: <Resources of={machine.allocatable} />,
+              Host: machine.host,
+              Labels: labels.length > 0 && labels,
+            }}
+          />
+        </Card>
+      </Columns>
+      <Card title="Timeline">
+        <ActionTable rows={actions} empty="No action on it since the shard started." />
+      </Card>
+      {command && (
+        <Card title="The same in a terminal">
+          <Text>
+            <Command text={command} />
+          </Text>
+        </Card>
+      )}
+    </>
+  );
+}
+
+export function Machine(): VNode {
+  const { id } = useParams("id");
+  return (
+    <Page title={`Machine ${id}`} parent={["machines", "Machines"]}>
+      <Loaded reading={useApi("/machines/{id}", { id })}>{(detail) => <Report {...detail} />}</Loaded>
+    </Page>
+  );
+}

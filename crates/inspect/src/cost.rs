@@ -1,0 +1,151 @@
+//! The cost answers of one or more shards as lines of a report.
+
+use std::collections::BTreeMap;
+
+use bigfleet_proto::v1alpha1::{Facet, FacetValue, GetCostResponse};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// What costs are grouped by.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Dimension {
+    /// The cluster that a machine is bound to.
+    Cluster,
+    /// The instance type.
+    Type,
+    /// The zone.
+    Zone,
+    /// The capacity type.
+    Capacity,
+    /// The machine's state.
+    State,
+}
+
+impl Dimension {
+    /// All of them.
+    pub const ALL: [Self; 5] = [Self::Cluster, Self::Type, Self::Zone, Self::Capacity, Self::State];
+
+    /// The name that people type.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        ["cluster", "type", "zone", "capacity", "state"][self as usize]
+    }
+
+    fn facet(self) -> &'static str {
+        ["cluster", "instance_type", "zone", "capacity_type", "state"][self as usize]
+    }
+}
+
+/// Billed machines that have one value of a dimension. Money is in dollars an hour, at declared prices.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "CostLine")]
+#[non_exhaustive]
+pub struct Line {
+    /// The value, or words in parentheses for machines that have none or are not listed singly.
+    pub label: String,
+    /// The value, if the line has one.
+    pub value: Option<String>,
+    /// All but Speculative slots.
+    pub machines: i64,
+    /// Their price.
+    pub dollars_per_hour: f64,
+    /// Idle on-demand and spot machines among them.
+    pub idle_machines: i64,
+    /// The price of those.
+    pub idle_waste_per_hour: f64,
+}
+
+/// Drops the error that sums of binary fractions accumulate. Prices are exact to a billionth of a dollar.
+#[must_use]
+pub fn exact(dollars: f64) -> f64 {
+    // Adding zero turns the negative zero of an empty sum into zero.
+    (dollars * 1e9).round() / 1e9 + 0.0
+}
+
+impl Line {
+    fn add_billed(&mut self, sum: &FacetValue) {
+        self.machines += sum.count;
+        self.dollars_per_hour = exact(self.dollars_per_hour + sum.dollars_per_hour);
+    }
+
+    fn add_waste(&mut self, sum: &FacetValue) {
+        self.idle_machines += sum.count;
+        self.idle_waste_per_hour = exact(self.idle_waste_per_hour + sum.dollars_per_hour);
+    }
+}
+
+/// The sum over all machines.
+#[must_use]
+pub fn total(answers: &[&GetCostResponse]) -> Line {
+    let mut line = Line { label: "(total)".to_owned(), ..Line::default() };
+    answers.iter().flat_map(|answer| &answer.total).for_each(|sum| line.add_billed(sum));
+    answers.iter().flat_map(|answer| &answer.total_waste).for_each(|sum| line.add_waste(sum));
+    line
+}
+
+/// A facet's sums by value; `None` stands for the values that it does not list.
+fn sums(facets: &[Facet], by: Dimension) -> impl Iterator<Item = (Option<&str>, &FacetValue)> {
+    facets.iter().filter(move |facet| facet.name == by.facet()).flat_map(|facet| {
+        let listed = facet.values.iter().map(|sum| (Some(sum.value.as_str()), sum));
+        listed.chain(facet.other.iter().map(|sum| (None, sum)))
+    })
+}
+
+/// One line for each value, the most expensive first. They add up to [`total`].
+#[must_use]
+pub fn lines(answers: &[&GetCostResponse], by: Dimension) -> Vec<Line> {
+    let mut lines: BTreeMap<Option<&str>, Line> = BTreeMap::new();
+    for answer in answers {
+        sums(&answer.billed, by).for_each(|(value, sum)| lines.entry(value).or_default().add_billed(sum));
+        for (value, sum) in sums(&answer.waste, by) {
+            // The shorter list of waste may name a value that the list of all machines leaves out.
+            let value = value.filter(|value| lines.contains_key(&Some(*value)));
+            lines.entry(value).or_default().add_waste(sum);
+        }
+    }
+    let named = |(value, line): (Option<&str>, Line)| {
+        let label = match value {
+            None => "(other)",
+            Some("") if by == Dimension::Cluster => "(shared pool)",
+            Some("") => "(none)",
+            Some(value) => value,
+        };
+        Line {
+            label: label.to_owned(),
+            value: value.filter(|value| !value.is_empty()).map(str::to_owned),
+            ..line
+        }
+    };
+    let mut lines: Vec<Line> = lines.into_iter().map(named).collect();
+    lines.sort_by(|a, b| b.dollars_per_hour.total_cmp(&a.dollars_per_hour).then(b.machines.cmp(&a.machines)));
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn clusters(values: &[(&str, i64, f64)]) -> Vec<Facet> {
+        let sum = |&(value, count, dollars_per_hour): &(&str, _, _)| FacetValue {
+            value: value.into(),
+            count,
+            dollars_per_hour,
+        };
+        vec![Facet { name: "cluster".into(), values: values.iter().map(sum).collect(), other: None }]
+    }
+
+    #[test]
+    fn shards_add_up_and_unbound_machines_are_the_shared_pool() {
+        let billed = clusters(&[("a", 1, 0.1), ("", 2, 0.1)]);
+        let one = GetCostResponse { billed, waste: clusters(&[("", 1, 0.05)]), ..Default::default() };
+        let other = GetCostResponse { billed: clusters(&[("", 1, 0.2)]), ..Default::default() };
+        let lines = lines(&[&one, &other], Dimension::Cluster);
+        let seen = lines
+            .iter()
+            .map(|line| (&*line.label, line.machines, line.dollars_per_hour, line.idle_waste_per_hour));
+        assert_eq!(Vec::from_iter(seen), [("(shared pool)", 3, 0.3, 0.05), ("a", 1, 0.1, 0.0)]);
+    }
+}

@@ -1,0 +1,132 @@
+//! Needs in words.
+
+use std::collections::BTreeMap;
+
+use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
+use bigfleet_proto::v1alpha1::{MatchingSupply, NeedStatus, NeedView, NodeSelectorRequirement, UnmetReason};
+
+/// A vector on one line: `cpu 2500m, memory 16Gi`.
+#[must_use]
+pub fn vector(resources: &BTreeMap<String, String>) -> String {
+    resources.iter().map(|(name, amount)| format!("{name} {amount}")).collect::<Vec<_>>().join(", ")
+}
+
+/// One requirement in words.
+#[must_use]
+pub fn requirement(r: &NodeSelectorRequirement) -> String {
+    let values = r.values.join(",");
+    match r.operator() {
+        Operator::In => format!("{} in [{values}]", r.key),
+        Operator::NotIn => format!("{} not in [{values}]", r.key),
+        Operator::Exists => format!("{} present", r.key),
+        Operator::DoesNotExist => format!("{} absent", r.key),
+        Operator::Same => format!("same {}", r.key),
+        Operator::Unspecified => format!("{}?", r.key),
+    }
+}
+
+/// What a Need asks of its machines, on one line.
+#[must_use]
+pub fn requirements(view: &NeedView) -> String {
+    let need = view.need.clone().unwrap_or_default();
+    let terms = need.requirements.iter().map(requirement);
+    let spread =
+        need.spread.iter().map(|term| format!("spread over {} (skew {})", term.topology_key, term.max_skew));
+    terms.chain(spread).collect::<Vec<_>>().join("; ")
+}
+
+/// Why a Need has no machine, or why the machines chosen for it are not coming, for people; empty when all is well.
+#[must_use]
+pub fn explain(view: &NeedView) -> String {
+    let mut problems = crate::units::problems(view);
+    if !problems.is_empty() {
+        problems.extend((!view.note.is_empty()).then(|| view.note.clone()));
+        return problems.join("; ");
+    }
+    if view.satisfied && view.note.is_empty() {
+        return String::new();
+    }
+    if view.satisfied {
+        return format!("its machines are chosen but not coming: {}", view.note);
+    }
+    if view.unmet_reason() == UnmetReason::Unspecified && !view.note.is_empty() {
+        return view.note.clone();
+    }
+    let also = if view.note.is_empty() { String::new() } else { format!("; {}", view.note) };
+    format!("{}{also}", unmet(view))
+}
+
+/// Why a Need is in its status. `explanation` is that of [`explain`].
+#[must_use]
+pub fn cause(status: NeedStatus, explanation: &str) -> &str {
+    match status {
+        NeedStatus::Coming => "its machines are being created or are joining",
+        NeedStatus::Pending => "it has its machines; its pods wait for the scheduler",
+        NeedStatus::Satisfied => "it has all the machines that it asks for",
+        NeedStatus::Replacement => "its pods run; the cluster asks whether a cheaper machine could hold them",
+        _ => explanation,
+    }
+}
+
+/// The engine calls a Need starved also when nobody else has a machine that would fit.
+pub(crate) fn holds_all_supply(view: &NeedView) -> bool {
+    let claimed = view.claimed_machine_count;
+    let is_all = |supply: MatchingSupply| {
+        !supply.capped && claimed == supply.idle + supply.configured + supply.speculative
+    };
+    claimed > 0 && view.matching_supply.is_some_and(is_all)
+}
+
+fn unmet(view: &NeedView) -> String {
+    let supply = view.matching_supply.unwrap_or_default();
+    let more = if supply.capped { " (or more)" } else { "" };
+    let counts = format!(
+        "the fleet has {} Idle, {} Configured and {} Speculative machines that fit{more}",
+        supply.idle, supply.configured, supply.speculative
+    );
+    match view.unmet_reason() {
+        UnmetReason::NoMatchingSupply => "no machine of this shard could serve it".to_owned(),
+        UnmetReason::PriorityStarved if holds_all_supply(view) => {
+            "it has every machine that fits, and the provider offers no more".to_owned()
+        }
+        UnmetReason::PriorityStarved => format!("others go first: {counts}"),
+        UnmetReason::TopologyUnsatisfiable => format!("no single domain can hold it: {counts}"),
+        UnmetReason::PreemptionExhausted => {
+            format!("preempting all that may be preempted is not enough: {counts}")
+        }
+        UnmetReason::Unspecified => "the shard gives no reason".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn view(satisfied: bool, reason: UnmetReason, note: &str) -> NeedView {
+        NeedView { satisfied, unmet_reason: reason.into(), note: note.into(), ..NeedView::default() }
+    }
+
+    #[test]
+    fn a_need_that_holds_all_matching_machines_is_not_told_that_others_go_first() {
+        let matching_supply = Some(MatchingSupply { configured: 2, ..MatchingSupply::default() });
+        let starved = |claimed_machine_count| {
+            explain(&NeedView {
+                claimed_machine_count,
+                matching_supply,
+                ..view(false, UnmetReason::PriorityStarved, "")
+            })
+        };
+        assert!(starved(1).starts_with("others go first"));
+        assert!(starved(2).starts_with("it has every machine that fits"));
+    }
+
+    #[test]
+    fn machines_that_are_decided_and_not_coming_are_explained() {
+        let none = UnmetReason::Unspecified;
+        assert_eq!(explain(&view(true, none, "")), "");
+        assert_eq!(explain(&view(true, none, "paused")), "its machines are chosen but not coming: paused");
+        assert_eq!(explain(&view(false, none, "the operator refuses")), "the operator refuses");
+        let both = explain(&view(false, UnmetReason::NoMatchingSupply, "paused"));
+        assert_eq!(both, "no machine of this shard could serve it; paused");
+    }
+}

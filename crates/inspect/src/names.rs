@@ -1,0 +1,68 @@
+//! The names of wire enums that people read and type.
+
+use bigfleet_proto::v1alpha1::{Disposition, NeedStatus};
+
+/// `DISPOSITION_COOLING_DOWN` as `cooling-down`.
+#[must_use]
+pub fn of_enum(name: &str, prefix: &str) -> String {
+    name.trim_start_matches(prefix).to_ascii_lowercase().replace('_', "-")
+}
+
+/// Why a machine is kept, as `ctl machines` shows it.
+#[must_use]
+pub fn disposition(disposition: Disposition) -> String {
+    match disposition {
+        Disposition::Unspecified => "undecided".to_owned(),
+        known => of_enum(known.as_str_name(), "DISPOSITION_"),
+    }
+}
+
+/// The status as `ctl needs` shows it.
+#[must_use]
+pub fn need_status(status: NeedStatus) -> String {
+    of_enum(status.as_str_name(), "NEED_STATUS_")
+}
+
+/// The values of a comma-separated list, in any case, each once.
+///
+/// # Errors
+/// A word is unknown. The message lists the valid ones.
+pub fn choices<T: Clone + PartialEq>(
+    list: Option<&str>,
+    known: impl IntoIterator<Item = T>,
+    name: impl Fn(T) -> String,
+) -> Result<Vec<T>, String> {
+    let known: Vec<(String, T)> = known.into_iter().map(|value| (name(value.clone()), value)).collect();
+    let mut chosen = Vec::new();
+    for word in list.into_iter().flat_map(|text| text.split(',')) {
+        let Some((_, value)) = known.iter().find(|(name, _)| name.eq_ignore_ascii_case(word.trim())) else {
+            let names: Vec<&str> = known.iter().map(|(name, _)| name.as_str()).collect();
+            return Err(format!("{word:?} is none of {}", names.join(", ")));
+        };
+        if !chosen.contains(value) {
+            chosen.push(value.clone());
+        }
+    }
+    Ok(chosen)
+}
+
+/// The kinds of an audit record.
+pub const ACTION_KINDS: [&str; 5] = ["Bootstrap", "Provision", "Preempt", "Reclaim", "Delete"];
+
+/// The outcomes of an audit record.
+pub const OUTCOMES: [&str; 14] = [
+    "success",
+    "failed",
+    "no_session",
+    "transition_error",
+    "blob_error",
+    "configure_error",
+    "ctx_canceled",
+    "fenced",
+    "refused",
+    "unanswered",
+    "called_off",
+    "preempted",
+    "suppressed",
+    "dryrun",
+];
