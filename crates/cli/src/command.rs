@@ -6,6 +6,7 @@ mod completions;
 mod conformance;
 mod coordinator;
 mod crds;
+pub(crate) mod dashboard;
 mod decide;
 mod demo;
 mod operator;
@@ -14,6 +15,7 @@ mod provider;
 mod shard;
 mod simulate;
 mod version;
+mod what_if;
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -23,15 +25,8 @@ use clap::{ArgMatches, Command};
 use crate::config::{self, Program, Values};
 use crate::{ctl, logging};
 
-/// Parts that the public programs have and this version does not.
-const LATER_PARTS: [&str; 1] = ["dashboard"];
-
 /// The whole command line.
 pub(crate) fn tree() -> Command {
-    let later = LATER_PARTS.map(|name| {
-        let rest = clap::Arg::new("rest").num_args(0..).trailing_var_arg(true).allow_hyphen_values(true);
-        Command::new(name).hide(true).disable_help_flag(true).arg(rest)
-    });
     Command::new("bigfleet")
         .about("One autoscaler for a whole fleet of Kubernetes clusters")
         .version(version::LINE)
@@ -39,6 +34,7 @@ pub(crate) fn tree() -> Command {
         .subcommand(all_in_one::PROGRAM.command())
         .subcommand(shard::PROGRAM.command())
         .subcommand(coordinator::PROGRAM.command())
+        .subcommand(dashboard::PROGRAM.command())
         .subcommand(operator::PROGRAM.command())
         .subcommand(provider::command())
         .subcommand(conformance::PROGRAM.command())
@@ -53,11 +49,11 @@ pub(crate) fn tree() -> Command {
         )
         .subcommand(certs::command())
         .subcommand(decide::command())
+        .subcommand(what_if::command())
         .subcommand(simulate::command())
         .subcommand(ctl::command())
         .subcommand(version::command())
         .subcommand(completions::command())
-        .subcommands(later)
 }
 
 /// Runs the subcommand that was asked for.
@@ -67,6 +63,7 @@ pub(crate) fn run(matches: &ArgMatches) -> ExitCode {
         Some(("all-in-one", m)) => start(&all_in_one::PROGRAM, m, all_in_one::run),
         Some(("shard", m)) => start(&shard::PROGRAM, m, shard::run),
         Some(("coordinator", m)) => start(&coordinator::PROGRAM, m, coordinator::run),
+        Some(("dashboard", m)) => start(&dashboard::PROGRAM, m, dashboard::run),
         Some(("operator", m)) => start(&operator::PROGRAM, m, operator::run),
         Some(("provider", m)) => provider::run(m),
         Some(("conformance", m)) => start(&conformance::PROGRAM, m, conformance::run),
@@ -79,14 +76,12 @@ pub(crate) fn run(matches: &ArgMatches) -> ExitCode {
         },
         Some(("certs", m)) => finish(certs::run(m)),
         Some(("decide", m)) => finish(decide::run(m)),
+        Some(("what-if", m)) => finish(what_if::run(m)),
         Some(("simulate", m)) => finish(simulate::run(m)),
         Some(("ctl", m)) => finish(ctl::run(m)),
         Some(("version", m)) => finish(version::run(m)),
         Some(("completions", m)) => finish(completions::run(m)),
-        Some((later, _)) => usage(&format!(
-            "`bigfleet {later}` is not built yet; this version has demo, all-in-one, shard, coordinator, operator, provider, conformance, pod-controller, crds, certs, decide, simulate, ctl, version and completions"
-        )),
-        None => usage(&format!("no subcommand given\n\n{}", tree().render_help())),
+        _ => usage(&format!("no subcommand given\n\n{}", tree().render_help())),
     }
 }
 

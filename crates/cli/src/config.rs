@@ -46,9 +46,10 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// All flags of the program, in the order of its help text.
+    /// All flags of the program, in the order of its help text. Of two with one name, the first counts.
     pub(crate) fn flags(&self) -> impl Iterator<Item = &'static Flag> {
-        self.flags.iter().flat_map(|group| group.iter())
+        let mut seen = std::collections::BTreeSet::new();
+        self.flags.iter().flat_map(|group| group.iter()).filter(move |flag| seen.insert(flag.name))
     }
 
     /// The command line of the program.

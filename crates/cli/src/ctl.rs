@@ -9,20 +9,20 @@ mod args;
 mod audit;
 mod client;
 mod coordinator;
+mod cost;
 mod doctor;
 mod domains;
 mod explain;
+mod export;
 mod flags;
 pub(crate) mod fleet;
 mod machines;
 mod names;
 mod needs;
 pub(crate) mod output;
-mod remedy;
 mod sessions;
 mod status;
 mod time;
-mod units;
 mod watch;
 
 use std::time::Duration;
@@ -87,6 +87,11 @@ fn text(matches: &ArgMatches, name: &str) -> String {
 
 pub(crate) fn run(matches: &ArgMatches) -> Outcome {
     let given = |name| matches.value_source(name) == Some(ValueSource::CommandLine);
+    if text(matches, "output") == "csv" && matches.subcommand_name() != Some("cost") {
+        return Err(Failure::Usage(
+            "--output csv: only `ctl cost` prints CSV; use table, json or yaml".to_owned(),
+        ));
+    }
     let context = Context {
         shard: text(matches, "shard"),
         provider: text(matches, "provider"),
@@ -94,11 +99,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         provider_only: given("provider") && !given("shard"),
         provider_given: given("provider"),
         timeout: Duration::from_secs(matches.get_one::<u64>("timeout").copied().unwrap_or(10)),
-        format: match text(matches, "output").as_str() {
-            "json" => Format::Json,
-            "yaml" => Format::Yaml,
-            _ => Format::Table,
-        },
+        format: Format::of(matches),
         headers: !matches.get_flag("no-headers"),
         tls: tls(matches).map_err(|error| Failure::Usage(output::printable(&error.to_string())))?,
     };
@@ -107,6 +108,8 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         Some(("needs", m)) => block_on(needs::run(&context, m)),
         Some(("explain", m)) => block_on(explain::run(&context, m)),
         Some(("machines", m)) => block_on(machines::run(&context, m)),
+        Some(("cost", m)) => block_on(cost::run(&context, m)),
+        Some(("export", m)) => block_on(export::run(&context, m)),
         Some(("actions", m)) => block_on(actions::run(&context, m)),
         Some(("sessions", m)) => block_on(sessions::run(&context, m)),
         Some(("domains", m)) => block_on(domains::run(&context, m)),

@@ -21,8 +21,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use bigfleet_shard::control::Config;
 use tokio::sync::mpsc;
 
+use crate::command::dashboard::Embedded;
 use crate::command::{Failure, Outcome, print, ready, told};
 use crate::logging;
 use crate::stop::Signals;
@@ -79,7 +81,7 @@ enum End {
 }
 
 /// Runs a demo to its end.
-pub(crate) async fn run(settings: Settings) -> Outcome {
+pub(crate) async fn run(settings: Settings, dashboard: Option<Embedded>) -> Outcome {
     let temporary = match &settings.data_dir {
         Some(_) => None,
         None => {
@@ -98,17 +100,22 @@ pub(crate) async fn run(settings: Settings) -> Outcome {
     let log = folder.join("demo.log");
     logging::into_file(&log).with_context(|| format!("the log {}", log.display()))?;
 
-    let outcome = Box::pin(in_folder(settings, &folder, &log)).await;
+    let outcome = Box::pin(in_folder(settings, dashboard, &folder, &log)).await;
     if let (Err(_), Some(temporary)) = (&outcome, temporary) {
         print(&format!("kept for you to read: {}\n", temporary.keep().display()))?;
     }
     outcome
 }
 
-async fn in_folder(settings: Settings, folder: &Path, log: &Path) -> Outcome {
+async fn in_folder(settings: Settings, dashboard: Option<Embedded>, folder: &Path, log: &Path) -> Outcome {
     let signals = Signals::listen()?;
     let world = Arc::new(World::start(settings.stage.clone(), folder).await?);
-    let ended = Box::pin(shown(&settings, &world, log, signals)).await;
+    let coordinator = world.coordinators().map(|coordinators| coordinators.addresses.clone());
+    let dashboard =
+        dashboard.map(|dashboard| dashboard.start(&world.places().shards, coordinator)).transpose()?;
+    let dashboard = dashboard.iter().map(|dashboard| format!("dashboard: {}", dashboard.url()));
+    let notices = shortened(&settings.stage.shard.control).into_iter().chain(dashboard).collect();
+    let ended = Box::pin(shown(&settings, &world, notices, log, signals)).await;
     let stopped = world.stop().await;
     let end = ended?;
     stopped?;
@@ -126,11 +133,36 @@ async fn in_folder(settings: Settings, folder: &Path, log: &Path) -> Outcome {
     }
 }
 
-/// Shows the world until the show ends.
-async fn shown(settings: &Settings, world: &Arc<World>, log: &Path, signals: Signals) -> anyhow::Result<End> {
+/// The timers that differ from those of a real shard, which are in parentheses.
+fn shortened(config: &Config) -> Option<String> {
+    let values = |config: &Config| {
+        let seconds = |time: Duration| format!("{}s", time.as_secs_f64());
+        let cap = format!("{:.0}%", config.reclaim_cap_fraction * 100.0);
+        [seconds(config.cycle_interval), seconds(config.policy.reclaim_after), cap]
+    };
+    let timers = ["cycle", "reclaim after", "reclaim cap"]
+        .into_iter()
+        .zip(values(config))
+        .zip(values(&Config::default()));
+    let changed = timers
+        .filter(|((_, here), real)| here != real)
+        .map(|((name, here), real)| format!("{name} {here} ({real})"));
+    Some(Vec::from_iter(changed).join(", "))
+        .filter(|list| !list.is_empty())
+        .map(|list| format!("shortened: {list}"))
+}
+
+/// Shows the world until the show ends. `notices` stay on the screen.
+async fn shown(
+    settings: &Settings,
+    world: &Arc<World>,
+    notices: Vec<String>,
+    log: &Path,
+    signals: Signals,
+) -> anyhow::Result<End> {
     let live = !settings.plain && std::io::stdout().is_terminal() && std::io::stdin().is_terminal();
     let hints = hints(world, log);
-    let mut show = Show::new(Arc::clone(world), hints.clone(), settings.scenario_timeout);
+    let mut show = Show::new(Arc::clone(world), hints.clone(), notices.clone(), settings.scenario_timeout);
     if let Some(scenario) = settings.scenario {
         show.play(scenario);
     }
@@ -140,6 +172,7 @@ async fn shown(settings: &Settings, world: &Arc<World>, log: &Path, signals: Sig
         (Surface::Live(live), events)
     } else {
         introduce(world, log, &hints, settings.afterwards)?;
+        say(notices)?;
         (Surface::Plain, mpsc::channel(1).1)
     };
     let end = Box::pin(perform(&mut show, &mut surface, events, world, settings.afterwards, signals)).await;

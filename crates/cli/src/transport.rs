@@ -33,12 +33,15 @@ fn usage(error: bigfleet_net::tls::Error) -> Failure {
     Failure::Usage(error.to_string())
 }
 
+pub(crate) fn guards(values: &Values) -> Guards {
+    Guards { crl: values.path("tls-crl"), denylist: values.path("identity-denylist") }
+}
+
 /// TLS as [`FLAGS`] ask for it, with an unexpired certificate of any identity. `id` replaces `{id}` in the paths.
 pub(crate) fn load(values: &Values, id: &str) -> Result<Option<Tls>, Failure> {
     let files = Files::from_flags(values.path("tls-cert"), values.path("tls-key"), values.path("tls-ca"));
     let files = files.map_err(usage)?.map(|files| files.of_id(id));
-    let guards = Guards { crl: values.path("tls-crl"), denylist: values.path("identity-denylist") };
-    let tls = Tls::from_flags(files, guards, values.switch("require-tls")).map_err(usage)?;
+    let tls = Tls::from_flags(files, guards(values), values.switch("require-tls")).map_err(usage)?;
     tls.iter().try_for_each(|tls| tls.require_identity(Vec::new())).map_err(usage)?;
     Ok(tls)
 }

@@ -18,8 +18,8 @@ use tokio::sync::oneshot;
 use super::shard::{
     PROVIDER_TLS, RAILS, SETTINGS, address, announce, options, provider_tls, serve, settings,
 };
-use super::{Failure, Outcome, block_on, ready};
-use crate::config::{Flag, Kind, Later, Program, Values};
+use super::{Failure, Outcome, block_on, dashboard, ready};
+use crate::config::{Flag, Kind, Program, Values};
 use crate::reporting::start_reporting_shard_with_metrics;
 use crate::stop::Signals;
 use crate::{logging, transport};
@@ -64,16 +64,19 @@ const OWN: &[Flag] = &[
         default: Some("dev"),
         help: "What fakecloud begins with: dev (8 GPU machines and 8 small ones), demo or none",
     },
+    Flag {
+        name: "dashboard-listen",
+        kind: Kind::AddressOrOff,
+        default: Some("0"),
+        help: "Serve the dashboard on this loopback address, such as 127.0.0.1:8080; 0 switches it off",
+    },
 ];
-
-const LATER: &[Later] =
-    &[Later { name: "dashboard-addr", reason: "this version has no dashboard yet; use `bigfleet ctl`" }];
 
 pub(super) const PROGRAM: Program = Program {
     name: "all-in-one",
     about: "A shard, a coordinator and a simulated provider in one process",
     flags: &[OWN, embedded::FLAGS, RAILS, SETTINGS, transport::FLAGS, PROVIDER_TLS, logging::FLAGS],
-    later: LATER,
+    later: &[dashboard::ADDR_FLAG],
 };
 
 pub(super) fn run(values: &Values) -> Outcome {
@@ -90,6 +93,14 @@ pub(super) fn run(values: &Values) -> Outcome {
     let plan = embedded::Plan::new(values, &data_dir)?;
     block_on(async {
         let signals = Signals::listen()?;
+        let dashboard = dashboard::Embedded::bind(values).await?;
+        if dashboard.is_some() && (tls.is_some() || values.text("shard-listen") == "0") {
+            return Err(Failure::Usage(
+                "--dashboard-listen: needs a plaintext --shard-listen; with TLS, run `bigfleet dashboard` with a readonly \
+                 certificate"
+                    .to_owned(),
+            ));
+        }
         let provider = match values.text("provider-addr") {
             "" => {
                 // It serves with the shard's own certificate.
@@ -122,6 +133,10 @@ pub(super) fn run(values: &Values) -> Outcome {
         };
         transport::warn_of_plaintext(tls.as_ref());
         announce(&shard)?;
+        let leader = coordinator.as_ref().map(|coordinator| coordinator.grpc_addr().to_string());
+        let dashboard =
+            dashboard.map(|dashboard| dashboard.start(&[shard.grpc_addr()], leader)).transpose()?;
+        dashboard.iter().try_for_each(|dashboard| ready("dashboard", dashboard.address()))?;
         let (shard_running, shard_ended) = oneshot::channel::<()>();
         let run_shard = async {
             let _until_the_end = (reporter, shard_running);

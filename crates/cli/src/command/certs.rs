@@ -24,7 +24,7 @@ pub(super) fn command() -> Command {
         .about("Create a certificate authority, and issue or renew certificates")
         .after_help(
             "Each identity gets DIR/ID/tls.crt, tls.key and ca.crt. The Secrets that the Helm charts mount are in \
-             DIR/control_plane/ for servers and in DIR/ID/secret.yaml for a cluster. DIR/ca.key can issue any identity: \
+             DIR/control_plane/ for servers and in DIR/ID/secret.yaml for a cluster or readonly. DIR/ca.key can issue any identity: \
              keep it off the clusters.",
         )
         .args([
@@ -89,7 +89,7 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
         let files = authority.issue(&dir.join(name), identity, &hosts, until)?;
         if let Some(secret) = secret_name(identity) {
             let path = match identity.role {
-                Role::Cluster => dir.join(name).join("secret.yaml"),
+                Role::Cluster | Role::Readonly => dir.join(name).join("secret.yaml"),
                 _ => dir.join(SERVER_SECRETS).join(format!("{secret}.yaml")),
             };
             write_private(&path, &manifest(&secret, namespace, &files)?)?;
@@ -118,7 +118,8 @@ fn service_names(identity: &Identity, namespace: &str) -> Vec<String> {
 fn secret_name(identity: &Identity) -> Option<String> {
     let with_ordinal = identity.id.rsplit_once('-').filter(|(_, ordinal)| ordinal.parse::<u16>().is_ok());
     match (identity.role, with_ordinal) {
-        (Role::Admin | Role::Readonly, _) => None,
+        (Role::Admin, _) => None,
+        (Role::Readonly, _) => Some("bigfleet-dashboard-tls".to_owned()),
         (Role::Cluster, _) => Some("bigfleet-operator-tls".to_owned()),
         (_, Some((name, ordinal))) => Some(format!("{name}-tls-{ordinal}")),
         (_, None) => Some(format!("{}-tls", identity.id)),

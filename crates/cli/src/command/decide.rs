@@ -51,7 +51,7 @@ pub(super) fn file(matches: &ArgMatches, command: &str) -> Result<(String, Vec<u
 }
 
 /// The bytes of a file; `-` is standard input.
-fn content(file: &Path) -> std::io::Result<Vec<u8>> {
+pub(super) fn content(file: &Path) -> std::io::Result<Vec<u8>> {
     if file != Path::new("-") {
         return std::fs::read(file);
     }

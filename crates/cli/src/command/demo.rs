@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bigfleet_provider_kit::fakecloud::Profile;
 
 use super::shard::{RAILS, address, options};
-use super::{Failure, Outcome, block_on};
+use super::{Failure, Outcome, block_on, dashboard};
 use crate::config::{Flag, Kind, Later, Program, Values};
 use crate::demo::{self, Afterwards, Pace, Scenario, Settings, Stage};
 use crate::logging;
@@ -66,6 +66,12 @@ const OWN: &[Flag] = &[
         help: "The shard's metrics and probes",
     },
     Flag {
+        name: "dashboard-listen",
+        kind: Kind::AddressOrOff,
+        default: Some("127.0.0.1:0"),
+        help: "Where the dashboard listens, on loopback; 0 switches it off",
+    },
+    Flag {
         name: "create-latency",
         kind: Kind::Duration,
         default: Some("800ms"),
@@ -88,6 +94,28 @@ const OWN: &[Flag] = &[
         kind: Kind::Duration,
         default: Some("45s"),
         help: "How long the cloud takes to replace a machine that was killed",
+    },
+];
+
+/// The shard's flags whose defaults differ here, so that each story takes less than a minute.
+const SHORTENED: &[Flag] = &[
+    Flag {
+        name: "cycle-interval",
+        kind: Kind::PositiveDuration,
+        default: Some("2s"),
+        help: "The longest time between two cycles; a real shard has 10s",
+    },
+    Flag {
+        name: "reclaim-after",
+        kind: Kind::Duration,
+        default: Some("3s"),
+        help: "How long a machine is unneeded before it is reclaimed; a real shard has 60s",
+    },
+    Flag {
+        name: "reclaim-cap-fraction",
+        kind: Kind::Fraction,
+        default: Some("0.25"),
+        help: "The share of a cluster's machines that may be reclaimed in 10 s; a real shard has 0.05",
     },
 ];
 
@@ -123,10 +151,7 @@ const LATER: &[Later] = &[
     Later { name: "tls-cert", reason: NO_TLS },
     Later { name: "tls-key", reason: NO_TLS },
     Later { name: "tls-ca", reason: NO_TLS },
-    Later {
-        name: "dashboard-addr",
-        reason: "this version has no dashboard yet; the demo shows itself in the terminal",
-    },
+    dashboard::ADDR_FLAG,
     Later { name: "coordinator-listen", reason: NO_COORDINATOR },
     Later { name: "coordinator-metrics-addr", reason: NO_COORDINATOR },
 ];
@@ -134,13 +159,13 @@ const LATER: &[Later] = &[
 pub(super) const PROGRAM: Program = Program {
     name: "demo",
     about: "A simulated cloud, a shard and three simulated clusters in one process, live in the terminal",
-    flags: &[OWN, SIZES, RAILS, logging::FLAGS],
+    flags: &[OWN, SIZES, SHORTENED, RAILS, logging::FLAGS],
     later: LATER,
 };
 
 pub(super) fn run(values: &Values) -> Outcome {
     let settings = settings(values)?;
-    block_on(Box::pin(demo::run(settings)))
+    block_on(async { Box::pin(demo::run(settings, dashboard::Embedded::bind(values).await?)).await })
 }
 
 fn settings(values: &Values) -> Result<Settings, Failure> {

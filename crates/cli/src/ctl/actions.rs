@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use bigfleet_engine::ActionKind;
+use bigfleet_inspect::names::{ACTION_KINDS, OUTCOMES};
 use bigfleet_proto::v1alpha1::{ActionFilter, FollowActionsRequest, ListActionsRequest};
 use bigfleet_shard::audit::Line;
 use bigfleet_types::duration;
@@ -15,22 +15,6 @@ use super::{Context, names, text, time};
 use crate::command::{Failure, Outcome};
 
 const WHAT: &str = "its actions";
-const OUTCOMES: [&str; 14] = [
-    "success",
-    "failed",
-    "no_session",
-    "transition_error",
-    "blob_error",
-    "configure_error",
-    "ctx_canceled",
-    "fenced",
-    "refused",
-    "unanswered",
-    "called_off",
-    "preempted",
-    "suppressed",
-    "dryrun",
-];
 /// COST is the effective cost for the Need, NEXT that of the cheapest alternative.
 pub(super) const HEADERS: [&str; 12] = [
     "TIME", "KIND", "MACHINE", "CLUSTER", "NEED", "PRIORITY", "OUTCOME", "$/H", "COST", "NEXT", "TOOK",
@@ -38,7 +22,7 @@ pub(super) const HEADERS: [&str; 12] = [
 ];
 
 pub(super) fn filter(matches: &ArgMatches) -> Result<ActionFilter, Failure> {
-    let kinds = ActionKind::ALL.map(|kind| kind.name().to_owned());
+    let kinds = ACTION_KINDS.map(str::to_owned);
     Ok(ActionFilter {
         cluster_id: text(matches, "cluster"),
         machine_id: text(matches, "machine"),

@@ -55,7 +55,7 @@ pub(crate) fn command() -> Command {
                 "The coordinator's replicas, or any one of them",
             ),
             global("timeout", "SECONDS", "10", "How long one call may take").value_parser(timeout_seconds),
-            global("output", "FORMAT", "table", "How answers look").value_parser(["table", "json", "yaml"]),
+            global("output", "FORMAT", "table", "How answers look; csv is for `cost`").value_parser(["table", "json", "yaml", "csv"]),
             switch("no-headers", "Leave out the header row of tables").global(true),
             option("tls-cert", "FILE", "An admin or readonly certificate (PEM) [env: BIGFLEET_TLS_CERT]").global(true),
             option("tls-key", "FILE", "Its private key (PEM) [env: BIGFLEET_TLS_KEY]").global(true),
@@ -80,6 +80,21 @@ pub(crate) fn command() -> Command {
                 ])
                 .group(ArgGroup::new("subject").args(["cluster", "machine"]).required(true)),
             machines(),
+            Command::new("cost")
+                .about("Dollars an hour by cluster, type and state, and what idle machines waste")
+                .after_help("Sums of the provider's declared prices, not a bill. Waste is Idle on-demand and spot machines.")
+                .args([
+                    cluster(),
+                    option("by", "DIMENSIONS", "Any of cluster, type, zone, capacity, state").default_value("cluster,type,state"),
+                ]),
+            Command::new("export")
+                .about("Save the shard's machines and demand as a file for `bigfleet what-if` and `bigfleet decide`")
+                .arg(
+                    Arg::new("file")
+                        .value_name("FILE")
+                        .value_parser(value_parser!(PathBuf))
+                        .help("Replaced only by a complete export [default: standard output]"),
+                ),
             Command::new("actions")
                 .about("The shard's most recent audit records")
                 .args(record_filters())

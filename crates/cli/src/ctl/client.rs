@@ -1,6 +1,5 @@
 //! Calls to a shard's `ShardInspect` service, with errors in plain words.
 
-use std::error::Error;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
@@ -42,14 +41,7 @@ pub(super) fn computed(freshness: Option<Freshness>) -> Result<i64, Failure> {
 
 /// A status without tonic's dump of its fields.
 pub(super) fn plain(status: Status) -> anyhow::Error {
-    let root = std::iter::successors(status.source(), |error| (*error).source()).last();
-    match root {
-        Some(cause) => {
-            anyhow!("cannot reach it: {cause}; check that it is running and that the address is right")
-        }
-        None if status.message().is_empty() => anyhow!("{}", status.code().description().to_lowercase()),
-        None => anyhow!("{}", status.message()),
-    }
+    anyhow::Error::msg(bigfleet_inspect::failure::plain(&status))
 }
 
 pub(super) struct Shard<'a> {

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use anyhow::anyhow;
+use bigfleet_inspect::describe;
 use bigfleet_proto::v1alpha1::ListDomainsRequest;
 use clap::ArgMatches;
 use serde::Serialize;
 
 use super::client::{self, Shard};
 use super::output::{List, or_dash};
-use super::{Context, fleet, text};
+use super::{Context, text};
 use crate::command::Outcome;
 
 const HEADERS: [&str; 9] =
@@ -71,6 +72,6 @@ fn cells(row: &Row) -> [String; HEADERS.len()] {
         format!("{:.2}", row.dollars_per_hour),
         row.gangs_placed.to_string(),
         row.gangs_unsatisfied.to_string(),
-        or_dash(&fleet::vector(&row.deficit)),
+        or_dash(&describe::vector(&row.deficit)),
     ]
 }

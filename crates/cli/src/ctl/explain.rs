@@ -3,6 +3,7 @@
 mod machine;
 
 use anyhow::anyhow;
+use bigfleet_inspect::{describe, remedy};
 use bigfleet_proto::v1alpha1::{
     ActionFilter, Disposition, ListMachinesRequest, ListMachinesResponse, ListNeedsRequest,
     ListSessionsRequest, MachineFilter, NeedRef, NeedRow, NeedStatus,
@@ -15,7 +16,7 @@ use tonic::Code;
 use super::client::{NOT_COMPUTED, Shard};
 use super::needs::{self, Pages};
 use super::output::{self, field, fields};
-use super::{Context, actions, fleet, machines, names, remedy, sessions, text, time};
+use super::{Context, actions, machines, names, sessions, text, time};
 use crate::command::{Failure, Outcome};
 
 /// Needs explained at once. Each unmet one costs the shard a scan of its machines.
@@ -88,15 +89,7 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
 
 fn describe(need: &NeedRow, now: i64) -> Need<'_> {
     let row = needs::row(need, now);
-    let cause = match need.status() {
-        NeedStatus::Coming => "its machines are being created or are joining".to_owned(),
-        NeedStatus::Pending => "it has its machines; its pods wait for the scheduler".to_owned(),
-        NeedStatus::Satisfied => "it has all the machines that it asks for".to_owned(),
-        NeedStatus::Replacement => {
-            "its pods run; the cluster asks whether a cheaper machine could hold them".to_owned()
-        }
-        _ => row.explanation.clone(),
-    };
+    let cause = describe::cause(need.status(), &row.explanation).to_owned();
     let candidates = need.view.iter().flat_map(|view| &view.same_candidates);
     let domains =
         candidates.map(|domain| format!("{} covers {}%", domain.domain, domain.coverage_per_mille / 10));
@@ -214,7 +207,7 @@ fn lines(report: &Report<'_>) -> Vec<String> {
             field("Pods", &row.shape),
             field("Requires", &row.requirements),
             field("Status", format!("{}; {counts}", row.status)),
-            field("Missing", fleet::vector(&row.residual)),
+            field("Missing", describe::vector(&row.residual)),
             field("Cause", &need.cause),
         ];
         lines.extend(facts.into_iter().flatten());

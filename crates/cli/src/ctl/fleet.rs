@@ -8,10 +8,7 @@ use bigfleet_net::{channel, limits};
 use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_proto::v1alpha1::inspect_needs_response::Frame;
 use bigfleet_proto::v1alpha1::shard_read_client::ShardReadClient;
-use bigfleet_proto::v1alpha1::{
-    InspectNeedsHeader, InspectNeedsRequest, ListFilter, Machine, NeedView, NodeSelectorRequirement,
-    node_selector_requirement::Operator,
-};
+use bigfleet_proto::v1alpha1::{InspectNeedsHeader, InspectNeedsRequest, ListFilter, Machine, NeedView};
 use bigfleet_types::MachineState;
 
 /// A server, and how it is called.
@@ -104,91 +101,4 @@ pub(crate) fn by_state(machines: &[Machine]) -> BTreeMap<String, usize> {
         *counts.entry(state(machine)).or_default() += 1;
     }
     counts
-}
-
-/// A vector on one line: `cpu 2500m, memory 16Gi`.
-pub(crate) fn vector(resources: &BTreeMap<String, String>) -> String {
-    resources.iter().map(|(name, amount)| format!("{name} {amount}")).collect::<Vec<_>>().join(", ")
-}
-
-/// One requirement in words.
-pub(super) fn requirement(r: &NodeSelectorRequirement) -> String {
-    let values = r.values.join(",");
-    match r.operator() {
-        Operator::In => format!("{} in [{values}]", r.key),
-        Operator::NotIn => format!("{} not in [{values}]", r.key),
-        Operator::Exists => format!("{} present", r.key),
-        Operator::DoesNotExist => format!("{} absent", r.key),
-        Operator::Same => format!("same {}", r.key),
-        Operator::Unspecified => format!("{}?", r.key),
-    }
-}
-
-/// What a Need asks of its machines, on one line.
-pub(crate) fn requirements(view: &NeedView) -> String {
-    let need = view.need.clone().unwrap_or_default();
-    let terms = need.requirements.iter().map(requirement);
-    let spread =
-        need.spread.iter().map(|term| format!("spread over {} (skew {})", term.topology_key, term.max_skew));
-    terms.chain(spread).collect::<Vec<_>>().join("; ")
-}
-
-/// Why a Need has no machine, or why the machines chosen for it are not coming, for people; empty when all is well.
-pub(crate) fn explain(view: &NeedView) -> String {
-    use bigfleet_proto::v1alpha1::UnmetReason;
-    let mut problems = super::units::problems(view);
-    if !problems.is_empty() {
-        problems.extend((!view.note.is_empty()).then(|| view.note.clone()));
-        return problems.join("; ");
-    }
-    if view.satisfied && view.note.is_empty() {
-        return String::new();
-    }
-    if view.satisfied {
-        return format!("its machines are chosen but not coming: {}", view.note);
-    }
-    if view.unmet_reason() == UnmetReason::Unspecified && !view.note.is_empty() {
-        return view.note.clone();
-    }
-    let also = if view.note.is_empty() { String::new() } else { format!("; {}", view.note) };
-    format!("{}{also}", unmet(view))
-}
-
-fn unmet(view: &NeedView) -> String {
-    use bigfleet_proto::v1alpha1::UnmetReason;
-    let supply = view.matching_supply.unwrap_or_default();
-    let more = if supply.capped { " (or more)" } else { "" };
-    let counts = format!(
-        "the fleet has {} Idle, {} Configured and {} Speculative machines that fit{more}",
-        supply.idle, supply.configured, supply.speculative
-    );
-    match view.unmet_reason() {
-        UnmetReason::NoMatchingSupply => "no machine of this shard could serve it".to_owned(),
-        UnmetReason::PriorityStarved => format!("others go first: {counts}"),
-        UnmetReason::TopologyUnsatisfiable => format!("no single domain can hold it: {counts}"),
-        UnmetReason::PreemptionExhausted => {
-            format!("preempting all that may be preempted is not enough: {counts}")
-        }
-        UnmetReason::Unspecified => "the shard gives no reason".to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use bigfleet_proto::v1alpha1::UnmetReason;
-
-    fn view(satisfied: bool, reason: UnmetReason, note: &str) -> NeedView {
-        NeedView { satisfied, unmet_reason: reason.into(), note: note.into(), ..NeedView::default() }
-    }
-
-    #[test]
-    fn machines_that_are_decided_and_not_coming_are_explained() {
-        let none = UnmetReason::Unspecified;
-        assert_eq!(explain(&view(true, none, "")), "");
-        assert_eq!(explain(&view(true, none, "paused")), "its machines are chosen but not coming: paused");
-        assert_eq!(explain(&view(false, none, "the operator refuses")), "the operator refuses");
-        let both = explain(&view(false, UnmetReason::NoMatchingSupply, "paused"));
-        assert_eq!(both, "no machine of this shard could serve it; paused");
-    }
 }

@@ -1,27 +1,11 @@
 //! Names that people type: a wrong one is an error that offers the right ones.
 
-use bigfleet_proto::v1alpha1::{Disposition, NeedStatus};
+pub(super) use bigfleet_inspect::names::{disposition, need_status, of_enum};
 use clap::ArgMatches;
 
 use crate::command::Failure;
 
 const SUGGESTIONS: usize = 5;
-
-/// `DISPOSITION_COOLING_DOWN` as `cooling-down`.
-pub(super) fn of_enum(name: &str, prefix: &str) -> String {
-    name.trim_start_matches(prefix).to_ascii_lowercase().replace('_', "-")
-}
-
-pub(super) fn disposition(disposition: Disposition) -> String {
-    match disposition {
-        Disposition::Unspecified => "undecided".to_owned(),
-        known => of_enum(known.as_str_name(), "DISPOSITION_"),
-    }
-}
-
-pub(super) fn need_status(status: NeedStatus) -> String {
-    of_enum(status.as_str_name(), "NEED_STATUS_")
-}
 
 /// The values of a comma-separated flag, in any case, each once; empty when the flag is not given.
 pub(super) fn choices<T: Clone + PartialEq>(
@@ -30,18 +14,9 @@ pub(super) fn choices<T: Clone + PartialEq>(
     known: impl IntoIterator<Item = T>,
     name: impl Fn(T) -> String,
 ) -> Result<Vec<T>, Failure> {
-    let known: Vec<(String, T)> = known.into_iter().map(|value| (name(value.clone()), value)).collect();
-    let mut chosen = Vec::new();
-    for word in matches.get_one::<String>(flag).into_iter().flat_map(|text| text.split(',')) {
-        let Some((_, value)) = known.iter().find(|(name, _)| name.eq_ignore_ascii_case(word.trim())) else {
-            let names: Vec<&str> = known.iter().map(|(name, _)| name.as_str()).collect();
-            return Err(Failure::Usage(format!("--{flag}: {word:?} is none of {}", names.join(", "))));
-        };
-        if !chosen.contains(value) {
-            chosen.push(value.clone());
-        }
-    }
-    Ok(chosen)
+    let list = matches.get_one::<String>(flag).map(String::as_str);
+    bigfleet_inspect::names::choices(list, known, name)
+        .map_err(|problem| Failure::Usage(format!("--{flag}: {problem}")))
 }
 
 /// `--need` in lower case; empty when it is not given.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use bigfleet_inspect::{describe, units};
 use bigfleet_proto::v1alpha1::{ListNeedsRequest, NeedRow, NeedStatus, NeedView};
 use clap::ArgMatches;
 use serde::Serialize;
@@ -10,7 +11,7 @@ use tonic::Code;
 
 use super::client::{self, NOT_COMPUTED, Shard};
 use super::output::{Format, List, notice, optional, or_dash};
-use super::{Context, fleet, names, text, time, units};
+use super::{Context, fleet, names, text, time};
 use crate::command::{Failure, Outcome, print};
 
 /// DECIDED and DELIVERED count machines, PENDING counts pods.
@@ -188,7 +189,7 @@ fn cells(row: &Row<'_>) -> [String; HEADERS.len()] {
         row.claimed.to_string(),
         optional(row.delivered),
         row.pending_pods.to_string(),
-        or_dash(&fleet::vector(&row.residual)),
+        or_dash(&describe::vector(&row.residual)),
         row.age_cycles_unmet.to_string(),
         or_dash(&row.explanation),
     ]
@@ -241,7 +242,7 @@ pub(super) fn row(answer: &NeedRow, now: i64) -> Row<'_> {
         fingerprint: &view.profile_fingerprint,
         group: need.map(|need| need.group.clone()).unwrap_or_default(),
         priority: need.map_or(0, |need| need.priority),
-        requirements: fleet::requirements(view),
+        requirements: describe::requirements(view),
         satisfied: view.satisfied,
         claimed: view.claimed_machine_count,
         bootstraps: view.bootstrap_count,
@@ -250,7 +251,7 @@ pub(super) fn row(answer: &NeedRow, now: i64) -> Row<'_> {
         age_cycles_unmet: view.age_cycles_unmet,
         unmet_reason: view.unmet_reason().as_str_name(),
         note: &view.note,
-        explanation: fleet::explain(view) + &age,
+        explanation: describe::explain(view) + &age,
         shape: need.map(units::shape).unwrap_or_default(),
         status: names::need_status(answer.status()),
         delivered: view.delivered_machine_count,

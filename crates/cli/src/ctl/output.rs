@@ -10,10 +10,20 @@ use crate::command::{Outcome, print, say};
 
 /// `--output`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Format {
+pub(crate) enum Format {
     Table,
     Json,
     Yaml,
+}
+
+impl Format {
+    pub(crate) fn of(matches: &clap::ArgMatches) -> Self {
+        match super::text(matches, "output").as_str() {
+            "json" => Self::Json,
+            "yaml" => Self::Yaml,
+            _ => Self::Table,
+        }
+    }
 }
 
 /// Control characters, and those that break or reorder a line.
@@ -65,7 +75,7 @@ fn encode(format: Format, value: &impl Serialize) -> anyhow::Result<String> {
 }
 
 /// Prints one value as JSON or YAML, or else the lines of `text`.
-pub(super) fn document(
+pub(crate) fn document(
     format: Format,
     value: &impl Serialize,
     text: impl FnOnce() -> Vec<String>,
@@ -91,7 +101,7 @@ pub(super) fn field(label: &str, value: impl AsRef<str>) -> Option<String> {
 }
 
 /// One line for each value, with the label on the first.
-pub(super) fn fields(label: &str, values: impl IntoIterator<Item = String>) -> Vec<String> {
+pub(crate) fn fields(label: &str, values: impl IntoIterator<Item = String>) -> Vec<String> {
     let labels = std::iter::once(label).chain(std::iter::repeat(""));
     labels.zip(values).filter_map(|(label, value)| field(label, value)).collect()
 }

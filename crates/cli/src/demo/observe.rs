@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bigfleet_inspect::describe;
 use bigfleet_operator::memory::PodPhase;
 use bigfleet_proto::v1alpha1::Machine;
 use bigfleet_types::{CapacityType, MachineState};
@@ -49,7 +50,7 @@ impl Drop for Observer {
 
 impl Observer {
     /// Begins; nothing has changed before the first look. Must run on a tokio runtime.
-    pub(crate) fn new(world: Arc<World>, hints: Vec<String>) -> Self {
+    pub(crate) fn new(world: Arc<World>, hints: Vec<String>, notices: Vec<String>) -> Self {
         let (answer, answers) = watch::channel(Answer::default());
         let asker = tokio::spawn({
             let world = Arc::clone(&world);
@@ -70,7 +71,7 @@ impl Observer {
             answers,
             asker,
             places: BTreeMap::new(),
-            last: Picture { hints, ..Picture::default() },
+            last: Picture { hints, notices, ..Picture::default() },
         }
     }
 
@@ -274,8 +275,8 @@ fn understood(needs: &fleet::Needs) -> Answer {
     let unmet = unmet.map(|view| UnmetLine {
         cluster: view.cluster_id.clone(),
         priority: view.need.as_ref().map_or(0, |need| need.priority),
-        missing: view.residual_deficit.as_ref().map(|r| fleet::vector(&r.resources)).unwrap_or_default(),
-        why: fleet::explain(view),
+        missing: view.residual_deficit.as_ref().map(|r| describe::vector(&r.resources)).unwrap_or_default(),
+        why: describe::explain(view),
     });
     Answer { cycle: Some(needs.header.cycle), unmet: unmet.collect() }
 }

@@ -32,6 +32,8 @@ pub(crate) struct Picture {
     pub(crate) story: Vec<String>,
     /// Where to reach the parts and read more.
     pub(crate) hints: Vec<String>,
+    /// Always on the screen: the shortened timers and the dashboard's address.
+    pub(crate) notices: Vec<String>,
 }
 
 /// One cluster.

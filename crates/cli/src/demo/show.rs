@@ -35,10 +35,10 @@ impl Drop for Show {
 
 impl Show {
     /// A show of a world; a scenario may take `limit`.
-    pub(crate) fn new(world: Arc<World>, hints: Vec<String>, limit: Duration) -> Self {
+    pub(crate) fn new(world: Arc<World>, hints: Vec<String>, notices: Vec<String>, limit: Duration) -> Self {
         // As many lines as a story tells, and it is read at every beat.
         let (teller, told) = mpsc::unbounded_channel();
-        let observer = Observer::new(Arc::clone(&world), hints);
+        let observer = Observer::new(Arc::clone(&world), hints, notices);
         Self { world, observer, choice: Choice::default(), limit, teller, told, playing: None }
     }
 

@@ -7,7 +7,7 @@ use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
-use ratatui::widgets::{Block, Clear, Paragraph};
+use ratatui::widgets::{Block, Clear, Paragraph, Wrap};
 
 use super::keys::{HELP, Overlay};
 use super::picture::Picture;
@@ -27,48 +27,49 @@ const TABLES_WIDTH: u16 = DEMAND_WIDTH + 78;
 const DEMAND_HEIGHT: u16 = 10;
 const MACHINES_HEIGHT: u16 = 10;
 
+/// Below this height, frames are left out and the lists show one line each.
+const FULL_HEIGHT: u16 = 38;
+const FULL_HEIGHT_SIDE_BY_SIDE: u16 = 28;
+
 /// Where everything goes.
 struct Areas {
-    head: Rect,
     demand: Rect,
     machines: Rect,
     lists: Rect,
     honesty: Rect,
-    foot: Rect,
 }
 
 /// On a narrow terminal the tables are below each other. What is simulated is always there; the lists get what is left.
 fn areas(screen: Rect) -> Areas {
     let honest_lines = if screen.width < 112 { 7 } else { 5 };
-    let room = screen.height.saturating_sub(2 + honest_lines);
+    let room = screen.height.saturating_sub(honest_lines);
     let side_by_side = screen.width >= TABLES_WIDTH;
     let tables = if side_by_side { MACHINES_HEIGHT } else { DEMAND_HEIGHT + MACHINES_HEIGHT }.min(room);
-    let lengths = [1, tables, room - tables, honest_lines, 1].map(Constraint::Length);
-    let [head, tables, lists, honesty, foot] = Layout::vertical(lengths).areas(screen);
+    let lengths = [tables, room - tables, honest_lines].map(Constraint::Length);
+    let [tables, lists, honesty] = Layout::vertical(lengths).areas(screen);
     let [demand, machines] = if side_by_side {
         Layout::horizontal([Constraint::Length(DEMAND_WIDTH), Constraint::Fill(1)]).areas(tables)
     } else {
         Layout::vertical([Constraint::Length(DEMAND_HEIGHT), Constraint::Fill(1)]).areas(tables)
     };
-    Areas { head, demand, machines, lists, honesty, foot }
+    Areas { demand, machines, lists, honesty }
 }
 
-/// Draws everything. Small terminals see the upper left part.
+/// Draws everything. It fits 80 columns and 24 rows; smaller terminals see a part.
 pub(crate) fn render(frame: &mut Frame<'_>, picture: &Picture, choice: Choice) {
-    let Areas { head, demand, machines, lists, honesty, foot } = areas(frame.area());
-    let [actions, told] =
-        Layout::horizontal([Constraint::Percentage(60), Constraint::Percentage(40)]).areas(lists);
-    let unmet_lines = u16::try_from(picture.unmet.len().clamp(1, 4)).unwrap_or(4);
-    let [unmet, story] =
-        Layout::vertical([Constraint::Length(unmet_lines + 2), Constraint::Min(3)]).areas(told);
-    frame.render_widget(header(picture), head);
-    tables::demand(frame, demand, picture, choice.row);
-    tables::machines(frame, machines, picture);
-    panels::actions(frame, actions, picture);
-    panels::unmet(frame, unmet, picture);
-    panels::story(frame, story, picture);
-    panels::honesty(frame, honesty);
+    let screen = frame.area();
+    let notices = Vec::from_iter(picture.notices.iter().map(|notice| Line::from(notice.as_str())));
+    let lengths = [1, u16::try_from(notices.len()).unwrap_or(0), 1].map(Constraint::Length);
+    let [head, body, below, foot] =
+        Layout::vertical([lengths[0], Constraint::Fill(1), lengths[1], lengths[2]]).areas(screen);
+    frame.render_widget(header(picture, screen.width), head);
+    frame.render_widget(Paragraph::new(notices).style(Color::Cyan), below);
     frame.render_widget(footer(), foot);
+    if screen.height < if screen.width >= TABLES_WIDTH { FULL_HEIGHT_SIDE_BY_SIDE } else { FULL_HEIGHT } {
+        compact(frame, body, picture, choice.row);
+    } else {
+        full(frame, body, picture, choice.row);
+    }
     match choice.overlay {
         Overlay::None => {}
         Overlay::Help => help(frame, picture),
@@ -76,12 +77,35 @@ pub(crate) fn render(frame: &mut Frame<'_>, picture: &Picture, choice: Choice) {
     }
 }
 
+fn compact(frame: &mut Frame<'_>, area: Rect, picture: &Picture, row: usize) {
+    let tables = [DEMAND_HEIGHT - 2, MACHINES_HEIGHT - 2].map(Constraint::Length);
+    let [demand, machines, rest] = Layout::vertical([tables[0], tables[1], Constraint::Fill(1)]).areas(area);
+    frame.render_widget(tables::demand(picture, row), demand);
+    frame.render_widget(tables::machines(picture), machines);
+    panels::latest(frame, rest, picture);
+}
+
+fn full(frame: &mut Frame<'_>, area: Rect, picture: &Picture, row: usize) {
+    let Areas { demand, machines, lists, honesty } = areas(area);
+    let [actions, told] =
+        Layout::horizontal([Constraint::Percentage(60), Constraint::Percentage(40)]).areas(lists);
+    let unmet_lines = u16::try_from(picture.unmet.len().clamp(1, 4)).unwrap_or(4);
+    let [unmet, story] =
+        Layout::vertical([Constraint::Length(unmet_lines + 2), Constraint::Min(3)]).areas(told);
+    frame.render_widget(tables::demand(picture, row).block(framed("Demand, in machines' worth")), demand);
+    frame.render_widget(tables::machines(picture).block(framed("Machines")), machines);
+    panels::actions(frame, actions, picture);
+    panels::unmet(frame, unmet, picture);
+    panels::story(frame, story, picture);
+    panels::honesty(frame, honesty);
+}
+
 /// A framed panel's border with its title.
 fn framed(title: &'static str) -> Block<'static> {
     Block::bordered().title(Span::styled(format!(" {title} "), Style::new().add_modifier(Modifier::BOLD)))
 }
 
-fn header(picture: &Picture) -> Line<'static> {
+fn header(picture: &Picture, width: u16) -> Line<'static> {
     let bold = Style::new().add_modifier(Modifier::BOLD);
     let mut spans = vec![
         Span::styled(" BigFleet demo ", bold.add_modifier(Modifier::REVERSED)),
@@ -92,21 +116,20 @@ fn header(picture: &Picture) -> Line<'static> {
         Some(cycle) => spans.push(Span::raw(format!("  cycle {cycle}"))),
         None => spans.push(Span::styled("  the shard does not answer", bold.fg(Color::Red))),
     }
-    if let Some(after) = picture.first_bound {
-        spans.push(Span::raw(format!("  first machine bound after {:.1} s", after.as_secs_f64())));
-    }
     if picture.paused {
         spans.push(Span::styled("  PAUSED", bold.fg(Color::Magenta)));
     }
     if picture.broken {
         spans.push(Span::styled("  PROVIDER BROKEN", bold.fg(Color::Red)));
     }
+    if let Some(after) = picture.first_bound.filter(|_| width >= 112) {
+        spans.push(Span::raw(format!("  first machine bound after {:.1} s", after.as_secs_f64())));
+    }
     Line::from(spans)
 }
 
 fn footer() -> Line<'static> {
-    let keys =
-        " up/down select   +/- demand   k kill   p pause   b break   s scenario   0 reset   ? help   q quit";
+    let keys = "up/down select  +/- demand  k kill  p pause  b break  s scenario  ? help  q quit";
     Line::styled(keys, Style::new().fg(Color::DarkGray))
 }
 
@@ -120,9 +143,9 @@ fn help(frame: &mut Frame<'_>, picture: &Picture) {
 
 fn scenarios(frame: &mut Frame<'_>) {
     let lines = [
-        "m  move: demand leaves cluster-a and comes to cluster-b; machines travel, nothing is bought",
-        "c  critical: no more machines can be had, and batch gives way to what matters more",
-        "a  saturate: more demand than owned machines; spot and on-demand machines are bought",
+        "m  move: machines go from cluster-a to cluster-b, and nothing is bought",
+        "c  critical: nothing can be bought, so batch gives way to a higher priority",
+        "a  saturate: more demand than owned machines, so spot and on-demand are bought",
         "",
         "any other key: none of them. One that plays already ends.",
     ];
@@ -134,11 +157,13 @@ fn over(frame: &mut Frame<'_>, title: &'static str, lines: Vec<Line<'_>>) {
     let area = frame.area();
     let widest = lines.iter().map(Line::width).max().unwrap_or(0);
     let width = u16::try_from(widest + 4).unwrap_or(u16::MAX).min(area.width);
-    let height = u16::try_from(lines.len() + 2).unwrap_or(u16::MAX).min(area.height);
+    let rows =
+        lines.iter().map(|line| line.width().div_ceil(usize::from(width.saturating_sub(2).max(1))).max(1));
+    let height = u16::try_from(rows.sum::<usize>() + 2).unwrap_or(u16::MAX).min(area.height);
     let middle =
         Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height };
     frame.render_widget(Clear, middle);
-    frame.render_widget(Paragraph::new(lines).block(framed(title)), middle);
+    frame.render_widget(Paragraph::new(lines).wrap(Wrap { trim: false }).block(framed(title)), middle);
 }
 
 #[cfg(test)]

@@ -61,7 +61,9 @@ pub(crate) struct Stage {
 #[derive(Debug, Clone)]
 pub(crate) struct Places {
     pub(crate) provider: SocketAddr,
+    /// The first shard.
     pub(crate) shard: SocketAddr,
+    pub(crate) shards: Vec<SocketAddr>,
     pub(crate) metrics: SocketAddr,
     pub(crate) files: Vec<shards::Files>,
 }
@@ -124,6 +126,7 @@ impl World {
         let places = Places {
             provider: provider.dial_addr(),
             shard: shards[0].address,
+            shards: shards.iter().map(|shard| shard.address).collect(),
             metrics: shards[0].metrics,
             files: shards.iter().map(|shard| shard.files.clone()).collect(),
         };

@@ -101,6 +101,25 @@ async fn every_command_answers_from_a_running_shard() {
         &["m-4: Configured in silent", "Cause:      protected:", "Remedy:     start the cluster's operator"],
     );
 
+    let csv = ctl(0, &[at, &["cost", "--by", "cluster,zone", "--output", "csv"]]);
+    assert_has(
+        &csv,
+        &["\"by\",\"value\",", "\"cluster\",\"(shared pool)\",3,0.75,0,0\n", "\"zone\",\"zone-b\",1,0.5,"],
+    );
+    assert_has(&ctl(0, &[at, &["cost"]]), &["WASTE $/H", "state    Idle", "total    (total)"]);
+    assert_eq!(json(&[at, &["cost", "--cluster", "silent", "--by", "type"]])[0]["value"], "large");
+    assert_has(&ctl(2, &[at, &["cost", "--by", "colour"]]), &["is none of cluster, type"]);
+    assert_has(&ctl(2, &[at, &["needs", "--output", "csv"]]), &["only `ctl cost` prints CSV"]);
+    let saved = folder.path().join("fleet.json");
+    ctl(0, &[at, &["export", saved.to_str().unwrap()]]);
+    let decided = stdout(&run(&["decide", saved.to_str().unwrap()]));
+    assert_has(&decided, &["\"Bootstrap\"", "\"m-1\""]);
+    let export = std::fs::read_to_string(&saved).unwrap();
+    assert_has(&export, &["\"preemptible\":false"]);
+    let (nobody, _port) = refusing();
+    assert_has(&ctl(1, &[&["export", "--shard", &nobody, saved.to_str().unwrap()]]), &["cannot reach it"]);
+    assert_eq!(std::fs::read_to_string(&saved).unwrap(), export, "a failed export keeps the old file");
+
     let ids = |args: &[&str]| {
         let table = ctl(0, &[at, &["machines", "--no-headers"], args]);
         Vec::from_iter(table.lines().map(|line| line.split(' ').next().unwrap())).join(" ")

@@ -225,8 +225,14 @@ fn saturate_buys_and_accounts_for_every_dollar() {
 }
 
 #[test]
-fn move_takes_machines_from_one_cluster_to_another_under_the_default_rails() {
-    holds("move", &["claim holds  no Create reaches the provider: 0 calls", "scenario move holds: 6 claims"]);
+fn move_takes_machines_from_one_cluster_to_another_and_shows_the_shortened_timers() {
+    let told = [
+        "shortened: cycle 2s (10s), reclaim after 3s (60s), reclaim cap 25% (5%)",
+        "dashboard: http://127.0.0.1:",
+        "claim holds  no Create reaches the provider: 0 calls",
+        "scenario move holds: 6 claims",
+    ];
+    holds("move", &told);
 }
 
 #[test]
@@ -278,7 +284,7 @@ fn a_story_that_never_ends_is_a_failure() {
 #[test]
 fn what_is_not_there_yet_is_refused() {
     for (args, text) in [
-        (["--scenario=move", "--dashboard-addr=:0"], "no dashboard yet"),
+        (["--scenario=move", "--dashboard-addr=:0"], "use --dashboard-listen"),
         (["--scenario=move", "--tls-cert=x"], "the demo runs in plaintext"),
     ] {
         let output = run(&[&["demo"][..], &args].concat());

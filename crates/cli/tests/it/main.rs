@@ -29,3 +29,4 @@ mod quorum;
 mod simulate;
 mod startup;
 mod tls;
+mod what_if;

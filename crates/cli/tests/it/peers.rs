@@ -54,9 +54,22 @@ impl RawOperator {
         self.frames.send(OperatorMessage { payload }).await.unwrap();
     }
 
-    /// Gives a blob to every request until the session ends.
+    /// Answers in the background; the result sends further frames.
+    pub(crate) fn spawn(mut self) -> mpsc::Sender<OperatorMessage> {
+        let frames = self.frames.clone();
+        tokio::spawn(async move { self.answer_bootstrap_requests().await });
+        frames
+    }
+
+    /// Gives a blob to every request, and acknowledges every reclaim, until the session ends.
     pub(crate) async fn answer_bootstrap_requests(&mut self) {
         while let Ok(Some(frame)) = self.answers.message().await {
+            if let Some(shard_message::Payload::ReclaimInstruction(instruction)) = &frame.payload {
+                let instruction_id = instruction.instruction_id.clone();
+                let ack = bigfleet_proto::v1alpha1::ReclaimAck { instruction_id, nodes_started: 1 };
+                let payload = Some(operator_message::Payload::ReclaimAck(ack));
+                self.frames.send(OperatorMessage { payload }).await.unwrap();
+            }
             if let Some(shard_message::Payload::BootstrapRequest(request)) = frame.payload {
                 let response = bigfleet_proto::v1alpha1::BootstrapBlobResponse {
                     request_id: request.request_id,

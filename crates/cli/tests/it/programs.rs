@@ -263,14 +263,14 @@ fn flags_of_later_parts_are_refused_with_the_reason() {
         (&["all-in-one", "--tls-ca=a.pem"], "--tls-cert, --tls-key missing beside --tls-ca"),
         (&["shard", SHARD, "--require-assignment"], "set --coordinator-addr too"),
         (&["shard", SHARD, "--coordinator-addr=c:1,no-port"], "--coordinator-addr: "),
-        (&["all-in-one", "--dashboard-addr=:1"], "--dashboard-addr: this version has no dashboard yet"),
+        (&["all-in-one", "--dashboard-addr=:1"], "--dashboard-addr: use --dashboard-listen"),
         (&["shard", SHARD, "--seed-machines=3"], "--seed-machines: belongs to `bigfleet provider fakecloud`"),
         (
             &[OPERATOR[0], OPERATOR[1], OPERATOR[2], "--mint-bootstrap-tokens"],
             "--mint-bootstrap-tokens: nothing would use them",
         ),
         (&["coordinator", "--tls-cert=a.pem"], "--tls-key, --tls-ca missing beside --tls-cert"),
-        (&["dashboard"], "`bigfleet dashboard` is not built yet"),
+        (&["dashboard"], "--coordinator-addr or --shard-addr: give at least one"),
     ]);
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_inspect::describe;
 use bigfleet_proto::v1alpha1::{
     AbortTransferRequest, FleetShortfallEntry, ListFleetShortfallsRequest, ListTransfersRequest,
 };
@@ -12,7 +13,7 @@ use serde_json::json;
 use super::client::{Coordinator, Purpose, admin, seconds};
 use crate::command::Outcome;
 use crate::ctl::output::or_dash;
-use crate::ctl::{fleet, text, time};
+use crate::ctl::{text, time};
 
 #[derive(Serialize)]
 struct Shortfall {
@@ -32,7 +33,7 @@ impl From<FleetShortfallEntry> for Shortfall {
             shard: entry.shard_id,
             priority: shortfall.priority,
             missing: shortfall.deficit.unwrap_or_default().resources,
-            requirements: shortfall.requirements.iter().map(fleet::requirement).collect(),
+            requirements: shortfall.requirements.iter().map(describe::requirement).collect(),
             age_seconds: seconds(entry.age_ms),
             outcome: entry.outcome,
             explanation: entry.explanation,
@@ -49,7 +50,7 @@ pub(super) async fn shortfalls(coordinator: &Coordinator<'_>, matches: &ArgMatch
         [
             row.shard.clone(),
             row.priority.to_string(),
-            or_dash(&fleet::vector(&row.missing)),
+            or_dash(&describe::vector(&row.missing)),
             time::span(row.age_seconds),
             or_dash(&row.requirements.join("; ")),
             or_dash(&row.explanation),

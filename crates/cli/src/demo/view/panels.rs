@@ -8,33 +8,51 @@ use ratatui::widgets::{Paragraph, Wrap};
 
 use super::framed;
 use crate::demo::HONESTY;
-use crate::demo::picture::Picture;
+use crate::demo::picture::{ActionLine, Picture, UnmetLine};
 
 /// What the shard did and why, the newest first.
 pub(super) fn actions(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
-    let lines = picture.actions.iter().rev().map(|action| {
-        let good = action.outcome == "success";
-        let outcome = Style::new().fg(if good { Color::Green } else { Color::Red });
-        Line::from(vec![
-            Span::styled(format!("{} ", action.clock), Style::new().fg(Color::DarkGray)),
-            Span::raw(action.headline.clone()),
-            Span::styled(format!(" {} ", if good { "ok" } else { &action.outcome }), outcome),
-            Span::styled(action.why.clone(), Style::new().fg(Color::DarkGray)),
-        ])
-    });
-    frame.render_widget(Paragraph::new(lines.collect::<Vec<_>>()).block(framed("Actions")), area);
+    let lines = Vec::from_iter(picture.actions.iter().rev().map(action_line));
+    frame.render_widget(Paragraph::new(lines).block(framed("Actions")), area);
+}
+
+fn action_line(action: &ActionLine) -> Line<'_> {
+    let good = action.outcome == "success";
+    let outcome = Style::new().fg(if good { Color::Green } else { Color::Red });
+    Line::from(vec![
+        Span::styled(format!("{} ", action.clock), Style::new().fg(Color::DarkGray)),
+        Span::raw(action.headline.as_str()),
+        Span::styled(format!(" {} ", if good { "ok" } else { &action.outcome }), outcome),
+        Span::styled(action.why.as_str(), Style::new().fg(Color::DarkGray)),
+    ])
+}
+
+fn unmet_line(line: &UnmetLine) -> Line<'_> {
+    let whose = format!("{} (priority {}) lacks {}: ", line.cluster, line.priority, line.missing);
+    Line::from(vec![Span::styled(whose, Style::new().fg(Color::Yellow)), Span::raw(line.why.as_str())])
+}
+
+/// All panels in a few lines: the first shortfall or else the last action, the end of the story, and what is simulated.
+pub(super) fn latest(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
+    let event = picture.unmet.first().map(unmet_line).or_else(|| picture.actions.last().map(action_line));
+    let room = usize::from(area.height.saturating_sub(2));
+    let mut lines = vec![event.unwrap_or_default()];
+    lines.extend(
+        picture.story[picture.story.len().saturating_sub(room)..]
+            .iter()
+            .map(|line| Line::from(line.as_str())),
+    );
+    lines.resize(room + 1, Line::default());
+    lines.push(Line::styled(
+        "Simulated: the cloud, its prices and the clusters. No saving is measured.",
+        Color::DarkGray,
+    ));
+    frame.render_widget(Paragraph::new(lines), area);
 }
 
 /// Demand without machines.
 pub(super) fn unmet(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
-    let mut lines: Vec<Line<'_>> = picture
-        .unmet
-        .iter()
-        .map(|line| {
-            let whose = format!("{} (priority {}) lacks {}: ", line.cluster, line.priority, line.missing);
-            Line::from(vec![Span::styled(whose, Style::new().fg(Color::Yellow)), Span::raw(line.why.clone())])
-        })
-        .collect();
+    let mut lines = Vec::from_iter(picture.unmet.iter().map(unmet_line));
     if lines.is_empty() {
         let text = if picture.cycle.is_some() { "none: every Need is satisfied" } else { "not known" };
         lines.push(Line::styled(text, Style::new().fg(Color::DarkGray)));

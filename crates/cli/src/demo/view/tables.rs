@@ -1,25 +1,22 @@
 //! The two tables: what clusters want, and what the machines do.
 
 use bigfleet_types::MachineState;
-use ratatui::Frame;
-use ratatui::layout::{Constraint, Rect};
+use ratatui::layout::Constraint;
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::widgets::{Cell, Row, Table};
 
-use super::framed;
 use crate::demo::cluster::Tier;
 use crate::demo::picture::{ClusterLine, Picture, STATES};
 
 /// Demand by cluster and tier; the chosen row is marked.
-pub(super) fn demand(frame: &mut Frame<'_>, area: Rect, picture: &Picture, chosen: usize) {
+pub(super) fn demand(picture: &Picture, chosen: usize) -> Table<'static> {
     let clusters = picture.clusters.iter();
     let rows =
         clusters.flat_map(|c| c.demand.iter().enumerate().map(move |(n, demand)| (c, *demand, n == 0)));
     let rows = rows.enumerate().map(|(row, (c, demand, first))| demand_row(c, demand, row == chosen, first));
     let widths = [10, 13, 4, 5, 9, 11].map(Constraint::Length);
     let header = Row::new(["cluster", "  demand", "want", "nodes", "pods", "evicted"]).style(Modifier::BOLD);
-    let table = Table::new(rows, widths).header(header).block(framed("Demand, in machines' worth"));
-    frame.render_widget(table, area);
+    Table::new(rows, widths).header(header)
 }
 
 fn demand_row(cluster: &ClusterLine, (tier, level): (Tier, u32), chosen: bool, first: bool) -> Row<'static> {
@@ -50,7 +47,7 @@ fn demand_row(cluster: &ClusterLine, (tier, level): (Tier, u32), chosen: bool, f
 const SHORT: [&str; 8] = ["slot", "make", "idle", "join", "bound", "drain", "del", "fail"];
 
 /// Machines by class and state, with the sums below.
-pub(super) fn machines(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
+pub(super) fn machines(picture: &Picture) -> Table<'static> {
     let numbers = |counts: [usize; 8]| {
         counts.into_iter().zip(STATES).map(|(count, state)| {
             let text = if count == 0 { "\u{b7}".to_owned() } else { count.to_string() };
@@ -65,7 +62,7 @@ pub(super) fn machines(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     let rows = rows.chain([Row::new(total).style(Modifier::BOLD)]);
     let widths = [12, 10, 4].into_iter().chain([5; 8]).map(Constraint::Length);
     let header = Row::new(["class", "paid as", "$/h"].into_iter().chain(SHORT)).style(Modifier::BOLD);
-    frame.render_widget(Table::new(rows, widths).header(header).block(framed("Machines")), area);
+    Table::new(rows, widths).header(header)
 }
 
 fn colour(state: MachineState) -> Style {

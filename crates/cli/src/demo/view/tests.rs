@@ -72,6 +72,7 @@ fn picture() -> Picture {
         broken: true,
         story: vec!["scenario move: waiting".to_owned()],
         hints: vec!["curl http://127.0.0.1:1/metrics".to_owned()],
+        notices: vec!["shortened: cycle 2s (10s)".to_owned(), "dashboard: http://127.0.0.1:2/".to_owned()],
     }
 }
 
@@ -141,9 +142,15 @@ fn overlays_lie_over_the_rest() {
 }
 
 #[test]
-fn a_narrow_terminal_has_both_tables_and_what_is_simulated() {
-    let screen = drawn(&picture(), Choice::default(), (80, 24));
-    for text in ["> batch", "147/154", "gcp-spot", "Simulated: the cloud", "No saving is measured"] {
+fn the_whole_demo_fits_80_columns_and_24_rows() {
+    let mut picture = picture();
+    picture.clusters.push(ClusterLine { name: "cluster-c".to_owned(), ..picture.clusters[0].clone() });
+    picture.classes = picture.classes.iter().cycle().take(6).cloned().collect();
+    let screen = drawn(&picture, Choice { row: 6, overlay: Overlay::None }, (80, 24));
+    let tables = ["> production", "147/154", "gcp-spot", "fail", "all  "];
+    let rest =
+        ["PROVIDER BROKEN", "lacks cpu 7", "scenario move: waiting", "No saving is measured.", "q quit"];
+    for text in tables.into_iter().chain(rest).chain(picture.notices.iter().map(String::as_str)) {
         assert!(screen.contains(text), "{text:?} is not in\n{screen}");
     }
 }

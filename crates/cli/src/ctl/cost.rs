@@ -1,0 +1,78 @@
+//! `bigfleet ctl cost`.
+
+use bigfleet_inspect::cost::{self, Dimension, Line};
+use bigfleet_inspect::spreadsheet::{self, Cell};
+use bigfleet_proto::v1alpha1::{GetCostRequest, MachineFilter};
+use clap::ArgMatches;
+use serde::Serialize;
+
+use super::client::{self, Shard};
+use super::output::{List, printable};
+use super::{Context, names, text};
+use crate::command::{Outcome, print};
+
+const HEADERS: [&str; 6] = ["BY", "VALUE", "MACHINES", "$/H", "IDLE", "WASTE $/H"];
+const CSV_HEADERS: [&str; 6] =
+    ["by", "value", "machines", "dollars_per_hour", "idle_machines", "idle_waste_per_hour"];
+
+#[derive(Serialize)]
+struct Row {
+    by: &'static str,
+    value: String,
+    machines: i64,
+    dollars_per_hour: f64,
+    idle_machines: i64,
+    idle_waste_per_hour: f64,
+}
+
+impl Row {
+    fn new(by: &'static str, line: Line) -> Self {
+        let Line { label, machines, dollars_per_hour, idle_machines, idle_waste_per_hour, .. } = line;
+        Self { by, value: label, machines, dollars_per_hour, idle_machines, idle_waste_per_hour }
+    }
+
+    fn cells(&self) -> [String; HEADERS.len()] {
+        [
+            self.by.to_owned(),
+            self.value.clone(),
+            self.machines.to_string(),
+            format!("{:.2}", self.dollars_per_hour),
+            self.idle_machines.to_string(),
+            format!("{:.2}", self.idle_waste_per_hour),
+        ]
+    }
+
+    fn csv_cells(&self) -> Vec<Cell> {
+        let texts = [self.by.to_owned(), printable(&self.value)].map(Cell::Text);
+        let numbers = [
+            self.machines as f64,
+            self.dollars_per_hour,
+            self.idle_machines as f64,
+            self.idle_waste_per_hour,
+        ];
+        texts.into_iter().chain(numbers.map(Cell::Number)).collect()
+    }
+}
+
+pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
+    let dimensions = names::choices(matches, "by", Dimension::ALL, |by| by.name().to_owned())?;
+    let cluster = text(matches, "cluster");
+    let filter = Some(MachineFilter { cluster_id: cluster.clone(), ..MachineFilter::default() });
+    let request = GetCostRequest { filter };
+    let shard = Shard::new(context)?;
+    let answer =
+        shard.ask("its costs", &cluster, async |client| client.get_cost(request.clone()).await).await?;
+    client::computed(answer.freshness)?;
+    let mut rows = Vec::new();
+    for by in dimensions {
+        rows.extend(cost::lines(&[&answer], by).into_iter().map(|line| Row::new(by.name(), line)));
+    }
+    rows.push(Row::new("total", cost::total(&[&answer])));
+    if text(matches, "output") == "csv" {
+        let headers = context.headers.then_some(&CSV_HEADERS[..]);
+        return print(&spreadsheet::csv(headers, rows.iter().map(Row::csv_cells))?);
+    }
+    let mut list = List::new(context, HEADERS);
+    list.page(&rows, Row::cells)?;
+    list.finish()
+}
