@@ -194,13 +194,13 @@ fn programs(options: &Options) -> Result<[PathBuf; 2]> {
 
 /// Builds both programs just as the test command does, so that nothing is compiled twice: it takes the whole workspace,
 /// and naming a test makes cargo take the features that only tests ask for as well.
-fn build() -> Result<()> {
+pub(crate) fn build() -> Result<()> {
     let what = ["--bin", "bigfleet", "--bin", "scripted-shard", "--test", "scripted-shard-speaks"];
     let how = ["build", "--quiet", "--workspace", "--locked"];
     workspace::run(&mut cargo(how.into_iter().chain(what)))
 }
 
-fn built(name: &str) -> Result<PathBuf> {
+pub(crate) fn built(name: &str) -> Result<PathBuf> {
     let metadata = cargo_metadata::MetadataCommand::new()
         .current_dir(workspace::root())
         .other_options(["--locked".to_owned()])

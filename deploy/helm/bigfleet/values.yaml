@@ -117,7 +117,7 @@ networkPolicy:
   monitoringNamespace: monitoring
   # NetworkPolicy peers that may reach the shards; by default all, because operators connect from other clusters.
   shardPeers: []
-  # Peers that may reach the coordinator, beside the shards and the replicas.
+  # Peers that may reach the coordinator, beside the shards, the replicas and a dashboard in this namespace.
   coordinatorPeers: []
 
 # Needs the Prometheus Operator's CRDs.

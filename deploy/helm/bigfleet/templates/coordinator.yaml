@@ -118,6 +118,9 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "bigfleet.selector" (list $ "bigfleet-shard") | nindent 14 }}
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: bigfleet-dashboard
         {{- range .Values.networkPolicy.coordinatorPeers }}
         - {{ toJson . }}
         {{- end }}

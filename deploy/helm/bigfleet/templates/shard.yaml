@@ -121,7 +121,7 @@ spec:
     - ports:
         - port: grpc
       {{- with .Values.networkPolicy.shardPeers }}
-      from: {{ toJson . }}
+      from: {{ toJson (append . (dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" "bigfleet-dashboard")))) }}
       {{- end }}
     {{- include "bigfleet.metricsIngress" . | nindent 4 }}
 {{- end }}

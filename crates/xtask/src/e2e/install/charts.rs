@@ -12,6 +12,7 @@ use crate::workspace;
 pub(super) const SERVERS: &str = "bigfleet";
 pub(super) const OPERATOR: &str = "bigfleet-operator";
 pub(super) const POD_CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
+pub(super) const DASHBOARD: &str = "bigfleet-dashboard";
 
 /// A chart, wrong values, and what the error must say.
 const WRONG_VALUES: &[(&str, &str, &str)] = &[
@@ -28,6 +29,8 @@ const WRONG_VALUES: &[(&str, &str, &str)] = &[
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.distribution=talos", "distribution"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.mintTokens=true", "set bootstrapTemplate"),
     (POD_CONTROLLER, "replicas=many", "replicas"),
+    (DASHBOARD, "auth.mode=proxy", "set trustedProxies"),
+    (DASHBOARD, "ingress.enabled=true", "set ingress.host"),
 ];
 
 /// Options that the installation does not use, and the kinds that they must add.
@@ -35,7 +38,7 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
     (
         SERVERS,
         "shard.replicas=2,shard.provider.addrs={a:1,b:2},tls.certManager.enabled=true,podMonitor.enabled=true,\
-         prometheusRule.enabled=true,grafanaDashboards.enabled=true",
+         prometheusRule.enabled=true,grafanaDashboards.enabled=true,networkPolicy.shardPeers[0].ipBlock.cidr=10.0.0.0/8",
         &["Certificate", "Issuer", "PodMonitor", "PrometheusRule", "PodDisruptionBudget", "NetworkPolicy"],
     ),
     (
@@ -45,6 +48,11 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
         &["Certificate", "PodMonitor", "PrometheusRule", "PodDisruptionBudget", "NetworkPolicy"],
     ),
     (POD_CONTROLLER, "podMonitor.enabled=true", &["PodMonitor", "NetworkPolicy"]),
+    (
+        DASHBOARD,
+        "auth.mode=mtls,auth.serverSecretName=s,ingress.enabled=true,ingress.host=h,ingress.tlsSecretName=t",
+        &["Ingress", "NetworkPolicy"],
+    ),
 ];
 
 /// helm as the cluster's administrator, in the directory of the charts.

@@ -7,7 +7,7 @@ use super::super::kubectl::list;
 use super::super::plane::KWOK;
 use super::super::suite::deployment;
 use super::super::world::{ensure, name};
-use super::charts::{self, OPERATOR, POD_CONTROLLER, SERVERS};
+use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
 use super::{Installation, NAMESPACE, host, monitoring};
 
@@ -20,6 +20,7 @@ pub(super) const STEPS: &[Step] = &[
     ("the trial values install, run and uninstall", trial),
     ("the three charts install with TLS, in dry-run mode", install),
     ("after an upgrade a host joins, its pod runs, and the dashboards have data", first_node),
+    ("the web dashboard's chart shows that machine with a readonly certificate", web_dashboard),
     ("the operator can touch no other Secret", secrets_are_protected),
     ("a rollback keeps the machine, and uninstalling keeps the pod and the data", roll_back_and_uninstall),
 ];
@@ -154,6 +155,36 @@ fn first_node(it: &mut Installation) -> Result<()> {
     ensure(!outputs.iter().any(|text| text.contains(secret)), || {
         "a log or an object holds the token".to_owned()
     })
+}
+
+fn web_dashboard(it: &mut Installation) -> Result<()> {
+    let token = "a-token-for-this-test-only";
+    it.bigfleet("certs readonly")?;
+    it.kubectl.run(&["apply", "-f", &it.folder.join("certs/readonly/secret.yaml").to_string_lossy()])?;
+    it.kubectl.create(&[json!({"apiVersion": "v1", "kind": "Secret", "stringData": {"token": token},
+        "metadata": {"name": "bigfleet-dashboard-token", "namespace": NAMESPACE}})])?;
+    // All pods share one network here, and the pod controller has the default port.
+    it.helm.run(&["install", DASHBOARD, DASHBOARD, "--set", "port=8090"])?;
+    it.until("the dashboard to be ready", |it| it.pods.ready(PODS + 1))?;
+    let read = |token: &str| {
+        let mut curl = std::process::Command::new("curl");
+        curl.args([
+            "-sS",
+            "--noproxy",
+            "*",
+            "--oauth2-bearer",
+            token,
+            "http://127.0.0.1:8090/api/v1/fleet/overview",
+        ]);
+        Ok::<Value, anyhow::Error>(serde_json::from_str(&crate::workspace::output(&mut curl)?)?)
+    };
+    it.until("the dashboard to show the machine", |_| {
+        let totals = read(token)?;
+        ensure(totals["machinesByState"]["Configured"] == 1, || totals.to_string())
+    })?;
+    ensure(read("wrong")?["code"] == "unauthorized", || "a wrong token was accepted".to_owned())?;
+    it.helm.run(&["uninstall", DASHBOARD])?;
+    it.until("the dashboard to end", |it| it.pods.ready(PODS))
 }
 
 fn secrets_are_protected(it: &mut Installation) -> Result<()> {

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: bigfleet-dashboard
+description: BigFleet's read-only web dashboard
+type: application
+version: 0.1.0
+appVersion: "0.1.0"
+kubeVersion: ">= 1.31.0-0"
