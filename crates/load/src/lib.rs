@@ -10,9 +10,11 @@
 //! * [`stages`]: the workloads.
 //! * [`results`] and [`table`]: measurements, and their comparison with the targets.
 //! * [`coordinator`]: the same for three replicas of `bigfleet coordinator`.
+//! * [`dashboard`]: what viewers of `bigfleet dashboard` cost.
 
 pub mod cluster;
 pub mod coordinator;
+pub mod dashboard;
 pub mod fleet;
 pub mod operator;
 pub mod process;

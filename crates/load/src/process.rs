@@ -50,10 +50,10 @@ pub async fn until_signal(workload: impl Future<Output = Result<()>>) -> Result<
     }
 }
 
-/// A shard, provider or coordinator. Dropping it kills the process.
+/// A shard, provider, coordinator or dashboard. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Server {
-    /// Its gRPC address.
+    /// Its gRPC address; a dashboard's HTTP address.
     pub addr: String,
     metrics_addr: String,
     pid: u32,
@@ -158,11 +158,16 @@ impl Server {
     }
 
     async fn get(&self, path: &str) -> Result<(StatusCode, String)> {
+        self.get_from(&self.metrics_addr, path).await
+    }
+
+    /// One HTTP request to one of its listeners.
+    pub(crate) async fn get_from(&self, addr: &str, path: &str) -> Result<(StatusCode, String)> {
         let exchange = async {
-            let stream = TokioIo::new(TcpStream::connect(&self.metrics_addr).await?);
+            let stream = TokioIo::new(TcpStream::connect(addr).await?);
             let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
             tokio::spawn(connection);
-            let request = Request::get(path).header("host", &self.metrics_addr).body(String::new())?;
+            let request = Request::get(path).header("host", addr).body(String::new())?;
             let (head, body) = sender.send_request(request).await?.into_parts();
             anyhow::Ok((head.status, String::from_utf8(body.collect().await?.to_bytes().into())?))
         };

@@ -25,6 +25,13 @@ pub(crate) enum Bench {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
+    /// What a page of rows and 50 viewers of the dashboard cost. Fails when a target is missed.
+    #[command(disable_help_flag = true)]
+    Dashboard {
+        /// Passed to the load client; `--help` lists them.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        flags: Vec<String>,
+    },
     /// Decisions of the engine on realistic fleets, the published workloads beside their recorded numbers, and pending
     /// pods from request to decision.
     Engine(Engine),
@@ -107,6 +114,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
     match bench {
         Bench::Fleet { flags } => return load("bigfleet-load", flags),
         Bench::Coordinator { flags } => return load("bigfleet-load-coordinator", flags),
+        Bench::Dashboard { flags } => return load("bigfleet-load-dashboard", flags),
         Bench::Provider(_) => build_executable()?,
         _ => {}
     }
@@ -116,7 +124,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
     }
     match bench {
-        Bench::Fleet { .. } | Bench::Coordinator { .. } => {}
+        Bench::Fleet { .. } | Bench::Coordinator { .. } | Bench::Dashboard { .. } => {}
         Bench::Engine(engine) => {
             command.arg("engine");
             for (flag, value) in [("--profile", &engine.profile), ("--workload", &engine.workload)] {

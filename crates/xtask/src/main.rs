@@ -2,6 +2,7 @@
 
 mod bench;
 mod certify;
+mod dashboard;
 mod dist;
 mod e2e;
 mod e2e_fleet;
@@ -99,6 +100,9 @@ enum Command {
     /// Installs, upgrades and uninstalls the Helm charts on a real API server, and runs their pods (needs Go, bubblewrap and
     /// Prometheus).
     E2eInstall(e2e::install::Options),
+    /// Lints the dashboard's pages, checks that their committed build is current, and tests them in a browser (needs Node.js
+    /// and Chromium).
+    Dashboard(dashboard::Options),
     /// Builds a static executable, an OCI image, an SBOM and checksums for this machine's architecture.
     Dist(dist::Options),
     /// Plays a host of e2e; `fakecloud` runs it.
@@ -127,6 +131,7 @@ fn main() -> ExitCode {
         Command::E2eCases(options) => e2e::cases::run(&options),
         Command::E2eFleet { outage_minutes } => e2e_fleet::run(outage_minutes),
         Command::E2eInstall(options) => e2e::install::run(&options),
+        Command::Dashboard(options) => dashboard::run(&options),
         Command::Dist(options) => dist::run(&options),
         Command::E2eBoot { folder } => e2e::boot::run(&folder),
     };

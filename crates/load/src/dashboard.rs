@@ -1,0 +1,105 @@
+//! What a page of rows costs, and what viewers cost the shard.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use tempfile::TempDir;
+use tokio::time::{Instant, sleep_until};
+
+use crate::fleet::{Fleet, Setup, Size};
+use crate::process::Server;
+
+/// The lists whose pages are measured.
+pub const LISTS: [&str; 3] = ["needs/query", "machines", "sessions"];
+/// What a viewer reads who has Home, Needs, Machines and Cost open at once.
+const VIEW: [&str; 8] = [
+    "shards",
+    "overview",
+    "history",
+    "actions?limit=8",
+    "needs/query",
+    "machines",
+    "machine-facets",
+    "cost/summary",
+];
+/// How often a page refreshes.
+const REFRESH: Duration = Duration::from_secs(2);
+const BOUND_PERCENT: u32 = 80;
+
+/// A fleet with a dashboard. Dropping it kills the processes.
+#[derive(Debug)]
+pub struct Watched {
+    fleet: Fleet,
+    dashboard: Server,
+    _folder: TempDir,
+}
+
+impl Watched {
+    /// Starts them, with four fifths of the machines bound.
+    ///
+    /// # Errors
+    /// When a process or session does not start within the limit.
+    pub async fn start(setup: &Setup, size: Size) -> Result<Self> {
+        let (fleet, folder) = (Fleet::start(setup, size, BOUND_PERCENT).await?, tempfile::tempdir()?);
+        let args = ["dashboard", "--listen=127.0.0.1:0", "--rate-limit=0", "--shard-addr", &fleet.shard.addr];
+        let dashboard = Server::start(&setup.exe, &args, folder.path().join("dashboard.log")).await?;
+        Ok(Self { fleet, dashboard, _folder: folder })
+    }
+
+    async fn read(&self, path: &str) -> Result<String> {
+        let (status, body) =
+            self.dashboard.get_from(&self.dashboard.addr, &format!("/api/v1/{path}")).await?;
+        ensure!(status.is_success(), "{path}: {status} {body}");
+        Ok(body)
+    }
+
+    /// The mean CPU time of shard and dashboard for a page of one of [`LISTS`]. Each of the `pages` has another size, from 100
+    /// rows up, so none comes from the cache.
+    ///
+    /// # Errors
+    /// When a page is refused or lacks rows.
+    pub async fn page_cpu(&self, list: &str, pages: u32) -> Result<Duration> {
+        let cpu = || anyhow::Ok(self.fleet.shard.cpu()? + self.dashboard.cpu()?);
+        let before = cpu()?;
+        for rows in 100..100 + pages {
+            let page: serde_json::Value =
+                serde_json::from_str(&self.read(&format!("{list}?limit={rows}")).await?)?;
+            let found = page.as_object().and_then(|page| page.values().find_map(|member| member.as_array()));
+            let found = found.with_context(|| format!("{list} has no rows"))?.len();
+            ensure!(found == rows as usize, "{list} has {found} rows instead of {rows}");
+        }
+        Ok((cpu()? - before) / pages)
+    }
+
+    /// The shard's CPU time while so many viewers refresh so many times. Their refreshes are spread evenly.
+    ///
+    /// # Errors
+    /// When a request is refused.
+    pub async fn shard_cpu(&self, viewers: u32, refreshes: u32) -> Result<Duration> {
+        let (start, before) = (Instant::now(), self.fleet.shard.cpu()?);
+        let viewer = async |number: u32| {
+            for refresh in 0..refreshes {
+                sleep_until(start + REFRESH * refresh + REFRESH * number / viewers).await;
+                futures::future::try_join_all(VIEW.map(|path| self.read(path))).await?;
+            }
+            anyhow::Ok(())
+        };
+        futures::future::try_join_all((0..viewers).map(viewer)).await?;
+        sleep_until(start + REFRESH * refreshes).await;
+        Ok(self.fleet.shard.cpu()? - before)
+    }
+
+    /// The dashboard's peak resident memory, in bytes.
+    ///
+    /// # Errors
+    /// When it has ended.
+    pub fn peak_rss(&self) -> Result<f64> {
+        self.dashboard.peak_rss()
+    }
+
+    /// Kills the processes and waits for their end.
+    pub async fn stop(self) {
+        self.dashboard.stop().await;
+        self.fleet.stop().await;
+    }
+}
