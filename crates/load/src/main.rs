@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::operator;
-use bigfleet_load::process::{built_executable, raise_open_file_limit, until_signal};
+use bigfleet_load::process::{built_executable, raise_open_file_limit, run_benchmark};
 use bigfleet_load::results::{self, Measurement, Outcome, Variant};
 use bigfleet_load::stages::{self, CHURN_PERIOD, Ramp};
 use bigfleet_load::table::{BACKLOGS, Table};
@@ -178,11 +178,5 @@ async fn run(args: &Args) -> Result<()> {
 // One thread, so that the client leaves the other cores to the processes that it measures.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    match until_signal(run(&Args::parse())).await {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("bench fleet: {error:#}");
-            ExitCode::FAILURE
-        }
-    }
+    run_benchmark("fleet", Box::pin(run(&Args::parse()))).await
 }

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{ExitStatus, Stdio};
+use std::process::{ExitCode, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -37,11 +37,18 @@ pub fn built_executable() -> Result<PathBuf> {
     Ok(std::env::current_exe().context("cannot find this program's folder")?.with_file_name("bigfleet"))
 }
 
-/// Drops `workload` at SIGINT or SIGTERM, which kills its processes.
-///
-/// # Errors
-/// The workload's, or that there was a signal.
-pub async fn until_signal(workload: impl Future<Output = Result<()>>) -> Result<()> {
+/// Runs the benchmark `name` and prints its error, if any. SIGINT or SIGTERM drops `workload`, which kills its processes.
+pub async fn run_benchmark(name: &str, workload: impl Future<Output = Result<()>>) -> ExitCode {
+    match until_signal(workload).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("bench {name}: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+async fn until_signal(workload: impl Future<Output = Result<()>>) -> Result<()> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     tokio::select! {
         result = workload => result,

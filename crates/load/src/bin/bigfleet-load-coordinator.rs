@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use bigfleet_load::coordinator::scale::Workload;
 use bigfleet_load::coordinator::{Setup, failover, figures};
-use bigfleet_load::process::{built_executable, raise_open_file_limit, until_signal};
+use bigfleet_load::process::{built_executable, raise_open_file_limit, run_benchmark};
 use clap::{Parser, ValueEnum, value_parser};
 
 /// Measures three real coordinator replicas over loopback gRPC. Fails when a target is missed.
@@ -76,11 +76,5 @@ async fn run(args: &Args) -> Result<()> {
 // One thread, so that the clients leave the other cores to the replicas.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    match until_signal(run(&Args::parse())).await {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("bench coordinator: {error:#}");
-            ExitCode::FAILURE
-        }
-    }
+    run_benchmark("coordinator", Box::pin(run(&Args::parse()))).await
 }

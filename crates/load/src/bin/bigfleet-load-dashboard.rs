@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use bigfleet_load::dashboard::{LISTS, Watched};
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::operator;
-use bigfleet_load::process::{built_executable, raise_open_file_limit, until_signal};
+use bigfleet_load::process::{built_executable, raise_open_file_limit, run_benchmark};
 use clap::Parser;
 
 const PAGES: u32 = 200;
@@ -81,11 +81,5 @@ async fn run(args: &Args) -> Result<()> {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    match until_signal(run(&Args::parse())).await {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("bench dashboard: {error:#}");
-            ExitCode::FAILURE
-        }
-    }
+    run_benchmark("dashboard", Box::pin(run(&Args::parse()))).await
 }

@@ -15,8 +15,9 @@ const CALLERS: [&str; 7] = ["east", "shard-0", "coordinator-1", "fakecloud", "ad
 
 /// Who gets past the role check with an empty request. No certificate matches the empty id in a report or a mutation.
 fn allowed(service: &str, method: &str) -> &'static [&'static str] {
-    let reads =
-        ["List", "Get", "Inspect", "Follow", "CoordinatorStatus"].iter().any(|verb| method.starts_with(verb));
+    let reads = ["List", "Get", "Inspect", "Follow", "ExportState", "CoordinatorStatus"]
+        .iter()
+        .any(|verb| method.starts_with(verb));
     match (service, method) {
         ("Shard", _) => &["east"],
         ("CapacityProvider", _) if reads => &["shard-0", "admin", "readonly"],
