@@ -89,6 +89,28 @@ impl Watched {
         Ok(self.fleet.shard.cpu()? - before)
     }
 
+    /// The 99th percentile of the shard's cycle time during `window`, as the upper bound of a histogram bucket. Meanwhile
+    /// each of the `clients` asks without a pause for pages of different sizes, which defeats the cache.
+    ///
+    /// # Errors
+    /// When a request is refused, or no cycle ran.
+    pub async fn cycle_p99(&self, clients: usize, window: Duration) -> Result<Duration> {
+        let (end, before) = (Instant::now() + window, self.fleet.shard.metrics().await?);
+        let client = async |number: usize| {
+            let sizes = (1 + number..=500).step_by(clients);
+            let paths = sizes.flat_map(|rows| LISTS.map(|list| format!("{list}?limit={rows}")));
+            for path in paths.cycle().take_while(|_| Instant::now() < end) {
+                self.read(&path).await?;
+            }
+            anyhow::Ok(())
+        };
+        futures::future::try_join_all((0..clients).map(client)).await?;
+        sleep_until(end).await;
+        let seconds =
+            self.fleet.shard.metrics().await?.p99_since(&before, "bigfleet_shard_cycle_duration_seconds")?;
+        Ok(Duration::try_from_secs_f64(seconds)?)
+    }
+
     /// The dashboard's peak resident memory, in bytes.
     ///
     /// # Errors

@@ -197,6 +197,21 @@ impl Metrics {
         let values = values.filter_map(|rest| rest.rsplit(' ').next()?.parse::<f64>().ok());
         values.reduce(|sum, value| sum + value).with_context(|| format!("there is no metric {name}"))
     }
+
+    /// The upper bound of the bucket with the 99th percentile of what the histogram `name` has observed since `before`. The
+    /// histogram must have no labels.
+    pub(crate) fn p99_since(&self, before: &Self, name: &str) -> Result<f64> {
+        let prefix = format!("{name}_bucket{{le=\"");
+        let buckets = |metrics: &Self| -> Vec<(f64, f64)> {
+            let lines = metrics.0.lines().filter_map(|line| line.strip_prefix(&prefix)?.split_once("\"} "));
+            lines.filter_map(|(bound, count)| bound.parse().ok().zip(count.parse().ok())).collect()
+        };
+        let added = buckets(self).into_iter().zip(buckets(before));
+        let added = Vec::from_iter(added.map(|((bound, now), (_, then))| (bound, now - then)));
+        let total = added.last().map_or(0.0, |(_, count)| *count);
+        let bucket = added.into_iter().find(|(_, count)| total > 0.0 && *count >= 0.99 * total);
+        Ok(bucket.with_context(|| format!("{name} has observed nothing"))?.0)
+    }
 }
 
 /// A line of `/proc/PID/status`, in bytes.

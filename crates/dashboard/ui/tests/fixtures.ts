@@ -52,6 +52,17 @@ export async function api(url: string, path: string, init?: RequestInit): Promis
   return { ...body, httpStatus: response.status };
 }
 
+/** The rows of every page of a list. `path` has a query. */
+export async function allPages(url: string, path: string, member: string): Promise<any[]> {
+  const rows = [];
+  for (let page = ""; page !== null;) {
+    const answer = await api(url, `${path}&page=${page}`);
+    rows.push(...answer[member]);
+    page = answer.nextPage;
+  }
+  return rows;
+}
+
 /** Polls a path until `pick` gives what the assertion asks for. */
 export function eventually(url: string, path: string, pick: (body: any) => unknown) {
   return expect.poll(async () => pick(await api(url, path)), { message: path });

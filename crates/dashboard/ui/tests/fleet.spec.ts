@@ -1,6 +1,6 @@
 // Several shards behind a coordinator, and what is shown when parts of them fail.
 
-import { api, eventually, expect, menu, test, tile } from "./fixtures";
+import { allPages, api, eventually, expect, menu, test, tile } from "./fixtures";
 import { ANY, offer, pods, type Lab } from "./processes";
 
 async function twoShards(lab: Lab) {
@@ -26,16 +26,6 @@ async function twoShards(lab: Lab) {
   const url = await lab.dashboard(flags[0]);
   await eventually(url, "/fleet/overview", (totals) => totals.machinesByState.Configured).toBe(10);
   return { coordinator, one, two, url, flags };
-}
-
-async function allPages(url: string, path: string, member: string): Promise<any[]> {
-  const rows = [];
-  for (let page = ""; page !== null;) {
-    const answer = await api(url, `${path}&page=${page}`);
-    rows.push(...answer[member]);
-    page = answer.nextPage;
-  }
-  return rows;
 }
 
 test("pages of two shards are merged in order, with every row once", async ({ lab }) => {

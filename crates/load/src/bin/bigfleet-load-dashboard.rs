@@ -13,6 +13,8 @@ use clap::Parser;
 
 const PAGES: u32 = 200;
 const VIEWERS: u32 = 50;
+const FLOOD_CLIENTS: usize = 16;
+const FLOOD: Duration = Duration::from_secs(30);
 const MAX_PAGE_RATIO: f64 = 3.0;
 const MAX_VIEWER_RATIO: f64 = 1.1;
 
@@ -54,6 +56,11 @@ async fn run(args: &Args) -> Result<()> {
     }
     let peak_rss = medium.peak_rss()?;
     medium.stop().await;
+    // Enough cycles for a percentile.
+    let busy = Setup { shard_flags: vec!["--cycle-interval=100ms".into()], ..setup.clone() };
+    let flooded = Box::pin(Watched::start(&busy, Size::MEDIUM)).await?;
+    let cycles = (flooded.cycle_p99(0, FLOOD).await?, flooded.cycle_p99(FLOOD_CLIENTS, FLOOD).await?);
+    flooded.stop().await;
     let large = Box::pin(Watched::start(&setup, Size::LARGE)).await?;
     let large_pages = pages(&large).await?;
     large.stop().await;
@@ -74,6 +81,7 @@ async fn run(args: &Args) -> Result<()> {
     }
     let name = format!("shard CPU with 1 and {VIEWERS} viewers in {} s", 4 * args.refreshes);
     report(name, windows[0] + windows[3], windows[1] + windows[2], MAX_VIEWER_RATIO);
+    report(format!("cycle p99 without and with a flood of {FLOOD_CLIENTS} clients"), cycles.0, cycles.1, 1.0);
     println!("peak RSS of the dashboard: {:.0} MB", peak_rss / 1e6);
     ensure!(missed.is_empty(), "missed: {}", missed.join("; "));
     Ok(())
