@@ -176,7 +176,11 @@ async fn of_machines(ask: &Ask, shards: &[Shard]) -> Result<Option<Finding>, Pro
     let query = MachinesQuery { state: "Failed".to_owned(), limit: Some(1), ..MachinesQuery::default() };
     let first = machines::list(ask.clone(), query).await?.machines.pop();
     let cause = first.as_ref().map(|machine| {
-        format!("{}: {}", machine.id, machine.last_error.as_deref().unwrap_or("the provider gives no error"))
+        format!(
+            "machine {}: {}",
+            machine.id,
+            machine.last_error.as_deref().unwrap_or("the provider gives no error")
+        )
     });
     let remedy = first.as_ref().and_then(|machine| machine.remedy.as_deref()).unwrap_or_default();
     let (title, link) = (counted(failed, "Failed machine"), link("machines", &[("state", "Failed")]));

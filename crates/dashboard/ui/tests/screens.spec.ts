@@ -129,4 +129,6 @@ test("failing, with names and errors that look like markup, formulas and command
   await visit(page, url, [...LISTS, "shard?id=shard-1", "machine?id=big-0"], ["light", "narrow"]);
   await expect(page.getByText("note=<i>label</i>")).toBeVisible();
   await expect(page.locator("main img, main script, main i")).toHaveCount(0);
+  await page.goto(`${url}machines?state=Draining`);
+  await expect(page.locator("main")).toContainText("Unknown: the sources that answer have none.");
 });

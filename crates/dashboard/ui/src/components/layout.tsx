@@ -1,7 +1,7 @@
 // The building blocks of a screen.
 
-import type { ComponentChildren, VNode } from "preact";
-import { useEffect } from "preact/hooks";
+import { createContext, type ComponentChildren, type VNode } from "preact";
+import { useContext, useEffect } from "preact/hooks";
 import { Icon } from "./icon";
 
 export type Tone = "good" | "warn" | "bad" | "info" | "neutral";
@@ -94,6 +94,14 @@ export function Badge({ tone, children }: Parent & { tone: Tone }): VNode {
 
 export function Empty({ children }: Parent): VNode {
   return <p class="empty">{children}</p>;
+}
+
+/** Whether the answer that is shown lacks a source. */
+export const Incomplete = createContext(false);
+
+/** Says why a list is empty, unless a source that is left out may have rows. */
+export function NoRows({ children }: Parent): VNode {
+  return <Empty>{useContext(Incomplete) ? "Unknown: the sources that answer have none." : children}</Empty>;
 }
 
 export function Text({ children }: Parent): VNode {

@@ -3,7 +3,7 @@
 import type { ComponentChildren, VNode } from "preact";
 import type { Failure, Reading, Schema } from "../api";
 import { counted, sentence } from "../format";
-import { Empty, Notice } from "./layout";
+import { Empty, Incomplete, Notice } from "./layout";
 import { Clock } from "./values";
 
 export function FailureNotice({ failure }: { failure: Failure }): VNode {
@@ -54,7 +54,7 @@ export function Loaded<T extends Schema<"Envelope">>({ reading, showsUnknown, ch
           Stale since <Clock of={stale?.asOf ?? generatedAt} />: {stale ? reason(stale) : failure?.error}.
         </p>
       )}
-      {children(data)}
+      <Incomplete.Provider value={absent.length > 0}>{children(data)}</Incomplete.Provider>
     </>
   );
 }

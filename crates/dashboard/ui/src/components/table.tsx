@@ -3,7 +3,7 @@
 import { Fragment, type ComponentChildren, type VNode } from "preact";
 import { useState } from "preact/hooks";
 import { useParams, withParams } from "../router";
-import { Empty } from "./layout";
+import { NoRows } from "./layout";
 
 /** Header, cell, and how it is set: `number` to the right, `prose` with line breaks. */
 export type Column<Row> = [string, (row: Row) => ComponentChildren, ("number" | "prose")?];
@@ -22,7 +22,7 @@ interface Props<Row> {
 
 export function Table<Row>({ label, rows, columns, id, empty, details }: Props<Row>): VNode {
   const [open, setOpen] = useState<string>();
-  if (rows.length === 0) return <Empty>{empty}</Empty>;
+  if (rows.length === 0) return <NoRows>{empty}</NoRows>;
   return (
     <div class="scroll" role="group" aria-label={label} tabIndex={0}>
       <table>
