@@ -13,11 +13,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use tonic::Code;
 
+use crate::app::App;
 use crate::cache::Reading;
 use crate::fleet::Shard;
 use crate::problem::Problem;
 use crate::query::{Query, ShardQuery};
-use crate::server::App;
 use crate::values::format_time;
 
 /// Shards that one request asks at once.

@@ -77,7 +77,7 @@ pub(crate) fn file(request: &Parts, path: &str) -> Option<Response> {
     Some(response)
 }
 
-/// The page of every screen. `base` has passed [`crate::server::path_prefix`].
+/// The page of every screen. `base` has passed [`crate::app::path_prefix`].
 pub(crate) fn page(request: &Parts, base: &str) -> Response {
     let html = include_str!("../assets/index.html").replace("{base}", base).replace("{assets}", &FOLDER);
     body(request, "text/html; charset=utf-8", html.into_bytes())

@@ -5,6 +5,7 @@
 
 mod access;
 mod api;
+mod app;
 mod ask;
 mod assets;
 mod cache;
@@ -135,7 +136,7 @@ impl Dashboard {
             return Err(Error::Exposed(listener.local_addr()));
         }
         let tls = if let Auth::Mtls(tls) = &options.auth { Some(tls.clone()) } else { None };
-        let app = Arc::new(server::App::new(options)?);
+        let app = Arc::new(app::App::new(options)?);
         let (address, stop) = (listener.dial_addr(), CancellationToken::new());
         let url = format!("{}://{address}{}/", if tls.is_some() { "https" } else { "http" }, app.base_path);
         tokio::spawn(stop.clone().run_until_cancelled_owned(app.fleet.clone().keep_discovering()));

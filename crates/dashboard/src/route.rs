@@ -15,10 +15,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::access::header_text;
+use crate::app::App;
 use crate::ask::{Ask, Source, SourceState};
 use crate::assets;
 use crate::problem::Problem;
-use crate::server::App;
 use crate::values::format_time;
 
 /// A manifest of 1 MiB, with room for JSON's escapes.

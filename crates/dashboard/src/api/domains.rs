@@ -92,31 +92,17 @@ pub(super) async fn list(ask: Ask, query: DomainsQuery) -> Result<Domains, Probl
     let members = ask.shards(&query.shard).await?;
     let page = merge::page(&ask, &members, request.clone(), page_size, &query.page).await?;
     let firsts = ask.each(&members, request).await?;
-    let domain = |(shard, row): (String, DomainRow)| {
-        let DomainRow {
-            value,
-            idle,
-            speculative,
-            bound,
-            other,
-            dollars_per_hour,
-            gangs_placed,
-            gangs_unsatisfied,
-            deficit,
-        } = row;
-        let deficit = amounts(deficit.as_ref());
-        Domain {
-            value,
-            shard,
-            idle,
-            speculative,
-            bound,
-            other,
-            dollars_per_hour,
-            gangs_placed,
-            gangs_unsatisfied,
-            deficit,
-        }
+    let domain = |(shard, row): (String, DomainRow)| Domain {
+        value: row.value,
+        shard,
+        idle: row.idle,
+        speculative: row.speculative,
+        bound: row.bound,
+        other: row.other,
+        dollars_per_hour: row.dollars_per_hour,
+        gangs_placed: row.gangs_placed,
+        gangs_unsatisfied: row.gangs_unsatisfied,
+        deficit: amounts(row.deficit.as_ref()),
     };
     Ok(Domains {
         key,

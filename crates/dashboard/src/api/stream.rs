@@ -11,12 +11,12 @@ use prost::Message as _;
 use tokio::time::Instant;
 
 use crate::access::header_text;
+use crate::app::STREAMS;
 use crate::ask::Ask;
 use crate::assets::fingerprint;
 use crate::cache::TICK;
 use crate::problem::Problem;
 use crate::route::NoParameters;
-use crate::server::STREAMS;
 
 const TOPICS: [&str; 2] = ["shards", "coordinator"];
 

@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { clock, duration, resources, UNKNOWN } from "../format";
 import { href } from "../router";
-import { Badge, type Tone } from "./layout";
+import { Badge, Card, Text, type Tone } from "./layout";
 
 type Time = string | null | undefined;
 
@@ -98,9 +98,13 @@ export function Command({ text }: { text: string }): VNode {
     }
   };
   return (
-    <div class="command">
-      <code>{text}</code>
-      <button onClick={() => void copy()}>{label}</button>
-    </div>
+    <Card title="The same in a terminal">
+      <Text>
+        <div class="command">
+          <code>{text}</code>
+          <button onClick={() => void copy()}>{label}</button>
+        </div>
+      </Text>
+    </Card>
   );
 }

@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useApi, type Schema } from "../api";
 import { Choice, counts, CsvLink, Filters, Input } from "../components/filters";
-import { Card, Columns, Facts, Notice, Page, Text, Tile, Tiles } from "../components/layout";
+import { Card, Columns, Facts, Notice, Page, Tile, Tiles } from "../components/layout";
 import { ActionTable, MachineTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
 import { Pager, Table } from "../components/table";
@@ -175,13 +175,7 @@ function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
       <Card title="Timeline">
         <ActionTable rows={actions} empty="No action on it since the shard started." />
       </Card>
-      {command && (
-        <Card title="The same in a terminal">
-          <Text>
-            <Command text={command} />
-          </Text>
-        </Card>
-      )}
+      {command && <Command text={command} />}
     </>
   );
 }

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useApi, type Schema } from "../api";
-import { Card, Columns, Facts, Meter, Notice, Page, Text, type Tone } from "../components/layout";
+import { Card, Columns, Facts, Meter, Notice, Page, type Tone } from "../components/layout";
 import { ActionTable, coverage, MachineTable, OfferTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
 import { Table } from "../components/table";
@@ -191,13 +191,7 @@ function Report({ detail }: { detail: Detail }): VNode {
       <Card title="Its latest actions">
         <ActionTable rows={actions} empty="No action for it since the shard started." />
       </Card>
-      {command && (
-        <Card title="The same in a terminal">
-          <Text>
-            <Command text={command} />
-          </Text>
-        </Card>
-      )}
+      {command && <Command text={command} />}
     </>
   );
 }
