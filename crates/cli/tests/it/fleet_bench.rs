@@ -1,15 +1,16 @@
-//! The stages of `cargo xtask bench fleet` on a tiny fleet. No test looks at a time.
+//! The stages of `cargo xtask bench fleet` and `bench dashboard` on a tiny fleet. No test looks at a time.
 
 use std::time::Duration;
 
+use bigfleet_load::dashboard::Watched;
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::operator;
 use bigfleet_load::stages::{Ramp, soak, steady};
 
 const SIZE: Size = Size { machines: 200, sessions: 4 };
 
-async fn run_every_stage(reports: bool) {
-    let setup = Setup {
+fn setup(reports: bool) -> Setup {
+    Setup {
         exe: env!("CARGO_BIN_EXE_bigfleet").into(),
         shard_flags: ["--reclaim-after=0", "--reclaim-cap-fraction=0"].map(str::to_owned).into(),
         tls: reports,
@@ -20,7 +21,11 @@ async fn run_every_stage(reports: bool) {
         },
         warm_up: Duration::ZERO,
         limit: Duration::from_secs(60),
-    };
+    }
+}
+
+async fn run_every_stage(reports: bool) {
+    let setup = setup(reports);
     let ramp = Ramp { size: SIZE, bound_percent: 50, binds: 40 }.run(&setup).await.unwrap();
     assert!(ramp.complete && ramp.binds == 40 && ramp.cycles > 0.0, "{ramp:?}");
 
@@ -35,4 +40,16 @@ async fn run_every_stage(reports: bool) {
 #[tokio::test]
 async fn every_stage_of_the_fleet_benchmark_ends_with_the_machines_asked_for() {
     tokio::join!(Box::pin(run_every_stage(false)), Box::pin(run_every_stage(true)));
+}
+
+#[tokio::test]
+async fn the_dashboard_benchmark_gets_every_page_that_it_asks_for() {
+    let setup = Setup { shard_flags: vec!["--cycle-interval=100ms".into()], ..setup(false) };
+    let watched = Box::pin(Watched::start(&setup, SIZE)).await.unwrap();
+    watched.shard_cpu(2, 1).await.unwrap();
+    assert!(watched.cycle_p99(2, Duration::from_secs(3)).await.unwrap() > Duration::ZERO);
+    watched.page_cpu("machines", 2).await.unwrap();
+    let short = watched.page_cpu("sessions", 1).await.unwrap_err();
+    assert_eq!(short.to_string(), "sessions has 4 rows instead of 100");
+    watched.stop().await;
 }

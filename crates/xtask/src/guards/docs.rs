@@ -133,7 +133,10 @@ fn exercise(root: &Path, command: &str, how: &How) -> Result<Option<String>> {
         }
         How::Test { file, function } => {
             let text = std::fs::read_to_string(root.join(file)).unwrap_or_default();
-            let covered = text.contains(&format!("fn {function}("));
+            // A browser test has a title instead of a name.
+            let title = function.replace('_', " ");
+            let covered =
+                text.contains(&format!("fn {function}(")) || text.contains(&format!("test(\"{title}\""));
             (!covered)
                 .then(|| format!("`{command}` should be covered by {file}::{function}, which is not there"))
         }
