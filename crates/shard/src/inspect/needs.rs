@@ -1,5 +1,6 @@
 //! `ListNeeds`: one scan of the published verdicts, off the decision thread, that keeps only a page.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -93,13 +94,24 @@ impl Row<'_> {
         self.gang.as_ref().map_or(self.verdict.satisfied, |gang| gang.satisfied)
     }
 
-    fn sort_key(&self, order: NeedOrder) -> SortKey {
+    /// The first two parts of its [`SortKey`].
+    fn rank(&self, order: NeedOrder) -> (i64, i64) {
         let arrival = self.gang.as_ref().map_or(self.verdict.arrival, |gang| gang.arrival).0;
-        let (first, second) = match order {
+        match order {
             NeedOrder::Unspecified => (-i64::from(self.need().profile.priority()), arrival),
             NeedOrder::Arrival => (arrival, 0),
             NeedOrder::Cluster => (0, 0),
-        };
+        }
+    }
+
+    /// Compares its [`SortKey`] without making it.
+    fn compare(&self, order: NeedOrder, other: &SortKey) -> Ordering {
+        let by_key = || (self.key(), self.gang.is_some()).cmp(&(&other.2, other.3));
+        self.rank(order).cmp(&(other.0, other.1)).then_with(by_key)
+    }
+
+    fn sort_key(&self, order: NeedOrder) -> SortKey {
+        let (first, second) = self.rank(order);
         (first, second, self.key().clone(), self.gang.is_some())
     }
 
@@ -179,22 +191,27 @@ impl Snapshot {
         text.is_in(names.into_iter().chain([self.note(row)]).chain(terms).chain(resources))
     }
 
+    fn matches(&self, row: &Row<'_>, query: &NeedQuery) -> bool {
+        // A status takes several hash lookups, so a scan without that filter does not compute it.
+        let has_status = || {
+            let status = self.status(row);
+            allows(&query.statuses, &status) && allows(&query.reasons, &row.reason(status))
+        };
+        query.prefix.matches(Some(row.key().fingerprint))
+            && (query.statuses.is_empty() && query.reasons.is_empty() || has_status())
+            && (query.text.is_empty() || self.mentions(row, &query.text))
+    }
+
     /// One page, and for each row the key under which its machines are acquired.
     pub(super) fn list(&self, query: &NeedQuery) -> (ListNeedsResponse, Vec<NeedKey>) {
         let mut response = ListNeedsResponse::default();
         let mut facets = ["status", "reason", "cluster", "priority_class", "gang"].map(Counter::new);
         let (mut deficit, mut first) = (Deficit::default(), BTreeMap::new());
-        for row in
-            self.rows(query.cluster.as_ref()).filter(|row| query.prefix.matches(Some(row.key().fingerprint)))
-        {
-            let status = self.status(&row);
-            let reason = row.reason(status);
-            let is_wanted = allows(&query.statuses, &status) && allows(&query.reasons, &reason);
-            if !is_wanted || !(query.text.is_empty() || self.mentions(&row, &query.text)) {
-                continue;
-            }
+        for row in self.rows(query.cluster.as_ref()).filter(|row| self.matches(row, query)) {
             response.total += 1;
             if query.facets {
+                let status = self.status(&row);
+                let reason = row.reason(status);
                 let profile = &row.need().profile;
                 let gang = if profile.same().is_some() { "true" } else { "false" };
                 let cluster = row.key().cluster.as_str();
@@ -205,16 +222,21 @@ impl Snapshot {
                     .filter(|_| status == NeedStatus::Unmet)
                     .inspect(|missing| deficit.add(missing));
             }
-            let key = row.sort_key(query.order);
             // One more than the page tells whether there is a next one.
-            let is_later = query.size > 0 && query.after.as_ref().is_none_or(|after| key > *after);
-            if is_later && page::make_room(&mut first, query.size + 1, &key) {
-                first.insert(key, (row, status));
+            let last = first.last_key_value().filter(|_| first.len() > query.size);
+            let is_on_page = query.size > 0
+                && last.is_none_or(|(last, _)| row.compare(query.order, last).is_lt())
+                && query.after.as_ref().is_none_or(|after| row.compare(query.order, after).is_gt());
+            if is_on_page {
+                if last.is_some() {
+                    first.pop_last();
+                }
+                first.insert(row.sort_key(query.order), row);
             }
         }
-        let (needs, more) = page::fill(first.values(), query.size, |(row, status)| NeedRow {
+        let (needs, more) = page::fill(first.values(), query.size, |row| NeedRow {
             view: Some(super::need_view(&self.published, &self.placement, row.verdict, row.gang.as_ref())),
-            status: (*status).into(),
+            status: self.status(row).into(),
             obstacle: None,
         });
         if let Some((first, second, key, gang)) = first.keys().take(needs.len()).next_back().filter(|_| more)
@@ -228,7 +250,7 @@ impl Snapshot {
             response.facets = facets.into_iter().map(Counter::finish).collect();
             response.deficit = Some((&deficit.finish()).into());
         }
-        let keys = first.values().take(needs.len()).map(|(row, _)| row.verdict.key.clone()).collect();
+        let keys = first.values().take(needs.len()).map(|row| row.verdict.key.clone()).collect();
         (ListNeedsResponse { needs, ..response }, keys)
     }
 }

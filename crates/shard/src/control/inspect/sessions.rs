@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bigfleet_proto::gate::saturating_count;
 use bigfleet_proto::v1alpha1::{ListSessionsResponse, SessionRow};
 use bigfleet_types::ClusterId;
+use itertools::EitherOrBoth;
 
 use crate::control::Control;
 use crate::control::config::GUARD_ROLLUPS;
@@ -24,6 +25,14 @@ pub(crate) struct SessionQuery {
     pub(crate) size: usize,
 }
 
+/// Both must be sorted. An id that is in both takes one comparison, which matters on the decision thread.
+fn union<'a>(
+    one: impl Iterator<Item = &'a ClusterId>,
+    other: impl Iterator<Item = &'a ClusterId>,
+) -> impl Iterator<Item = &'a ClusterId> {
+    itertools::merge_join_by(one, other, |one, other| one.cmp(other)).map(EitherOrBoth::into_left)
+}
+
 impl Control {
     /// Whether the cluster has a session, demand or machines.
     pub(crate) fn knows_cluster(&self, cluster: &ClusterId) -> bool {
@@ -41,15 +50,10 @@ impl Control {
             Some(cluster) => Vec::from_iter(self.knows_cluster(cluster).then_some(cluster)),
             None => {
                 let connected = self.sessions.clusters().map(|(cluster, _)| cluster);
-                connected
-                    .chain(self.demand.iter().map(|(cluster, _)| cluster))
-                    .chain(self.fleet.holders())
-                    .collect()
+                let demanding = self.demand.iter().map(|(cluster, _)| cluster);
+                union(union(connected, demanding), self.fleet.holders()).collect()
             }
         };
-        // Three sorted runs, which this sort merges.
-        clusters.sort();
-        clusters.dedup();
         clusters.retain(|cluster| {
             query.text.is_in([cluster.as_str()])
                 && !(query.disconnected_only && self.sessions.of(cluster).is_some())
@@ -59,7 +63,8 @@ impl Control {
         let mut page =
             ListSessionsResponse { total: count(clusters.len()), ..ListSessionsResponse::default() };
         let (mut sessions, mut work) = (Vec::new(), 0);
-        for cluster in clusters.into_iter().filter(|cluster| cluster.as_str() > query.after.as_str()) {
+        let start = clusters.partition_point(|cluster| cluster.as_str() <= query.after.as_str());
+        for cluster in clusters.into_iter().skip(start) {
             if let Some(last) =
                 page.sessions.last().filter(|_| sessions.len() == query.size || work > PAGE_BUDGET)
             {
