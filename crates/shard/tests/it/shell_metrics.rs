@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_proto::v1alpha1::MachineState;
 use bigfleet_shard::service::Handle;
 
-use crate::shell_fake::Fake;
 use crate::shell_flow::{cloud, cycles, hosts, shard};
 use crate::shell_operator::{Operator, pods};
 use crate::shell_shard::{get, stop};
@@ -92,8 +91,10 @@ async fn the_exposition_has_exactly_the_listed_names_types_labels_and_buckets() 
 /// `rate()` misses the first event of a series that appears with it. Series by cluster cannot be known in advance.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_counter_exists_at_zero_from_the_start() {
-    let (dir, provider) = (tempfile::tempdir().unwrap(), Fake::default().serve("127.0.0.1:0").await);
-    let shard = crate::shell_shard::start(crate::shell_shard::options(dir.path(), provider.addr)).await;
+    // The provider never answers, so no List can end before the scrape.
+    let (dir, provider) = (tempfile::tempdir().unwrap(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let options = crate::shell_shard::options(dir.path(), provider.local_addr().unwrap());
+    let shard = crate::shell_shard::start(options).await;
     let families = scrape(&shard).await;
     let counters = listed().filter(|line| line.contains(" counter") && !line.contains(" cluster"));
     let at_zero =
