@@ -7,7 +7,7 @@ use futures::{Stream, StreamExt as _, stream};
 use prometheus_client::metrics::counter::Counter;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::timeout;
+use tokio::time::{MissedTickBehavior, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
@@ -101,6 +101,7 @@ fn secure(
     cut: CancellationToken,
 ) -> impl Stream<Item = std::io::Result<Socket>> {
     let (done, ready) = mpsc::channel(1);
+    let checks = Checks { start: tokio::time::Instant::now(), oldest };
     let accepting = tokio::spawn(async move {
         let failures = Arc::new(Mutex::new(LogLimit::every(LOG_FAILURES_EVERY)));
         let socket = listener.into_socket();
@@ -111,7 +112,7 @@ fn secure(
             let Some(place) = room.take(&stream) else { continue };
             let (tls, cut, done, failures) = (tls.clone(), cut.clone(), done.clone(), failures.clone());
             tokio::spawn(async move {
-                if let Some(socket) = handshake(stream, &tls, place, oldest, cut, &failures).await {
+                if let Some(socket) = handshake(stream, &tls, place, checks, cut, &failures).await {
                     drop(slot);
                     // A server that has stopped wants no more connections.
                     let _ = done.send(Ok(socket)).await;
@@ -130,7 +131,7 @@ async fn handshake(
     stream: TcpStream,
     tls: &Tls,
     place: OwnedSemaphorePermit,
-    oldest: Duration,
+    checks: Checks,
     cut: CancellationToken,
     failures: &Mutex<LogLimit>,
 ) -> Option<Socket> {
@@ -142,7 +143,7 @@ async fn handshake(
             let peer = tls.judge(&leaf);
             // Ends with its connection, or ends it.
             let cut = cut.child_token();
-            tokio::spawn(watch(tls.clone(), leaf, from, oldest, cut.clone()));
+            tokio::spawn(watch(tls.clone(), leaf, from, checks, cut.clone()));
             return Some(Socket::new(Transport::Tls(Box::new(stream)), Some(peer), place, cut));
         }
         Ok(Err((error, _))) if explain::is_hang_up(&error) => return None,
@@ -158,11 +159,23 @@ async fn handshake(
     None
 }
 
+/// When a server checks its open connections.
+#[derive(Clone, Copy)]
+struct Checks {
+    /// All count from here, so that thousands of connections wake the runtime once and not each by itself.
+    start: tokio::time::Instant,
+    oldest: Duration,
+}
+
 /// Cuts a connection whose certificate has lost its rights, or that is too old.
-async fn watch(tls: Tls, leaf: Leaf, from: String, oldest: Duration, cut: CancellationToken) {
+async fn watch(tls: Tls, leaf: Leaf, from: String, checks: Checks, cut: CancellationToken) {
     let born = Instant::now();
-    while cut.run_until_cancelled(tokio::time::sleep(WATCH_EVERY)).await.is_some() {
-        let too_old = (born.elapsed() > oldest).then_some("it is too old");
+    let mut ticks = tokio::time::interval_at(checks.start, WATCH_EVERY);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    // The first tick is in the past, and the handshake has just checked the certificate.
+    ticks.tick().await;
+    while cut.run_until_cancelled(ticks.tick()).await.is_some() {
+        let too_old = (born.elapsed() > checks.oldest).then_some("it is too old");
         if let Some(reason) = tls.ends(&leaf).or(too_old) {
             tracing::warn!(from, peer = %leaf.peer, reason, "connection closed");
             cut.cancel();

@@ -53,7 +53,7 @@ impl Guarded {
         if let Some(path) = &guards.denylist {
             let wrong = |error: &dyn std::fmt::Display| problem("identity-denylist", path, error);
             let text = std::fs::read_to_string(path).map_err(|error| wrong(&error))?;
-            for (number, line) in (1..).zip(text.lines()) {
+            for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
                 let line = line.trim();
                 if line.is_empty() || line.starts_with('#') {
                     continue;
@@ -83,7 +83,7 @@ impl Guarded {
         if leaf.not_after.is_some_and(|end| now > end + AFTER_END) {
             return Some("its certificate has ended");
         }
-        let chain = leaf.certificate.as_ref()?;
+        let chain = leaf.certificate.as_ref().filter(|_| !self.revoked.is_empty())?;
         let leaf = EndEntityCert::try_from(chain).ok()?;
         let revoked = |list: &CertRevocationList<'_>| {
             list.issuer() == leaf.issuer()
