@@ -1,4 +1,4 @@
-//! Commands that documents show: each must be in `docs/commands.txt`, which says what exercises it.
+//! Checks that every command in the docs is listed in `docs/commands.txt`, which names the test or CI step for it.
 //!
 //! A command is a line `$ ...` in a fenced block marked `console`; a backslash at its end continues it.
 
@@ -19,7 +19,7 @@ enum How {
     Ci,
     /// The named function in the named file covers it.
     Test { file: String, function: String },
-    /// It is run here and must succeed within so many seconds.
+    /// The guard runs it, and it must succeed within this many seconds.
     Run { seconds: u32 },
 }
 
@@ -88,15 +88,15 @@ fn parse(text: &str) -> Result<BTreeMap<String, How>> {
             ["run", seconds] => How::Run {
                 seconds: seconds
                     .parse()
-                    .with_context(|| format!("{MANIFEST}:{number}: {seconds} is no number of seconds"))?,
+                    .with_context(|| format!("{MANIFEST}:{number}: {seconds} is not a number of seconds"))?,
             },
             ["test", at] => {
-                let (file, function) = at
-                    .split_once("::")
-                    .with_context(|| format!("{MANIFEST}:{number}: {at} is no file::function"))?;
+                let (file, function) = at.split_once("::").with_context(|| {
+                    format!("{MANIFEST}:{number}: {at} is not of the form file::function")
+                })?;
                 How::Test { file: file.to_owned(), function: function.to_owned() }
             }
-            _ => bail!("{MANIFEST}:{number} begins with none of ci, test and run"),
+            _ => bail!("{MANIFEST}:{number} must begin with ci, test or run"),
         };
         if manifest.insert(command.trim().to_owned(), how).is_some() {
             bail!("{MANIFEST}:{number} repeats `{}`", command.trim());
@@ -105,7 +105,7 @@ fn parse(text: &str) -> Result<BTreeMap<String, How>> {
     Ok(manifest)
 }
 
-/// What documents show against what the manifest says, by command. `shown` tells where.
+/// Compares the documented commands with the manifest. `shown` maps each command to its file and line.
 fn compare(
     root: &Path,
     shown: &BTreeMap<String, String>,
@@ -123,7 +123,7 @@ fn compare(
     Ok(found)
 }
 
-/// What is wrong with a command's exercise, if anything.
+/// Verifies the manifest's claim about a command, and returns the problem if there is one.
 fn exercise(root: &Path, command: &str, how: &How) -> Result<Option<String>> {
     let fault = match how {
         How::Ci => {
