@@ -82,7 +82,11 @@ impl BuildInfo {
     /// Registers `bigfleet_build_info`.
     pub fn register(&self, registry: &mut Registry) {
         let labels = vec![("version", self.version), ("commit", self.commit), ("role", self.role)];
-        registry.register("bigfleet_build", "Which build answers", Info::new(labels));
+        registry.register(
+            "bigfleet_build",
+            "The version, commit and role of this process",
+            Info::new(labels),
+        );
     }
 }
 
@@ -117,7 +121,7 @@ fn metrics(registry: &Registry) -> Response {
             ([(header::CONTENT_TYPE, TYPE)], text).into_response()
         }
         Err(error) => {
-            tracing::error!(%error, "cannot encode metrics");
+            tracing::error!(%error, "cannot encode the metrics for a scrape");
             (StatusCode::INTERNAL_SERVER_ERROR, "metrics cannot be encoded\n").into_response()
         }
     }

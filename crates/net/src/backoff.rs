@@ -1,28 +1,34 @@
-//! Capped exponential back-off with jitter. Chance is handed in, so that a simulation replays.
+//! Capped exponential back-off with jitter. The caller supplies the randomness, so simulations are reproducible.
 
 use std::time::Duration;
+
+/// The delay before retry number `attempt`, counted from 0 and without jitter: `first * 2^attempt`, at most `cap`.
+#[must_use]
+pub fn exponential(first: Duration, cap: Duration, attempt: u32) -> Duration {
+    // 1 ns doubled 96 times exceeds any `Duration`.
+    (0..attempt.min(96)).fold(first, |delay, _| delay.saturating_mul(2)).min(cap)
+}
 
 /// Delays that double from a first value to a cap; each is drawn from the upper half of its step.
 #[derive(Debug, Clone)]
 pub struct Backoff {
     first: Duration,
     cap: Duration,
-    next: Duration,
+    attempt: u32,
 }
 
 impl Backoff {
     /// Steps `first`, `2 * first`, ... up to `cap`. A `first` above `cap` counts as `cap`.
     #[must_use]
     pub fn new(first: Duration, cap: Duration) -> Self {
-        let first = first.min(cap);
-        Self { first, cap, next: first }
+        Self { first, cap, attempt: 0 }
     }
 
     /// The delay before the next attempt: uniform in `[step/2, step]`, chosen by `chance`, any 64 random bits.
     /// Doubles the step.
     pub fn next_delay(&mut self, chance: u64) -> Duration {
-        let step = self.next;
-        self.next = step.saturating_mul(2).min(self.cap);
+        let step = exponential(self.first, self.cap, self.attempt);
+        self.attempt = self.attempt.saturating_add(1);
         let half = step / 2;
         let span = u64::try_from((step - half).as_nanos()).unwrap_or(u64::MAX);
         // Multiply-and-shift maps 64 random bits onto 0..=span without a bias that could be seen.
@@ -30,14 +36,14 @@ impl Backoff {
         half + Duration::from_nanos(u64::try_from(part).unwrap_or(span))
     }
 
-    /// As [`Self::next_delay`] with the operating system's chance. Without random bytes the whole step is taken.
+    /// As [`Self::next_delay`] with randomness from the operating system. Without random bytes the whole step is taken.
     pub fn next_delay_os(&mut self) -> Duration {
         self.next_delay(crate::ids::random_u64().unwrap_or(u64::MAX))
     }
 
-    /// Starts again at the first step: to be called once an attempt has lasted.
+    /// Returns to the first step. Call it after a successful attempt.
     pub fn reset(&mut self) {
-        self.next = self.first;
+        self.attempt = 0;
     }
 }
 
@@ -54,6 +60,13 @@ mod tests {
         assert_eq!(tops, [100, 200, 400, 800, 1000, 1000].map(|n| n * MS));
         b.reset();
         assert_eq!(b.next_delay(u64::MAX), 100 * MS);
+    }
+
+    #[test]
+    fn exponential_doubles_and_stays_at_the_cap_for_any_attempt() {
+        let delays = [0, 1, 3, 4, u32::MAX].map(|attempt| exponential(100 * MS, 1000 * MS, attempt));
+        assert_eq!(delays, [100, 200, 800, 1000, 1000].map(|n| n * MS));
+        assert_eq!(exponential(Duration::from_nanos(1), Duration::MAX, u32::MAX), Duration::MAX);
     }
 
     #[test]

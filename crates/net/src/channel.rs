@@ -1,7 +1,7 @@
-//! Client channels: connected on first use, kept alive while idle, never repeating a request.
+//! gRPC client channels: they connect on first use, send keep-alives while idle, and never retry a request.
 //!
-//! A request that fails is the caller's to judge. After a failure the channel dials again at the next request; how
-//! long to wait before that is the caller's [`crate::backoff`].
+//! After a failure the channel reconnects at the next request. The caller decides whether to retry and how long to
+//! wait (see [`crate::backoff`]).
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use tonic::codegen::http::Uri;
 use tonic::transport::{Channel, Endpoint};
 use tower::{BoxError, ServiceExt as _};
 
-use crate::limits;
 use crate::listen::Addr;
 use crate::tls::explain::Explained;
 use crate::tls::{Summary, Tls};
+use crate::{describe, limits};
 
 /// What an HTTP/2 client sends first: the preface and empty settings.
 const HTTP2_GREETING: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
@@ -109,9 +109,10 @@ pub async fn probe(addr: &str, options: &Options) -> Result<Option<Summary>, Str
         Ok::<_, BoxError>(certificate)
     };
     let limit = options.connect_timeout;
-    let greeted =
-        tokio::time::timeout(limit, greet).await.map_err(|_| format!("no answer within {limit:?}"))?;
-    greeted.map_err(|error| error.source().map_or_else(|| error.to_string(), ToString::to_string))
+    let greeted = tokio::time::timeout(limit, greet)
+        .await
+        .map_err(|_| format!("no answer within {}", describe::duration(limit)))?;
+    greeted.map_err(|error| describe::error(&*error))
 }
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -141,7 +142,7 @@ impl Dialler {
         }
         let parsed = target.parse::<Addr>().map_err(|e| match e {
             crate::listen::Error::Syntax { problem, .. } => syntax(problem),
-            _ => syntax("it cannot be read"),
+            _ => syntax("it cannot be parsed"),
         })?;
         if parsed.host().is_empty() {
             return Err(syntax("it has no host"));
@@ -149,10 +150,12 @@ impl Dialler {
         if parsed.port() == 0 {
             return Err(syntax("port 0 cannot be dialled"));
         }
-        let uri = format!("http://{parsed}").parse().map_err(|_| syntax("it is not part of a URI"))?;
+        let uri =
+            format!("http://{parsed}").parse().map_err(|_| syntax("it is not a valid host and port"))?;
         let with_host = |tls: Tls| ServerName::try_from(parsed.host().to_owned()).map(|host| (tls, host));
         let tls = options.tls.clone().map(with_host).transpose();
-        let tls = tls.map_err(|_| syntax("its host is no name that a certificate can have"))?;
+        let tls =
+            tls.map_err(|_| syntax("its host is not a valid DNS name or IP address for a TLS certificate"))?;
         Ok(Self { uri, connect_timeout: options.connect_timeout, tls })
     }
 

@@ -1,4 +1,4 @@
-//! The process's clock: the wall clock once, then a monotonic one.
+//! The process's clock: reads the wall clock once at start-up, then advances monotonically.
 
 use std::time::{Instant, SystemTime};
 

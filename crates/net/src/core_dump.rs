@@ -1,5 +1,4 @@
-//! No core dumps. The memory of a process of ours holds the private key of its certificate and, for a moment, bootstrap
-//! blobs, which let whoever has them join a cluster.
+//! Disables core dumps, because process memory holds the TLS private key and bootstrap credentials.
 
 use std::io;
 

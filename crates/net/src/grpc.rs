@@ -1,7 +1,7 @@
-//! A gRPC server with keep-alive and a shutdown that always ends.
+//! A gRPC server with keep-alive and a bounded shutdown.
 //!
-//! Sessions are streams that last for ever, so a graceful stop alone would never return: new connections are refused
-//! and calls in flight get a limited time, then every connection that is left is cut, which drops its streams.
+//! Session streams never end, so a graceful shutdown alone would never return. The server refuses new connections,
+//! gives calls in flight a grace period, and then closes the remaining connections.
 
 pub(crate) mod accept;
 mod socket;
@@ -17,20 +17,20 @@ use tonic::codegen::http;
 use tonic::server::NamedService;
 use tonic::service::Routes;
 
-use crate::limits;
 use crate::listen::Listener;
 use crate::tls::access::Rule;
 use crate::tls::{Access, Tls};
-use accept::{Room, accept};
+use crate::{describe, limits};
+use accept::{ConnectionLimit, accept};
 
-pub use socket::Connection;
+pub use crate::tls::connection::Connection;
 
 /// How long cut connections may take to go away before the server leaves them to the runtime.
 const AFTER_CUT: Duration = Duration::from_secs(1);
 
 /// The transport ended although nobody asked it to.
 #[derive(Debug, thiserror::Error)]
-#[error("the gRPC server on {addr} stopped by itself: {source}")]
+#[error("the gRPC server on {addr} stopped unexpectedly: {}", describe::error(source))]
 pub struct Error {
     addr: std::net::SocketAddr,
     source: tonic::transport::Error,
@@ -162,7 +162,7 @@ impl Server {
             server = server.max_connection_age(age);
         }
         let oldest = age.saturating_add(limits::CONNECTION_AGE_GRACE);
-        let incoming = accept(listener, tls, Room::new(connections, refused), oldest, cut.clone());
+        let incoming = accept(listener, tls, ConnectionLimit::new(connections, refused), oldest, cut.clone());
         let serving =
             server.add_routes(routes).serve_with_incoming_shutdown(incoming, stop.clone().cancelled_owned());
         let mut serving = std::pin::pin!(serving);
@@ -175,7 +175,7 @@ impl Server {
         }
         cut.cancel();
         if tokio::time::timeout(AFTER_CUT, serving).await.is_err() {
-            tracing::warn!(%addr, "connections of the gRPC server outlived being cut");
+            tracing::warn!(%addr, "some gRPC connections were still open after the forced shutdown");
         }
         Ok(Stopped::Cut)
     }

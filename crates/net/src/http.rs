@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Connected as _;
 use tower::Layer as _;
 
-use crate::grpc::accept::{Room, accept};
+use crate::grpc::accept::{ConnectionLimit, accept};
 use crate::listen::Listener;
 use crate::tls::Tls;
 
@@ -29,8 +29,8 @@ const HEAD_BYTES: usize = 64 * 1024;
 /// [`crate::grpc::Connection`] as an extension.
 pub async fn serve(listener: Listener, tls: Option<Tls>, router: Router, stop: CancellationToken) {
     let is_tls = tls.is_some();
-    let room = Room::new(CONNECTIONS, Counter::default());
-    let mut sockets = std::pin::pin!(accept(listener, tls, room, TLS_AGE, stop.clone()));
+    let connection_limit = ConnectionLimit::new(CONNECTIONS, Counter::default());
+    let mut sockets = std::pin::pin!(accept(listener, tls, connection_limit, TLS_AGE, stop.clone()));
     while let Some(Some(Ok(socket))) = stop.run_until_cancelled(sockets.next()).await {
         let service = TowerToHyperService::new(Extension(socket.connect_info()).layer(router.clone()));
         let io = TokioIo::new(socket);

@@ -1,8 +1,8 @@
-//! Random ids for things that must be told apart across processes and restarts.
+//! Random ids that are unique across processes and restarts.
 
 /// The operating system gave no random bytes.
 #[derive(Debug, thiserror::Error)]
-#[error("the operating system's random generator failed: {source}; nothing was created")]
+#[error("the operating system's random number generator failed: {source}")]
 pub struct Error {
     #[from]
     source: getrandom::Error,

@@ -1,23 +1,20 @@
-//! Everything between a BigFleet component and a socket: listeners, gRPC servers and channels, the admin HTTP
-//! listener, and the small helpers that all of them share.
+//! Networking and process set-up that all BigFleet components share.
 //!
-//! * [`listen`]: `host:port` flags become bound listeners.
-//! * [`grpc`]: a server with keep-alive whose shutdown always ends.
-//! * [`http`]: a server for browsers, in plaintext or with mutual TLS.
-//! * [`channel`]: lazily connected client channels.
-//! * [`tls`]: certificates for both, and who stands behind them.
-//! * [`admin`]: `/metrics`, `/healthz`, `/readyz`, `/buildinfo`.
-//! * [`backoff`], [`limits`], [`metrics`], [`ids`], [`clock`], [`log_limit`], [`core_dump`]: delays, message sizes,
-//!   histogram families, random ids, the process's clock, lines of the log that peers cause, memory that is not dumped.
-//! * [`open_files`]: the process's limit on descriptors.
-//!
-//! Nothing here decides anything about machines or demand.
+//! * [`listen`]: binds `host:port` addresses.
+//! * [`grpc`], [`channel`]: gRPC servers and client channels.
+//! * [`http`]: an HTTP server for browsers.
+//! * [`tls`]: mutual TLS, peer identities and authorization.
+//! * [`admin`], [`metrics`]: `/metrics`, `/healthz`, `/readyz` and `/buildinfo`.
+//! * [`backoff`], [`limits`]: retry delays, message sizes and timeouts.
+//! * [`describe`], [`log_limit`]: error text for users, and rate limits for log lines.
+//! * [`clock`], [`ids`], [`core_dump`], [`open_files`]: the clock, random ids and resource limits of the process.
 
 pub mod admin;
 pub mod backoff;
 pub mod channel;
 pub mod clock;
 pub mod core_dump;
+pub mod describe;
 pub mod grpc;
 pub mod http;
 pub mod ids;

@@ -1,7 +1,7 @@
-//! Message sizes and connection timings that both ends of an edge agree on.
+//! Message sizes and timeouts that clients and servers share.
 //!
-//! gRPC's own receive limit is 4 MiB; a larger message would end the stream it came on. Every client and every
-//! service therefore sets `max_decoding_message_size` (and its encoding twin) to one of these constants.
+//! gRPC's default receive limit is 4 MiB, and a larger message ends its stream. Every client and service therefore
+//! sets its encoding and decoding limits to one of these constants.
 
 use std::time::Duration;
 

@@ -119,7 +119,7 @@ impl FromStr for Addr {
         let port = port.parse().map_err(|_| fail("the port is above 65535"))?;
         let host = if let Some(inner) = host.strip_prefix('[') {
             let inner = inner.strip_suffix(']').ok_or_else(|| fail("the bracket is not closed"))?;
-            inner.parse::<Ipv6Addr>().map_err(|_| fail("the brackets hold no IPv6 address"))?;
+            inner.parse::<Ipv6Addr>().map_err(|_| fail("the text in brackets is not an IPv6 address"))?;
             inner
         } else if host.contains(':') {
             return Err(fail("an IPv6 address needs brackets"));
@@ -223,13 +223,13 @@ pub(crate) async fn next_connection(socket: &TcpListener) -> TcpStream {
         match socket.accept().await {
             Ok((stream, _)) => {
                 if let Err(error) = stream.set_nodelay(true) {
-                    tracing::debug!(%error, "cannot set nodelay; the connection is used as it is");
+                    tracing::debug!(%error, "cannot set TCP_NODELAY on a connection");
                 }
                 return stream;
             }
             Err(e) if matches!(e.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset) => {}
             Err(error) => {
-                tracing::warn!(%error, "cannot accept connections; trying again");
+                tracing::warn!(%error, "cannot accept a connection; retrying");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -264,7 +264,7 @@ mod tests {
             (":70000", "above 65535"),
             ("::1:80", "needs brackets"),
             ("[::1:80", "not closed"),
-            ("[nope]:80", "no IPv6 address"),
+            ("[nope]:80", "not an IPv6 address"),
             ("http://x:80", "needs brackets"),
             ("a b:80", "neither a name"),
         ] {

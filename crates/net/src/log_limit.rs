@@ -1,4 +1,4 @@
-//! Log lines that somebody else could cause without end are written once in a while, with a count of the others.
+//! Rate-limits log lines that a peer can trigger, and counts the suppressed ones.
 
 use std::time::{Duration, Instant};
 

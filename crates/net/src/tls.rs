@@ -1,14 +1,15 @@
-//! Mutual TLS: one certificate, one key and one bundle of authorities for every edge of a process.
+//! Mutual TLS 1.3, with one certificate, key and CA bundle for all connections of a process.
 //!
-//! Version 1.3 only. A server asks every client for a certificate of the bundle, and a client checks its server against
-//! the same bundle. Who the other side is stands in its certificate ([`identity`]); a server's rules say what it may do
-//! ([`access`]), and a client's [`Expect`] whom it accepts.
+//! Servers and clients verify each other against the same bundle. A peer's [`identity`] is in its certificate; a
+//! server authorizes it with [`access`] rules, and a client with [`Expect`].
 //!
-//! The files are read again when they change, for new connections only. What cannot be read leaves the last good pair
-//! in force. Two more files take rights away, from connections that are open too: [`Guards`].
+//! Changed files are reloaded and apply to new connections. If a reload fails, the previous files stay in use.
+//! Revocation lists and the deny list ([`Guards`]) also close open connections.
 
 pub mod access;
+mod any_host;
 mod client;
+pub(crate) mod connection;
 pub(crate) mod explain;
 mod guard;
 pub mod identity;
@@ -17,7 +18,7 @@ pub mod issue;
 mod material;
 mod own;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -27,6 +28,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tokio_rustls::rustls::ServerConfig;
 
+use crate::describe;
 use crate::metrics::{Labels, register};
 
 pub use access::Access;
@@ -38,7 +40,7 @@ use material::{Material, Stamp};
 pub use own::{Summary, monitor};
 
 /// How often the files are looked at, at most.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const RELOAD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often the end of our own certificate is warned of.
 const WARN_EVERY: Duration = Duration::from_secs(60 * 60);
@@ -50,7 +52,7 @@ const LAST_PART: u32 = 5;
 pub enum Error {
     /// Only a part of the three flags.
     #[error(
-        "{missing} missing beside {given}: TLS needs --tls-cert, --tls-key and --tls-ca, plaintext none of them"
+        "{missing} must be set together with {given}: TLS needs all of --tls-cert, --tls-key and --tls-ca"
     )]
     Partial {
         /// The flags that are set.
@@ -59,10 +61,10 @@ pub enum Error {
         missing: String,
     },
     /// Plaintext, where it is not allowed.
-    #[error("--require-tls: there is no TLS; give --tls-cert, --tls-key and --tls-ca")]
+    #[error("--require-tls: there is no TLS configuration; give --tls-cert, --tls-key and --tls-ca")]
     Required,
     /// A flag that means something with TLS only.
-    #[error("--{flag}: there is no TLS that it could guard; give --tls-cert, --tls-key and --tls-ca too")]
+    #[error("--{flag}: there is no TLS configuration; give --tls-cert, --tls-key and --tls-ca too")]
     Plaintext {
         /// The flag.
         flag: &'static str,
@@ -89,7 +91,13 @@ pub enum Error {
     },
 }
 
-/// The three files.
+impl Error {
+    fn file(flag: &'static str, path: &Path, problem: &dyn std::fmt::Display) -> Self {
+        Self::File { flag, path: path.to_owned(), problem: problem.to_string() }
+    }
+}
+
+/// The paths of the certificate, key and CA bundle.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Files {
     /// The certificate with its chain.
@@ -151,7 +159,7 @@ pub struct Tls {
 struct State {
     material: Material,
     stamp: Stamp,
-    looked: Instant,
+    last_checked: Instant,
     warned: Option<Instant>,
     /// A replacement of the certificate must have one of these, unless there are none.
     identities: Vec<Identity>,
@@ -196,22 +204,24 @@ impl Tls {
     pub fn guarded(files: Files, guards: Guards) -> Result<Self, Error> {
         let stamp = Stamp::of(&files, &guards);
         let material = Material::read(&files, &guards)?;
-        let state = State { material, stamp, looked: Instant::now(), warned: None, identities: Vec::new() };
+        let state =
+            State { material, stamp, last_checked: Instant::now(), warned: None, identities: Vec::new() };
         let state = Arc::new(Mutex::new(state));
         let (not_after, reloads, rejections, expect) = Default::default();
         let tls = Self { files, guards, state, not_after, reloads, rejections, expect };
-        tls.tell_end(&mut tls.lock());
+        tls.report_expiry(&mut tls.lock());
         Ok(tls)
     }
 
     /// Registers `bigfleet_tls_cert_not_after_seconds` and `bigfleet_tls_reload`.
     pub fn register(&self, registry: &mut Registry) {
-        let help = "When the certificate in force ends, in seconds since 1970";
+        let help = "Expiry time of the certificate in use, in Unix seconds";
         register(registry, "bigfleet_tls_cert_not_after_seconds", help, self.not_after.clone());
         for result in ["ok", "failed"] {
             drop(self.reloads.get_or_create(&[("result", result)]));
         }
-        let help = "Changed TLS files by result: ok, or failed (the old ones stay in force)";
+        let help = "Reloads of changed TLS files, by result (ok or failed); after a failure the previous files \
+             stay in use";
         register(registry, "bigfleet_tls_reload", help, self.reloads.clone());
     }
 
@@ -245,8 +255,8 @@ impl Tls {
 
     fn current(&self) -> MutexGuard<'_, State> {
         let mut state = self.lock();
-        if state.looked.elapsed() >= LOOK_EVERY {
-            state.looked = Instant::now();
+        if state.last_checked.elapsed() >= RELOAD_CHECK_INTERVAL {
+            state.last_checked = Instant::now();
             let stamp = Stamp::of(&self.files, &self.guards);
             if stamp != state.stamp {
                 // Also after a failure: the same files are not read in vain a second time.
@@ -263,23 +273,23 @@ impl Tls {
                 let result = match read {
                     Ok(material) => {
                         state.material = material;
-                        tracing::info!(cert = %self.files.cert.display(), "TLS files changed and were read again");
+                        tracing::info!(cert = %self.files.cert.display(), "reloaded the TLS files");
                         "ok"
                     }
                     Err(error) => {
-                        tracing::warn!(%error, "TLS files changed; the old ones stay in force");
+                        tracing::warn!(%error, "cannot reload the TLS files; the previous ones stay in use");
                         "failed"
                     }
                 };
                 self.reloads.get_or_create(&[("result", result)]).inc();
             }
-            self.tell_end(&mut state);
+            self.report_expiry(&mut state);
         }
         state
     }
 
     /// Shows when our certificate ends, and warns in the last part of its life.
-    fn tell_end(&self, state: &mut State) {
+    fn report_expiry(&self, state: &mut State) {
         let Some((begin, end)) = state.material.own.validity else { return };
         let since_1970 = end.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         self.not_after.set(i64::try_from(since_1970.as_secs()).unwrap_or(i64::MAX));
@@ -288,7 +298,8 @@ impl Tls {
         if left < life / LAST_PART && state.warned.is_none_or(|at| at.elapsed() >= WARN_EVERY) {
             state.warned = Some(Instant::now());
             let cert = self.files.cert.display();
-            tracing::warn!(%cert, ?left, "the certificate ends soon and nobody has replaced it");
+            let expires_in = describe::duration(left);
+            tracing::warn!(%cert, %expires_in, "the TLS certificate expires soon; renew it");
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The frames of an operator as a shard reads them: a roll-up stays the bytes that came.
+//! Operator frames as a shard decodes them: a roll-up is kept as raw bytes.
 //!
-//! On the wire nothing differs from `OperatorMessage`: a message and bytes are written alike. Who only reads what changed need not
-//! decode all of it, and the gate judges the rest.
+//! The wire format is that of `OperatorMessage`, because protobuf encodes a message field and a bytes field alike.
+//! The shard can then decode and validate only the rows that changed.
 
 use bytes::Bytes;
 use tonic::codec::{BufferSettings, Codec};

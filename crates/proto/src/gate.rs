@@ -1,14 +1,15 @@
-//! The gate: the one place where what peers send becomes what we reason about, and back.
+//! Validates wire messages and converts them to domain types, and back. Also available as `validate`.
 //!
-//! Inbound, a message is checked once and whole. It comes out as domain values that need no further checks, or as an
-//! [`Error`] that names the field; nothing is coerced, cut or guessed. Provider records are the exception that the
-//! contract asks for: they are refused or repaired one by one ([`machine`]).
+//! An inbound message is validated once, as a whole. The result is a domain value that needs no further checks, or
+//! an [`Error`] that names the field. Provider records are the exception: each is rejected or repaired on its own.
 //!
 //! * [`rollup`]: a cluster's demand.
-//! * [`machine`]: provider records, Lists and acknowledgements; [`metadata`]: the stamps that a machine carries.
-//! * [`session`]: Hello and bootstrap answers.
-//! * [`shardread`]: what inspectors ask.
-//! * The way back is `From`: a Need to its row, a machine to its record, a vector to its strings.
+//! * [`machine`]: provider records, Lists and acknowledgements.
+//! * [`metadata`]: the Need attribution that is stored with a machine.
+//! * [`session`]: Hello and bootstrap responses.
+//! * [`selector`], [`shardread`]: machine selectors and inspection requests.
+//!
+//! Outbound conversions are `From` implementations.
 
 use std::fmt;
 use std::hash::RandomState;
@@ -83,7 +84,7 @@ pub enum Problem {
     #[error("must be specified")]
     Unspecified,
     /// A version of the protocol that is not spoken here.
-    #[error("{0} is not spoken here; known is \"v1alpha1\"")]
+    #[error("{0} is not supported; use \"v1alpha1\"")]
     UnknownVersion(String),
     /// Too many elements.
     #[error("has {found} elements, at most {limit} are allowed")]
@@ -108,7 +109,7 @@ pub enum Problem {
     #[error("takes no values with this operator")]
     UnexpectedValues,
     /// A second Same.
-    #[error("is the second Same of its row, one is allowed")]
+    #[error("is a second Same requirement; a row may have only one")]
     SecondSame,
     /// Not a quantity.
     #[error("{text} {error}")]
@@ -133,7 +134,7 @@ pub enum Problem {
         aggregate: String,
     },
     /// Below the least value.
-    #[error("is {found}, at least {least} is needed")]
+    #[error("is {found}, but must be at least {least}")]
     TooSmall {
         /// The value.
         found: i64,
@@ -160,7 +161,7 @@ pub enum Unreadable {
     #[error(transparent)]
     Malformed(#[from] prost::DecodeError),
     /// Our two readers differ over it: a mistake of ours.
-    #[error("the message is written in a way that is not understood here")]
+    #[error("the message uses a protobuf encoding that this version cannot parse")]
     Unusual,
 }
 

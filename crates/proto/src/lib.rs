@@ -1,16 +1,18 @@
-//! The wire: protobuf schema, generated code, and the gate where wire becomes domain.
+//! The wire protocol: the protobuf schema, generated code and message validation.
 //!
-//! * [`v1alpha1`]: messages, clients and servers generated from `proto/`. Choices made for all of it: maps are
-//!   [`BTreeMap`](std::collections::BTreeMap) (equal messages have equal bytes), `bytes` fields are
-//!   [`bytes::Bytes`] (cheap to share), enum fields are open `i32` numbers as proto3 has them.
-//! * [`FILE_DESCRIPTOR_SET`]: the schema itself, encoded.
-//! * [`frames`]: an operator's frames with their roll-ups as bytes, for shards.
-//! * [`gate`]: where wire becomes domain, with errors that name the field; and the way back.
-//! * [`schema`]: the guard that keeps the schema readable for peers of yesterday.
+//! * [`v1alpha1`]: messages, clients and servers generated from `proto/`. Maps are
+//!   [`BTreeMap`](std::collections::BTreeMap), so equal messages have equal bytes; `bytes` fields are
+//!   [`bytes::Bytes`]; enum fields are `i32`, because proto3 enums are open.
+//! * [`FILE_DESCRIPTOR_SET`]: the encoded schema.
+//! * [`frames`]: operator frames with undecoded roll-ups, for shards.
+//! * [`gate`], also named [`validate`]: validation, and conversion between wire and domain types.
+//! * [`schema`]: the check that schema changes are backward compatible.
 
 pub mod frames;
 pub mod gate;
 pub mod schema;
+
+pub use gate as validate;
 
 /// Generated messages, enums, clients and servers of package `bigfleet.v1alpha1`.
 #[allow(

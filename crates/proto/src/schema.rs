@@ -1,10 +1,10 @@
-//! The schema guard: what the wire looks like as a sorted list of facts, and what may become of it.
+//! Checks that changes to the protobuf schema are backward compatible.
 //!
-//! A descriptor set turns into one fact a line ([`Schema::to_text`]), which is what the repository keeps in
-//! [`COMMITTED_FILE`]. Between two schemas, new facts are fine; a fact that changed or vanished is not, and neither is a
-//! field on a reserved number: peers of yesterday are still out there.
+//! [`Schema::to_text`] turns a descriptor set into a sorted list of facts, one per line, which is committed as
+//! [`COMMITTED_FILE`]. Adding a fact is compatible. Changing or removing one is not, nor is reusing a reserved
+//! field number.
 //!
-//! `cargo xtask schema` is [`check`]; `cargo xtask schema --accept` writes what [`accept`] returns.
+//! `cargo xtask schema` runs [`check`]; `cargo xtask schema --accept` writes the result of [`accept`].
 
 use std::collections::BTreeMap;
 use std::fmt;

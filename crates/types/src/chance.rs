@@ -1,6 +1,8 @@
-//! Chance comes in from outside too: logic takes a [`Chance`], tests and simulations seed one.
+//! Injected randomness: logic takes an [`Rng`], which tests and simulations seed.
 
-/// A source of random numbers.
+pub use Chance as Rng;
+
+/// A source of random numbers. Also available as `Rng`.
 pub trait Chance: Send {
     /// 64 uniformly distributed bits.
     fn next_u64(&mut self) -> u64;

@@ -1,4 +1,4 @@
-//! Ids. All are opaque text compared by bytes: a restart must not change an order.
+//! Identifiers. All are opaque text compared bytewise, so their order is the same after a restart.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
-//! The vocabulary of BigFleet: ids, quantities and resource vectors, money and penalties, requirements and
-//! profiles, Needs, machines and their states, and the traits through which time and chance come in.
+//! BigFleet's domain types: ids, quantities, resource vectors, money, penalties, requirements, profiles, Needs,
+//! machines and their states, and the traits that inject time and randomness.
 //!
-//! Everything here is a plain value. Nothing reads a clock, a file or a socket.
+//! This crate performs no I/O and reads no clock.
 
 mod id;
 mod machine;

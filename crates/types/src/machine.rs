@@ -1,4 +1,4 @@
-//! A machine as its provider describes it, with the stamps of the Need that it serves.
+//! A machine as its provider describes it, with the attribution of the Need that it was bound for.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Needs: what one cluster wants of one profile, as vectors. How many machines serve it is an output.
+//! A Need: one cluster's demand for one profile, as resource vectors. The engine computes the machine count.
 
 use std::cmp::Reverse;
 use std::sync::Arc;

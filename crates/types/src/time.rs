@@ -1,4 +1,4 @@
-//! Time comes in from outside. Logic takes a [`UnixNanos`]; shells read a [`Clock`].
+//! Injected time: logic takes a [`UnixNanos`], and the I/O layer reads it from a [`Clock`].
 
 use std::fmt;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -258,9 +258,9 @@ fn flags_of_later_parts_are_refused_with_the_reason() {
     const SHARD: &str = "--provider-addr=127.0.0.1:1";
     const OPERATOR: [&str; 3] = ["operator", "--cluster-id=c", "--shard-addr=127.0.0.1:1"];
     all_refused(&[
-        (&["shard", SHARD, "--tls-cert=a.pem"], "--tls-key, --tls-ca missing beside --tls-cert"),
-        (&["provider", "fakecloud", "--tls-key=a.pem"], "--tls-cert, --tls-ca missing beside --tls-key"),
-        (&["all-in-one", "--tls-ca=a.pem"], "--tls-cert, --tls-key missing beside --tls-ca"),
+        (&["shard", SHARD, "--tls-cert=a.pem"], "--tls-key, --tls-ca must be set together with --tls-cert"),
+        (&["provider", "fakecloud", "--tls-key=a.pem"], "--tls-cert, --tls-ca must be set together with --tls-key"),
+        (&["all-in-one", "--tls-ca=a.pem"], "--tls-cert, --tls-key must be set together with --tls-ca"),
         (&["shard", SHARD, "--require-assignment"], "set --coordinator-addr too"),
         (&["shard", SHARD, "--coordinator-addr=c:1,no-port"], "--coordinator-addr: "),
         (&["all-in-one", "--dashboard-addr=:1"], "--dashboard-addr: use --dashboard-listen"),
@@ -269,7 +269,7 @@ fn flags_of_later_parts_are_refused_with_the_reason() {
             &[OPERATOR[0], OPERATOR[1], OPERATOR[2], "--mint-bootstrap-tokens"],
             "--mint-bootstrap-tokens: nothing would use them",
         ),
-        (&["coordinator", "--tls-cert=a.pem"], "--tls-key, --tls-ca missing beside --tls-cert"),
+        (&["coordinator", "--tls-cert=a.pem"], "--tls-key, --tls-ca must be set together with --tls-cert"),
         (&["dashboard"], "--coordinator-addr or --shard-addr: give at least one"),
     ]);
 }

@@ -1,4 +1,4 @@
-//! Whether a component is ready, shared between the part that knows and the probe that asks.
+//! A component's readiness, shared between the component and its `/readyz` handler.
 
 use std::borrow::Cow;
 

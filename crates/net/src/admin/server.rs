@@ -1,4 +1,4 @@
-//! Serving a router over HTTP/1 with bounds: the listener faces scrapers and probes, and whoever else finds it.
+//! An HTTP/1 server with connection and time limits, because its port is unauthenticated.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! An admin listener that is tried again: a taken metrics port must not keep machines from being managed.
+//! Restarts the admin listener when it fails, so that a busy metrics port cannot stop a component.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl Supervised {
     /// Waits for its end, after `stop` was cancelled.
     pub async fn join(self) {
         if let Err(error) = self.task.await {
-            tracing::error!(%error, "the admin listener's task failed");
+            tracing::error!(%error, "the metrics and health listener failed");
         }
     }
 }
@@ -60,23 +60,24 @@ pub(super) fn supervise_with(
     stop: CancellationToken,
     mut backoff: Backoff,
 ) -> Supervised {
-    let (tell, bound) = watch::channel(None);
+    let (publish, bound) = watch::channel(None);
     let task = tokio::spawn(async move {
         while !stop.is_cancelled() {
             match Server::bind(&addr, pages.clone()).await {
                 Ok(server) => {
                     backoff.reset();
                     let local = server.local_addr();
-                    tell.send_replace(Some(local));
-                    tracing::info!(%local, "admin listener ready");
+                    publish.send_replace(Some(local));
+                    tracing::info!(%local, "serving metrics and health probes");
                     // In a task of its own, so that a panic ends the listener and not its supervisor.
                     let ended = tokio::spawn(server.serve(stop.clone())).await;
-                    tell.send_replace(None);
+                    publish.send_replace(None);
                     if !stop.is_cancelled() {
-                        tracing::warn!(%local, ?ended, "admin listener ended; binding it again");
+                        let error = ended.err().map(|error| error.to_string());
+                        tracing::warn!(%local, error, "the metrics and health listener stopped unexpectedly; restarting it");
                     }
                 }
-                Err(error) => tracing::warn!(%error, "admin listener unavailable; trying again"),
+                Err(error) => tracing::warn!(%error, "cannot serve metrics and health probes; retrying"),
             }
             tokio::select! {
                 () = stop.cancelled() => {}

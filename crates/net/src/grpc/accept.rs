@@ -1,4 +1,4 @@
-//! Accepted connections as a stream: plain ones at once, under TLS after their handshake.
+//! Accepts connections, enforces the connection limit and performs TLS handshakes.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -32,62 +32,62 @@ const WATCH_EVERY: Duration = Duration::from_secs(5);
 pub(crate) fn accept(
     listener: Listener,
     tls: Option<Tls>,
-    room: Room,
+    connection_limit: ConnectionLimit,
     oldest: Duration,
     cut: CancellationToken,
 ) -> impl Stream<Item = std::io::Result<Socket>> {
     match tls {
-        None => plain(listener, room, cut).left_stream(),
-        Some(tls) => secure(listener, tls, room, oldest, cut).right_stream(),
+        None => plain(listener, connection_limit, cut).left_stream(),
+        Some(tls) => secure(listener, tls, connection_limit, oldest, cut).right_stream(),
     }
 }
 
-/// How many connections there may be at one time. One that finds no room is closed at once.
+/// Limits the number of open connections. A connection above the limit is closed immediately.
 #[derive(Debug, Clone)]
-pub(crate) struct Room {
-    places: Arc<Semaphore>,
+pub(crate) struct ConnectionLimit {
+    permits: Arc<Semaphore>,
     limit: usize,
     refused: Counter,
-    said: Arc<Mutex<LogLimit>>,
+    log_limit: Arc<Mutex<LogLimit>>,
 }
 
-impl Room {
-    /// Room for so many; `refused` counts those that found none.
+impl ConnectionLimit {
+    /// Allows `limit` connections; `refused` counts those above it.
     pub(crate) fn new(limit: usize, refused: Counter) -> Self {
         let limit = limit.min(Semaphore::MAX_PERMITS);
-        Self { places: Arc::new(Semaphore::new(limit)), limit, refused, said: Arc::default() }
+        Self { permits: Arc::new(Semaphore::new(limit)), limit, refused, log_limit: Arc::default() }
     }
 
     fn take(&self, stream: &TcpStream) -> Option<OwnedSemaphorePermit> {
-        let place = Arc::clone(&self.places).try_acquire_owned().ok();
-        if place.is_none() {
+        let permit = Arc::clone(&self.permits).try_acquire_owned().ok();
+        if permit.is_none() {
             self.refused.inc();
-            let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(unsaid) = said.pass() {
-                let from = stream.peer_addr().ok();
+            let mut log_limit = self.log_limit.lock().unwrap_or_else(PoisonError::into_inner);
+            if let Some(suppressed) = log_limit.pass() {
+                let from = stream.peer_addr().ok().map(|addr| addr.to_string());
                 tracing::warn!(
-                    ?from,
+                    from,
                     limit = self.limit,
-                    unsaid,
-                    "too many connections; new ones are closed"
+                    suppressed,
+                    "connection limit reached; closing new connections"
                 );
             }
         }
-        place
+        permit
     }
 }
 
 fn plain(
     listener: Listener,
-    room: Room,
+    connection_limit: ConnectionLimit,
     cut: CancellationToken,
 ) -> impl Stream<Item = std::io::Result<Socket>> {
     let socket = listener.into_socket();
     stream::unfold(socket, async |socket| Some((next_connection(&socket).await, socket))).filter_map(
         move |stream| {
-            let socket = room
+            let socket = connection_limit
                 .take(&stream)
-                .map(|place| Socket::new(Transport::Plain(stream), None, place, cut.child_token()));
+                .map(|permit| Socket::new(Transport::Plain(stream), None, permit, cut.child_token()));
             std::future::ready(socket.map(Ok))
         },
     )
@@ -96,7 +96,7 @@ fn plain(
 fn secure(
     listener: Listener,
     tls: Tls,
-    room: Room,
+    connection_limit: ConnectionLimit,
     oldest: Duration,
     cut: CancellationToken,
 ) -> impl Stream<Item = std::io::Result<Socket>> {
@@ -109,10 +109,10 @@ fn secure(
         // Closed by nobody; were it, the listener would end visibly.
         while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
             let stream = next_connection(&socket).await;
-            let Some(place) = room.take(&stream) else { continue };
+            let Some(permit) = connection_limit.take(&stream) else { continue };
             let (tls, cut, done, failures) = (tls.clone(), cut.clone(), done.clone(), failures.clone());
             tokio::spawn(async move {
-                if let Some(socket) = handshake(stream, &tls, place, checks, cut, &failures).await {
+                if let Some(socket) = handshake(stream, &tls, permit, checks, cut, &failures).await {
                     drop(slot);
                     // A server that has stopped wants no more connections.
                     let _ = done.send(Ok(socket)).await;
@@ -130,7 +130,7 @@ fn secure(
 async fn handshake(
     stream: TcpStream,
     tls: &Tls,
-    place: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
     checks: Checks,
     cut: CancellationToken,
     failures: &Mutex<LogLimit>,
@@ -144,11 +144,11 @@ async fn handshake(
             // Ends with its connection, or ends it.
             let cut = cut.child_token();
             tokio::spawn(watch(tls.clone(), leaf, from, checks, cut.clone()));
-            return Some(Socket::new(Transport::Tls(Box::new(stream)), Some(peer), place, cut));
+            return Some(Socket::new(Transport::Tls(Box::new(stream)), Some(peer), permit, cut));
         }
         Ok(Err((error, _))) if explain::is_hang_up(&error) => return None,
         Ok(Err((error, stream))) => (explain::handshake(&error, "client", tls.files()), Some(stream)),
-        Err(_elapsed) => (format!("it took longer than {HANDSHAKE:?}"), None),
+        Err(_elapsed) => (format!("the handshake took longer than {}s", HANDSHAKE.as_secs()), None),
     };
     let suppressed = failures.lock().unwrap_or_else(PoisonError::into_inner).pass();
     if let Some(suppressed) = suppressed {
@@ -175,9 +175,9 @@ async fn watch(tls: Tls, leaf: Leaf, from: String, checks: Checks, cut: Cancella
     // The first tick is in the past, and the handshake has just checked the certificate.
     ticks.tick().await;
     while cut.run_until_cancelled(ticks.tick()).await.is_some() {
-        let too_old = (born.elapsed() > checks.oldest).then_some("it is too old");
+        let too_old = (born.elapsed() > checks.oldest).then_some("it reached the maximum connection age");
         if let Some(reason) = tls.ends(&leaf).or(too_old) {
-            tracing::warn!(from, peer = %leaf.peer, reason, "connection closed");
+            tracing::warn!(from, peer = %leaf.peer, reason, "closing a TLS connection");
             cut.cancel();
         }
     }

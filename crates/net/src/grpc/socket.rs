@@ -1,8 +1,7 @@
-//! A connection that can be cut from outside. The server's own graceful stop has no such end: its connections are tasks
-//! of their own and outlive it.
+//! A connection that a cancellation token can close. tonic runs each connection in its own task, which would
+//! otherwise outlive the server.
 
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -14,20 +13,12 @@ use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOw
 use tonic::transport::server::Connected;
 
 use crate::tls::Peer;
+use crate::tls::connection::Connection;
 
 /// What carries the bytes.
 pub(super) enum Transport {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
-}
-
-/// What each request knows about its connection.
-#[derive(Debug, Clone)]
-pub struct Connection {
-    /// The other end's address, where the system knows it.
-    pub remote: Option<SocketAddr>,
-    /// Who it is, on a server with TLS; `None` on one without.
-    pub peer: Option<Peer>,
 }
 
 /// Reads and writes fail once `cut` is cancelled; a waiting read is woken for it.
@@ -38,16 +29,16 @@ pub(crate) struct Socket {
     cut_wait: Pin<Box<WaitForCancellationFutureOwned>>,
     /// Whoever watches the connection ends with it.
     _closed: DropGuard,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Socket {
     /// `cut` is the connection's own: it ends the connection from outside, and is cancelled when the connection has
-    /// ended. `place` is free again then.
+    /// ended. `permit` is free again then.
     pub(super) fn new(
         transport: Transport,
         peer: Option<Peer>,
-        place: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
         cut: CancellationToken,
     ) -> Self {
         let cut_wait = Box::pin(cut.clone().cancelled_owned());
@@ -57,7 +48,7 @@ impl Socket {
         };
         let connection = Connection { remote: tcp.peer_addr().ok(), peer };
         let closed = cut.clone().drop_guard();
-        Self { transport, connection, cut, cut_wait, _closed: closed, _place: place }
+        Self { transport, connection, cut, cut_wait, _closed: closed, _permit: permit }
     }
 
     fn check(&self) -> io::Result<()> {

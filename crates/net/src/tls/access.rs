@@ -9,8 +9,8 @@ use tonic::Status;
 use tonic::codegen::http::Extensions;
 
 use super::Tls;
+use super::connection::Connection;
 use super::identity::{Identity, Peer, Role, Unknown};
-use crate::grpc::Connection;
 use crate::log_limit::LogLimit;
 use crate::metrics::Labels;
 
@@ -85,7 +85,7 @@ impl Access {
         let mut limits = self.log_limits.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(suppressed) = limits.entry(method).or_default().pass() {
             let remote = connection.and_then(|connection| connection.remote).map(|addr| addr.to_string());
-            tracing::warn!(method, %peer, remote, required, suppressed, "call refused");
+            tracing::warn!(method, %peer, remote, required, suppressed, "call refused: the caller's certificate lacks the required identity");
         }
         Err(Status::permission_denied(format!("needs {required}; the caller shows: {peer}")))
     }

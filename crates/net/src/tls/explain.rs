@@ -4,6 +4,7 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use rustls_pki_types::pem;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::rustls::{AlertDescription, CertificateError, Error};
 
@@ -21,6 +22,25 @@ fn cause(error: &io::Error) -> Option<&Error> {
 pub(crate) fn is_hang_up(error: &io::Error) -> bool {
     use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
     matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe)
+}
+
+/// Why a PEM file gave no `item`, such as `certificate`.
+pub(super) fn pem(error: &pem::Error, item: &str) -> String {
+    match error {
+        pem::Error::Io(error) => error.to_string(),
+        pem::Error::NoItemsFound => format!("contains no {item} in PEM format"),
+        _ => "is not valid PEM; check that the file is complete".to_owned(),
+    }
+}
+
+/// Why a certificate and a private key cannot be used together.
+pub(super) fn pair(error: &Error) -> String {
+    match error {
+        Error::InconsistentKeys(_) => "the key does not belong to the certificate".to_owned(),
+        Error::InvalidCertificate(_) => "the certificate is not a valid X.509 v3 certificate".to_owned(),
+        Error::General(problem) => problem.clone(),
+        other => other.to_string(),
+    }
 }
 
 /// Why a handshake failed. `peer` is `client` or `server`, and `files` are ours.
@@ -68,7 +88,7 @@ pub(crate) fn handshake(error: &io::Error, peer: &str, files: &Files) -> String 
                     "it has expired or is not valid yet; renew it, and check the clocks"
                 }
                 AlertDescription::CertificateRevoked => "it is revoked; issue a new one",
-                _ => "its log says why",
+                _ => "see its log for the reason",
             };
             format!("the {peer} refused --tls-cert {cert}: {problem}")
         }
@@ -112,7 +132,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Explained<S> {
             _ => return Poll::Ready(read),
         };
         // Logged too, because a request that has not been sent yet only learns that the connection closed.
-        tracing::warn!(problem, "a server refused the connection");
+        tracing::warn!(problem, "the server refused the connection");
         Poll::Ready(Err(io::Error::new(io::ErrorKind::PermissionDenied, problem)))
     }
 }

@@ -1,5 +1,4 @@
-//! What takes a certificate's rights away before it ends: revocation lists of its authority, and a list of identities
-//! that are not to be let in.
+//! Certificate revocation lists and the identity deny list.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -10,9 +9,8 @@ use rustls_pki_types::{CertificateDer, CertificateRevocationListDer};
 use webpki::{CertRevocationList, EndEntityCert, OwnedCertRevocationList};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::Error;
 use super::identity::{Identity, Peer, Unknown};
-use super::material::problem;
+use super::{Error, explain};
 
 /// How long a connection may go on after its certificate has ended.
 const AFTER_END: Duration = Duration::from_secs(5 * 60);
@@ -39,19 +37,21 @@ impl Guarded {
     pub(super) fn read(guards: &Guards) -> Result<Self, Error> {
         let mut guarded = Self::default();
         if let Some(path) = &guards.crl {
-            let wrong = |error: &dyn std::fmt::Display| problem("tls-crl", path, error);
+            let wrong = |error: &dyn std::fmt::Display| Error::file("tls-crl", path, error);
             let lists = CertificateRevocationListDer::pem_file_iter(path).and_then(Iterator::collect);
-            guarded.lists = lists.map_err(|error| wrong(&error))?;
+            guarded.lists = lists.map_err(|error| wrong(&explain::pem(&error, "revocation list")))?;
             if guarded.lists.is_empty() {
-                return Err(wrong(&"holds no revocation list in PEM form"));
+                return Err(wrong(&"contains no revocation list in PEM format"));
             }
             for list in &guarded.lists {
-                let parsed = OwnedCertRevocationList::from_der(list).map_err(|error| wrong(&error))?;
+                let parsed = OwnedCertRevocationList::from_der(list).map_err(|error| {
+                    wrong(&format!("contains a revocation list that is invalid or not supported ({error})"))
+                })?;
                 guarded.revoked.push(parsed.into());
             }
         }
         if let Some(path) = &guards.denylist {
-            let wrong = |error: &dyn std::fmt::Display| problem("identity-denylist", path, error);
+            let wrong = |error: &dyn std::fmt::Display| Error::file("identity-denylist", path, error);
             let text = std::fs::read_to_string(path).map_err(|error| wrong(&error))?;
             for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
                 let line = line.trim();
@@ -59,7 +59,7 @@ impl Guarded {
                     continue;
                 }
                 let identity = Identity::of_uri(line).ok_or_else(|| {
-                    wrong(&format!("line {number}: {line:?} is no identity; write bigfleet://ROLE/ID"))
+                    wrong(&format!("line {number}: {line:?} is not an identity; write bigfleet://ROLE/ID"))
                 })?;
                 guarded.denied.insert(identity);
             }
@@ -78,10 +78,10 @@ impl Guarded {
     /// Why a connection that is open must end now.
     pub(super) fn ends(&self, leaf: &Leaf, now: SystemTime) -> Option<&'static str> {
         if leaf.peer.0.as_ref().is_ok_and(|identity| self.denied.contains(identity)) {
-            return Some("its identity is on the deny list now");
+            return Some("its identity was added to the deny list");
         }
         if leaf.not_after.is_some_and(|end| now > end + AFTER_END) {
-            return Some("its certificate has ended");
+            return Some("its certificate has expired");
         }
         let chain = leaf.certificate.as_ref().filter(|_| !self.revoked.is_empty())?;
         let leaf = EndEntityCert::try_from(chain).ok()?;
@@ -89,7 +89,7 @@ impl Guarded {
             list.issuer() == leaf.issuer()
                 && list.find_serial(leaf.serial()).is_ok_and(|found| found.is_some())
         };
-        self.revoked.iter().any(revoked).then_some("its certificate is revoked now")
+        self.revoked.iter().any(revoked).then_some("its certificate was revoked")
     }
 }
 
@@ -143,7 +143,7 @@ mod tests {
         let guarded = Guarded::default();
         assert_eq!(guarded.ends(&leaf, end + AFTER_END), None);
         let late = end + AFTER_END + Duration::from_secs(1);
-        assert_eq!(guarded.ends(&leaf, late), Some("its certificate has ended"));
+        assert_eq!(guarded.ends(&leaf, late), Some("its certificate has expired"));
         // Without a certificate there is nothing that could end.
         assert_eq!(guarded.ends(&Leaf::of(None), late), None);
     }

@@ -1,4 +1,4 @@
-//! Who stands behind a certificate: the one URI of the scheme `bigfleet` among its alternative names.
+//! A peer's identity: the single `bigfleet://` URI among its certificate's subject alternative names.
 
 use std::fmt;
 
@@ -101,13 +101,13 @@ fn is_id(id: &str) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unknown {
     /// There is no such name.
-    #[error("no URI bigfleet://... in the certificate")]
+    #[error("no URI SAN that starts with bigfleet://")]
     None,
     /// There is more than one, and nobody can tell which counts.
-    #[error("{0} URIs bigfleet://... in the certificate, must be one")]
+    #[error("{0} URI SANs that start with bigfleet://, instead of exactly one")]
     Several(usize),
     /// It follows no rule.
-    #[error("the URI {0:?} in the certificate names no role of BigFleet")]
+    #[error("the URI SAN {0:?}, which does not name a BigFleet role")]
     Malformed(String),
     /// The certificate cannot be read.
     #[error("the certificate cannot be read: {0}")]

@@ -67,9 +67,9 @@ impl Authority {
         };
         let bundle = read(&cert_file)?;
         let key = KeyPair::from_pem(&read(&key_file)?)
-            .map_err(|_| at(&key_file)("holds no PKCS #8 key in PEM form"))?;
+            .map_err(|_| at(&key_file)("contains no PKCS #8 key in PEM format"))?;
         let first = CertificateDer::from_pem_slice(bundle.as_bytes());
-        let first = first.map_err(|_| at(&cert_file)("holds no certificate in PEM form"))?;
+        let first = first.map_err(|_| at(&cert_file)("contains no certificate in PEM format"))?;
         let (_, parsed) = X509Certificate::from_der(&first).map_err(at(&cert_file))?;
         if parsed.public_key().subject_public_key.data != key.der_bytes() {
             return Err(at(&key_file)("is not the key of the first certificate in ca.crt"));

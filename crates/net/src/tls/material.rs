@@ -1,4 +1,4 @@
-//! What the files hold, as the two configurations that a process needs.
+//! Loads the TLS files into rustls server and client configurations, and detects changes to them.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
@@ -13,9 +13,9 @@ use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier}
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 
-use super::client::AnyHost;
+use super::any_host::AnyHost;
 use super::guard::{Guarded, Guards};
-use super::{Error, Files, Summary};
+use super::{Error, Files, Summary, explain};
 
 /// What gRPC speaks; peers of the public implementation refuse a connection without it.
 const ALPN: &[u8] = b"h2";
@@ -36,14 +36,16 @@ impl Material {
         let key = private_key(&files.key)?;
         let mut roots = RootCertStore::empty();
         for authority in certificates("tls-ca", &files.ca)? {
-            roots.add(authority).map_err(|error| problem("tls-ca", &files.ca, &error))?;
+            roots
+                .add(authority)
+                .map_err(|_| Error::file("tls-ca", &files.ca, &"contains an invalid X.509 certificate"))?;
         }
         let roots = Arc::new(roots);
         let crypto: Arc<CryptoProvider> = ring::default_provider().into();
-        let pair = |error: &dyn std::fmt::Display| Error::Pair {
+        let pair = |error: &rustls::Error| Error::Pair {
             cert: files.cert.clone(),
             key: files.key.clone(),
-            problem: error.to_string(),
+            problem: explain::pair(error),
         };
         // An authority without a list here has revoked nothing: lists come one by one while authorities are replaced.
         let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&crypto))
@@ -51,7 +53,7 @@ impl Material {
             .only_check_end_entity_revocation()
             .allow_unknown_revocation_status()
             .build()
-            .map_err(|error| problem("tls-ca", &files.ca, &error))?;
+            .map_err(|error| Error::file("tls-ca", &files.ca, &error))?;
         let mut server = ServerConfig::builder_with_provider(Arc::clone(&crypto))
             .with_protocol_versions(&[&TLS13])
             .map_err(|error| pair(&error))?
@@ -67,7 +69,7 @@ impl Material {
             .only_check_end_entity_revocation()
             .allow_unknown_revocation_status()
             .build()
-            .map_err(|error| problem("tls-ca", &files.ca, &error))?;
+            .map_err(|error| Error::file("tls-ca", &files.ca, &error))?;
         let own = Summary::of(&chain);
         let mut client = ClientConfig::builder_with_provider(crypto)
             .with_protocol_versions(&[&TLS13])
@@ -84,24 +86,21 @@ impl Material {
     }
 }
 
-pub(super) fn problem(flag: &'static str, path: &Path, problem: &dyn std::fmt::Display) -> Error {
-    Error::File { flag, path: path.to_owned(), problem: problem.to_string() }
-}
-
 fn certificates(flag: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let all = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let all = all.map_err(|error| problem(flag, path, &error))?;
+    let all = all.map_err(|error| Error::file(flag, path, &explain::pem(&error, "certificate")))?;
     if all.is_empty() {
-        return Err(problem(flag, path, &"holds no certificate in PEM form"));
+        return Err(Error::file(flag, path, &"contains no certificate in PEM format"));
     }
     Ok(all)
 }
 
 fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    let key = PrivateKeyDer::from_pem_file(path).map_err(|error| problem("tls-key", path, &error))?;
+    let key = PrivateKeyDer::from_pem_file(path)
+        .map_err(|error| Error::file("tls-key", path, &explain::pem(&error, "private key")))?;
     if std::fs::metadata(path).is_ok_and(|meta| meta.permissions().mode() & 0o007 != 0) {
         // Not the group's bits: in a pod, a Secret belongs to root and is read through the group.
-        tracing::warn!(path = %path.display(), "the private key can be read by others than its owner; chmod 600 it");
+        tracing::warn!(path = %path.display(), "the private key is accessible to other users; run chmod 600 on it");
     }
     Ok(key)
 }

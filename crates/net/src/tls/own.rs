@@ -9,7 +9,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::guard::validity;
 use super::identity::{Identity, Peer};
-use super::material::problem;
 use super::{Error, Files, Tls};
 use crate::metrics::{gauge, register};
 
@@ -34,7 +33,7 @@ impl Summary {
 
     /// `identities` is empty when any will do.
     pub(super) fn check(&self, files: &Files, identities: &[Identity]) -> Result<(), Error> {
-        let refuse = |text: String| Err(problem("tls-cert", &files.cert, &text));
+        let refuse = |text: String| Err(Error::file("tls-cert", &files.cert, &text));
         if let Some(Ok(ago)) = self.validity.map(|(_, end)| SystemTime::now().duration_since(end)) {
             return refuse(format!("the certificate expired {} hours ago; renew it", ago.as_secs() / 3600));
         }
@@ -73,7 +72,8 @@ impl Tls {
 
     /// Registers `bigfleet_identity_rejected`, in which [`super::Access::new`] counts.
     pub fn register_rejections(&self, registry: &mut Registry) {
-        let help = "Calls refused for who made them, by call and reason; any is a security event";
+        let help =
+            "Calls refused because of the caller's identity, by call and reason; each is a security event";
         register(registry, "bigfleet_identity_rejected", help, self.rejections.clone());
     }
 }
@@ -88,8 +88,9 @@ pub fn monitor(
     registry: &mut Registry,
 ) -> AbortOnDropHandle<()> {
     let exposed = listener.filter(|addr| tls.is_none() && !addr.ip().is_loopback());
-    gauge(registry, "bigfleet_transport_secure", "1 with TLS, 0 in plaintext").set(i64::from(tls.is_some()));
-    let help = "1 in plaintext on an address that other machines reach";
+    gauge(registry, "bigfleet_transport_secure", "1 if this process uses TLS, 0 if it uses plaintext")
+        .set(i64::from(tls.is_some()));
+    let help = "1 if this process serves plaintext gRPC on a non-loopback address, otherwise 0";
     gauge(registry, "bigfleet_insecure_transport", help).set(i64::from(exposed.is_some()));
     let tls = tls.inspect(|tls| tls.register(registry)).cloned();
     AbortOnDropHandle::new(tokio::spawn(async move {
@@ -99,7 +100,8 @@ pub fn monitor(
         }
         while let Some(addr) = exposed {
             tokio::time::sleep(WARN_EVERY).await;
-            tracing::warn!(%addr, "no TLS: whoever reaches this port may do everything; run on a trusted network only");
+            tracing::warn!(%addr, "serving without TLS: anyone who can reach this port has full access; configure TLS or \
+                 use a trusted network");
         }
     }))
 }

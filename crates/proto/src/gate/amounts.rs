@@ -1,4 +1,4 @@
-//! Resource maps: names to quantity strings on the wire, a vector here.
+//! Converts maps of resource names and quantity strings to resource vectors.
 
 use std::collections::BTreeMap;
 

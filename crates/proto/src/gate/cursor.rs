@@ -1,4 +1,5 @@
-//! Reads protobuf where it lies. What is not written as usual encoders do is [`Unusual`]: the generated decoder judges that.
+//! Parses protobuf in place. A non-canonical encoding gives [`Unusual`], and the caller falls back to the generated
+//! decoder.
 
 /// Not for this reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

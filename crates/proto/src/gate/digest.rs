@@ -1,5 +1,5 @@
-//! Digests by which bytes that were read before are recognised: SipHash-1-3 under a random key that never leaves the
-//! process, so that a peer cannot construct two inputs with one digest.
+//! Digests for detecting unchanged input: SipHash-1-3 with a random per-process key, so that a peer cannot
+//! construct collisions.
 
 use std::hash::{BuildHasher as _, RandomState};
 

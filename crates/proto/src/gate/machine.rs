@@ -1,7 +1,7 @@
-//! Provider records. Each is judged by itself: a bad one is refused and never takes the others with it.
+//! Validates provider records. Each is validated on its own, so an invalid record does not affect the others.
 //!
-//! A refused record is not a removal: whoever keeps the machines keeps the last good one. Some breaches of the contract
-//! are repaired instead, where there is only one sensible reading, and reported as [`Violation`]s to be counted.
+//! A rejected record does not remove its machine: the caller keeps the last valid one. A contract violation with
+//! only one sensible interpretation is repaired instead, and reported as a [`Violation`].
 
 use std::fmt;
 use std::sync::Arc;
@@ -165,7 +165,7 @@ pub fn acknowledged_for(ack: &wire::TransitionAck, own: &OwnIds) -> Acknowledged
                 reason: Reason::Structural,
                 error: Error::at(
                     "machine",
-                    Problem::Missing("an acknowledgement says what became of the machine"),
+                    Problem::Missing("but every acknowledgement must contain the machine"),
                 ),
             })),
             violations: Vec::new(),

@@ -1,5 +1,5 @@
-//! The stamps that a bound machine carries in its `shard_metadata`: for which Need it was bound. The provider stores the
-//! map for us, and after a restart it is all that we know.
+//! The Need attribution in a bound machine's `shard_metadata`. The provider stores it, so it survives a restart of
+//! the shard.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! From domain to wire. Nothing can fail on this way.
+//! Infallible conversions from domain types to wire messages.
 
 use bigfleet_types::placement::Unit;
 use bigfleet_types::{

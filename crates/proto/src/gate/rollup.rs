@@ -20,9 +20,9 @@ mod report;
 mod update;
 
 pub use extension::{Extension, MAX_PODS, MAX_REASON_BYTES, Row};
-pub use ingest::{Change, Heading, Ingest, Refused, RowKey, carries_report, row_key};
+pub use ingest::{Heading, Ingest, Refused, carries_report};
 pub use report::{MAX_LABEL_KEYS, MAX_NODES, MAX_TYPES, Report};
-pub use update::Update;
+pub use update::{Change, RowKey, Update, row_key};
 
 use super::{Error, MAX_TEXT_BYTES, Problem, Texts, amounts, shown};
 use crate::v1alpha1::{CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement, TopologySpread};

@@ -1,4 +1,4 @@
-//! What an inspector of Needs asks for.
+//! Validates `InspectNeeds` requests.
 
 use bigfleet_types::ClusterId;
 

@@ -324,7 +324,7 @@ fn files_that_cannot_be_used_are_named() {
     let path = |name: &str| Some(dir.path().join(name));
     assert_eq!(Files::from_flags(None, None, None).unwrap(), None);
     let partial = Files::from_flags(path("tls.crt"), None, path("ca.crt")).unwrap_err().to_string();
-    assert!(partial.starts_with("--tls-key missing beside --tls-cert, --tls-ca"), "{partial}");
+    assert!(partial.starts_with("--tls-key must be set together with --tls-cert, --tls-ca"), "{partial}");
 
     let files = Authority::new().issue(dir.path(), &[]);
     Tls::load(files.clone()).unwrap();

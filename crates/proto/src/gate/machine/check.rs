@@ -56,7 +56,7 @@ fn build(
     let capacity_type = CapacityType::from_number(wire.capacity_type)
         .ok_or_else(|| structural("capacity_type", Problem::UnknownNumber(wire.capacity_type)))?;
     let price = NanoDollars::from_dollars(wire.price_per_hour).ok_or_else(|| {
-        let expected = "a price: a finite number of dollars that is not negative";
+        let expected = "a price: it must be finite and not negative";
         out_of_range(Reason::Price, "price_per_hour", wire.price_per_hour, expected)
     })?;
     let interruption_probability = Probability::new(wire.interruption_probability).ok_or_else(|| {
@@ -133,7 +133,7 @@ fn binding(
             _ => {
                 return Err(structural(
                     "cluster",
-                    Problem::Missing("although the state says that it has one"),
+                    Problem::Missing("although the machine's state requires one"),
                 ));
             }
         }

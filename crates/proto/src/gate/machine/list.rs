@@ -1,7 +1,7 @@
-//! Lists of one provider, one after the other: a record that is as it was in the List before is not looked at again.
+//! Ingests a provider's successive List responses, skipping unchanged records.
 //!
-//! Most records of a List are those of the one before. A record is known by a digest of its bytes; only others are read and
-//! taken through the gate. Digests are keyed, and a record is only ever compared with the last one of its id.
+//! Most records do not change between Lists. A record is parsed and validated only if the keyed digest of its bytes
+//! differs from that of the previous record with the same id.
 
 use std::hash::RandomState;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A record of a provider before the gate, its texts still where they came from.
+//! An unvalidated provider record that borrows its strings from the response.
 
 use bigfleet_types::Labels;
 

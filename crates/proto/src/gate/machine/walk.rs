@@ -1,7 +1,7 @@
-//! Parses a List response in place: one walk over its bytes, nothing copied.
+//! Parses a List response in place, in one pass and without copying.
 //!
-//! It reads what every usual encoder writes. Anything else is [`Unusual`], whether it is wrong or only rare (groups, a
-//! message in two parts, a key twice, labels apart from each other); the generated decoder judges that.
+//! It handles the output of common encoders. Anything else (invalid input, groups, a split message, a repeated key,
+//! non-adjacent labels) gives [`Unusual`], and the caller falls back to the generated decoder.
 
 use std::hash::{Hasher as _, RandomState};
 

@@ -117,7 +117,7 @@ fn accept_demand(row: &wire::CapacityNeed, texts: &mut Texts) -> Result<Option<A
     }
     if let Some(dollars) = row.max_effective_cost {
         demand.max_effective_cost = Some(NanoDollars::from_dollars(dollars).ok_or_else(|| {
-            let expected = "a cost: a finite number of dollars that is not negative";
+            let expected = "a cost: it must be finite and not negative";
             Error::at("max_effective_cost", Problem::OutOfRange { found: dollars.to_string(), expected })
         })?);
     }

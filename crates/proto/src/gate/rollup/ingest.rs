@@ -1,20 +1,20 @@
-//! Roll-ups of one stream, one after the other: only what differs from the one before goes on.
+//! Ingests a session's successive roll-ups and returns the differences.
 //!
-//! Most rows of a roll-up are, byte for byte, those of the one before. A row is known by a digest of its bytes; what
-//! passed the gate once is not looked at again. Digests are keyed, 128 bits wide and never leave the process.
+//! Most rows do not change between roll-ups. Rows are identified by a keyed 128-bit digest of their bytes, and only
+//! new ones are parsed and validated.
 
 use std::hash::{Hash, Hasher, RandomState};
 use std::sync::Arc;
 
-use bigfleet_types::{ClusterId, Fingerprint, Group, Need, Profile};
+use bigfleet_types::{ClusterId, Profile};
 use hashbrown::hash_map::Entry;
 use hashbrown::{HashMap, HashSet};
 use prost::Message as _;
 use siphasher::sip128::Hasher128 as _;
 
 use super::{
-    Error, MAX_NEEDS, Problem, Report, Row, Texts, Update, accept_profile, accept_row, limit, of_session,
-    report,
+    Change, Error, MAX_NEEDS, Problem, Report, Row, RowKey, Texts, Update, accept_profile, accept_row, limit,
+    of_session, report, row_key,
 };
 use crate::gate::Unreadable;
 use crate::gate::cursor::{Cursor, Read, Unusual, delimited, varint};
@@ -23,37 +23,8 @@ use crate::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, NodeReport, NodeSelectorRequirement, TopologySpread,
 };
 
-/// What tells the rows of one cluster apart.
-pub type RowKey = (Fingerprint, Group);
-
 /// Peers cannot choose digests, so a fast hasher is safe here.
 type ByDigest<T> = HashMap<u128, T, foldhash::fast::RandomState>;
-
-/// What a roll-up says, as a difference from the one before it on its stream.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Change {
-    /// Which roll-up of the stream this is, of those that passed, from 1.
-    pub number: u64,
-    /// Nothing came before: these are all rows.
-    pub whole: bool,
-    /// New rows and rows that are not as they were, one per key, in the order of first appearance. Arrivals are unknown.
-    pub changed: Vec<Arc<Need>>,
-    /// The keys of rows that are no more, sorted.
-    pub removed: Vec<RowKey>,
-}
-
-impl From<Vec<Need>> for Change {
-    /// All rows, one per key.
-    fn from(rows: Vec<Need>) -> Self {
-        Self { whole: true, changed: rows.into_iter().map(Arc::new).collect(), ..Self::default() }
-    }
-}
-
-/// The key of a row within its cluster.
-#[must_use]
-pub fn row_key(need: &Need) -> RowKey {
-    (need.profile.fingerprint(), need.group.clone())
-}
 
 /// Why a roll-up is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -2,7 +2,38 @@
 
 use std::sync::Arc;
 
-use super::{Change, Report, Row, RowKey};
+use bigfleet_types::{Fingerprint, Group, Need};
+
+use super::{Report, Row};
+
+/// The key that identifies a row within its cluster.
+pub type RowKey = (Fingerprint, Group);
+
+/// A roll-up as a difference from the previous one of its session.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Change {
+    /// Which roll-up of the stream this is, of those that passed, from 1.
+    pub number: u64,
+    /// Nothing came before: these are all rows.
+    pub whole: bool,
+    /// New rows and changed rows, one per key, in the order of first appearance. Arrivals are unknown.
+    pub changed: Vec<Arc<Need>>,
+    /// The keys of removed rows, sorted.
+    pub removed: Vec<RowKey>,
+}
+
+impl From<Vec<Need>> for Change {
+    /// All rows, one per key.
+    fn from(rows: Vec<Need>) -> Self {
+        Self { whole: true, changed: rows.into_iter().map(Arc::new).collect(), ..Self::default() }
+    }
+}
+
+/// The key of a row within its cluster.
+#[must_use]
+pub fn row_key(need: &Need) -> RowKey {
+    (need.profile.fingerprint(), need.group.clone())
+}
 
 /// A [`Change`] with units and the node report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

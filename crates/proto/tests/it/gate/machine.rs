@@ -179,13 +179,13 @@ fn every_rule_refuses_the_record_with_its_reason_and_field() {
             MachineState::Configured,
             |m| m.cluster.clear(),
             Reason::Structural,
-            "cluster: is missing, although the state says that it has one",
+            "cluster: is missing, although the machine's state requires one",
         ),
         (
             MachineState::Draining,
             |m| m.cluster.clear(),
             Reason::Structural,
-            "cluster: is missing, although the state says that it has one",
+            "cluster: is missing, although the machine's state requires one",
         ),
         (
             MachineState::Configured,

@@ -18,7 +18,7 @@ fn hello_names_a_cluster_and_a_version() {
     for (cluster, version, error) in [
         ("", "v1alpha1", "cluster_id: must not be empty"),
         ("a b", "v1alpha1", "cluster_id: must be printable ASCII without blanks"),
-        ("c1", "v2", "protocol_version: \"v2\" is not spoken here; known is \"v1alpha1\""),
+        ("c1", "v2", "protocol_version: \"v2\" is not supported; use \"v1alpha1\""),
     ] {
         assert_eq!(say(cluster, version), Err(error.to_owned()));
     }
@@ -43,7 +43,7 @@ fn blobs_have_a_size_and_a_life() {
     for (bytes, ttl, expected) in [
         (0, 60, "user_data: must not be empty"),
         ((256 << 10) + 1, 60, "user_data: has 262145 bytes, at most 262144 are allowed"),
-        (1, -1, "ttl_seconds: is -1, at least 0 is needed"),
+        (1, -1, "ttl_seconds: is -1, but must be at least 0"),
     ] {
         let refused = blob(response(bytes, ttl, "")).unwrap_err();
         assert!(matches!(refused, NoBlob::Invalid(_)));
@@ -74,7 +74,7 @@ fn inspectors_may_narrow_what_they_see() {
     };
     assert_eq!(ask("", 0), Ok(Inspect { cluster: None, limit: None }));
     assert_eq!(ask("c1", 5), Ok(Inspect { cluster: Some(ClusterId::trusted("c1")), limit: Some(5) }));
-    assert_eq!(ask("", -1), Err("limit: is -1, at least 0 is needed".to_owned()));
+    assert_eq!(ask("", -1), Err("limit: is -1, but must be at least 0".to_owned()));
     assert_eq!(ask("c 1", 0), Err("cluster_id: must be printable ASCII without blanks".to_owned()));
 }
 
