@@ -11,9 +11,9 @@ use bigfleet_types::{
 use crate::catalogue::ZONES;
 use crate::compare::{Recorded, Timed};
 use crate::factory::{Factory, Model, cluster};
+use crate::generator::{Changed, Emit, START, Workload};
 use crate::realistic::amounts;
 use crate::sizing::{CardinalityError, Tally};
-use crate::workload::{Changed, Emit, START, Workload};
 
 const MACHINES: u64 = 500_000;
 const CLUSTERS: u64 = 50;

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::compare::digits;
 use crate::cpu;
-use crate::extensions::PREFIX;
+use crate::extended::PREFIX;
 use crate::figures::{Figures, json_of, median};
 
 /// How many times as slow as the baseline this build may be, on plain roll-ups and with units and node reports.

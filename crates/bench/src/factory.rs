@@ -8,7 +8,7 @@ use bigfleet_types::{
     Probability, Resources,
 };
 
-use crate::workload::START;
+use crate::generator::START;
 
 /// A cluster by number.
 pub(crate) fn cluster(number: impl std::fmt::Display) -> ClusterId {

@@ -26,7 +26,10 @@ pub mod workload;
 
 mod aggregated;
 mod cpu;
+mod extended;
 mod factory;
+mod generator;
+mod numbers;
 mod published;
 
 use anyhow::{Result, bail};

@@ -9,7 +9,8 @@ use bigfleet_engine::{Decisions, Effort, Engine, Phase};
 use bigfleet_types::UnixNanos;
 
 use crate::compare::{Recorded, Timed};
-use crate::extensions::Change;
+use crate::extended::Change;
+use crate::numbers::{millis, quantile, to_f64};
 use crate::report::Report;
 use crate::sizing::Tally;
 use crate::workload::{Changed, ROLLUP, START, Workload};
@@ -178,21 +179,6 @@ fn named(phases: &BTreeMap<Phase, Duration>) -> BTreeMap<&'static str, f64> {
         .iter()
         .map(|phase| (phase.name(), millis(phases.get(phase).copied().unwrap_or_default())))
         .collect()
-}
-
-/// The smallest time that at least so many in a hundred do not exceed. `sorted` is not empty.
-pub(crate) fn quantile(sorted: &[Duration], percent: usize) -> Duration {
-    let rank = (sorted.len() * percent).div_ceil(100).max(1);
-    sorted.get(rank - 1).copied().unwrap_or_default()
-}
-
-pub(crate) fn millis(time: Duration) -> f64 {
-    time.as_secs_f64() * 1000.0
-}
-
-#[allow(clippy::cast_precision_loss, reason = "counts for display")]
-pub(crate) fn to_f64(count: u64) -> f64 {
-    count as f64
 }
 
 /// Bytes of this process that are in memory.

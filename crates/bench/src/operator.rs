@@ -17,7 +17,8 @@ use self::driver::Driver;
 use crate::compare::digits;
 use crate::cpu;
 use crate::figures::{Figures, json_of, median};
-use crate::measure::{millis, peak_rss, rss, to_f64};
+use crate::measure::{peak_rss, rss};
+use crate::numbers::{millis, to_f64};
 
 /// The larger cluster has so many times the pods of the smaller.
 const FACTOR: u32 = 10;

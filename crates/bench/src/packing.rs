@@ -14,7 +14,7 @@ pub(crate) use self::catalogue::{Room, Shape};
 use self::plan::Planner;
 pub(crate) use self::plan::fit_as_planned;
 use crate::figures::Figures;
-use crate::measure::to_f64;
+use crate::numbers::to_f64;
 
 /// Ordinary pod shapes: millicores and MiB.
 const SHAPES: [Shape; 9] = [

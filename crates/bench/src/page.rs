@@ -291,7 +291,7 @@ fn optional(ms: Option<f64>) -> String {
 }
 
 fn mega(bytes: u64) -> f64 {
-    crate::measure::to_f64(bytes) / 1e6
+    crate::numbers::to_f64(bytes) / 1e6
 }
 
 /// A count with a comma before every three digits.

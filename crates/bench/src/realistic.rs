@@ -13,8 +13,8 @@ use bigfleet_types::{ClusterId, Need, ResourceName, Resources};
 use crate::catalogue::GPU;
 use crate::compare::{Recorded, Timed};
 use crate::factory::cluster;
+use crate::generator::{Changed, Emit, START, Workload};
 use crate::sizing::{CardinalityError, Profile, Sizing, Tally, check, churn_target};
-use crate::workload::{Changed, Emit, START, Workload};
 
 use demand::Plan;
 use tables::Tables;

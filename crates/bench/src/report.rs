@@ -6,7 +6,7 @@ use bigfleet_engine::Phase;
 use serde::Serialize;
 
 use crate::compare::{Comparison, Place, Recorded, Timed};
-use crate::measure::to_f64;
+use crate::numbers::to_f64;
 use crate::sizing::Tally;
 
 /// What is decoded where all is in memory.

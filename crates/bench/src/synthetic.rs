@@ -11,8 +11,8 @@ use bigfleet_types::{
 use crate::catalogue::{RACK_KEY, penalty};
 use crate::compare::Recorded;
 use crate::factory::{Factory, Model};
+use crate::generator::{Changed, Emit, START, Workload};
 use crate::sizing::{CardinalityError, Tally};
-use crate::workload::{Changed, Emit, START, Workload};
 
 /// Puts machines into an engine.
 type Fleet = Box<dyn Fn(&mut Yard<'_>)>;

@@ -21,7 +21,8 @@ use serde::Serialize;
 use self::pending::units;
 pub use self::pending::{Fit, fit};
 use crate::compare::{Comparison, Place, Recorded, Timed};
-use crate::measure::{Effortful, millis, peak_rss, to_f64};
+use crate::measure::{Effortful, peak_rss};
+use crate::numbers::{millis, to_f64};
 use crate::report::NOTHING;
 
 /// One measurement by name.

@@ -4,9 +4,10 @@ use anyhow::Result;
 
 use crate::class::MachineClass;
 use crate::history::{Call, Event};
+use crate::settings::Settings;
 use crate::time::seconds;
 use crate::workload::Workload;
-use crate::world::{Settings, World};
+use crate::world::World;
 
 /// The result of [`schedule_workloads`].
 #[derive(Debug, Clone, PartialEq)]

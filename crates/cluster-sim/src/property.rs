@@ -14,8 +14,9 @@ use bigfleet_types::UnixNanos;
 use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
 use crate::history::Event;
+use crate::settings::{Mode, Settings};
 use crate::time::seconds;
-use crate::world::{Mode, Settings, World};
+use crate::world::World;
 
 /// How long nothing must happen before the state is judged. The operator asks again for a cheaper machine after ten
 /// minutes.

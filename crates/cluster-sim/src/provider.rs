@@ -14,10 +14,11 @@ use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, UnixNa
 
 use crate::class::{MachineClass, node_name};
 use crate::history::{Attempt, Call, Event};
+use crate::kube::Cluster;
 use crate::kube::matching::is_label_value;
 use crate::kube::objects::{Labels, Pod};
+use crate::settings::cluster_index;
 use crate::time::{Rng, Timers, seconds};
-use crate::world::{Site, cluster_index};
 
 const OPERATION_TIME: Duration = seconds(2);
 const DRAIN_POLL: Duration = seconds(2);
@@ -183,12 +184,12 @@ impl Provider {
         self.timers.next()
     }
 
-    pub(crate) fn step(&mut self, now: UnixNanos, sites: &mut [Site]) {
+    pub(crate) fn step(&mut self, now: UnixNanos, clusters: &mut [&mut Cluster]) {
         while let Some((id, operation, stage)) = self.timers.pop(now) {
             let Some(slot) = self.slots.get_mut(&id).filter(|slot| slot.operations == operation) else {
                 continue;
             };
-            let cluster = slot.cluster().and_then(|index| sites.get_mut(index)).map(|site| &mut site.cluster);
+            let cluster = slot.cluster().and_then(|index| clusters.get_mut(index));
             let node = slot.node().unwrap_or_default();
             match (stage, cluster) {
                 (Stage::Register, _) if self.failing_joins > 0 => self.failing_joins -= 1,

@@ -4,65 +4,18 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bigfleet_operator::placement::Stats;
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_types::UnixNanos;
 use serde_json::Value;
 
-use crate::class::MachineClass;
 use crate::history::{Entry, Event};
 use crate::kube::Cluster;
 use crate::process::{Operator, PodController, Shard, Stored, ToOperator};
 use crate::provider::Provider;
-use crate::time::{Rng, START, earliest, seconds};
+use crate::settings::Settings;
+use crate::time::{Rng, START, earliest};
 
 /// More steps than this without time passing mean that a core would spin in production.
 const STEPS_PER_INSTANT: u32 = 1000;
-
-/// Which protocol the operators and the shard speak.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Mode {
-    /// The default: units, node reports and proposals.
-    #[default]
-    Placement,
-    /// The operators send plain aggregate roll-ups.
-    Aggregate,
-    /// The operators lack a right that placement needs.
-    Forbidden,
-    /// The placement extensions are stripped from all frames.
-    ShardWithoutExtensions,
-}
-
-/// What a world is made of. Every core runs with its default configuration.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Settings {
-    /// Seeds delays, the scheduler's ties and the cores.
-    pub seed: u64,
-    /// The provider's machines.
-    pub fleet: Vec<MachineClass>,
-    /// How many clusters share the shard. Methods take their index, and panic if there is no such cluster.
-    pub clusters: usize,
-    /// Which protocol is spoken.
-    pub mode: Mode,
-    /// The shortest time from a Configured machine to the registration of its Node.
-    pub boot_time: Duration,
-    /// The label and value of the pod controller's `--unmanaged-node-selector`.
-    pub unmanaged_nodes: Option<(String, String)>,
-    /// Whether the history also holds roll-ups, node reports and verdicts.
-    pub trace: bool,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self {
-            seed: 0,
-            fleet: vec![MachineClass::default()],
-            clusters: 1,
-            mode: Mode::default(),
-            boot_time: seconds(2),
-            unmanaged_nodes: None,
-            trace: true,
-        }
-    }
-}
 
 /// One of BigFleet's processes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,14 +34,6 @@ pub(crate) struct Site {
     pub(crate) stored: Stored,
     operator: Option<Operator>,
     controller: Option<PodController>,
-}
-
-pub(crate) fn cluster_id(index: usize) -> ClusterId {
-    ClusterId::trusted(format!("c{index}"))
-}
-
-pub(crate) fn cluster_index(id: &str) -> Option<usize> {
-    id.strip_prefix('c')?.parse().ok()
 }
 
 /// A closed loop of clusters, BigFleet and a provider.
@@ -314,7 +259,8 @@ impl World {
         );
         self.now = now;
         self.sites.iter_mut().for_each(|site| site.cluster.step(now));
-        self.provider.step(now, &mut self.sites);
+        let mut clusters: Vec<_> = self.sites.iter_mut().map(|site| &mut site.cluster).collect();
+        self.provider.step(now, &mut clusters);
         for shard in self.shards.iter_mut().flatten() {
             shard.step(now, &mut self.provider);
             for (at, session, message) in shard.outbox.drain(..) {

@@ -4,7 +4,6 @@ use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-use crate::api;
 use crate::problem::Problem;
 use crate::route::{Content, Envelope, Route};
 
@@ -12,14 +11,14 @@ const DESCRIPTION: &str = "Reads a BigFleet fleet and changes nothing. Unknown n
                            Money is in dollars at the providers' declared prices. Every path is also served under /api.";
 
 /// The OpenAPI 3.1 document of the API, as indented JSON.
-pub(crate) fn document() -> String {
+pub(crate) fn document(routes: &[Route]) -> String {
     let settings = || {
         SchemaSettings::draft2020_12()
             .with(|settings| settings.definitions_path = "/components/schemas".into())
     };
     let (mut requests, mut responses) =
         (settings().for_deserialize().into_generator(), settings().for_serialize().into_generator());
-    let paths: Map<String, Value> = api::routes()
+    let paths: Map<String, Value> = routes
         .iter()
         .map(|route| (route.path.to_owned(), operation(route, &mut requests, &mut responses)))
         .collect();
@@ -79,10 +78,11 @@ mod tests {
     #[test]
     fn the_committed_document_is_current() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json");
+        let document = super::document(&crate::api::routes());
         if std::env::var_os("UPDATE_OPENAPI").is_some() {
-            std::fs::write(path, super::document()).unwrap();
+            std::fs::write(path, &document).unwrap();
         }
-        let is_current = std::fs::read_to_string(path).unwrap() == super::document();
+        let is_current = std::fs::read_to_string(path).unwrap() == document;
         assert!(
             is_current,
             "openapi.json is out of date; run this test with UPDATE_OPENAPI=1, then `cargo xtask dashboard --build`"

@@ -1,15 +1,9 @@
 //! Needs in words.
 
-use std::collections::BTreeMap;
-
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::{MatchingSupply, NeedStatus, NeedView, NodeSelectorRequirement, UnmetReason};
 
-/// A vector on one line: `cpu 2500m, memory 16Gi`.
-#[must_use]
-pub fn vector(resources: &BTreeMap<String, String>) -> String {
-    resources.iter().map(|(name, amount)| format!("{name} {amount}")).collect::<Vec<_>>().join(", ")
-}
+pub use crate::amounts::vector;
 
 /// One requirement in words.
 #[must_use]

@@ -3,7 +3,7 @@
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{CapacityNeed, NeedView, Unit, UnitVerdict};
 
-use crate::describe::vector;
+use crate::amounts::vector;
 
 /// What a Need requests: its units (`3 x cpu 5`), or else its largest pod.
 #[must_use]

@@ -44,7 +44,15 @@ impl Size {
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}K/{}", f64::from(self.machines) / 1e3, crate::table::thousands(self.sessions))
+        write!(f, "{}K/{}", f64::from(self.machines) / 1e3, thousands(self.sessions))
+    }
+}
+
+/// `50000` as `50,000`.
+pub(crate) fn thousands(number: u32) -> String {
+    match number / 1_000 {
+        0 => number.to_string(),
+        above => format!("{},{:03}", thousands(above), number % 1_000),
     }
 }
 

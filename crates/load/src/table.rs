@@ -1,6 +1,6 @@
 //! The figures, their targets and the verdicts.
 
-use crate::fleet::Size;
+use crate::fleet::{Size, thousands};
 use crate::results::{Measurement, Outcome, Variant};
 use crate::stages::{Ramp, SoakResult, SteadyResult};
 
@@ -251,14 +251,6 @@ impl Table {
     pub fn markdown(&self) -> String {
         let rows: String = self.0.iter().map(|row| format!("| {} |\n", row.texts().join(" | "))).collect();
         format!("| {} |\n|---|--:|--:|--:|---|---|\n{rows}", HEADER.join(" | "))
-    }
-}
-
-/// `50000` as `50,000`.
-pub(crate) fn thousands(number: u32) -> String {
-    match number / 1_000 {
-        0 => number.to_string(),
-        above => format!("{},{:03}", thousands(above), number % 1_000),
     }
 }
 

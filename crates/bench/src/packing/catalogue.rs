@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use bigfleet_cluster_sim::MachineClass;
 use bigfleet_types::Resources;
 
-use crate::measure::to_f64;
+use crate::numbers::to_f64;
 
 /// Name, GiB per CPU, and millionths of a dollar per CPU and hour.
 const FAMILIES: [(&str, i64, u64); 3] = [("c", 2, 42_500), ("m", 4, 48_000), ("r", 8, 63_000)];

@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 
 use super::server::{Server, fsync_ms};
 use super::{Numbers, Setting};
-use crate::measure::{millis, quantile, to_f64};
+use crate::numbers::{millis, quantile, to_f64};
 
 const CALLERS: u64 = 64;
 /// Connections that they share: a shard has one, a few shards a few.

@@ -13,7 +13,7 @@ use tonic::transport::Channel;
 
 use super::server::Server;
 use super::{Numbers, Setting};
-use crate::measure::{millis, quantile, to_f64};
+use crate::numbers::{millis, quantile, to_f64};
 
 pub(super) const WHAT: &str =
     "one caller lists all machines, which serve clusters and carry a shard's notes; p50 is the last byte";

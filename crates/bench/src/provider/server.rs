@@ -131,5 +131,5 @@ pub(super) fn fsync_ms(folder: &Path) -> Result<f64> {
         times.push(begun.elapsed());
     }
     times.sort_unstable();
-    Ok(crate::measure::millis(times[WRITES / 2]))
+    Ok(crate::numbers::millis(times[WRITES / 2]))
 }

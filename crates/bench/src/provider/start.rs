@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 
 use super::server::Server;
 use super::{Numbers, Setting, lists};
-use crate::measure::{millis, quantile, to_f64};
+use crate::numbers::{millis, quantile, to_f64};
 
 /// Starts that are measured.
 const STARTS: usize = 5;

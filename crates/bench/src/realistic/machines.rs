@@ -9,8 +9,8 @@ use super::Realistic;
 use super::tables::{Kind, Tables};
 use crate::catalogue::{Archetype, CATALOGUE, RACK, RACK_KEY, ZONES, price};
 use crate::factory::{Factory, Model, cluster};
+use crate::generator::Emit;
 use crate::sizing::{ByKind, Tally};
-use crate::workload::Emit;
 
 /// What one rack holds: machines of one kind, type, size and zone.
 type Shelf = (usize, usize, usize, usize);

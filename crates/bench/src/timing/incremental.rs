@@ -16,7 +16,8 @@ use bigfleet_types::{Attribution, Machine, MachineId, MachineState, UnixNanos};
 use serde::Serialize;
 
 use crate::compare::Place;
-use crate::measure::{Effortful, millis, quantile, to_f64};
+use crate::measure::Effortful;
+use crate::numbers::{millis, quantile, to_f64};
 use crate::realistic::Realistic;
 use crate::sizing::{PROFILES, Tally};
 use crate::workload::{START, Workload};

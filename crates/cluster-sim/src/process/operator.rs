@@ -15,8 +15,8 @@ use super::watch;
 use super::writes::{self, Stored};
 use crate::history::Event;
 use crate::kube::{Change, Cluster, Kind};
+use crate::settings::{Mode, cluster_id};
 use crate::time::{Inbox, Rng, Stream, Timers, earliest, seconds};
-use crate::world::{Mode, cluster_id};
 
 /// Bootstrap data that holds the node's labels and nothing else.
 struct LabelsOnly;

@@ -15,8 +15,8 @@ use prost::Message as _;
 use super::frames;
 use crate::history::Event;
 use crate::provider::Provider;
+use crate::settings::{Mode, Settings, cluster_id};
 use crate::time::{Inbox, Rng, Stream, Timers, earliest};
-use crate::world::{Mode, Settings, cluster_id};
 
 /// What reaches an operator on its session.
 pub(crate) enum ToOperator {

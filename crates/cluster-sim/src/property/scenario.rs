@@ -6,9 +6,10 @@ use serde_json::json;
 
 use crate::class::text_map;
 use crate::mix;
+use crate::settings::Settings;
 use crate::time::{Rng, seconds};
 use crate::workload::Workload;
-use crate::world::{Process, Settings};
+use crate::world::Process;
 
 /// The names of workloads that no machine can help begin with this.
 pub(super) const HOPELESS: &str = "hopeless";

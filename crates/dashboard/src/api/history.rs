@@ -7,7 +7,6 @@ use bigfleet_proto::v1alpha1::{GetHistoryRequest, GetHistoryResponse, HistoryRan
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::shards::ByShard;
 use crate::ask::{Ask, Member};
 use crate::problem::Problem;
 use crate::values::percentile;
@@ -221,6 +220,13 @@ pub(super) struct Trends {
     timestamps: Vec<i64>,
     cycle_p99_seconds: Values,
     action_rates: BTreeMap<String, Values>,
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ByShard {
+    /// The shard's id.
+    pub(super) pod: String,
 }
 
 pub(super) async fn trends(ask: Ask, ByShard { pod }: ByShard) -> Result<Trends, Problem> {

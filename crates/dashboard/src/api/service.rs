@@ -51,7 +51,7 @@ pub(super) async fn config(Ask { app, .. }: Ask, _: NoParameters) -> Result<Conf
 }
 
 pub(super) async fn openapi(_: Ask, _: NoParameters, request: Parts) -> Result<Response, Problem> {
-    Ok(assets::body(&request, "application/json", crate::openapi::document().into_bytes()))
+    Ok(assets::body(&request, "application/json", crate::openapi::document(&super::routes()).into_bytes()))
 }
 
 #[derive(Deserialize, JsonSchema)]

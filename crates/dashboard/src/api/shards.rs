@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use bigfleet_inspect::remedy;
 use bigfleet_proto::v1alpha1::{FleetTotals, GetStatusResponse, MachineCount};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-use super::history::{self, Recent};
+use super::history::{self, ByShard, Recent};
 use crate::ask::{Ask, Member, SourceState};
 use crate::problem::Problem;
 use crate::route::NoParameters;
@@ -190,13 +190,6 @@ pub(super) struct Shards {
 
 pub(super) async fn list(ask: Ask, _: NoParameters) -> Result<Shards, Problem> {
     Ok(Shards { shards: read(&ask, "").await? })
-}
-
-#[derive(Debug, Clone, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct ByShard {
-    /// The shard's id.
-    pub(super) pod: String,
 }
 
 pub(super) async fn detail(ask: Ask, ByShard { pod }: ByShard) -> Result<Shard, Problem> {

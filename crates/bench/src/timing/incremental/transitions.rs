@@ -14,7 +14,7 @@ use bigfleet_types::{Attribution, Machine, MachineState, UnixNanos};
 use serde::Serialize;
 
 use super::{World, event};
-use crate::measure::{millis, quantile, to_f64};
+use crate::numbers::{millis, quantile, to_f64};
 
 /// How many machines drain at once, if the fleet has as many.
 const AT_ONCE: usize = 10_000;

@@ -13,7 +13,7 @@ use bigfleet_types::{
 use serde::Serialize;
 
 use super::{World, event};
-use crate::measure::millis;
+use crate::numbers::millis;
 use crate::workload::START;
 
 /// What one of them took, in milliseconds.

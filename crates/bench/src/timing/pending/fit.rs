@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::{ARCH_KEY, Constraint, Pod, cycled, units};
 use crate::catalogue::ZONES;
-use crate::extensions::PREFIX;
+use crate::extended::PREFIX;
 use crate::packing::{Room, Shape, fit_as_planned};
 
 /// What the machines of one `pending-pods` decision hold, at 110 pods a machine at most.

@@ -1,0 +1,63 @@
+//! The settings of a simulated world, and the ids of its clusters.
+
+use std::time::Duration;
+
+use bigfleet_types::ClusterId;
+
+use crate::class::MachineClass;
+use crate::time::seconds;
+
+/// Which protocol the operators and the shard speak.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Mode {
+    /// The default: units, node reports and proposals.
+    #[default]
+    Placement,
+    /// The operators send plain aggregate roll-ups.
+    Aggregate,
+    /// The operators lack a right that placement needs.
+    Forbidden,
+    /// The placement extensions are stripped from all frames.
+    ShardWithoutExtensions,
+}
+
+/// What a world is made of. Every core runs with its default configuration.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Settings {
+    /// Seeds delays, the scheduler's ties and the cores.
+    pub seed: u64,
+    /// The provider's machines.
+    pub fleet: Vec<MachineClass>,
+    /// How many clusters share the shard. Methods take their index, and panic if there is no such cluster.
+    pub clusters: usize,
+    /// Which protocol is spoken.
+    pub mode: Mode,
+    /// The shortest time from a Configured machine to the registration of its Node.
+    pub boot_time: Duration,
+    /// The label and value of the pod controller's `--unmanaged-node-selector`.
+    pub unmanaged_nodes: Option<(String, String)>,
+    /// Whether the history also holds roll-ups, node reports and verdicts.
+    pub trace: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            seed: 0,
+            fleet: vec![MachineClass::default()],
+            clusters: 1,
+            mode: Mode::default(),
+            boot_time: seconds(2),
+            unmanaged_nodes: None,
+            trace: true,
+        }
+    }
+}
+
+pub(crate) fn cluster_id(index: usize) -> ClusterId {
+    ClusterId::trusted(format!("c{index}"))
+}
+
+pub(crate) fn cluster_index(id: &str) -> Option<usize> {
+    id.strip_prefix('c')?.parse().ok()
+}

@@ -1,0 +1,9 @@
+//! Resource amounts in words.
+
+use std::collections::BTreeMap;
+
+/// A vector on one line: `cpu 2500m, memory 16Gi`.
+#[must_use]
+pub fn vector(resources: &BTreeMap<String, String>) -> String {
+    resources.iter().map(|(name, amount)| format!("{name} {amount}")).collect::<Vec<_>>().join(", ")
+}
