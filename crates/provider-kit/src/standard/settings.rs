@@ -1,172 +1,233 @@
-//! The flags of a provider that is a program of its own: those that conformance runners start it with.
+//! The command-line flags of a standalone provider. Conformance runners start providers with these flags.
 
+use std::error::Error as _;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use bigfleet_net::listen;
 use bigfleet_net::tls::{Files, Guards, Tls};
+use bigfleet_net::{admin, listen};
 use bigfleet_types::duration;
+use clap::error::{ContextKind, ErrorKind};
+use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 
 use crate::server::desk::socket_beside;
 use crate::server::{Options, Timeouts};
 
-/// What the flags say.
+/// The parsed flags.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Where shards connect.
+    /// The gRPC address that shards connect to.
     pub addr: listen::Addr,
-    /// What hosts call their provider.
+    /// The provider name recorded in each machine's host reference.
     pub provider: String,
-    /// Whether to pretend only.
+    /// Whether to simulate machines instead of managing real ones.
     pub use_fake_backend: bool,
-    /// How many machines to pretend to have.
+    /// The number of simulated machines.
     pub seed_count: u64,
-    /// Where the state is kept; `None` for nowhere.
+    /// The state directory; `None` keeps the state in memory only.
     pub state: Option<PathBuf>,
     /// The least severe level that is logged.
     pub log_level: tracing::Level,
-    /// Options of the kit.
+    /// Options of the server.
     pub kit: Options,
 }
 
-/// Why the flags cannot be used.
+/// Why the command line was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum Unusable {
-    /// Help was asked for.
-    #[error("help was asked for")]
+    /// `--help` or `-h` was given.
+    #[error("help was requested")]
     Help,
-    /// Not a flag of ours.
-    #[error("{0}: no such flag; --help lists them")]
+    /// An argument that is not a known flag.
+    #[error("{0}: no such flag; --help lists the flags")]
     Unknown(String),
     /// A flag without its value.
     #[error("--{0} needs a value")]
     Missing(String),
-    /// A value that cannot be read.
+    /// An invalid value.
     #[error("--{flag} {value:?}: {problem}")]
     Value {
-        /// The flag.
+        /// The flag, without dashes.
         flag: String,
         /// Its value.
         value: String,
-        /// What is wrong with it.
+        /// What is wrong with the value.
         problem: String,
     },
-    /// The files of TLS.
+    /// The TLS flags are incomplete, or their files cannot be used.
     #[error(transparent)]
     Tls(#[from] bigfleet_net::tls::Error),
 }
 
+// The help text is `Settings::HELP`, which is public. A test checks that it lists every flag.
+// Paths are strings because an empty path is valid and means "not set".
+#[derive(Debug, Parser)]
+#[command(no_binary_name = true, args_override_self = true, mut_args = go_syntax)]
+struct Flags {
+    #[arg(long, default_value = ":9000")]
+    addr: listen::Addr,
+    #[arg(long, default_value = ":9090")]
+    metrics_addr: admin::Addr,
+    #[arg(long)]
+    provider: Option<String>,
+    #[arg(long)]
+    state: Option<String>,
+    #[arg(long)]
+    admin_socket: Option<String>,
+    #[arg(long)]
+    use_fake_backend: bool,
+    #[arg(long, default_value_t = 32, value_parser = count)]
+    seed_count: u64,
+    #[arg(long, value_parser = duration::parse)]
+    transition_timeout: Option<Duration>,
+    #[arg(long, default_value = "info", value_parser = log_level)]
+    log_level: tracing::Level,
+    #[arg(long)]
+    reflection: bool,
+    #[arg(long)]
+    strict_epoch: bool,
+    #[arg(long)]
+    tls_cert: Option<String>,
+    #[arg(long)]
+    tls_key: Option<String>,
+    #[arg(long)]
+    tls_ca: Option<String>,
+    #[arg(long)]
+    tls_crl: Option<String>,
+    #[arg(long)]
+    identity_denylist: Option<String>,
+    #[arg(long)]
+    require_tls: bool,
+}
+
 impl Settings {
-    /// What `--help` prints.
+    /// The output of `--help`.
     pub const HELP: &str = "\
-  --addr HOST:PORT           where shards connect [:9000]
-  --metrics-addr HOST:PORT   metrics and probes, 0 for none [:9090]
-  --provider TEXT            what hosts call their provider
-  --state FOLDER             keep machines, fences and operations here
-  --admin-socket PATH        socket for `bigfleet provider repair` [admin.sock in --state]
-  --use-fake-backend         pretend only
-  --seed-count N             how many machines to pretend to have [32]
-  --transition-timeout TIME  how long any transition may take [5m, Drain 10m; bare metal 1h, Create 6h]
-  --log-level LEVEL          error, warn, info, debug or trace, on standard error [info]
-  --reflection               tell the schema to whoever asks
-  --strict-epoch             fence a shard by its newest epoch on any machine
-  --tls-cert, --tls-key, --tls-ca FILE   mutual TLS; {id} in a path is the --provider
-  --tls-crl FILE             revoked certificates
-  --identity-denylist FILE   identities that are not let in, a line each
-  --require-tls              do not start without TLS
+Serve the BigFleet CapacityProvider gRPC API. Flags take one dash or two.
+
+  --addr HOST:PORT           gRPC address that shards connect to [:9000]
+  --metrics-addr HOST:PORT   address of /metrics, /healthz and /readyz; 0 disables them [:9090]
+  --provider NAME            provider name recorded in each machine's host reference
+  --state DIR                directory that keeps the state across restarts [memory only]
+  --admin-socket PATH        Unix socket for `bigfleet provider repair` [admin.sock in --state]
+  --use-fake-backend         simulate machines instead of managing real ones
+  --seed-count N             number of simulated machines [32]
+  --transition-timeout TIME  timeout of every Create, Configure, Drain and Delete
+                             [5m, Drain 10m; on bare metal 1h, Create 6h]
+  --log-level LEVEL          error, warn, info, debug or trace; logs go to standard error [info]
+  --reflection               enable gRPC server reflection
+  --strict-epoch             once a shard has used a newer epoch on any machine, reject its
+                             older epochs on all machines
+  --tls-cert FILE            server certificate for mutual TLS
+  --tls-key FILE             private key of --tls-cert
+  --tls-ca FILE              CA that signs client certificates
+                             (in these three paths, {id} stands for --provider)
+  --tls-crl FILE             certificate revocation list
+  --identity-denylist FILE   client identities to reject, one per line
+  --require-tls              refuse to start without TLS
 ";
 
-    /// Reads flags, with one dash or two, as `--flag value` or `--flag=value`.
+    /// Parses `arguments`, which exclude the program name. The syntax is that of Go's `flag` package: one dash or
+    /// two, and `--flag value` or `--flag=value`. If a flag is repeated, the last value is used.
     ///
     /// # Errors
-    /// The first flag that cannot be used.
+    /// [`Unusable::Help`] if help was requested, or else an invalid flag.
     pub fn read(name: &str, arguments: impl Iterator<Item = String>) -> Result<Self, Unusable> {
-        let mut settings = Self {
-            addr: fixed(":9000")?,
-            provider: name.to_owned(),
-            use_fake_backend: false,
-            seed_count: 32,
-            state: None,
-            log_level: tracing::Level::INFO,
-            kit: Options { name: name.to_owned(), metrics_addr: fixed(":9090")?, ..Options::default() },
+        let command = Flags::command();
+        let arguments = with_two_dashes(&command, arguments);
+        let flags = command
+            .try_get_matches_from(arguments)
+            .and_then(|matches| Flags::from_arg_matches(&matches))
+            .map_err(|error| unusable(&error))?;
+
+        let path = |text: Option<String>| text.filter(|text| !text.is_empty()).map(PathBuf::from);
+        let provider = flags.provider.unwrap_or_else(|| name.to_owned());
+        let state = path(flags.state);
+        let files = Files::from_flags(path(flags.tls_cert), path(flags.tls_key), path(flags.tls_ca))?;
+        let guards = Guards { crl: path(flags.tls_crl), denylist: path(flags.identity_denylist) };
+        let timeout = flags.transition_timeout.filter(|timeout| !timeout.is_zero());
+        let kit = Options {
+            name: name.to_owned(),
+            metrics_addr: flags.metrics_addr,
+            admin_socket: path(flags.admin_socket).or_else(|| state.as_deref().and_then(socket_beside)),
+            timeouts: timeout.map(Timeouts::all).unwrap_or_default(),
+            reflection: flags.reflection,
+            strict_epoch: flags.strict_epoch,
+            tls: Tls::from_flags(files.map(|files| files.of_id(&provider)), guards, flags.require_tls)?,
+            ..Options::default()
         };
-        let (mut cert, mut key, mut ca) = (None, None, None);
-        let (mut guards, mut require) = (Guards::default(), false);
-        let mut arguments = arguments;
-        while let Some(argument) = arguments.next() {
-            let Some(flag) = argument.strip_prefix("--").or_else(|| argument.strip_prefix('-')) else {
-                return Err(Unusable::Unknown(argument));
-            };
-            let (flag, given) = flag.split_once('=').map_or((flag, None), |(f, v)| (f, Some(v.to_owned())));
-            let flag = flag.to_owned();
-            let switch = || match given.as_deref() {
-                None | Some("true" | "True" | "TRUE" | "t" | "T" | "1") => Ok(true),
-                Some("false" | "False" | "FALSE" | "f" | "F" | "0") => Ok(false),
-                Some(value) => Err(bad(&flag, value, "is neither true nor false")),
-            };
-            match flag.as_str() {
-                "h" | "help" => return Err(Unusable::Help),
-                "use-fake-backend" => {
-                    settings.use_fake_backend = switch()?;
-                    continue;
-                }
-                "reflection" => {
-                    settings.kit.reflection = switch()?;
-                    continue;
-                }
-                "strict-epoch" => {
-                    settings.kit.strict_epoch = switch()?;
-                    continue;
-                }
-                "require-tls" => {
-                    require = switch()?;
-                    continue;
-                }
-                "addr" | "metrics-addr" | "provider" | "state" | "seed-count" | "transition-timeout"
-                | "admin-socket" | "log-level" | "tls-cert" | "tls-key" | "tls-ca" | "tls-crl"
-                | "identity-denylist" => {}
-                _ => return Err(Unusable::Unknown(argument)),
-            }
-            let Some(value) = given.or_else(|| arguments.next()) else { return Err(Unusable::Missing(flag)) };
-            let path = || Some(PathBuf::from(&value)).filter(|_| !value.is_empty());
-            match flag.as_str() {
-                "addr" => settings.addr = parse(&flag, &value)?,
-                "metrics-addr" => settings.kit.metrics_addr = parse(&flag, &value)?,
-                "provider" => settings.provider = value,
-                "state" => settings.state = path(),
-                "admin-socket" => settings.kit.admin_socket = path(),
-                "log-level" => settings.log_level = parse(&flag, &value)?,
-                "seed-count" => settings.seed_count = parse(&flag, &value)?,
-                "transition-timeout" => {
-                    let limit = duration::parse(&value).map_err(|e| bad(&flag, &value, &e.to_string()))?;
-                    settings.kit.timeouts =
-                        if limit.is_zero() { Timeouts::default() } else { Timeouts::all(limit) };
-                }
-                "tls-cert" => cert = path(),
-                "tls-key" => key = path(),
-                "tls-crl" => guards.crl = path(),
-                "identity-denylist" => guards.denylist = path(),
-                _ => ca = path(),
-            }
-        }
-        let files = Files::from_flags(cert, key, ca)?.map(|files| files.of_id(&settings.provider));
-        settings.kit.tls = Tls::from_flags(files, guards, require)?;
-        if settings.kit.admin_socket.is_none() {
-            settings.kit.admin_socket = settings.state.as_deref().and_then(socket_beside);
-        }
-        Ok(settings)
+        Ok(Self {
+            addr: flags.addr,
+            provider,
+            use_fake_backend: flags.use_fake_backend,
+            seed_count: flags.seed_count,
+            state,
+            log_level: flags.log_level,
+            kit,
+        })
     }
 }
 
-fn bad(flag: &str, value: &str, problem: &str) -> Unusable {
-    Unusable::Value { flag: flag.to_owned(), value: value.to_owned(), problem: problem.to_owned() }
+/// As in Go, a boolean flag takes an optional `=value`, and the value of any other flag may begin with a dash.
+fn go_syntax(flag: Arg) -> Arg {
+    if matches!(flag.get_action(), ArgAction::SetTrue) {
+        let flag = flag.action(ArgAction::Set).num_args(0..=1).require_equals(true).required(false);
+        flag.default_value("false").default_missing_value("true").value_parser(boolean)
+    } else {
+        flag.allow_hyphen_values(true)
+    }
 }
 
-fn parse<T: std::str::FromStr<Err: std::fmt::Display>>(flag: &str, value: &str) -> Result<T, Unusable> {
-    value.parse().map_err(|error: T::Err| bad(flag, value, &error.to_string()))
+/// Rewrites `-flag` to `--flag`, because clap would read it as a group of short flags. Values are left unchanged.
+fn with_two_dashes(command: &clap::Command, arguments: impl Iterator<Item = String>) -> Vec<String> {
+    let mut is_value = false;
+    let rewrite = |argument: String| {
+        if std::mem::take(&mut is_value) {
+            return argument;
+        }
+        match argument.strip_prefix("--").or_else(|| argument.strip_prefix('-')) {
+            None | Some("") => argument,
+            Some("h") => "--help".to_owned(),
+            Some(name) => {
+                let flag = command.get_arguments().find(|flag| flag.get_long() == Some(name));
+                is_value = flag.is_some_and(Arg::is_allow_hyphen_values_set);
+                format!("--{name}")
+            }
+        }
+    };
+    arguments.map(rewrite).collect()
 }
 
-fn fixed<T: std::str::FromStr<Err: std::fmt::Display>>(value: &str) -> Result<T, Unusable> {
-    parse("addr", value)
+fn unusable(error: &clap::Error) -> Unusable {
+    let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let argument = context(ContextKind::InvalidArg);
+    // clap names a known flag with its placeholder, as in `--addr <ADDR>`.
+    let flag = argument.trim_start_matches('-').split([' ', '[']).next().unwrap_or_default().to_owned();
+    match (error.kind(), error.source()) {
+        (ErrorKind::DisplayHelp, _) => Unusable::Help,
+        (_, Some(problem)) => {
+            Unusable::Value { flag, value: context(ContextKind::InvalidValue), problem: problem.to_string() }
+        }
+        (ErrorKind::InvalidValue, None) => Unusable::Missing(flag),
+        _ => Unusable::Unknown(argument),
+    }
+}
+
+/// Accepts the spellings of Go's `strconv.ParseBool`.
+fn boolean(text: &str) -> Result<bool, &'static str> {
+    match text {
+        "true" | "True" | "TRUE" | "t" | "T" | "1" => Ok(true),
+        "false" | "False" | "FALSE" | "f" | "F" | "0" => Ok(false),
+        _ => Err("expected true or false"),
+    }
+}
+
+fn count(text: &str) -> Result<u64, &'static str> {
+    text.parse().map_err(|_| "expected a whole number, 0 or more")
+}
+
+fn log_level(text: &str) -> Result<tracing::Level, &'static str> {
+    text.parse().map_err(|_| "expected error, warn, info, debug or trace")
 }
 
 #[cfg(test)]
@@ -195,26 +256,70 @@ mod tests {
         assert!(settings.use_fake_backend && !settings.kit.reflection);
         assert_eq!(settings.state, Some("s".into()));
         assert_eq!(settings.kit.admin_socket, Some("s/admin.sock".into()), "for repairs");
-        assert_eq!(settings.kit.timeouts, Timeouts::all(std::time::Duration::from_secs(2)));
-        assert_eq!(settings.kit.metrics_addr, bigfleet_net::admin::Addr::Off);
+        assert_eq!(settings.kit.timeouts, Timeouts::all(Duration::from_secs(2)));
+        assert_eq!(settings.kit.metrics_addr, admin::Addr::Off);
     }
 
     #[test]
-    fn what_cannot_be_used_is_named() {
-        for (words, words_of_error) in [
-            (&["--sed-count=3"][..], "--sed-count=3: no such flag"),
+    fn absent_and_empty_flags_give_the_defaults() {
+        let empty = ["--state=", "--tls-cert", "", "-admin-socket=", "--transition-timeout=0s"];
+        for words in [&[][..], &empty] {
+            let settings = read(words).unwrap();
+            assert_eq!((settings.provider.as_str(), settings.seed_count), ("mine", 32));
+            assert_eq!(settings.addr, ":9000".parse().unwrap());
+            assert_eq!(settings.kit.metrics_addr, ":9090".parse().unwrap());
+            assert_eq!(settings.log_level, tracing::Level::INFO);
+            assert_eq!((settings.state, settings.kit.admin_socket), (None, None));
+            assert_eq!(settings.kit.timeouts, Timeouts::default());
+            assert!(!(settings.use_fake_backend || settings.kit.reflection || settings.kit.strict_epoch));
+        }
+    }
+
+    #[test]
+    fn go_flag_syntax_is_accepted() {
+        for value in ["a", "-a", "--state", "-h", "--", "a=b", "=a", ""] {
+            for flag in ["-provider", "--provider"] {
+                let joined = format!("{flag}={value}");
+                for words in [&[flag, value][..], &[&joined], &["-provider=earlier", flag, value]] {
+                    let settings = read(&[words, &["-reflection"]].concat()).unwrap();
+                    assert_eq!(settings.provider, value, "{words:?}");
+                    assert!(settings.kit.reflection, "{words:?}");
+                }
+            }
+        }
+        let settings =
+            read(&["-strict-epoch=T", "-reflection", "-reflection=0", "-seed-count", "3"]).unwrap();
+        assert!(settings.kit.strict_epoch && !settings.kit.reflection);
+        assert_eq!(settings.seed_count, 3);
+    }
+
+    #[test]
+    fn errors_name_the_flag() {
+        for (words, expected) in [
+            (&["--sed-count=3"][..], "--sed-count: no such flag"),
             (&["serve"], "serve: no such flag"),
+            (&["--reflection", "false"], "false: no such flag"),
             (&["--seed-count"], "--seed-count needs a value"),
-            (&["--seed-count=-1"], "--seed-count \"-1\""),
+            (&["--seed-count=-1"], "--seed-count \"-1\": expected a whole number"),
             (&["--addr=9000"], "--addr \"9000\""),
-            (&["--use-fake-backend=perhaps"], "neither true nor false"),
-            (&["--log-level=loud"], "--log-level \"loud\""),
+            (&["--use-fake-backend=perhaps"], "--use-fake-backend \"perhaps\": expected true or false"),
+            (&["--log-level=loud"], "--log-level \"loud\": expected error, warn"),
             (&["--tls-key=k"], "--tls-cert, --tls-ca missing"),
             (&["--transition-timeout=soon"], "--transition-timeout \"soon\""),
         ] {
             let error = read(words).unwrap_err().to_string();
-            assert!(error.contains(words_of_error), "{words:?}: {error}");
+            assert!(error.contains(expected), "{words:?}: {error}");
         }
-        assert!(matches!(read(&["--help"]), Err(Unusable::Help)));
+    }
+
+    #[test]
+    fn help_lists_every_flag() {
+        for flag in ["--help", "-help", "-h", "--h"] {
+            assert!(matches!(read(&[flag]), Err(Unusable::Help)), "{flag}");
+        }
+        let listed = Settings::HELP.lines().filter_map(|line| line.strip_prefix("  --")?.split(' ').next());
+        let command = Flags::command();
+        let parsed = command.get_arguments().filter_map(Arg::get_long);
+        assert_eq!(listed.collect::<Vec<_>>(), parsed.collect::<Vec<_>>());
     }
 }
