@@ -54,11 +54,11 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let mut git = Command::new("git");
     git.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]).current_dir(root);
-    let output = git.output().context("cannot start git")?;
-    if !output.status.success() {
-        bail!("git cannot list the files: {}", String::from_utf8_lossy(&output.stderr).trim());
+    let names = output(&mut git)?;
+    // `output` replaces invalid UTF-8. Such a name would match no file, and the guards would silently skip it.
+    if let Some(name) = names.split('\0').find(|name| name.contains(char::REPLACEMENT_CHARACTER)) {
+        bail!("the file name {name} is not UTF-8; rename the file");
     }
-    let names = String::from_utf8(output.stdout).context("a file's name is not UTF-8")?;
     let mut files: Vec<PathBuf> = names.split_terminator('\0').map(PathBuf::from).collect();
     // What was deleted but not committed yet is still listed.
     files.retain(|file| root.join(file).is_file());

@@ -1,37 +1,28 @@
-//! Reading the shard's own numbers from its metrics page.
+//! Reads metrics from the shard's `/metrics` endpoint.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use anyhow::Context as _;
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The page as text.
+/// Fetches the metrics page.
 ///
 /// # Errors
-/// When nobody answers in time, or not with 200.
+/// The shard is unreachable, does not respond within five seconds, or responds with an error status.
 pub(crate) async fn metrics(addr: SocketAddr) -> anyhow::Result<String> {
-    let ask = async {
-        let mut stream = TcpStream::connect(addr).await?;
-        let request = format!("GET /metrics HTTP/1.1\r\nHost: {addr}\r\nConnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await?;
-        anyhow::Ok(answer)
-    };
-    let answer =
-        tokio::time::timeout(PATIENCE, ask).await.context("no answer in time").and_then(|answer| answer);
-    let answer = answer.with_context(|| format!("reading http://{addr}/metrics"))?;
-    match answer.split_once("\r\n\r\n") {
-        Some((head, body)) if head.starts_with("HTTP/1.1 200") => Ok(body.to_owned()),
-        _ => bail!("http://{addr}/metrics answered {:?}", answer.lines().next().unwrap_or_default()),
-    }
+    let url = format!("http://{addr}/metrics");
+    tokio::task::spawn_blocking(move || {
+        // The shard runs in this process, so proxy variables do not apply.
+        let request = ureq::get(&url).config().proxy(None).timeout_global(Some(TIMEOUT)).build();
+        let page = request.call().and_then(|mut response| response.body_mut().read_to_string());
+        page.with_context(|| format!("cannot read the shard's metrics at {url}"))
+    })
+    .await?
 }
 
-/// The sum of a gauge over all its label values but those that `leave_out` finds in the labels.
+/// The sum of a gauge over all its series, except those whose labels `leave_out` matches.
 pub(crate) fn sum(page: &str, name: &str, leave_out: impl Fn(&str) -> bool) -> f64 {
     let samples = page.lines().filter_map(|line| line.strip_prefix(name)).filter_map(|rest| {
         let (labels, value) = rest.rsplit_once(' ')?;

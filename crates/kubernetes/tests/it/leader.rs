@@ -167,14 +167,15 @@ pub(crate) fn options() -> operator::Options {
     }
 }
 
-pub(crate) async fn page(addr: std::net::SocketAddr, path: &str) -> String {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    let mut stream = tokio::net::TcpStream::connect(addr).await.unwrap();
-    let ask = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
-    stream.write_all(ask.as_bytes()).await.unwrap();
-    let mut text = String::new();
-    stream.read_to_string(&mut text).await.unwrap();
-    text
+/// Sends a GET and returns the status and the body.
+pub(crate) async fn page(addr: std::net::SocketAddr, path: &'static str) -> (u16, String) {
+    let fetch = move || {
+        let request =
+            ureq::get(format!("http://{addr}{path}")).config().proxy(None).http_status_as_error(false);
+        let mut response = request.build().call().unwrap();
+        (response.status().as_u16(), response.body_mut().read_to_string().unwrap())
+    };
+    tokio::task::spawn_blocking(fetch).await.unwrap()
 }
 
 /// Real time: sockets are real.
@@ -187,11 +188,11 @@ async fn an_operator_is_ready_without_a_shard_and_gives_its_lease_back() {
         tokio::spawn(operator::run(fake.client(), options(), |addr| tell.send(addr).unwrap(), stop.clone()));
     let addr = told.await.unwrap();
     let patience = Instant::now() + 60 * S;
-    while !page(addr, "/readyz").await.starts_with("HTTP/1.1 200") {
-        assert!(Instant::now() < patience, "{}", page(addr, "/readyz").await);
+    while page(addr, "/readyz").await.0 != 200 {
+        assert!(Instant::now() < patience, "{}", page(addr, "/readyz").await.1);
         tokio::time::sleep(S / 50).await;
     }
-    let metrics = page(addr, "/metrics").await;
+    let (_, metrics) = page(addr, "/metrics").await;
     for line in [
         "bigfleet_operator_leader 1",
         "bigfleet_operator_session_up 0",

@@ -244,12 +244,12 @@ async fn an_operator_with_placement_becomes_ready_and_exports_its_stats() {
     ));
     let addr = addr.await.unwrap();
     let ready = async {
-        while !leader::page(addr, "/readyz").await.starts_with("HTTP/1.1 200") {
+        while leader::page(addr, "/readyz").await.0 != 200 {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
     timeout(Duration::from_secs(60), ready).await.unwrap();
-    let metrics = leader::page(addr, "/metrics").await;
+    let (_, metrics) = leader::page(addr, "/metrics").await;
     for line in ["bigfleet_operator_cache_synced{kind=\"Pod\"} 1", "bigfleet_operator_mass_node_failure 0"] {
         assert!(metrics.lines().any(|found| found == line), "{line}\n{metrics}");
     }

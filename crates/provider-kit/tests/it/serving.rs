@@ -29,18 +29,18 @@ async fn health_metrics_and_pages_are_served() {
     assert_eq!(health.status(), ServingStatus::Serving);
     cloud.client.create("ghost").await.unwrap_err();
     let addr = cloud.handle.kit().admin_addr().await.unwrap();
-    let page = |path: &'static str| async move {
-        use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-        let mut stream = tokio::net::TcpStream::connect(addr).await.unwrap();
-        let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.unwrap();
-        let mut text = String::new();
-        stream.read_to_string(&mut text).await.unwrap();
-        text
+    let page = async |path: &'static str| {
+        let fetch = move || {
+            let request =
+                ureq::get(format!("http://{addr}{path}")).config().proxy(None).http_status_as_error(false);
+            let mut response = request.build().call().unwrap();
+            (response.status().as_u16(), response.body_mut().read_to_string().unwrap())
+        };
+        tokio::task::spawn_blocking(fetch).await.unwrap()
     };
-    assert!(page("/healthz").await.starts_with("HTTP/1.1 200"));
-    assert!(page("/readyz").await.starts_with("HTTP/1.1 200"));
-    let metrics = page("/metrics").await;
+    assert_eq!(page("/healthz").await.0, 200);
+    assert_eq!(page("/readyz").await.0, 200);
+    let (_, metrics) = page("/metrics").await;
     let line = "bigfleet_fakecloud_grpc_requests_total{method=\"Create\",code=\"NOT_FOUND\"} 1";
     assert!(metrics.contains(line), "{metrics}");
     cloud.stop().await;

@@ -1,82 +1,77 @@
-//! Keys and certificates of one run. Elliptic curves: RSA would take seconds.
+//! The keys and certificates of one control plane. All keys are ECDSA P-256.
 
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
-use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
+    IsCa, KeyPair, KeyUsagePurpose, PublicKeyData as _,
+};
 
 /// The names under which the API server is reached.
-const SERVER: &str = "extendedKeyUsage=serverAuth\nsubjectAltName=IP:127.0.0.1,IP:10.0.0.1,DNS:localhost,\
-                      DNS:kubernetes,DNS:kubernetes.default,DNS:kubernetes.default.svc\n";
-const CLIENT: &str = "extendedKeyUsage=clientAuth\n";
+const SERVER_NAMES: [&str; 6] =
+    ["127.0.0.1", "10.0.0.1", "localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"];
 
-/// Makes `ca`, `server` and `front-proxy` (`.key` and `.crt`) and the key `sa.key` in `folder`.
-///
-/// # Errors
-/// openssl is missing or fails.
+/// Writes `ca`, `server` and `front-proxy` (`.key` and `.crt`), and the service-account key pair `sa.key` and
+/// `sa.pub`, into `folder`.
 pub(super) fn make(folder: &Path) -> Result<()> {
-    key(folder, "ca")?;
-    let ca = [
-        "req",
-        "-x509",
-        "-new",
-        "-key",
-        "ca.key",
-        "-subj",
-        "/CN=bigfleet-e2e-ca",
-        "-days",
-        "2",
-        "-out",
-        "ca.crt",
-        "-addext",
-        "basicConstraints=critical,CA:TRUE",
-        "-addext",
-        "keyUsage=critical,keyCertSign,digitalSignature",
-    ];
-    openssl(folder, &ca)?;
-    leaf(folder, "server", "/CN=kube-apiserver", SERVER)?;
-    leaf(folder, "front-proxy", "/CN=front-proxy-client", CLIENT)?;
-    key(folder, "sa")
-}
+    let mut ca = params("bigfleet-e2e-ca", &[])?;
+    ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    ca.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
+    let ca = CertifiedIssuer::self_signed(ca, new_key(folder, "ca")?)?;
+    write(folder, "ca.crt", &ca.pem())?;
 
-fn key(folder: &Path, name: &str) -> Result<()> {
-    let file = format!("{name}.key");
-    openssl(folder, &["ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", &file])
-}
-
-fn leaf(folder: &Path, name: &str, subject: &str, extensions: &str) -> Result<()> {
-    key(folder, name)?;
-    let [key, request, ext, cert] = ["key", "csr", "ext", "crt"].map(|end| format!("{name}.{end}"));
-    openssl(folder, &["req", "-new", "-key", &key, "-subj", subject, "-out", &request])?;
-    std::fs::write(folder.join(&ext), extensions)?;
-    let sign = [
-        "x509",
-        "-req",
-        "-in",
-        &request,
-        "-CA",
-        "ca.crt",
-        "-CAkey",
-        "ca.key",
-        "-CAcreateserial",
-        "-days",
-        "2",
-        "-extfile",
-        &ext,
-        "-out",
-        &cert,
-    ];
-    openssl(folder, &sign)
-}
-
-fn openssl(folder: &Path, args: &[&str]) -> Result<()> {
-    let output = Command::new("openssl")
-        .args(args)
-        .current_dir(folder)
-        .output()
-        .context("cannot start openssl, which makes the certificates of the end-to-end tests")?;
-    if !output.status.success() {
-        bail!("openssl {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr).trim());
+    for (file, common_name, names, usage) in [
+        ("server", "kube-apiserver", &SERVER_NAMES[..], ExtendedKeyUsagePurpose::ServerAuth),
+        ("front-proxy", "front-proxy-client", &[], ExtendedKeyUsagePurpose::ClientAuth),
+    ] {
+        let mut leaf = params(common_name, names)?;
+        leaf.extended_key_usages = vec![usage];
+        leaf.use_authority_key_identifier_extension = true;
+        write(folder, &format!("{file}.crt"), &leaf.signed_by(&new_key(folder, file)?, &ca)?.pem())?;
     }
-    Ok(())
+
+    // The API server signs tokens with a PKCS #8 key, but cannot read the public key from that format.
+    write(folder, "sa.pub", &new_key(folder, "sa")?.public_key_pem())
+}
+
+/// The DER SubjectPublicKeyInfo of the CA in `folder`. kubeadm pins a CA by the hash of these bytes.
+pub(super) fn ca_public_key(folder: &Path) -> Result<Vec<u8>> {
+    let file = folder.join("ca.key");
+    let pem = std::fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
+    Ok(KeyPair::from_pem(&pem)?.subject_public_key_info())
+}
+
+/// Writes `kubelet.key` into `folder`, and returns the PEM certificate signing request of the kubelet of `node`.
+pub(super) fn kubelet_request(folder: &Path, node: &str) -> Result<String> {
+    let mut request = params(&format!("system:node:{node}"), &[])?;
+    request.distinguished_name.push(DnType::OrganizationName, "system:nodes");
+    Ok(request.serialize_request(&new_key(folder, "kubelet")?)?.pem()?)
+}
+
+fn params(common_name: &str, names: &[&str]) -> Result<CertificateParams> {
+    let mut params = CertificateParams::new(Vec::from_iter(names.iter().map(|name| (*name).to_owned())))?;
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, common_name);
+    Ok(params)
+}
+
+/// Generates a key and writes it to `<name>.key`.
+fn new_key(folder: &Path, name: &str) -> Result<KeyPair> {
+    let key = KeyPair::generate()?;
+    let file = folder.join(format!("{name}.key"));
+    // The mode is set at creation, so that other users can never read the key.
+    let created = File::options().write(true).create(true).truncate(true).mode(0o600).open(&file);
+    created
+        .and_then(|mut created| created.write_all(key.serialize_pem().as_bytes()))
+        .with_context(|| format!("cannot write {}", file.display()))?;
+    Ok(key)
+}
+
+fn write(folder: &Path, name: &str, pem: &str) -> Result<()> {
+    let file = folder.join(name);
+    std::fs::write(&file, pem).with_context(|| format!("cannot write {}", file.display()))
 }

@@ -1,60 +1,63 @@
-//! Plain HTTP on loopback: metrics pages, the gateway of etcd and `kubectl proxy`.
+//! A plain HTTP client for loopback: metrics pages, the etcd gateway and `kubectl proxy`.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use ureq::Agent;
+use ureq::http::{Request, StatusCode};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// GET; the body of a success.
+/// Ignores proxy variables. It keeps no idle connections, because the suites restart servers on the same port.
+static AGENT: LazyLock<Agent> = LazyLock::new(|| {
+    let config = Agent::config_builder().proxy(None).max_idle_connections(0).http_status_as_error(false);
+    config.timeout_global(Some(TIMEOUT)).build().into()
+});
+
+/// Sends a GET and returns the body of a successful response.
 pub(super) fn get(address: &str, path: &str) -> Result<String> {
-    send(address, "GET", path, "")?.with_context(|| format!("{address} has no {path}"))
+    send(address, "GET", path, "")?.with_context(|| format!("GET http://{address}{path}: not found"))
 }
 
-/// POST of JSON; the body of a success.
+/// Sends JSON in a POST and returns the body of a successful response.
 pub(super) fn post(address: &str, path: &str, json: &str) -> Result<String> {
-    send(address, "POST", path, json)?.with_context(|| format!("{address} has no {path}"))
+    send(address, "POST", path, json)?.with_context(|| format!("POST http://{address}{path}: not found"))
 }
 
-/// Sends JSON, which for PATCH is a merge patch. Returns the body of a success, or `None` for 404. A 429
+/// Sends JSON, which for PATCH is a merge patch. Returns the body of a successful response, or `None` for 404. A 429
 /// is retried.
 pub(super) fn send(address: &str, method: &str, path: &str, json: &str) -> Result<Option<String>> {
-    let kind = if method == "PATCH" { "merge-patch+json" } else { "json" };
-    let request = format!(
-        "{method} {path} HTTP/1.0\r\nHost: {address}\r\nContent-Type: application/{kind}\r\n\
-         Content-Length: {}\r\n\r\n{json}",
-        json.len()
-    );
+    let url = format!("http://{address}{path}");
     let start = Instant::now();
     loop {
-        let answer = exchange(address, &request).with_context(|| format!("{address}: {method} {path}"))?;
-        let (head, body) =
-            answer.split_once("\r\n\r\n").with_context(|| format!("{address} speaks no HTTP"))?;
-        match head.split(' ').nth(1) {
-            Some("200" | "201" | "202") => return Ok(Some(body.to_owned())),
-            Some("404") => return Ok(None),
-            // An API server answers so while it fills its cache of a kind that was just defined.
-            Some("429") if start.elapsed() < PATIENCE => std::thread::sleep(Duration::from_millis(200)),
-            _ => bail!("{address}: {method} {path}: {} {body}", head.lines().next().unwrap_or_default()),
+        let (status, body) = exchange(method, &url, json).with_context(|| format!("{method} {url}"))?;
+        match status {
+            _ if status.is_success() => return Ok(Some(body)),
+            StatusCode::NOT_FOUND => return Ok(None),
+            // The API server returns this while it fills its cache for a newly defined kind.
+            StatusCode::TOO_MANY_REQUESTS if start.elapsed() < TIMEOUT => {
+                std::thread::sleep(Duration::from_millis(200));
+            }
+            _ => bail!("{method} {url}: {status} {body}"),
         }
     }
 }
 
-fn exchange(address: &str, request: &str) -> std::io::Result<String> {
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.write_all(request.as_bytes())?;
-    let mut bytes = Vec::new();
-    stream.read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+fn exchange(method: &str, url: &str, json: &str) -> Result<(StatusCode, String)> {
+    let kind = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
+    let request = Request::builder().method(method).uri(url).header("content-type", kind);
+    let mut response =
+        if json.is_empty() { AGENT.run(request.body(())?) } else { AGENT.run(request.body(json)?) }?;
+    // `with_config` lifts the default limit of 10 MB, which a list of pods can exceed.
+    let body = response.body_mut().with_config().lossy_utf8(true).read_to_string()?;
+    Ok((response.status(), body))
 }
 
 /// The sum of a metric's samples whose labels hold every one of `labels`; `None` when there is no such sample.
 pub(super) fn metric(address: &str, name: &str, labels: &[&str]) -> Result<Option<f64>> {
     let page = get(address, "/metrics")?;
-    sum(&page, name, labels).with_context(|| format!("{address}: a sample of {name} is no number"))
+    sum(&page, name, labels).with_context(|| format!("{address}: a sample of {name} is not a number"))
 }
 
 fn sum(page: &str, name: &str, labels: &[&str]) -> Result<Option<f64>> {
@@ -71,10 +74,10 @@ fn sum(page: &str, name: &str, labels: &[&str]) -> Result<Option<f64>> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::io::{BufRead as _, BufReader, Read as _, Write as _};
     use std::net::TcpListener;
 
-    use super::{get, sum};
+    use super::{get, send, sum};
 
     #[test]
     fn too_many_requests_is_retried() {
@@ -88,6 +91,24 @@ mod tests {
             }
         });
         assert_eq!(get(&address, "/").unwrap(), "200 OK");
+    }
+
+    #[test]
+    fn a_delete_carries_its_body_and_not_found_is_none() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let server = std::thread::spawn(move || {
+            let stream = listener.accept().unwrap().0;
+            let (mut reader, mut body) = (BufReader::new(&stream), [0; 2]);
+            let head = reader.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty());
+            let head: Vec<String> = head.collect();
+            reader.read_exact(&mut body).unwrap();
+            write!(&stream, "HTTP/1.0 404 Not Found\r\n\r\n").unwrap();
+            (head, body)
+        });
+        assert_eq!(send(&address, "DELETE", "/pod", "{}").unwrap(), None);
+        let (head, body) = server.join().unwrap();
+        assert_eq!((head[0].as_str(), &body), ("DELETE /pod HTTP/1.1", b"{}"));
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! The Kubernetes programs: built once from `e2e/kubebox`, kept outside the clone by what they were built from.
 
 use std::ffi::OsStr;
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -111,11 +110,7 @@ fn key(source: &Path, go_version: &str, flags: &str) -> Result<String> {
         hash.update(text);
         hash.update([0]);
     }
-    Ok(hash.finalize().iter().take(8).fold(String::new(), |mut hex, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    }))
+    Ok(hex::encode(&hash.finalize()[..8]))
 }
 
 fn build(source: &Path, flags: &str, folder: &Path) -> Result<()> {

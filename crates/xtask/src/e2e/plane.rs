@@ -197,7 +197,7 @@ impl Plane {
             .args(["--authorization-mode", "Node,RBAC", "--allow-privileged"])
             .args(["--enable-bootstrap-token-auth", "--enable-admission-plugins", "NodeRestriction"])
             .args(["--service-account-issuer", "https://kubernetes.default.svc"])
-            .args(["--service-account-key-file", "sa.key", "--service-account-signing-key-file", "sa.key"])
+            .args(["--service-account-key-file", "sa.pub", "--service-account-signing-key-file", "sa.key"])
             .args(["--service-cluster-ip-range", "10.0.0.0/16"])
             .args(["--requestheader-client-ca-file", "ca.crt"])
             .args(["--requestheader-allowed-names", "front-proxy-client"])
@@ -348,11 +348,7 @@ pub(super) fn free_ports<const N: usize>() -> Result<[u16; N]> {
 fn random_token() -> Result<String> {
     let mut bytes = [0; 16];
     File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-    let mut token = String::new();
-    for byte in bytes {
-        write!(token, "{byte:02x}")?;
-    }
-    Ok(token)
+    Ok(hex::encode(bytes))
 }
 
 fn base64(bytes: &[u8]) -> String {

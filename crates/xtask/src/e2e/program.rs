@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail};
 
 use super::http;
 use super::process::{Process, Reaper};
+use crate::workspace;
 
 const READY_WITHIN: Duration = Duration::from_secs(120);
 
@@ -40,11 +41,7 @@ impl Launcher {
 
     /// Runs a command to its end and returns its standard output.
     pub(super) fn output(&self, args: &[&str]) -> Result<String> {
-        let output = self.command(args).output().context("cannot start bigfleet")?;
-        if !output.status.success() {
-            bail!("bigfleet {}: {}", args.join(" "), String::from_utf8_lossy(&output.stderr).trim());
-        }
-        Ok(String::from_utf8(output.stdout)?)
+        workspace::output(&mut self.command(args))
     }
 
     /// The output of `bigfleet ctl`.

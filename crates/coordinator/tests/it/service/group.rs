@@ -1,7 +1,6 @@
 //! Replicas in this process, and the calls that the tests make to them.
 
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -91,14 +90,11 @@ pub(super) fn quota(slices: &[(&str, i32)]) -> pb::SetQuotaRequest {
 /// The status and body of a plain HTTP request.
 pub(super) async fn get(addr: SocketAddr, path: &'static str) -> (u16, String) {
     let fetch = move || {
-        let (mut stream, mut answer) = (TcpStream::connect(addr).unwrap(), String::new());
-        write!(stream, "GET {path} HTTP/1.0\r\n\r\n").unwrap();
-        stream.read_to_string(&mut answer).unwrap();
-        answer
+        let request = ureq::get(format!("http://{addr}{path}")).config().proxy(None).http_status_as_error(false);
+        let mut response = request.build().call().unwrap();
+        (response.status().as_u16(), response.body_mut().read_to_string().unwrap())
     };
-    let answer = tokio::task::spawn_blocking(fetch).await.unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+    tokio::task::spawn_blocking(fetch).await.unwrap()
 }
 
 /// A series, named without the prefix `bigfleet_coordinator_`.

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -123,38 +123,38 @@ impl Testbed {
         self.launch(
             "provider",
             &[&["provider", "fakecloud", "--addr", &provider], &hosts[..]].concat(),
-            &[],
             flags,
         )?;
         let files = ["--data-dir", "shard-data", "--audit-log", "audit.jsonl"];
         let args = [&["shard", "--listen", &shard, "--provider-addr", &provider], &files[..]].concat();
-        self.launch("shard", &args, &[], flags)?;
+        self.launch("shard", &args, flags)?;
         // Without leader election: on a busy machine a program could lose its Lease, and would then have to exit.
         for at in 0..self.clusters.len() {
             let Cluster { id, operator_config, controller_config, .. } = &self.clusters[at];
             let id = *id;
             let [operator, controller] =
-                [operator_config, controller_config].map(|c| [("--kubeconfig", c.clone())]);
-            let args = ["pod-controller", "--leader-elect=false"];
-            self.launch(&format!("pod-controller-{id}"), &args, &controller, flags)?;
+                [operator_config, controller_config].map(|file| format!("--kubeconfig={}", file.display()));
+            let args = ["pod-controller", "--leader-elect=false", &controller];
+            self.launch(&format!("pod-controller-{id}"), &args, flags)?;
             let template = "--bootstrap-template-file=bootstrap.tmpl";
-            let args =
-                ["operator", "--leader-elect=false", "--cluster-id", id, "--shard-addr", &shard, template];
-            self.launch(&format!("operator-{id}"), &args, &operator, flags)?;
+            let args = [
+                "operator",
+                "--leader-elect=false",
+                "--cluster-id",
+                id,
+                "--shard-addr",
+                &shard,
+                template,
+                &operator,
+            ];
+            self.launch(&format!("operator-{id}"), &args, flags)?;
         }
         Ok(())
     }
 
-    fn launch(
-        &mut self,
-        name: &str,
-        args: &[&str],
-        paths: &[(&str, PathBuf)],
-        flags: &[Vec<String>],
-    ) -> Result<()> {
+    fn launch(&mut self, name: &str, args: &[&str], flags: &[Vec<String>]) -> Result<()> {
         let mut all: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
         all.extend(more_flags(args[0], flags, self.speed));
-        all.extend(paths.iter().map(|(flag, path)| format!("{flag}={}", path.display())));
         self.run_program(name.to_owned(), all)
     }
 

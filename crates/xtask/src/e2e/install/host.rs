@@ -9,6 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
+use super::super::certs;
 use super::super::kubectl::Kubectl;
 use super::super::plane::KWOK;
 use super::super::world::ensure;
@@ -26,8 +27,7 @@ pub(super) fn join(it: &mut Installation, script: &Path) -> Result<String> {
     ensure(endpoint == it.plane.server(), || {
         format!("the endpoint is {endpoint}, not the one in cluster-info")
     })?;
-    shell(it, "openssl x509 -pubkey -noout -in ca.crt | openssl pkey -pubin -outform der -out ca.der")?;
-    let hash = format!("sha256:{}", sha256(&std::fs::read(it.folder.join("ca.der"))?));
+    let hash = format!("sha256:{}", sha256(&certs::ca_public_key(&it.folder)?));
     ensure(discovery["caCertHashes"] == json!([hash]), || {
         format!("the CA's hash is {hash}, not {}", discovery["caCertHashes"])
     })?;
@@ -55,10 +55,6 @@ pub(super) fn as_token(it: &Installation, token: &str) -> Result<Kubectl> {
     Ok(it.kubectl.with_kubeconfig(&it.plane.kubeconfig("host", token, "default")?))
 }
 
-fn shell(it: &Installation, script: &str) -> Result<String> {
-    workspace::output(Command::new("sh").args(["-ec", script]).current_dir(&it.folder))
-}
-
 /// Runs the script with a `kubeadm` that prints the file of `join --config FILE`.
 fn join_configuration(it: &Installation, script: &Path) -> Result<Value> {
     let kubeadm = it.folder.join("host-bin/kubeadm");
@@ -66,20 +62,15 @@ fn join_configuration(it: &Installation, script: &Path) -> Result<Value> {
     std::fs::write(&kubeadm, "#!/bin/sh\n[ \"$1\" != join ] || cat \"$3\"\n")?;
     std::fs::set_permissions(&kubeadm, std::fs::Permissions::from_mode(0o755))?;
     std::fs::copy(script, it.folder.join("join.sh"))?;
-    let yaml = shell(it, "PATH=\"$PWD/host-bin:$PATH\" sh join.sh")?;
+    let join = ["-ec", "PATH=\"$PWD/host-bin:$PATH\" sh join.sh"];
+    let yaml = workspace::output(Command::new("sh").args(join).current_dir(&it.folder))?;
     let to_json = ["patch", "--local", "--type=merge", "--patch={}", "--output=json", "--filename=-"];
     Ok(serde_json::from_str(&it.kubectl.call(&to_json, &yaml)?)?)
 }
 
 /// Leaves `kubelet.key` and `kubelet.crt` in the run's folder. Nobody approves the request by hand.
 fn request_certificate(it: &mut Installation, bootstrapper: &Kubectl) -> Result<()> {
-    let pem = shell(
-        it,
-        &format!(
-            "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout kubelet.key \
-             -subj /O=system:nodes/CN=system:node:{NODE}"
-        ),
-    )?;
+    let pem = certs::kubelet_request(&it.folder, NODE)?;
     let request = json!({
         "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", "metadata": {"name": NODE},
         "spec": {
