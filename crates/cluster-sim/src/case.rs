@@ -3,8 +3,9 @@
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
+use crate::settings::Settings;
 use crate::time::seconds;
-use crate::world::{Settings, World};
+use crate::world::World;
 
 /// How long `running` and `settle` steps may take.
 const STEP_LIMIT_SECONDS: u64 = 300;
