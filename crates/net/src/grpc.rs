@@ -4,6 +4,7 @@
 //! gives calls in flight a grace period, and then closes the remaining connections.
 
 pub(crate) mod accept;
+mod recheck;
 mod socket;
 
 use std::convert::Infallible;

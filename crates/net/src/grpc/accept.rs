@@ -1,16 +1,17 @@
 //! Accepts connections, enforces the connection limit and performs TLS handshakes.
 
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::{Stream, StreamExt as _, stream};
 use prometheus_client::metrics::counter::Counter;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::{MissedTickBehavior, timeout};
+use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
+use super::recheck::Recheck;
 use super::socket::{Socket, Transport};
 use crate::listen::{Listener, next_connection};
 use crate::log_limit::LogLimit;
@@ -24,8 +25,6 @@ const HANDSHAKE: Duration = Duration::from_secs(10);
 const LOG_FAILURES_EVERY: Duration = Duration::from_secs(1);
 /// How long a refused client has to read why.
 const LINGER: Duration = Duration::from_millis(250);
-/// How often it is asked whether an open connection may go on.
-const WATCH_EVERY: Duration = Duration::from_secs(5);
 
 /// Connections without end, until dropped: a failed accept is waited out, a failed handshake ends its connection only.
 /// Under TLS each ends when its certificate loses its rights, and when it is older than `oldest`.
@@ -101,7 +100,7 @@ fn secure(
     cut: CancellationToken,
 ) -> impl Stream<Item = std::io::Result<Socket>> {
     let (done, ready) = mpsc::channel(1);
-    let checks = Checks { start: tokio::time::Instant::now(), oldest };
+    let recheck = Recheck::start(tls.clone(), oldest);
     let accepting = tokio::spawn(async move {
         let failures = Arc::new(Mutex::new(LogLimit::every(LOG_FAILURES_EVERY)));
         let socket = listener.into_socket();
@@ -111,8 +110,9 @@ fn secure(
             let stream = next_connection(&socket).await;
             let Some(permit) = connection_limit.take(&stream) else { continue };
             let (tls, cut, done, failures) = (tls.clone(), cut.clone(), done.clone(), failures.clone());
+            let recheck = recheck.clone();
             tokio::spawn(async move {
-                if let Some(socket) = handshake(stream, &tls, permit, checks, cut, &failures).await {
+                if let Some(socket) = handshake(stream, &tls, permit, &recheck, cut, &failures).await {
                     drop(slot);
                     // A server that has stopped wants no more connections.
                     let _ = done.send(Ok(socket)).await;
@@ -131,7 +131,7 @@ async fn handshake(
     stream: TcpStream,
     tls: &Tls,
     permit: OwnedSemaphorePermit,
-    checks: Checks,
+    recheck: &Recheck,
     cut: CancellationToken,
     failures: &Mutex<LogLimit>,
 ) -> Option<Socket> {
@@ -141,9 +141,8 @@ async fn handshake(
         Ok(Ok(stream)) => {
             let leaf = Leaf::of(stream.get_ref().1.peer_certificates());
             let peer = tls.judge(&leaf);
-            // Ends with its connection, or ends it.
             let cut = cut.child_token();
-            tokio::spawn(watch(tls.clone(), leaf, from, checks, cut.clone()));
+            recheck.add(leaf, from, cut.clone());
             return Some(Socket::new(Transport::Tls(Box::new(stream)), Some(peer), permit, cut));
         }
         Ok(Err((error, _))) if explain::is_hang_up(&error) => return None,
@@ -157,28 +156,4 @@ async fn handshake(
     // Closing a socket with unread data resets it, and the client would lose the alert that gives the reason.
     let _ = timeout(LINGER, tokio::io::copy(&mut refused?, &mut tokio::io::sink())).await;
     None
-}
-
-/// When a server checks its open connections.
-#[derive(Clone, Copy)]
-struct Checks {
-    /// All count from here, so that thousands of connections wake the runtime once and not each by itself.
-    start: tokio::time::Instant,
-    oldest: Duration,
-}
-
-/// Cuts a connection whose certificate has lost its rights, or that is too old.
-async fn watch(tls: Tls, leaf: Leaf, from: String, checks: Checks, cut: CancellationToken) {
-    let born = Instant::now();
-    let mut ticks = tokio::time::interval_at(checks.start, WATCH_EVERY);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    // The first tick is in the past, and the handshake has just checked the certificate.
-    ticks.tick().await;
-    while cut.run_until_cancelled(ticks.tick()).await.is_some() {
-        let too_old = (born.elapsed() > checks.oldest).then_some("it reached the maximum connection age");
-        if let Some(reason) = tls.ends(&leaf).or(too_old) {
-            tracing::warn!(from, peer = %leaf.peer, reason, "closing a TLS connection");
-            cut.cancel();
-        }
-    }
 }

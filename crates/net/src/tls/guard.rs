@@ -147,4 +147,13 @@ mod tests {
         // Without a certificate there is nothing that could end.
         assert_eq!(guarded.ends(&Leaf::of(None), late), None);
     }
+
+    #[test]
+    fn a_deny_list_saved_on_windows_denies_its_first_identity() {
+        let (file, uri) = (tempfile::NamedTempFile::new().unwrap(), "bigfleet://cluster/east");
+        std::fs::write(&file, format!("\u{feff}{uri}\r\n")).unwrap();
+        let guarded = Guarded::read(&Guards { crl: None, denylist: Some(file.path().into()) }).unwrap();
+        let judged = guarded.judge(Peer(Ok(Identity::of_uri(uri).unwrap())));
+        assert!(matches!(judged.0, Err(Unknown::Denied(denied)) if denied == uri));
+    }
 }
