@@ -1,6 +1,7 @@
 //! `cargo xtask`: what this repository needs beyond cargo itself. One file a command.
 
 mod bench;
+mod book;
 mod certify;
 mod dashboard;
 mod dist;
@@ -13,6 +14,7 @@ mod licenses;
 mod mutants;
 mod properties;
 mod schema;
+mod semver;
 mod sim;
 mod test;
 mod traces;
@@ -36,12 +38,16 @@ enum Command {
     Test,
     /// Checks that keep the repository in shape: arrows, purity, file length, documents.
     Guards,
+    /// Builds the manual and checks its links (needs mdBook).
+    Book,
     /// Compares the wire schema with the committed one.
     Schema {
         /// Write additions to the committed schema. A change that breaks peers is never accepted.
         #[arg(long)]
         accept: bool,
     },
+    /// Compares the public Rust API with that of the last release (needs cargo-semver-checks).
+    Semver,
     /// Checks licences, banned crates and sources of everything that is linked in (needs cargo-deny).
     Licenses,
     /// Writes the golden traces of the simulator and the shard anew, for a person to review with `git diff`.
@@ -117,7 +123,9 @@ fn main() -> ExitCode {
     let result = match Args::parse().command {
         Command::Test => test::run(),
         Command::Guards => guards::run(),
+        Command::Book => book::run(),
         Command::Schema { accept } => schema::run(accept),
+        Command::Semver => semver::run(),
         Command::Licenses => licenses::run(),
         Command::Traces => traces::run(),
         Command::Kill9 { points, seed, provider } => kill9::run(points, seed, provider),

@@ -26,6 +26,7 @@ mod provider_cleanup;
 mod provider_kill9;
 mod provider_restart;
 mod quorum;
+mod released;
 mod simulate;
 mod startup;
 mod tls;

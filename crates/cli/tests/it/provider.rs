@@ -169,12 +169,12 @@ fn a_taken_metrics_port_does_not_keep_a_provider_from_ending() {
 }
 
 /// The root of the repository, where examples are run from.
-fn root() -> &'static Path {
+pub(crate) fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
 /// Takes a machine through its whole life and back.
-async fn whole_life(client: &mut Client, id: &str, cluster: &str) {
+pub(crate) async fn whole_life(client: &mut Client, id: &str, cluster: &str) {
     client.create(id).await.unwrap();
     assert!(client.settled(id, Idle).await.host.is_some());
     client.configure(id, cluster).await;
@@ -321,7 +321,7 @@ async fn only_the_owner_repairs_and_only_what_failed() {
     program.kill();
     let unanswered = repair(&["faulty-0"]);
     assert_eq!(unanswered.status.code(), Some(1));
-    assert!(stderr(&unanswered).contains("does the provider run"), "{}", stderr(&unanswered));
+    assert!(stderr(&unanswered).contains("check that the provider is running"), "{}", stderr(&unanswered));
     let mut program = by_name(folder.path(), "fault", &args);
     program.ready("provider");
     assert!(stderr(&repair(&["faulty-0"])).contains("only Failed machines"));
@@ -348,6 +348,24 @@ fn the_published_schema_is_the_one_that_is_spoken() {
     assert_eq!(stdout(&output), committed, "{hint}");
 }
 
+/// Builds the scaffolded provider `name` in the folder `source`. Returns its executable and the compiler's warnings.
+pub(crate) fn build_provider(source: &Path, name: &str) -> (std::path::PathBuf, String) {
+    // The versions that were tested, without asking a registry.
+    std::fs::copy(root().join("Cargo.lock"), source.join("Cargo.lock")).unwrap();
+    // Where the workspace is built and with its profile, so that what both need is built once.
+    let target = Path::new(env!("CARGO_BIN_EXE_bigfleet")).ancestors().nth(2).unwrap();
+    let built = std::process::Command::new(env!("CARGO"))
+        .args(["build", "--offline", "--quiet"])
+        .args(["--config", "profile.dev.debug='line-tables-only'"])
+        .args(["--config", "profile.dev.package.'*'.debug=false"])
+        .current_dir(source)
+        .env("CARGO_TARGET_DIR", target)
+        .output()
+        .unwrap();
+    assert!(built.status.success(), "{}", stderr(&built));
+    (target.join(format!("debug/bigfleet-provider-{name}")), stderr(&built))
+}
+
 /// From an empty folder to a provider with a certificate, without editing a line.
 #[tokio::test]
 async fn a_new_provider_compiles_and_is_certified_unedited() {
@@ -359,21 +377,8 @@ async fn a_new_provider_compiles_and_is_certified_unedited() {
     let again = run(&["provider", "new", "my-cloud", &made_text, "--kit", &kit]);
     assert_eq!(again.status.code(), Some(2));
     assert!(stderr(&again).contains("is not empty"), "{}", stderr(&again));
-    // The versions that were tested, without asking a registry.
-    std::fs::copy(root().join("Cargo.lock"), made.join("Cargo.lock")).unwrap();
-    // Where the workspace is built and with its profile, so that what both need is built once.
-    let target = Path::new(env!("CARGO_BIN_EXE_bigfleet")).ancestors().nth(2).unwrap();
-    let built = std::process::Command::new(env!("CARGO"))
-        .args(["build", "--offline", "--quiet"])
-        .args(["--config", "profile.dev.debug='line-tables-only'"])
-        .args(["--config", "profile.dev.package.'*'.debug=false"])
-        .current_dir(&made)
-        .env("CARGO_TARGET_DIR", target)
-        .output()
-        .unwrap();
-    assert!(built.status.success(), "{}", stderr(&built));
-    assert_eq!(stderr(&built), "", "no warning either");
-    let program = target.join("debug/bigfleet-provider-my-cloud");
+    let (program, warnings) = build_provider(&made, "my-cloud");
+    assert_eq!(warnings, "");
 
     let log = folder.path().join("log");
     let state = format!("--state={}", folder.path().join("state").display());

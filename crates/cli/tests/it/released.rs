@@ -1,0 +1,28 @@
+//! What release 0.1.0 (commit 83f6eb6) stored still opens, and what it offered still works.
+
+mod interfaces;
+mod stored;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+fn fixture(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/released-83f6eb6").join(name)
+}
+
+fn read(name: &str) -> String {
+    std::fs::read_to_string(fixture(name)).unwrap()
+}
+
+/// A temporary copy of the fixtures, for programs that write.
+fn copy() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let status = std::process::Command::new("cp").arg("-R").arg(fixture(".")).arg(folder.path()).status();
+    assert!(status.unwrap().success());
+    folder
+}
+
+/// The lines of the fixture `name` that are not in `present`.
+fn missing(name: &str, present: &BTreeSet<String>) -> Vec<String> {
+    read(name).lines().filter(|line| !present.contains(*line)).map(str::to_owned).collect()
+}

@@ -1,0 +1,122 @@
+//! `cargo xtask semver`: compares the public Rust API with that of the last release, using cargo-semver-checks.
+//!
+//! The tool is given rustdoc's JSON. Left to itself, it would compile the dependencies of each crate separately, twice.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use crate::workspace::{self, cargo};
+
+/// The commit of the last release.
+const RELEASE: &str = "83f6eb6";
+const INSTALL: &str = "cargo install --locked cargo-semver-checks --version 0.51.0";
+/// The options that cargo-semver-checks itself gives rustdoc.
+const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow";
+/// The lints that generated wire messages are exempt from: they may gain fields and variants.
+const WIRE_GROWTH: [&str; 2] = ["constructible_struct_adds_field", "enum_variant_added"];
+const WIRE_FILE: &str = "/bigfleet.v1alpha1.rs:";
+
+/// Checks every library of the release, and fails with the changes that would break a user's program.
+pub(crate) fn run() -> Result<()> {
+    workspace::output(Command::new("cargo-semver-checks").arg("--version"))
+        .with_context(|| format!("cargo-semver-checks is needed; install it with `{INSTALL}`"))?;
+    let metadata = cargo_metadata::MetadataCommand::new().current_dir(workspace::root()).no_deps().exec();
+    let folder =
+        metadata.context("cargo metadata failed")?.target_directory.into_std_path_buf().join("semver");
+    let release = check_out(&folder.join(RELEASE))?;
+    // Separate target folders, because cargo cannot tell two checkouts of one workspace apart.
+    let old = document(&release, &release.join("target"))?;
+    let new = document(&workspace::root(), &folder.join("current"))?;
+
+    let mut files = std::fs::read_dir(&old)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
+    files.sort();
+    ensure!(!files.is_empty(), "rustdoc wrote no JSON to {}", old.display());
+    let mut total = 0;
+    for file in files {
+        let name = file.file_name().unwrap_or_default();
+        let found = compare(&file, &new.join(name)).with_context(|| name.display().to_string())?;
+        println!("{} {}", if found.is_empty() { "ok    " } else { "FAILED" }, name.display());
+        found.iter().for_each(|line| println!("         {line}"));
+        total += found.len();
+    }
+    if total > 0 {
+        bail!(
+            "{total} changes break programs written for {RELEASE}; add new items and deprecate the old ones"
+        );
+    }
+    Ok(())
+}
+
+/// Unpacks the release into `folder`, unless it is there.
+fn check_out(folder: &Path) -> Result<PathBuf> {
+    if !folder.join("Cargo.toml").exists() {
+        let archive = tempfile::NamedTempFile::new()?;
+        let mut git = Command::new("git");
+        git.current_dir(workspace::root()).args(["archive", RELEASE, "--output"]).arg(archive.path());
+        workspace::run(&mut git).context("the clone lacks the release; run `git fetch --unshallow`")?;
+        let unpacked = tar::Archive::new(archive.reopen()?).unpack(folder);
+        unpacked.with_context(|| format!("cannot unpack the release into {}", folder.display()))?;
+    }
+    Ok(folder.to_owned())
+}
+
+/// Writes the JSON of every library of the workspace at `root`, and returns its folder.
+fn document(root: &Path, target: &Path) -> Result<PathBuf> {
+    let mut doc = cargo(["doc", "--workspace", "--lib", "--no-deps", "--locked", "--quiet"]);
+    doc.current_dir(root).env("CARGO_TARGET_DIR", target);
+    // JSON output is unstable in rustdoc.
+    workspace::run(doc.env("RUSTC_BOOTSTRAP", "1").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))?;
+    Ok(target.join("doc"))
+}
+
+fn compare(old: &Path, new: &Path) -> Result<Vec<String>> {
+    let mut check = Command::new("cargo-semver-checks");
+    check.args(["semver-checks", "--release-type=minor", "--color=never"]);
+    let output = check.arg("--baseline-rustdoc").arg(old).arg("--current-rustdoc").arg(new).output()?;
+    let report = String::from_utf8_lossy(&output.stdout);
+    let found = failures(&report);
+    ensure!(
+        output.status.success() || !found.is_empty(),
+        "cargo-semver-checks failed: {report}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    let is_wire_growth = |(lint, item): &(&str, &str)| WIRE_GROWTH.contains(lint) && item.contains(WIRE_FILE);
+    Ok(found
+        .into_iter()
+        .filter(|one| !is_wire_growth(one))
+        .map(|(lint, item)| format!("{lint}: {item}"))
+        .collect())
+}
+
+/// The lint and the item of each failure in a report.
+fn failures(report: &str) -> Vec<(&str, &str)> {
+    let mut found = Vec::new();
+    for section in report.split("--- failure ").skip(1) {
+        let lint = section.split(':').next().unwrap_or_default();
+        let items = section.lines().skip_while(|line| *line != "Failed in:").skip(1);
+        found.extend(items.take_while(|line| !line.is_empty()).map(|item| (lint, item.trim())));
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failures_are_read_from_a_report_and_warnings_are_not() {
+        let report = "\n--- failure function_missing: pub fn removed or renamed ---\n\nDescription:\nText.\n\n\
+                      Failed in:\n  function a::f, previously in file a.rs:1\n  function a::g, previously in file a.rs:5\n\n\
+                      --- warning other: text ---\n\nFailed in:\n  struct B in b.rs:2\n";
+        assert_eq!(
+            failures(report),
+            [
+                ("function_missing", "function a::f, previously in file a.rs:1"),
+                ("function_missing", "function a::g, previously in file a.rs:5")
+            ]
+        );
+    }
+}
