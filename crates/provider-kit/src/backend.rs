@@ -1,4 +1,4 @@
-//! What the author of a provider writes: the calls that really move hosts.
+//! The [`Backend`] trait that a provider author implements: the calls that create, configure, drain and delete hosts.
 
 use async_trait::async_trait;
 use bigfleet_proto::v1alpha1 as pb;
@@ -9,7 +9,7 @@ use crate::instance::{Host, Instance};
 use crate::kind::Kind;
 use crate::table::{Outcome, Work};
 
-/// Why work failed, in words for `last_error`. The kit removes secrets and cuts it to 4 KiB.
+/// Why an operation failed. The kit removes secrets, truncates it to 4 KiB and stores it as `last_error`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct Error {
@@ -26,7 +26,7 @@ impl Error {
     }
 
     /// An error of a Create that made nothing, such as a refused quota: the machine fails as after any other, and the
-    /// next look at the back end that shows its slot without a host makes it Speculative again.
+    /// next reconciliation that shows it without a host makes it Speculative again.
     #[must_use]
     pub fn untouched(reason: impl Into<String>) -> Self {
         Self { untouched: true, ..Self::new(reason) }
@@ -86,8 +86,8 @@ impl From<Created> for Outcome {
     }
 }
 
-/// One machine under work. The operation id is the same after a restart: hand it to the cloud as its idempotency
-/// key, so that nothing is made twice.
+/// An operation on one machine. Its id survives a restart: pass it to the cloud as an
+/// idempotency key, so that nothing is created twice.
 #[derive(Debug, Clone, Copy)]
 pub struct Operation<'a> {
     /// The machine's id.
@@ -100,49 +100,65 @@ pub struct Operation<'a> {
     pub grace_seconds: i64,
 }
 
-/// The author's side of a provider. Everything else - fencing, repeats, states, time-outs, storage, the wire - is
-/// the kit's.
+impl Work {
+    /// This work in the form that [`Backend`] methods take.
+    #[must_use]
+    pub fn operation(&self) -> Operation<'_> {
+        Operation {
+            id: &self.machine_id,
+            machine: &self.machine,
+            operation_id: &self.operation_id,
+            grace_seconds: self.grace_seconds,
+        }
+    }
+}
+
+/// The part of a provider that its author writes. The kit handles fencing, idempotency, states, timeouts, storage
+/// and gRPC.
 ///
-/// A call returns when the work is done, however long that takes; the caller was answered long before. Its future is
-/// dropped at the time-out or when the machine failed otherwise: clean up in `Drop` what must not go on.
+/// A method returns when its operation is complete, however long that takes; the shard has already been acknowledged.
+/// The future is dropped at the timeout, or when the machine fails for another reason, so clean up in `Drop`.
 #[async_trait]
 pub trait Backend: Send + Sync + 'static {
     /// All machines and quota slots that this provider manages.
     async fn describe(&self) -> Result<Vec<Instance>, Error>;
 
-    /// Makes the host of a slot.
+    /// Creates the host of a Speculative machine.
     async fn create(&self, operation: Operation<'_>) -> Result<Created, Error>;
 
     /// Makes a host join `operation.machine.cluster` by means of `blob`, a secret: never log or store it, and pass
     /// it on through standard input or a file that only its reader may read.
     async fn configure(&self, operation: Operation<'_>, blob: &Blob) -> Result<(), Error>;
 
-    /// Makes a host leave its cluster and forget it.
+    /// Removes a host from its cluster and erases the cluster's credentials from it.
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error>;
 
-    /// Whether the host of `machine` can be given back; where not, Delete is answered with `UNIMPLEMENTED`.
+    /// Whether the host of `machine` can be deleted; if not, Delete returns `UNIMPLEMENTED`.
     fn can_delete(&self, machine: &pb::Machine) -> bool {
         let _ = machine;
         false
     }
 
-    /// Gives a host back. Only called where [`Backend::can_delete`] allows it.
+    /// Deletes a host. Only called if [`Backend::can_delete`] allows it.
     async fn delete(&self, operation: Operation<'_>) -> Result<(), Error> {
-        Err(Error::new(format!("{} cannot be deleted: its provider keeps its hosts", operation.id)))
+        Err(Error::new(format!(
+            "machine {} cannot be deleted: the provider does not support Delete",
+            operation.id
+        )))
     }
 
     /// Whether a host for the slot `machine` can be had now; where not, Create is answered with
-    /// `RESOURCE_EXHAUSTED` and nothing changes. Must answer at once.
+    /// `RESOURCE_EXHAUSTED` and nothing changes. Must not block.
     ///
     /// # Errors
-    /// Why not, in words for the caller.
+    /// The reason, which is sent to the caller.
     fn in_stock(&self, machine: &pb::Machine) -> Result<(), String> {
         let _ = machine;
         Ok(())
     }
 
     /// Waits until the cluster shows the machine's node as Ready. The machine is Configured only after that; the
-    /// wait shares the time-out of the Configure before it.
+    /// wait shares the timeout of the Configure before it.
     async fn confirm_node_ready(&self, operation: Operation<'_>) -> Result<(), Error> {
         let _ = operation;
         Ok(())
@@ -163,7 +179,7 @@ pub trait Backend: Send + Sync + 'static {
     }
 
     /// Whether the host of an interrupted Configure may have received its blob. If not, the machine fails before the
-    /// provider serves, and [`Backend::resume_configure`] is not called. Must answer at once. Default true.
+    /// provider serves, and [`Backend::resume_configure`] is not called. Must not block. Default true.
     fn may_have_joined(&self, operation: Operation<'_>) -> bool {
         let _ = operation;
         true

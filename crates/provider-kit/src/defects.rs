@@ -1,6 +1,5 @@
-//! Switches that make the kit break one rule of the contract each, so that a suite that claims to see such faults can be
-//! shown to. Without the feature `defects` there is nothing to turn one on with; with it, `Options::defect` does, and no flag
-//! of any program.
+//! Deliberate violations of the provider contract, used to test that the conformance suite detects each of them. They
+//! need the `defects` feature and `Options::defect`; no command-line flag enables one.
 
 /// A rule that is broken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,7 +26,7 @@ pub enum Defect {
     MetadataOutliveDrain,
     /// B505: all bound machines show the metadata of the latest Configure.
     MetadataShared,
-    /// B704: a success after the time-out still counts.
+    /// B704: a success after the timeout still counts.
     LateSuccessWins,
     /// B705: a Failed machine takes calls as any other does.
     FailedAccepts,

@@ -1,4 +1,5 @@
-//! Any program as a back end: one JSON request on its standard input, one JSON answer on its standard output.
+//! A back end that runs an external program: one JSON request on its standard input, one JSON response on its standard
+//! output.
 //!
 //! Each piece of work runs the program in a new process, up to [`CONCURRENT`] at one time for each operation, killed with its whole
 //! process group when the work is given up. What it prints on standard error is for people: its last line becomes the
@@ -23,7 +24,7 @@ use crate::program::{Program, Run, environment};
 use crate::table::{Outcome, Work};
 use protocol::{Answer, Described, Machine, Request, Task};
 
-/// Programs that run at one time for each operation; further work waits, within its time-out. The limit is per
+/// Programs that run at one time for each operation; further work waits, within its timeout. The limit is per
 /// operation so that drains with a grace of hours cannot starve joins.
 pub const CONCURRENT: usize = 32;
 /// Longest answer, in bytes.
@@ -40,7 +41,7 @@ pub fn schema() -> serde_json::Value {
 
 /// What the program's latest description said beside its machines.
 #[derive(Debug, Clone, Copy, Default)]
-struct Abilities {
+struct Capabilities {
     can_delete: bool,
     confirms_ready: bool,
     resumes: bool,
@@ -53,7 +54,7 @@ pub struct Exec {
     label: Option<String>,
     seed_count: u64,
     fake: bool,
-    abilities: Mutex<Abilities>,
+    capabilities: Mutex<Capabilities>,
     /// By [`Task`].
     slots: [Semaphore; 6],
 }
@@ -68,13 +69,13 @@ impl Exec {
             label,
             seed_count,
             fake,
-            abilities: Mutex::default(),
+            capabilities: Mutex::default(),
             slots: std::array::from_fn(|_| Semaphore::new(CONCURRENT)),
         }
     }
 
-    fn abilities(&self) -> Abilities {
-        *self.abilities.lock().unwrap_or_else(PoisonError::into_inner)
+    fn capabilities(&self) -> Capabilities {
+        *self.capabilities.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn label(&self) -> &str {
@@ -90,9 +91,9 @@ impl Exec {
         environment.push(("BIGFLEET_SEED_COUNT", self.seed_count.to_string()));
         let mut input = Zeroizing::new(Vec::new());
         serde_json::to_writer(&mut *input, request)
-            .map_err(|error| Error::new(format!("cannot write the request: {error}")))?;
+            .map_err(|error| Error::new(format!("cannot encode the {name} request as JSON: {error}")))?;
         input.push(b'\n');
-        // Closed by nobody: an error here cannot happen, and would fail the work visibly.
+        // The semaphore is never closed, so this cannot fail.
         let _slot = self.slots[request.operation as usize]
             .acquire()
             .await
@@ -107,7 +108,9 @@ impl Exec {
         serde_json::from_slice(&ended.output).map_err(|error| {
             let text = String::from_utf8_lossy(&ended.output);
             let head: String = text.chars().take(200).collect();
-            Error::new(format!("{WHAT} answered its {name} with no answer ({error}): {head:?}"))
+            Error::new(format!(
+                "{WHAT} printed an invalid JSON response to {name} ({error}); its output begins with {head:?}"
+            ))
         })
     }
 
@@ -136,20 +139,24 @@ impl Exec {
         }
     }
 
-    async fn make(&self, operation: Operation<'_>, resumed: bool) -> Result<Created, Error> {
+    async fn run_create(&self, operation: Operation<'_>, resumed: bool) -> Result<Created, Error> {
         let request = self.request(&operation, Task::Create, resumed);
         let answer: Answer = self.ask(&request, environment("create", &operation)).await?;
-        let host = answer.host.ok_or_else(|| Error::new("the back end's answer to create has no host"))?;
+        let host = answer.host.ok_or_else(|| {
+            Error::new(
+                "the back end's response to create has no \"host\" field; return the host that was created",
+            )
+        })?;
         let (resources, allocatable) = (answer.resources, answer.allocatable);
         Ok(Created { host: host.named(self.label()), resources, allocatable })
     }
 
-    async fn confirm(&self, operation: Operation<'_>, resumed: bool) -> Result<(), Error> {
+    async fn run_confirm_ready(&self, operation: Operation<'_>, resumed: bool) -> Result<(), Error> {
         let request = self.request(&operation, Task::ConfirmReady, resumed);
         self.ask::<Answer>(&request, environment("confirm_ready", &operation)).await.map(|_| ())
     }
 
-    async fn leave(&self, operation: Operation<'_>, resumed: bool) -> Result<(), Error> {
+    async fn run_drain(&self, operation: Operation<'_>, resumed: bool) -> Result<(), Error> {
         let mut request = self.request(&operation, Task::Drain, resumed);
         request.grace_seconds = Some(operation.grace_seconds);
         let mut environment = environment("drain", &operation);
@@ -157,7 +164,7 @@ impl Exec {
         self.ask::<Answer>(&request, environment).await.map(|_| ())
     }
 
-    async fn give_back(&self, operation: Operation<'_>, resumed: bool) -> Result<(), Error> {
+    async fn run_delete(&self, operation: Operation<'_>, resumed: bool) -> Result<(), Error> {
         let request = self.request(&operation, Task::Delete, resumed);
         self.ask::<Answer>(&request, environment("delete", &operation)).await.map(|_| ())
     }
@@ -169,13 +176,13 @@ impl Backend for Exec {
         let environment = vec![("BIGFLEET_OPERATION", Task::Describe.name().to_owned())];
         let described: Described = self.ask(&self.empty(), environment).await?;
         let Described { machines, can_delete, confirms_ready, resumes } = described;
-        *self.abilities.lock().unwrap_or_else(PoisonError::into_inner) =
-            Abilities { can_delete, confirms_ready, resumes };
+        *self.capabilities.lock().unwrap_or_else(PoisonError::into_inner) =
+            Capabilities { can_delete, confirms_ready, resumes };
         Ok(machines.into_iter().map(|machine| machine.instance(self.label())).collect())
     }
 
     async fn create(&self, operation: Operation<'_>) -> Result<Created, Error> {
-        self.make(operation, false).await
+        self.run_create(operation, false).await
     }
 
     async fn configure(&self, operation: Operation<'_>, blob: &Blob) -> Result<(), Error> {
@@ -185,47 +192,47 @@ impl Backend for Exec {
     }
 
     async fn confirm_node_ready(&self, operation: Operation<'_>) -> Result<(), Error> {
-        if !self.abilities().confirms_ready {
+        if !self.capabilities().confirms_ready {
             return Ok(());
         }
-        self.confirm(operation, false).await
+        self.run_confirm_ready(operation, false).await
     }
 
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error> {
-        self.leave(operation, false).await
+        self.run_drain(operation, false).await
     }
 
     fn can_delete(&self, _machine: &pb::Machine) -> bool {
-        self.abilities().can_delete
+        self.capabilities().can_delete
     }
 
     async fn delete(&self, operation: Operation<'_>) -> Result<(), Error> {
-        self.give_back(operation, false).await
+        self.run_delete(operation, false).await
     }
 
     async fn resume(&self, work: &Work) -> Result<Outcome, Error> {
-        if !self.abilities().resumes {
+        if !self.capabilities().resumes {
             return Err(Error::unresumable(work.kind));
         }
         let operation = work.operation();
         match work.kind {
-            Kind::Create => Ok(self.make(operation, true).await?.into()),
-            Kind::Drain => self.leave(operation, true).await.map(|()| Outcome::Drained),
-            Kind::Delete => self.give_back(operation, true).await.map(|()| Outcome::Deleted),
+            Kind::Create => Ok(self.run_create(operation, true).await?.into()),
+            Kind::Drain => self.run_drain(operation, true).await.map(|()| Outcome::Drained),
+            Kind::Delete => self.run_delete(operation, true).await.map(|()| Outcome::Deleted),
             Kind::Configure => Err(Error::new("a Configure cannot be resumed")),
         }
     }
 
     async fn resume_configure(&self, operation: Operation<'_>) -> Result<(), Error> {
-        let abilities = self.abilities();
-        if !abilities.confirms_ready {
-            return Err(Error::join_unknown("its program does not say confirms_ready"));
+        let capabilities = self.capabilities();
+        if !capabilities.confirms_ready {
+            return Err(Error::join_unknown("its describe response does not set confirms_ready"));
         }
-        self.confirm(operation, abilities.resumes).await
+        self.run_confirm_ready(operation, capabilities.resumes).await
     }
 
     fn can_resume(&self, kind: Kind) -> bool {
-        let abilities = self.abilities();
-        if kind == Kind::Configure { abilities.confirms_ready } else { abilities.resumes }
+        let capabilities = self.capabilities();
+        if kind == Kind::Configure { capabilities.confirms_ready } else { capabilities.resumes }
     }
 }

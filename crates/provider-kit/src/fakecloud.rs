@@ -1,6 +1,5 @@
-//! A cloud that is not there: a catalogue of machines of all four capacity types, latencies, stock-outs, and a knob
-//! for every fault that a shard must survive. It is the kit with a back end that only pretends, so it keeps the whole
-//! contract.
+//! A simulated cloud with machines of all four capacity types, latencies, stock-outs and fault injection. It is the kit
+//! with a simulated back end, so it follows the whole provider contract.
 //!
 //! [`Options`] is what the flags of `bigfleet provider fakecloud` map to, and what a `--archetypes` file holds a part
 //! of ([`Class`]):
@@ -27,18 +26,22 @@
 //! | `--data-dir` | [`FakeCloud::store`] with a [`crate::FileStore`] |
 //! | `BIGFLEET_FAKE_CREATE_LATENCY` | [`Options::take_environment`] |
 //!
-//! [`Control`] turns the knobs while it runs.
+//! [`Control`] injects faults at run time.
 
+mod actions;
 mod background;
 mod boot;
 mod catalogue;
+mod class_key;
 mod cloud;
 mod control;
+mod history;
 mod instances;
 mod knobs;
 mod market;
 mod options;
 mod receipts;
+mod throttle;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -52,14 +55,15 @@ use crate::blob::Blob;
 use crate::server::{self, StartError};
 use crate::store::{MemStore, Store};
 
+pub use actions::Actions;
 pub use boot::BootCommand;
 pub use catalogue::{Class, Profile, Seeds};
-pub use control::{Actions, ClassKey, Control};
+pub use class_key::ClassKey;
+pub use control::Control;
 pub use knobs::{Corruption, ListFault};
-pub use market::{Market, StockOuts};
-pub use options::{Dwell, InvalidOptions, Latencies, Latency, Options, Shed};
+pub use options::{Dwell, InvalidOptions, Latencies, Latency, Market, Options, Shed, StockOuts};
 
-/// What happens on a pretended host when it joins or leaves a cluster. The future is dropped at the time-out.
+/// What happens on a pretended host when it joins or leaves a cluster. The future is dropped at the timeout.
 #[async_trait]
 pub trait NodeHook: Send + Sync + 'static {
     /// The host joins `operation.machine.cluster`; returns when its node is Ready there.
@@ -150,7 +154,7 @@ impl FakeCloud {
         self
     }
 
-    /// Changes the kit's own options: time-outs, the metrics listener.
+    /// Changes the kit's own options: timeouts, the metrics listener.
     #[must_use]
     pub fn kit(mut self, change: impl FnOnce(&mut server::Options)) -> Self {
         change(&mut self.kit);
@@ -201,7 +205,7 @@ impl Handle {
         self.kit.dial_addr()
     }
 
-    /// Its knobs.
+    /// Inspects the cloud and injects faults.
     #[must_use]
     pub fn control(&self) -> &Control {
         &self.control
@@ -218,7 +222,7 @@ impl Handle {
         &mut self.kit
     }
 
-    /// The kit's handle alone, for whoever turns no knobs.
+    /// The kit's handle, for callers that inject no faults.
     #[must_use]
     pub fn into_kit(self) -> server::Handle {
         self.kit

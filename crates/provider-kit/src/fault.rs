@@ -1,12 +1,11 @@
-//! A provider whose work goes wrong when a caller asks for it by the wire alone: for the suites that certify how a kit
-//! bears failures, and for nothing else.
+//! A fault-injection back end for the conformance suite. The request selects the failure.
 //!
 //! | What the caller does | What happens |
 //! |---|---|
 //! | Create of a slot labelled `conformance.fault/create=error` | the Create fails |
 //! | Configure for cluster `fault-error` | the Configure fails at once |
 //! | Configure for cluster `fault-timeout` | the Configure never ends |
-//! | Configure for cluster `fault-slow-ok` | the Configure ends well, after its time-out |
+//! | Configure for cluster `fault-slow-ok` | the Configure ends well, after its timeout |
 //! | Drain of a machine in cluster `fault-drain-error` | the Drain fails |
 //! | Configure for cluster `fault-readiness-block` | the host joins, but its node never becomes Ready |
 //!
@@ -29,7 +28,7 @@ use crate::table::{Outcome, Work};
 pub const CREATE_FAULT: (&str, &str) = ("conformance.fault/create", "error");
 /// Slots with that label.
 const FAULTY_SLOTS: u64 = 8;
-/// How long after the time-out a late success comes.
+/// How long after the timeout a late success comes.
 const LATE: Duration = Duration::from_secs(1);
 
 /// The back end.
@@ -40,7 +39,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// `count` sound slots `slot-N` beside eight `faulty-N`. `provider` names it in hosts, and `timeout` is the time-out
+    /// `count` sound slots `slot-N` beside eight `faulty-N`. `provider` names it in hosts, and `timeout` is the timeout
     /// that its kit runs with: what comes late must come later.
     #[must_use]
     pub fn new(provider: impl Into<String>, count: u64, timeout: Duration) -> Self {

@@ -1,4 +1,4 @@
-//! Where a double may misbehave. Real providers use [`NoFaults`].
+//! Hooks through which a test provider injects faults into gRPC calls. Real providers use [`NoFaults`].
 
 use std::sync::Arc;
 

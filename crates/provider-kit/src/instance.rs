@@ -1,4 +1,4 @@
-//! What a back end says it has, and the rules that this must keep.
+//! A machine as the back end describes it, and its validation.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub struct Instance {
     pub capacity_type: CapacityType,
     /// Dollars an hour, not negative.
     pub price_per_hour: f64,
-    /// Chance of being taken away within an hour, 0 to 1; above 0 for spot.
+    /// Chance of an interruption within an hour, 0 to 1; above 0 for spot.
     pub interruption_probability: f64,
     /// What the hardware has: resource name to Kubernetes quantity.
     pub resources: BTreeMap<String, String>,
@@ -83,7 +83,7 @@ pub enum Invalid {
         value: String,
     },
     /// Two instances with one id.
-    #[error("{id}: described twice; ids must be unique")]
+    #[error("{id}: described twice; machine ids must be unique")]
     Duplicate {
         /// The id.
         id: String,

@@ -1,4 +1,4 @@
-//! The four operations that move a machine.
+//! The four operations that change a machine's state.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ pub enum Kind {
     Configure = 1,
     /// Configured to Idle: the host leaves its cluster.
     Drain = 2,
-    /// Idle to Speculative: the host is given back.
+    /// Idle to Speculative: the host is deleted.
     Delete = 3,
 }
 

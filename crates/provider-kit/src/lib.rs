@@ -1,21 +1,22 @@
-//! The provider author's side of BigFleet: the [`Backend`] trait, the server around it, stores, and the fakecloud
-//! provider.
+//! A library for writing BigFleet capacity providers: the [`Backend`] trait, the gRPC server around it, state stores,
+//! and ready-made back ends.
 //!
-//! An author implements [`Backend`], which really moves hosts. [`Provider::start`] serves it: the kit keeps the
-//! states, fences superseded shards, answers repeats alike, makes every step durable before it is acknowledged, runs
-//! the work in the background under time-outs, and takes it up again after a restart.
+//! An author implements [`Backend`], which creates, configures, drains and deletes hosts. [`Provider::start`] serves
+//! it. The kit tracks machine states, fences superseded shards, makes repeated calls idempotent, and stores each change
+//! before acknowledging it. It runs operations in the background with timeouts, and resumes them after a restart.
 //!
-//! * [`table`]: the rules, as a plain value.
+//! * [`validate`]: request validation.
+//! * [`table`]: the machine state machine, without I/O.
 //! * [`store`]: [`MemStore`] and the durable [`FileStore`].
-//! * [`server`]: journal, background work, the wire.
-//! * [`fakecloud`]: a cloud that is not there, with knobs for every fault worth a test.
-//! * [`baremetal`]: machines of an inventory, moved by local hooks.
-//! * [`exec`]: any program as a back end.
+//! * [`server`]: the gRPC service, the journal and background operations.
+//! * [`fakecloud`]: a simulated cloud with fault injection.
+//! * [`baremetal`]: an inventory of machines, managed by local hooks.
+//! * [`exec`]: an external program as the back end.
 //! * [`pretend`]: the back end of `--use-fake-backend`.
-//! * [`standard`]: flags and life of a provider that is a program of its own.
-//! * [`fault`]: a provider whose work fails when the wire asks for it.
+//! * [`standard`]: the flags and `main` function of a standalone provider.
+//! * [`fault`]: a fault-injection back end for the conformance suite.
 //!
-//! A double for a test:
+//! A fake provider for a test:
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -38,15 +39,18 @@ pub mod fault;
 pub mod faults;
 pub mod instance;
 pub mod kind;
+mod malformed;
 pub mod pretend;
 pub mod program;
 pub mod scrub;
 pub mod seeds;
 pub mod server;
+#[deprecated(note = "renamed to `validate`")]
 pub mod shape;
 pub mod standard;
 pub mod store;
 pub mod table;
+pub mod validate;
 
 pub use async_trait::async_trait;
 pub use bigfleet_proto::v1alpha1 as pb;

@@ -1,5 +1,4 @@
-//! A back end that only pretends: what `--use-fake-backend` puts in the place of a real one, to try a provider out and to
-//! certify it without a cloud.
+//! The simulated back end of `--use-fake-backend`. It lets a provider be tried and certified without a cloud.
 
 use async_trait::async_trait;
 use bigfleet_proto::v1alpha1 as pb;
@@ -20,7 +19,7 @@ pub struct Pretend {
 }
 
 impl Pretend {
-    /// Pretends to have `machines`. `provider` names it in hosts; `can_delete` says whether hosts can be given back.
+    /// Pretends to have `machines`. `provider` names it in hosts; `can_delete` says whether hosts can be deleted.
     #[must_use]
     pub fn new(provider: impl Into<String>, machines: Vec<Instance>, can_delete: bool) -> Self {
         Self { provider: provider.into(), machines, can_delete }

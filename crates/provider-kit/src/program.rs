@@ -1,6 +1,6 @@
-//! Local programs that do a back end's work: boot commands, hooks of an inventory, whole back ends.
+//! Runs local programs for a back end: boot commands, inventory hooks and exec back ends.
 //!
-//! Each runs in a process group of its own, which is killed as a whole when the work is given up: at the time-out, when
+//! Each runs in a process group of its own, which is killed as a whole when the work is given up: at the timeout, when
 //! the machine failed otherwise, or when the provider stops. A program that ends by itself may leave processes behind.
 
 use std::path::PathBuf;
@@ -14,10 +14,10 @@ use tokio::process::{Child, Command};
 
 use crate::backend::{Error, Operation};
 
-/// How much of the program's last words is kept, in bytes.
+/// Bytes kept from the end of the program's standard error.
 const TAIL: usize = 16 * 1024;
-/// How long the last words may come after the program's end: what it started may still hold the pipe.
-const LAST_WORDS: Duration = Duration::from_millis(500);
+/// How long output is still read after the program exits. Its children may hold the pipes open.
+const OUTPUT_GRACE: Duration = Duration::from_millis(500);
 
 /// A program and its arguments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,9 +59,7 @@ impl Program {
 
 /// A command line that ends in the middle of a word.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the {found} at character {position} has no end; close it, or put a backslash before it to mean the character itself"
-)]
+#[error("the {found} at character {position} is unterminated; close it, or escape it with a backslash")]
 pub struct Unbalanced {
     /// Which character it is, from 1.
     pub position: usize,
@@ -88,7 +86,7 @@ pub(crate) struct Ended {
     status: ExitStatus,
     /// Its standard output.
     pub(crate) output: Vec<u8>,
-    last_words: Vec<u8>,
+    stderr_tail: Vec<u8>,
 }
 
 impl Ended {
@@ -101,10 +99,10 @@ impl Ended {
             return Ok(());
         }
         let status = self.status;
-        let text = String::from_utf8_lossy(&self.last_words);
+        let text = String::from_utf8_lossy(&self.stderr_tail);
         Err(Error::new(match text.lines().rfind(|line| !line.trim().is_empty()) {
-            Some(line) => format!("{what} ended its {name} with {status}: {}", line.trim()),
-            None => format!("{what} ended its {name} with {status} and said nothing"),
+            Some(line) => format!("{what} failed in {name} with {status}: {}", line.trim()),
+            None => format!("{what} failed in {name} with {status} and printed nothing on standard error"),
         }))
     }
 }
@@ -145,11 +143,11 @@ impl Program {
                 let _ = stdin.write_all(input).await;
             }
         };
-        let (mut output, mut last_words) = (Vec::new(), Vec::new());
+        let (mut output, mut stderr_tail) = (Vec::new(), Vec::new());
         let (stdout, stderr) = (group.child.stdout.take(), group.child.stderr.take());
         let status = {
             let listen = async {
-                tokio::join!(keep_head(stdout, &mut output, run.output), keep_tail(stderr, &mut last_words))
+                tokio::join!(keep_head(stdout, &mut output, run.output), keep_tail(stderr, &mut stderr_tail))
             };
             let mut listen = std::pin::pin!(listen);
             let mut listening = true;
@@ -163,7 +161,7 @@ impl Program {
             };
             if listening {
                 // What the program started may hold the pipes for ever.
-                let _ = tokio::time::timeout(LAST_WORDS, listen).await;
+                let _ = tokio::time::timeout(OUTPUT_GRACE, listen).await;
             }
             status
         };
@@ -172,7 +170,7 @@ impl Program {
         if output.len() > run.output {
             return Err(Error::new(format!("{what} {shown} printed more than {} bytes", run.output)));
         }
-        Ok(Ended { status, output, last_words })
+        Ok(Ended { status, output, stderr_tail })
     }
 }
 
@@ -221,7 +219,7 @@ impl Drop for Group {
             && let Some(leader) = self.leader
             && let Err(error) = kill_process_group(leader, Signal::KILL)
         {
-            tracing::warn!(%error, "cannot kill the process group of a program");
+            tracing::warn!(%error, group = leader.as_raw_nonzero().get(), "cannot kill the process group of a cancelled command; its processes may still be running");
         }
     }
 }

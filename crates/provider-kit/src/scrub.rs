@@ -1,4 +1,4 @@
-//! Error texts from hosts and programs, made fit for `last_error`: short, and without secrets.
+//! Removes secrets from error messages and truncates them for `last_error`.
 
 use crate::blob::Blob;
 

@@ -1,4 +1,4 @@
-//! Slots to begin with, for providers whose back end is not there.
+//! Initial machines for simulated back ends.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use bigfleet_types::CapacityType;
 
 use crate::instance::Instance;
 
-/// Type, how it is paid for, price in dollars an hour, chance of being taken away within an hour.
+/// Type, how it is paid for, price in dollars an hour, chance of an interruption within an hour.
 const KINDS: [(&str, CapacityType, f64, f64); 2] =
     [("m6i.large", CapacityType::OnDemand, 0.096, 0.01), ("c7g.xlarge", CapacityType::Spot, 0.058, 0.12)];
 const ZONES: [&str; 2] = ["zone-a", "zone-b"];

@@ -1,18 +1,22 @@
-//! The provider at work: the table behind its journal, the back end behind its gates, the calls on the wire.
+//! The running provider. It validates each call, plans it against the table under the machine's lock, makes the change
+//! durable in the journal, replies, and then runs the back end's operation in the background.
 
+mod admin_server;
+pub mod admin_socket;
 pub mod cleanup;
+#[deprecated(note = "renamed to `admin_socket`")]
 pub mod desk;
-mod gates;
 mod handle;
 mod journal;
+mod list_rotation;
 mod listing;
+mod locks;
 mod metrics;
 mod policy;
 mod reconcile;
 mod scan;
 mod service;
 mod timeouts;
-mod turns;
 mod work;
 
 use std::collections::HashMap;
@@ -39,8 +43,9 @@ use crate::instance::{Instance, Invalid};
 use crate::kind::Kind;
 use crate::store::{self, Store};
 use crate::table::{Ack, Call, Checks, Refusal, Table, Unreadable, Work};
-use gates::Gates;
 use journal::Journal;
+use list_rotation::ListRotation;
+use locks::MachineLocks;
 use metrics::Metrics;
 use work::Begin;
 
@@ -65,9 +70,9 @@ pub struct Options {
     pub timeouts: Timeouts,
     /// Whether an instance without a zone is refused; default false.
     pub require_zone: bool,
-    /// How often the back end's own list is looked at after the start; `None` for never. Default 1 min.
+    /// The interval between reconciliations with [`Backend::describe`]; `None` for never. Default 1 min.
     pub reconcile_interval: Option<Duration>,
-    /// How long one look may take; default 30 s.
+    /// The timeout of [`Backend::describe`]; default 30 s.
     pub reconcile_timeout: Duration,
     /// Answer a call only when its work has ended, so that each call lands in its stable state. For tests only:
     /// callers must never depend on it. Default false.
@@ -76,11 +81,11 @@ pub struct Options {
     /// that a superseded process has on machines which its successor has not touched yet, but is not what every suite
     /// expects. Default false.
     pub strict_epoch: bool,
-    /// Whether the server tells its schema to whoever asks (gRPC reflection); default false.
+    /// Whether to serve gRPC reflection; default false.
     pub reflection: bool,
-    /// TLS on the calls: every caller must then be who it says it is. Default plaintext, which anybody may call.
+    /// Mutual TLS, which authenticates every caller. The default is plaintext, which allows any caller.
     pub tls: Option<Tls>,
-    /// A socket in the file system where the provider's owner brings Failed machines back ([`desk`]); default none.
+    /// The Unix socket for repairing Failed machines (see [`admin_socket`]); default none.
     pub admin_socket: Option<PathBuf>,
     /// Where `/metrics`, `/healthz` and `/readyz` are served; default nowhere.
     pub metrics_addr: admin::Addr,
@@ -129,34 +134,36 @@ pub enum StartError {
     #[error(transparent)]
     Store(#[from] store::Error),
     /// The store refused the machines that the back end described.
-    #[error("what the back end describes cannot be stored: {0}")]
+    #[error("cannot store the machines that the back end describes: {0}")]
     NotStored(NotStored),
     /// The store holds what no version of the kit writes.
-    #[error("the store holds a record that makes no sense: {0}; restore it from a backup, or move it away")]
+    #[error(
+        "the state store has an invalid record: {0}; restore the state directory from a backup, or move it away"
+    )]
     Unreadable(#[from] Unreadable),
     /// The back end described something impossible.
-    #[error("the back end describes an impossible machine: {0}; nothing was started")]
+    #[error("the back end describes an invalid machine: {0}; nothing was started")]
     Instance(#[from] Invalid),
     /// The back end did not say what it has.
     #[error("{0}; nothing was started")]
     Describe(#[from] DescribeError),
-    /// The system has no randomness to give.
+    /// The system random number generator failed.
     #[error(transparent)]
     Random(#[from] ids::Error),
     /// The admin socket cannot be listened on.
     #[error(transparent)]
-    Desk(#[from] desk::Closed),
-    /// The schema cannot be told.
-    #[error("cannot serve reflection: {0}")]
+    Desk(#[from] admin_socket::BindError),
+    /// The reflection service cannot be built.
+    #[error("cannot serve gRPC reflection: {0}")]
     Reflection(#[from] tonic_reflection::server::Error),
-    /// The system has no thread to give.
-    #[error("cannot start the store's thread: {0}")]
+    /// The store's thread could not be started.
+    #[error("cannot start the thread that writes the state store: {0}")]
     Thread(std::io::Error),
 }
 
 pub(crate) struct Shared {
     journal: Journal,
-    gates: Arc<Gates>,
+    locks: Arc<MachineLocks>,
     backend: Arc<dyn Backend>,
     faults: Arc<dyn Faults>,
     options: Options,
@@ -166,7 +173,7 @@ pub(crate) struct Shared {
     /// Counts work that a restart would lose. Closed when the provider begins to stop.
     unresumable: TaskTracker,
     policy: policy::Policy,
-    turns: turns::Turns,
+    list_rotation: ListRotation,
     running: Mutex<HashMap<MachineId, CancellationToken>>,
     reconciling: tokio::sync::Mutex<()>,
     /// Held while Failed machines are brought back, so that a repair cannot put a host to use that a release deletes.
@@ -186,7 +193,7 @@ impl fmt::Debug for Shared {
     }
 }
 
-/// A provider from the inside: what its author's program, a double's knobs and tests use beside the wire. Clones are
+/// In-process access to a running provider, for its author's program and for tests. Clones refer to
 /// the same provider.
 #[derive(Debug, Clone)]
 pub struct Provider {
@@ -194,7 +201,7 @@ pub struct Provider {
 }
 
 impl Provider {
-    /// Opens the store, adopts what the back end describes, and takes up interrupted work. Serves nothing yet.
+    /// Opens the store, adopts what the back end describes, and resumes interrupted work. Serves nothing yet.
     /// `seeds` replace the first description.
     async fn open(
         backend: Arc<dyn Backend>,
@@ -224,7 +231,7 @@ impl Provider {
         let policy = policy::Policy::new(options.tls.is_some(), security.rejected.clone());
         let shared = Shared {
             journal: Journal::start(table, store).map_err(StartError::Thread)?,
-            gates: Arc::new(Gates::default()),
+            locks: Arc::new(MachineLocks::default()),
             backend,
             faults,
             options,
@@ -233,7 +240,7 @@ impl Provider {
             tasks: TaskTracker::new(),
             unresumable: TaskTracker::new(),
             policy,
-            turns: turns::Turns::default(),
+            list_rotation: ListRotation::default(),
             running: Mutex::default(),
             reconciling: tokio::sync::Mutex::default(),
             repairing: tokio::sync::Mutex::default(),
@@ -258,7 +265,7 @@ impl Provider {
         let (_, durable) = self.shared.journal.plan(|table| ((), table.plan_identity(identity)));
         durable.wait().await.map_err(StartError::NotStored)?;
         for work in lost {
-            tracing::warn!(machine = %work.machine_id, "a restart interrupted its Configure: it fails");
+            tracing::warn!(machine = %work.machine_id, "marking the machine Failed: a restart interrupted its Configure before the host received the bootstrap blob");
             let (_, durable) =
                 self.shared.journal.plan(|table| ((), table.plan_end(work, Err(LOST_JOIN.into()))));
             durable.wait().await.map_err(StartError::NotStored)?;
@@ -278,7 +285,7 @@ impl Provider {
             return Err(Status::unavailable("the provider is stopping and nothing was changed; try again"));
         }
         let overlaps = self.overlaps(&call).await;
-        let gate = shared.gates.hold(&call.machine).await;
+        let lock = shared.locks.hold(&call.machine).await;
         let (plan, durable) = shared.journal.plan(|table| {
             let mut plan = table.plan(&call, &BackendChecks(&*shared.backend));
             if overlaps {
@@ -291,9 +298,9 @@ impl Provider {
             shared.metrics.store_errors.inc();
             Status::unavailable(format!("nothing was changed: {error}"))
         })?;
-        // Under the gate, so that whoever fails the machine next finds the work to stop.
+        // Under the lock, so that whoever fails the machine next finds the work to stop.
         let work = plan.work.map(|work| (self.register(&work), work));
-        drop(gate);
+        drop(lock);
         if matches!(plan.answer, Err(Refusal::Fenced { .. } | Refusal::Superseded { .. })) {
             shared.security.fenced();
         }
@@ -326,7 +333,7 @@ impl Provider {
         saw
     }
 
-    /// One machine as callers see it, before any fault of a double.
+    /// One machine as callers see it, without injected faults.
     #[must_use]
     pub fn machine(&self, id: &str) -> Option<Arc<pb::Machine>> {
         self.shared.journal.read().machine(id)

@@ -1,4 +1,4 @@
-//! What every provider that is a program of its own does alike: its flags, its listener, its end.
+//! The `main` function of a standalone provider: flags, logging, the listener and shutdown.
 //!
 //! ```no_run
 //! use bigfleet_provider_kit::{Backend, pretend::Pretend, seeds, standard};
@@ -27,13 +27,16 @@ use crate::store::{FileStore, MemStore, Store};
 
 pub use settings::{Settings, Unusable};
 
-/// Why a provider ended that was not asked to, or never began.
+/// Why a provider failed to start or stopped unexpectedly.
 type Problem = Box<dyn std::error::Error + Send + Sync>;
 
-/// Runs a provider: reads the flags, makes the back end, serves until SIGINT or SIGTERM. It then waits for
-/// work that a restart could not resume; a second signal ends that wait. The back end
-/// is made on the runtime that serves it, so that clients of clouds can be opened there. `name` is lower-case letters,
-/// digits and `_`; metrics begin with it. Logs go to standard error, and core dumps are off. Status 0 after a signal, 1 when it fails, 2 for a flag that cannot be used.
+/// Runs a provider: parses the flags, creates the back end, and serves until SIGINT or SIGTERM. It then waits for
+/// operations that a restart could not resume; a second signal ends that wait.
+///
+/// `backend` runs on the serving runtime, so it can open cloud clients. `name` prefixes the metrics and consists of
+/// lower-case letters, digits and `_`. Logs go to standard error, and core dumps are disabled.
+///
+/// The exit status is 0 after a signal, 1 after a failure, and 2 for an invalid flag.
 pub fn main(
     name: &str,
     backend: impl AsyncFnOnce(&Settings) -> Result<Arc<dyn Backend>, Problem>,
@@ -41,11 +44,11 @@ pub fn main(
     let settings = match Settings::read(name, std::env::args().skip(1)) {
         Ok(settings) => settings,
         Err(Unusable::Help) => {
-            say(&mut std::io::stdout(), Settings::HELP);
+            print(&mut std::io::stdout(), Settings::HELP);
             return ExitCode::SUCCESS;
         }
         Err(unusable) => {
-            say(&mut std::io::stderr(), &format!("{name}: {unusable}\n"));
+            print(&mut std::io::stderr(), &format!("{name}: {unusable}\n"));
             return ExitCode::from(2);
         }
     };
@@ -57,7 +60,7 @@ pub fn main(
         .with_target(false)
         .try_init();
     if let Err(error) = bigfleet_net::core_dump::disable() {
-        tracing::warn!(%error, "core dumps cannot be switched off, and could hold keys");
+        tracing::warn!(%error, "cannot disable core dumps; a core dump could contain keys and bootstrap data");
     }
     if let Err(error) = bigfleet_net::open_files::raise_limit() {
         tracing::warn!(%error, "cannot raise the open-file limit; connections beyond it will wait");
@@ -72,19 +75,19 @@ pub fn main(
     match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
-            say(&mut std::io::stderr(), &format!("{name}: {problem}\n"));
+            print(&mut std::io::stderr(), &format!("{name}: {problem}\n"));
             ExitCode::FAILURE
         }
     }
 }
 
-fn say(to: &mut impl std::io::Write, text: &str) {
-    // With nobody to read it the status alone has to tell.
+fn print(to: &mut impl std::io::Write, text: &str) {
+    // If the stream is closed, the exit status still reports the result.
     let _ = to.write_all(text.as_bytes());
 }
 
 async fn serve(settings: &Settings, backend: Arc<dyn Backend>) -> Result<(), Problem> {
-    // Before anybody can read that it is ready, and send a signal.
+    // Installed before the ready line is printed, because a signal may follow it at once.
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let store: Box<dyn Store> = match &settings.state {
         Some(folder) => Box::new(FileStore::open(folder)?),
@@ -100,7 +103,7 @@ async fn serve(settings: &Settings, backend: Arc<dyn Backend>) -> Result<(), Pro
         _ = terminate.recv() => {}
         ended = provider.failed() => {
             ended?;
-            return Err("the provider ended though nobody asked it to".into());
+            return Err("the gRPC server stopped unexpectedly; restart the provider".into());
         }
     }
     tokio::select! {

@@ -1,4 +1,4 @@
-//! Where a provider's table survives a restart.
+//! Durable storage of a provider's table.
 
 mod disk;
 mod file;
@@ -36,7 +36,7 @@ pub enum Error {
     },
     /// The file does not hold what was written.
     #[error(
-        "{path} is damaged at byte {offset} ({problem}), and whole records follow; nothing was changed. Restore the file from a backup, or move it away and start anew: machines are then described again, but bindings, fencing marks and operation ids are lost"
+        "{path} is damaged at byte {offset} ({problem}), and valid records follow; nothing was changed. Restore the file from a backup, or move it away to start with an empty state: machines are then read from the back end again, but cluster bindings, fencing marks and operation ids are lost"
     )]
     Corrupt {
         /// The file.
@@ -48,7 +48,7 @@ pub enum Error {
     },
     /// The file is of another kind or version.
     #[error(
-        "{path} is no provider store of a version that this program reads ({problem}); nothing was changed"
+        "{path} is not a provider state file that this version can read ({problem}); nothing was changed. Check the directory, or run the version that wrote the file"
     )]
     Foreign {
         /// The file.
@@ -58,7 +58,7 @@ pub enum Error {
     },
     /// An earlier failure left the store in doubt.
     #[error(
-        "the store stopped after an earlier failure ({reason}); restart the provider once the cause is removed"
+        "the state store is read-only after an earlier failure ({reason}); fix the cause and restart the provider"
     )]
     Broken {
         /// The earlier failure.

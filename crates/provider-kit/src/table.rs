@@ -1,9 +1,9 @@
-//! The machines of a provider and the rules for moving them: a plain value, without clock, disk or network.
+//! A provider's machines and their state machine, without clock, disk or network access.
 //!
-//! Every change takes two steps. A *plan* method judges a request against what is known and gives back a [`Change`]
-//! to be made durable; [`Table::apply`] makes it true. Between the two nothing else may be planned for the same
-//! machine, changes are applied in the order in which they were planned, and a change that could not be stored is
-//! dropped: so no reader ever sees what a crash could take back.
+//! Every change takes two steps. A *plan* method checks a request and returns a [`Change`] to be made durable; then
+//! [`Table::apply`] applies it. In between, nothing else may be planned for the same machine. Changes are applied in
+//! the order of planning, and one that could not be stored is dropped. So readers never see state that a crash could
+//! undo.
 
 mod broken;
 mod change;
@@ -22,7 +22,6 @@ use std::sync::Arc;
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
 
-use crate::backend::Operation;
 use crate::defects::{Defect, Switch};
 use crate::kind::Kind;
 
@@ -308,17 +307,6 @@ impl Table {
 }
 
 impl Work {
-    /// The same, as a back end is given it.
-    #[must_use]
-    pub fn operation(&self) -> Operation<'_> {
-        Operation {
-            id: &self.machine_id,
-            machine: &self.machine,
-            operation_id: &self.operation_id,
-            grace_seconds: self.grace_seconds,
-        }
-    }
-
     fn under_way(id: &MachineId, record: &Record) -> Option<Self> {
         let kind = Kind::under_way(record.state)?;
         Some(Self {
@@ -329,6 +317,10 @@ impl Work {
             grace_seconds: record.grace_seconds,
         })
     }
+}
+
+fn wire_resources(amounts: &BTreeMap<String, String>) -> Option<pb::Resources> {
+    (!amounts.is_empty()).then(|| pb::Resources { resources: amounts.clone() })
 }
 
 /// The state's number as wire messages carry it.

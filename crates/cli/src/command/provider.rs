@@ -15,7 +15,7 @@ use bigfleet_net::listen::Listener;
 use bigfleet_net::tls::Tls;
 use bigfleet_net::{admin, listen};
 use bigfleet_provider_kit::program::Program as LocalProgram;
-use bigfleet_provider_kit::server::desk::socket_beside;
+use bigfleet_provider_kit::server::admin_socket::socket_beside;
 use bigfleet_provider_kit::{Backend, FileStore, Handle, MemStore, Options, Provider, Store, Timeouts};
 use clap::{ArgMatches, Command};
 

@@ -278,7 +278,7 @@ async fn a_torn_log_is_cut_and_said_so_and_a_damaged_one_refuses_to_start() {
     std::fs::write(&file, [&whole[..], &whole[8..24]].concat()).unwrap();
     let mut program = Program::start(&args, &log);
     let mut client = Client::connect(program.ready("provider"));
-    assert!(program.logged().contains("cut an incomplete write from the end"), "{}", program.logged());
+    assert!(program.logged().contains("removed an incomplete write from the end"), "{}", program.logged());
     client.settled("seed-1", MachineState::Idle).await;
     program.kill();
 

@@ -12,7 +12,7 @@ use bigfleet_net::channel;
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_provider_kit::Kind;
-use bigfleet_provider_kit::server::desk::{Reply, Wish, ask};
+use bigfleet_provider_kit::server::admin_socket::{RepairRequest, Reply, ask};
 use bigfleet_types::MachineState;
 use bigfleet_types::chance::{Chance as _, Seeded};
 use tonic::transport::Channel;
@@ -241,8 +241,8 @@ async fn repair(addr: SocketAddr, state: &Path, machine: usize, known: &mut Know
     if MachineState::from_number(found.state) != Some(MachineState::Failed) {
         return;
     }
-    let (socket, wish) = (state.join("admin.sock"), Wish { repair: id(machine) });
-    let reply = tokio::time::timeout(PATIENCE, ask(&socket, &wish)).await.unwrap().unwrap();
+    let (socket, request) = (state.join("admin.sock"), RepairRequest { repair: id(machine) });
+    let reply = tokio::time::timeout(PATIENCE, ask(&socket, &request)).await.unwrap().unwrap();
     assert_eq!(reply, Reply::Repaired("Speculative".into()));
     known.acknowledged = None;
 }

@@ -137,7 +137,7 @@ async fn all_succeeded(client: &mut Client) {
 
 fn ask_to_stop(program: &Program) {
     program.ask_to_stop();
-    eventually("it waits for work", || program.logged().contains("waiting for work").then_some(()));
+    eventually("it waits for work", || program.logged().contains("waiting for operations").then_some(()));
 }
 
 #[tokio::test]

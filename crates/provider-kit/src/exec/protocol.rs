@@ -1,5 +1,5 @@
-//! The messages between the kit and a program that is a back end. Fields are only ever added; a change that an old
-//! program would misunderstand gets a new [`VERSION`].
+//! The JSON messages between the kit and an exec back end. Fields are only ever added; an incompatible change gets a
+//! new [`VERSION`].
 
 use std::collections::BTreeMap;
 
@@ -32,17 +32,17 @@ pub(super) struct Protocol {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Task {
-    /// Say which machines and slots there are. Asked at the start and then once a minute.
+    /// List all machines and slots. Called at start-up and then once a minute.
     Describe,
-    /// Make the host of `machine`.
+    /// Create the host of `machine`.
     Create,
     /// Make its host join `machine.cluster` by means of `blob_base64`.
     Configure,
-    /// Return when the node of `machine` is Ready in its cluster. Only asked of programs that say `confirms_ready`.
+    /// Return when the node of `machine` is Ready in its cluster. Only sent to programs that set `confirms_ready`.
     ConfirmReady,
     /// Make its host leave its cluster.
     Drain,
-    /// Give its host back. Only asked of programs that say `can_delete`.
+    /// Delete its host. Only sent to programs that set `can_delete`.
     Delete,
 }
 
@@ -84,9 +84,9 @@ pub struct Request {
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "secret")]
     #[schemars(with = "Option<String>")]
     pub blob_base64: Option<Zeroizing<String>>,
-    /// Describe: how many slots a program that can pretend is asked for (`--seed-count`); 0 for no wish.
+    /// Describe: the number of machines to simulate (`--seed-count`); 0 if none was requested.
     pub seed_count: u64,
-    /// Whether the program is to pretend only (`--use-fake-backend`).
+    /// Whether the program should only simulate machines (`--use-fake-backend`).
     pub fake: bool,
 }
 
@@ -127,13 +127,13 @@ impl HostName {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Payment {
-    /// Somebody owns it.
+    /// Owned hardware.
     BareMetal,
-    /// Paid for in any case.
+    /// Paid for whether or not it is used.
     Reserved,
     /// By the hour.
     OnDemand,
-    /// By the hour, and may be taken away.
+    /// By the hour, and may be interrupted.
     Spot,
 }
 
@@ -164,7 +164,7 @@ pub struct Machine {
     pub labels: Amounts,
     /// The cluster that it joins, serves or leaves; empty for create and delete.
     pub cluster: String,
-    /// The shard's notes; to be left alone.
+    /// Opaque data that the shard stores with the machine.
     pub shard_metadata: Amounts,
 }
 
@@ -189,7 +189,7 @@ impl Machine {
 pub struct Described {
     /// All machines and slots. What is left out is gone: a slot disappears, a host fails.
     pub machines: Vec<DescribedMachine>,
-    /// Whether hosts can be given back; otherwise Delete is answered with UNIMPLEMENTED.
+    /// Whether the program implements delete; otherwise Delete returns UNIMPLEMENTED.
     #[serde(default)]
     pub can_delete: bool,
     /// Whether the program answers `confirm_ready`; otherwise configure ends when the node is Ready.
@@ -219,7 +219,7 @@ pub struct DescribedMachine {
     /// Dollars an hour, not negative.
     #[serde(default)]
     pub price_per_hour: f64,
-    /// Chance of being taken away within an hour, 0 to 1; above 0 for spot.
+    /// Probability of an interruption within an hour, 0 to 1; above 0 for spot.
     #[serde(default)]
     pub interruption_probability: f64,
     /// What the hardware has: resource name to Kubernetes quantity.
@@ -254,16 +254,16 @@ impl DescribedMachine {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Answer {
-    /// Create: the host that was made; must be there.
+    /// Create: the host that was created. Required.
     #[serde(default)]
     pub host: Option<HostName>,
-    /// Create: what the hardware has, where it is known better now.
+    /// Create: the host's resources, if they differ from the description.
     #[serde(default)]
     pub resources: Option<Amounts>,
-    /// Create: what pods can use of it, likewise.
+    /// Create: the resources that pods can use, if they differ from the description.
     #[serde(default)]
     pub allocatable: Option<Amounts>,
-    /// Why the work failed. Counts whatever the exit status.
+    /// Why the operation failed. If set, the operation fails even when the exit status is 0.
     #[serde(default)]
     pub error: Option<String>,
     /// With `error`, for create: nothing was made, so that the slot may be tried again.

@@ -1,4 +1,4 @@
-//! A program that plays the host: run at each Configure and again at each Drain.
+//! Runs the boot command, which stands in for the host at each Configure and Drain.
 
 use async_trait::async_trait;
 
@@ -13,7 +13,7 @@ use crate::program::{Run, environment};
 /// `BIGFLEET_INSTANCE_TYPE`, `BIGFLEET_ZONE`, `BIGFLEET_CLUSTER`, and at Drain `BIGFLEET_GRACE_SECONDS`. At Configure
 /// the bootstrap blob comes on standard input. Exit 0 means that the node is Ready, or gone; processes that it leaves
 /// behind then live on. Anything else fails the machine, with the last line of standard error as the reason. At the
-/// time-out the program is killed with its whole process group.
+/// timeout the program is killed with its whole process group.
 ///
 /// After a restart of the provider an interrupted Drain runs again, perhaps beside what the killed provider left
 /// running: the program must bear that. An interrupted Configure never runs again: a planned stop waits for it, and

@@ -1,4 +1,4 @@
-//! What the fake cloud has on its shelves.
+//! Machine classes, and the machines that the fake cloud starts with.
 
 use std::collections::BTreeMap;
 
@@ -67,7 +67,7 @@ pub struct Class {
     pub capacity_type: CapacityType,
     /// Dollars an hour.
     pub price_per_hour: f64,
-    /// Chance of being taken away within an hour, 0 to 1.
+    /// Chance of an interruption within an hour, 0 to 1.
     pub interruption_probability: f64,
     /// What the hardware has.
     pub resources: BTreeMap<String, String>,
@@ -313,7 +313,7 @@ mod capacity_type {
         let text = String::deserialize(input)?;
         ALL.into_iter().find(|value| value.label() == Some(text.as_str())).ok_or_else(|| {
             D::Error::custom(format!(
-                "{text:?} is no capacity type; use bare-metal, reserved, on-demand or spot"
+                "{text:?} is not a capacity type; use bare-metal, reserved, on-demand or spot"
             ))
         })
     }

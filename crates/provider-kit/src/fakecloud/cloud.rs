@@ -1,4 +1,4 @@
-//! The back end that only pretends, and the faults on the way in and out.
+//! The simulated back end, and the faults that it injects into requests and responses.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,13 +13,15 @@ use tokio::sync::Notify;
 use tonic::Status;
 
 use super::NodeHook;
+use super::actions::Actions;
 use super::boot::{BootCommand, confirm_ready};
-use super::control::{Actions, ClassKey};
+use super::class_key::ClassKey;
+use super::history::History;
 use super::instances::Instances;
 use super::knobs::{Knobs, take_next};
-use super::market::{Past, Throttle};
 use super::options::{Dwell, Options};
 use super::receipts::Receipts;
+use super::throttle::Throttle;
 use crate::backend::{Backend, Created, Error, Operation};
 use crate::blob::Blob;
 use crate::faults::{Faults, Method};
@@ -27,7 +29,7 @@ use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::table::{Outcome, Work};
 
-/// The fake cloud's inside, shared by the kit and the knobs.
+/// The fake cloud's state, shared by the server and `Control`.
 pub(super) struct Cloud {
     hooks: Vec<Arc<dyn NodeHook>>,
     ready: Option<BootCommand>,
@@ -39,10 +41,10 @@ pub(super) struct Cloud {
     dwell: Dwell,
     seed: u64,
     throttle: Option<Throttle>,
-    past: Past,
+    past: History,
     lags: bool,
     knobs: Mutex<Knobs>,
-    /// Told whenever a knob was turned.
+    /// Notified whenever a setting changes.
     turned: Notify,
     instances: Mutex<Instances>,
     actions: Mutex<BTreeMap<MachineId, Actions>>,
@@ -78,7 +80,7 @@ impl Cloud {
             dwell: options.dwell,
             seed: options.random_seed,
             throttle: Throttle::new(options.calls_per_second, Instant::now()),
-            past: Past::default(),
+            past: History::default(),
             lags: options.list_lag_ms > 0,
             knobs: Mutex::new(Knobs::new(options.can_delete, options.latency)),
             turned: Notify::new(),
@@ -88,7 +90,7 @@ impl Cloud {
         }
     }
 
-    /// Turns a knob and wakes whoever waits for it.
+    /// Changes a setting and wakes the waiting tasks.
     pub(super) fn turn<R>(&self, turn: impl FnOnce(&mut Knobs) -> R) -> R {
         let result = turn(&mut lock(&self.knobs));
         self.turned.notify_waiters();
@@ -115,10 +117,10 @@ impl Cloud {
         lock(&self.calls).values().map(|counts| u64::from(counts[method as usize])).sum()
     }
 
-    /// Waits until a look at the knobs gives something.
+    /// Waits until the settings satisfy a condition.
     async fn until<T>(&self, mut look: impl FnMut(&mut Knobs) -> Option<T>) -> T {
         loop {
-            // Registered before the look, so that no turn between look and wait is missed.
+            // Registered before the check, so that no change between the check and the wait is missed.
             let mut turned = std::pin::pin!(self.turned.notified());
             turned.as_mut().enable();
             let found = look(&mut lock(&self.knobs));
@@ -256,7 +258,7 @@ impl Backend for Cloud {
         Err(Error::join_unknown(if self.resumes {
             "it has no --ready-command"
         } else {
-            "it resumes no work"
+            "resuming operations is turned off"
         }))
     }
 
@@ -285,14 +287,14 @@ impl Faults for Cloud {
         self.until(|knobs| (!knobs.hanging.contains(&method)).then_some(())).await;
         let mutates = !matches!(method, Method::Get | Method::List);
         if mutates && self.throttle.as_ref().is_some_and(|throttle| !throttle.passes(Instant::now())) {
-            return Err(Status::unavailable("throttled: too many calls a second; try again later"));
+            return Err(Status::unavailable("throttled: too many calls per second; try again later"));
         }
         lock(&self.knobs).refusal(method, machine).map_or(Ok(()), Err)
     }
 
     async fn after(&self, method: Method, machine: &str) -> Result<(), Status> {
         if lock(&self.knobs).loses_answer(method, machine) {
-            return Err(Status::unavailable("fakecloud lost the answer on purpose"));
+            return Err(Status::unavailable("injected fault: fakecloud dropped the response"));
         }
         Ok(())
     }

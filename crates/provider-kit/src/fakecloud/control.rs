@@ -1,14 +1,15 @@
-//! The hand on the knobs.
+//! [`Control`] inspects a running fake cloud, changes its machines and injects faults.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as pb;
-use bigfleet_types::{CapacityType, MachineId, MachineState};
+use bigfleet_types::{MachineId, MachineState};
 use tonic::Status;
 
+use super::actions::Actions;
 use super::catalogue::{host, seeded_binding};
+use super::class_key::ClassKey;
 use super::cloud::Cloud;
 use super::knobs::{Corruption, ListFault};
 use super::options::Latency;
@@ -17,67 +18,7 @@ use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::server::{NotStored, Provider};
 
-/// Machines that are in or out of stock together.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ClassKey {
-    /// The type.
-    pub instance_type: String,
-    /// The zone.
-    pub zone: String,
-    /// How it is paid for.
-    pub capacity_type: CapacityType,
-}
-
-impl ClassKey {
-    /// The class of a machine.
-    #[must_use]
-    pub fn of(machine: &pb::Machine) -> Self {
-        Self {
-            instance_type: machine.instance_type.clone(),
-            zone: machine.zone.clone(),
-            capacity_type: CapacityType::from_number(machine.capacity_type).unwrap_or_default(),
-        }
-    }
-}
-
-impl fmt::Display for ClassKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {} in {}", self.capacity_type, self.instance_type, self.zone)
-    }
-}
-
-/// Pieces of work that were begun on one machine since the start. Repeats and what a restart takes up again do not
-/// count.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Actions {
-    /// Creates.
-    pub create: u64,
-    /// Configures.
-    pub configure: u64,
-    /// Drains.
-    pub drain: u64,
-    /// Deletes.
-    pub delete: u64,
-}
-
-impl Actions {
-    /// All of them.
-    #[must_use]
-    pub fn total(&self) -> u64 {
-        self.create + self.configure + self.drain + self.delete
-    }
-
-    pub(super) fn add(&mut self, kind: Kind) {
-        *match kind {
-            Kind::Create => &mut self.create,
-            Kind::Configure => &mut self.configure,
-            Kind::Drain => &mut self.drain,
-            Kind::Delete => &mut self.delete,
-        } += 1;
-    }
-}
-
-/// Turns the knobs of a running fake cloud. Clones turn the same ones.
+/// Inspects a running fake cloud and injects faults. Clones control the same cloud.
 #[derive(Debug, Clone)]
 pub struct Control {
     cloud: Arc<Cloud>,

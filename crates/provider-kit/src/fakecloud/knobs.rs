@@ -1,11 +1,11 @@
-//! The faults that the fake cloud can be told to have.
+//! The fault-injection settings of a running fake cloud.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bigfleet_proto::v1alpha1 as pb;
 use tonic::Status;
 
-use super::control::ClassKey;
+use super::class_key::ClassKey;
 use super::options::{Latencies, Latency};
 use crate::faults::Method;
 use crate::kind::Kind;
@@ -94,11 +94,13 @@ impl Knobs {
     /// The error that a call gets instead of being looked at.
     pub(super) fn refusal(&mut self, method: Method, machine: &str) -> Option<Status> {
         if self.broken {
-            return Some(Status::unavailable("fakecloud is broken on purpose"));
+            return Some(Status::unavailable("injected fault: fakecloud is unavailable"));
         }
         let mutates = !matches!(method, Method::Get | Method::List);
         if mutates && self.misused.contains(machine) {
-            return Some(Status::failed_precondition("fakecloud misuses this code on purpose"));
+            return Some(Status::failed_precondition(
+                "injected fault: fakecloud returned FAILED_PRECONDITION for a call that is not fenced",
+            ));
         }
         take_next(&mut self.fail_calls, (machine.to_owned(), method))
     }

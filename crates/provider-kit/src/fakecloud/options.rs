@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::boot::BootCommand;
 use super::catalogue::{Class, PROVIDER, Profile, Seeds};
-use super::market::{Market, StockOuts};
 use crate::instance::{Instance, Invalid};
 use crate::kind::Kind;
 use crate::seeds;
@@ -27,8 +26,30 @@ pub enum InvalidOptions {
         problem: String,
     },
     /// The seeds would hold an impossible machine.
-    #[error("fakecloud seed {0}")]
+    #[error("fakecloud seed machine {0}")]
     Seed(#[from] Invalid),
+}
+
+/// The simulation of spot prices and interruptions.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Market {
+    /// How often prices move, in milliseconds; not 0.
+    pub every_ms: u64,
+    /// How far a price may be from where it began, as a part of it: 0.5 is half as much to half as much again.
+    pub swing: f64,
+    /// How many times faster than in the machines' own hours hosts are taken away; 1 is real time.
+    pub speed: f64,
+}
+
+/// Classes that run out.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StockOuts {
+    /// The chance that a class is out for a period, 0 to 1.
+    pub chance: f64,
+    /// How long a period is, in milliseconds; not 0.
+    pub period_ms: u64,
 }
 
 /// A range of times; each machine gets one of its own from it, always the same.
@@ -182,7 +203,7 @@ pub struct Options {
     pub list_lag_ms: u64,
     /// Expected failures a second for each Configured machine. Default 0.
     pub failures_per_second: f64,
-    /// Where chance begins.
+    /// The seed of all random choices.
     pub random_seed: u64,
 }
 

@@ -31,7 +31,7 @@ impl Receipts {
         let written =
             fs::write(&path, "").or_else(|_| fs::create_dir_all(&self.0).and_then(|()| fs::write(&path, "")));
         if let Err(error) = written {
-            tracing::warn!(%error, path = %path.display(), "cannot write a receipt; a restart would fail this join");
+            tracing::warn!(%error, path = %path.display(), "cannot record that the host received its bootstrap blob; a restart during this Configure would fail the machine");
         }
     }
 
@@ -45,7 +45,7 @@ impl Receipts {
         loop {
             match self.sweep(&provider).await {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    tracing::warn!(%error, folder = %self.0.display(), "cannot remove old receipts");
+                    tracing::warn!(%error, folder = %self.0.display(), "cannot remove the records of finished Configure operations");
                 }
                 _ => {}
             }

@@ -1,6 +1,6 @@
 //! Cleaning up Failed machines: listing them, repairing them, and releasing their hosts.
 //!
-//! No gRPC call leads out of Failed, so the provider's owner asks through the admin socket ([`super::desk`]). A machine
+//! No gRPC call leads out of Failed, so the provider's owner asks through the admin socket ([`super::admin_socket`]). A machine
 //! stays Failed until the back end has finished, so shards never see a transition that they did not request, and an
 //! interrupted clean-up can simply be repeated.
 
@@ -19,7 +19,7 @@ use tokio::net::unix::OwnedWriteHalf;
 use tokio_util::sync::CancellationToken;
 
 use super::Provider;
-use super::desk::Unanswered;
+use super::admin_socket::Unanswered;
 use crate::instance::Instance;
 use crate::table::Record;
 
@@ -193,7 +193,15 @@ impl Provider {
                     Action::Release => self.release(&id, &record, instance, request).await,
                 };
                 if changes {
-                    tracing::info!(machine = %id, action = ?request.action, ?result, "clean-up by the owner");
+                    let action = if request.action == Action::Release { "release" } else { "repair" };
+                    match &result {
+                        Ok(result) => {
+                            tracing::info!(machine = %id, action, result, "cleaned up a Failed machine")
+                        }
+                        Err(error) => {
+                            tracing::warn!(machine = %id, action, error, "cannot clean up a Failed machine")
+                        }
+                    }
                 }
                 Report::new(id.as_str(), &record.machine(), result)
             })

@@ -1,4 +1,4 @@
-//! Starting and stopping: listener, health, admin pages, periodic looks at the back end.
+//! Starts and stops a provider: the gRPC listener, health service, admin pages and periodic reconciliation.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,19 +14,19 @@ use tonic::server::NamedService as _;
 
 use super::listing::Lists;
 use super::service::Service;
-use super::{Options, Provider, Seeds, StartError, desk};
+use super::{Options, Provider, Seeds, StartError, admin_server};
 use crate::backend::Backend;
 use crate::faults::{Faults, NoFaults};
 use crate::store::Store;
 
-/// The server ended although nobody asked it to.
+/// The server stopped unexpectedly.
 #[derive(Debug, thiserror::Error)]
 pub enum Failed {
     /// The transport failed.
     #[error(transparent)]
     Transport(#[from] grpc::Error),
     /// Its task panicked.
-    #[error("the server's task ended: {0}")]
+    #[error("the gRPC server stopped unexpectedly: {0}")]
     Task(#[from] tokio::task::JoinError),
 }
 
@@ -60,7 +60,7 @@ impl Provider {
         Self::start_with_faults(listener, backend, Arc::new(NoFaults), options, store).await
     }
 
-    /// As [`Provider::start`], for doubles that misbehave on demand.
+    /// Like [`Provider::start`], with fault injection for tests.
     ///
     /// # Errors
     /// See [`StartError`]; nothing is served then.
@@ -87,15 +87,15 @@ impl Provider {
         let build = BuildInfo::this("provider");
         build.register(&mut registry);
         let (metrics_addr, grace) = (options.metrics_addr.clone(), options.shutdown_grace);
-        let desk = match &options.admin_socket {
+        let admin_socket = match &options.admin_socket {
             None => None,
-            Some(path) => Some((desk::bind(path).await?, path.clone())),
+            Some(path) => Some((admin_server::bind(path).await?, path.clone())),
         };
         let (reflection, tls) = (options.reflection, options.tls.clone());
         let monitor = bigfleet_net::tls::monitor(tls.as_ref(), Some(listener.local_addr()), &mut registry);
         if tls.is_none() {
             tracing::warn!(
-                "no TLS: whoever reaches the port may move machines; run on a trusted network only"
+                "no TLS: anyone who can reach this port can create, drain and delete machines; set --tls-cert, --tls-key and --tls-ca, or run on a trusted network only"
             );
         }
         let provider = Self::open(backend, faults, options, store, seeds, &mut registry).await?;
@@ -129,9 +129,9 @@ impl Provider {
                 health.set_not_serving::<CapacityProviderServer<Service>>().await;
             }
         });
-        provider.look_now_and_then();
-        if let Some((listener, path)) = desk {
-            provider.open_desk(listener, path);
+        provider.reconcile_periodically();
+        if let Some((listener, path)) = admin_socket {
+            provider.serve_admin_socket(listener, path);
         }
 
         let readiness = Readiness::settable("starting");
@@ -158,13 +158,13 @@ impl Provider {
             };
             if let Some(reason) = reason {
                 readiness.set_unready(format!(
-                    "the store takes no change any more ({reason}); restart the provider once the cause is removed"
+                    "the state store is read-only after a failure ({reason}); fix the cause and restart the provider"
                 ));
             }
         });
     }
 
-    fn look_now_and_then(&self) {
+    fn reconcile_periodically(&self) {
         let Some(interval) = self.shared.options.reconcile_interval else { return };
         let provider = self.clone();
         self.shared.tasks.spawn(async move {
@@ -174,7 +174,7 @@ impl Provider {
                     () = stop.cancelled() => return,
                     () = tokio::time::sleep(interval) => {}
                 }
-                // Its outcome is logged and counted; the next look comes in any case.
+                // `reconcile` logs and counts its outcome; the loop continues either way.
                 tokio::select! {
                     () = stop.cancelled() => return,
                     _ = provider.reconcile() => {}
@@ -239,7 +239,7 @@ impl Handle {
 
     /// The first step of a planned stop: becomes unready, answers mutating calls with `UNAVAILABLE`, and waits for the
     /// work that a restart could not resume ([`Backend::can_resume`]). Get and List are still answered. The wait is
-    /// bounded by the time-outs of that work; drop the future to give up earlier. Call [`Handle::shutdown`] next.
+    /// bounded by the timeouts of that work; drop the future to give up earlier. Call [`Handle::shutdown`] next.
     pub async fn finish_work(&self) {
         let shared = &self.provider.shared;
         self.readiness.set_unready("shutting down");
@@ -248,7 +248,7 @@ impl Handle {
         if operations > 0 {
             tracing::info!(
                 operations,
-                "waiting for work that a restart could not resume; signal again to stop now"
+                "waiting for operations that a restart could not resume; signal again to stop now"
             );
         }
         let mut broken = shared.journal.broken();
@@ -263,7 +263,7 @@ impl Handle {
     /// up, and the store closed. Call [`Handle::finish_work`] first, or joins in progress may be lost.
     ///
     /// # Errors
-    /// When the server had failed by itself and nobody was told yet.
+    /// The server had failed, and [`Handle::failed`] has not yet returned that error.
     pub async fn shutdown(mut self) -> Result<(), Failed> {
         self.readiness.set_unready("shutting down");
         self.stop.cancel();

@@ -1,5 +1,5 @@
-//! The writer thread: takes planned changes, makes all that wait durable with one append, applies them in order,
-//! and tells their planners.
+//! The writer thread. It writes all queued changes with one append, applies them to the table in order, and then wakes
+//! their callers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -55,7 +55,7 @@ impl Durable {
     pub(super) async fn wait(self) -> Result<(), NotStored> {
         match self.0 {
             None => Ok(()),
-            Some(done) => done.await.unwrap_or_else(|_| Err(NotStored::new("the store's thread has ended"))),
+            Some(done) => done.await.unwrap_or_else(|_| Err(NotStored::new("the state store is closed"))),
         }
     }
 }
@@ -76,14 +76,14 @@ impl Journal {
             entries,
             waiting: Arc::clone(&waiting),
             breaks,
-            said: LogLimit::default(),
+            log_limit: LogLimit::default(),
         };
         let thread = std::thread::Builder::new().name("provider-store".into()).spawn(move || writer.run())?;
         let (sender, thread) = (Mutex::new(Some(sender)), Mutex::new(Some(thread)));
         Ok(Self { table, sender, waiting, broken, thread })
     }
 
-    /// Plans one change and queues it. The caller holds the gate of the machine that it concerns until the change
+    /// Plans one change and queues it. The caller holds the lock of the machine that it concerns until the change
     /// is durable.
     pub(super) fn plan<R>(&self, plan: impl FnOnce(&mut Table) -> (R, Option<Change>)) -> (R, Durable) {
         // The lock is held over the queueing: changes must be queued in the order in which they were planned.
@@ -127,8 +127,8 @@ impl Journal {
         if let Some(thread) = thread {
             match tokio::task::spawn_blocking(move || thread.join()).await {
                 Ok(Ok(())) => {}
-                Ok(Err(_)) => tracing::error!("the store's thread panicked"),
-                Err(error) => tracing::error!(%error, "cannot wait for the store's thread"),
+                Ok(Err(_)) => tracing::error!("the thread that writes the state store panicked"),
+                Err(error) => tracing::error!(%error, "cannot wait for the state store to close"),
             }
         }
     }
@@ -140,7 +140,7 @@ struct Writer {
     entries: Receiver<Entry>,
     waiting: Arc<AtomicUsize>,
     breaks: watch::Sender<Option<Arc<str>>>,
-    said: LogLimit,
+    log_limit: LogLimit,
 }
 
 impl Writer {
@@ -160,12 +160,12 @@ impl Writer {
         let (changes, planners): (Vec<Change>, Vec<_>) =
             batch.into_iter().map(|e| (e.change, e.done)).unzip();
         let stored = self.store.append(&changes).map_err(|error: Error| {
-            if let Some(unsaid) = self.said.pass() {
-                tracing::error!(%error, changes = count, unsaid, "changes could not be stored and are refused");
+            if let Some(suppressed) = self.log_limit.pass() {
+                tracing::error!(%error, changes = count, suppressed, "cannot write to the state store; the changes are rejected. Check the disk of the state directory");
             }
             NotStored::new(error)
         });
-        self.look_for_breaks();
+        self.publish_if_broken();
         let results: Vec<Result<(), NotStored>> = match stored {
             Err(error) => changes.iter().map(|_| Err(error.clone())).collect(),
             Ok(()) => {
@@ -189,19 +189,19 @@ impl Writer {
             Some(table.snapshot_chunk(&mut position, BATCH)).filter(|chunk| !chunk.is_empty())
         });
         if let Err(error) = self.store.compact(&mut chunks.flatten()) {
-            tracing::error!(%error, "the store could not be rewritten");
+            tracing::error!(%error, "cannot compact the state log; check the free space in the state directory");
         }
-        self.look_for_breaks();
+        self.publish_if_broken();
     }
 
-    fn look_for_breaks(&self) {
+    fn publish_if_broken(&self) {
         if let Some(reason) = self.store.broken() {
             self.breaks.send_if_modified(|known| {
                 let new = known.is_none();
                 if new {
                     tracing::error!(
                         reason,
-                        "the store takes no change any more; restart the provider once the cause is removed"
+                        "the state store is read-only after a failure; fix the cause and restart the provider"
                     );
                     *known = Some(reason.into());
                 }

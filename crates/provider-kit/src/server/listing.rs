@@ -1,5 +1,5 @@
-//! Answers to List that are made while they are sent. Half a million machines have 200 MB: put together first, they would
-//! stand in memory several times over, and the caller would wait for the last before it sees the first.
+//! Streams List responses. A list of 500,000 machines is 200 MB; building it first would hold several copies in memory
+//! and delay the first byte.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -24,7 +24,7 @@ const PIECE: usize = 128 * 1024;
 /// The number of `MachineList.machines`.
 const MACHINES: u32 = 1;
 
-/// An answer on its way: the service puts it beside an empty one, and [`Lists`] sends it instead.
+/// A List response. The service attaches it to an empty response, whose body [`Lists`] then replaces.
 #[derive(Debug, Clone)]
 pub(super) struct Listed {
     machines: Vec<Encoded>,
@@ -50,7 +50,7 @@ impl Listed {
             u32::try_from(length).ok().filter(|_| length <= limits::LIST_BYTES).ok_or_else(|| {
                 let most = limits::LIST_BYTES;
                 Status::resource_exhausted(format!(
-                    "the list has {length} bytes, more than {most}; ask for pages with max_results"
+                    "the List response has {length} bytes and the limit is {most}; request pages with max_results"
                 ))
             })?;
         Ok(Self { machines: page.machines, tail, length })

@@ -1,4 +1,4 @@
-//! What a provider counts. Names begin with `bigfleet_<name>_`.
+//! The provider's metrics. Most names begin with `bigfleet_<name>_`.
 
 use std::time::Duration;
 
@@ -39,13 +39,16 @@ pub(super) struct Security {
 impl Security {
     /// Registers everything.
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let help = "Calls refused for who made them, by call and reason; any is a security event";
+        let help = "Calls rejected because of the caller's identity, by call and reason; treat any increase as a security event";
         let rejected = counters(registry, "bigfleet_identity_rejected", help);
-        let help = "Calls of a superseded process, or seen before, by direction; any wants a look";
+        let help = "Calls rejected for a stale or repeated fencing token, by direction; an increase can mean that two processes run with one shard id";
         let fenced: Family<Labels<1>, Counter> = counters(registry, "bigfleet_fenced", help);
         let fenced = fenced.get_or_create(&[("direction", "shard_to_provider")]).clone();
-        let limits: Family<Labels<1>, Counter> =
-            counters(registry, "bigfleet_limit_hit", "What was turned away because there was too much of it");
+        let limits: Family<Labels<1>, Counter> = counters(
+            registry,
+            "bigfleet_limit_hit",
+            "Connections or requests rejected because a limit was reached, by limit",
+        );
         let connections = limits.get_or_create(&[("limit", "connections")]).clone();
         for method in Method::ALL {
             Access::start_counting(&rejected, "provider", method.name());
@@ -75,28 +78,28 @@ impl Metrics {
     pub(super) fn register(registry: &mut Registry, name: &str) -> Self {
         let name = |rest: &str| format!("bigfleet_{name}_{rest}");
         let metrics = Self {
-            requests: counters(registry, &name("grpc_requests"), "Calls by method and status code"),
+            requests: counters(registry, &name("grpc_requests"), "gRPC calls, by method and status code"),
             seconds: histograms(
                 registry,
                 &name("grpc_request_duration_seconds"),
-                "Time from request to answer",
+                "Time from receiving a gRPC call to its response, by method",
                 Buckets::A,
             ),
             transitions: counters(
                 registry,
                 &name("transitions"),
-                "Operations by kind: started, succeeded, failed, stale (the machine moved on)",
+                "Create, Configure, Drain and Delete operations, by kind and outcome: started, succeeded, failed, or stale (the machine's state changed before the operation ended)",
             ),
             reconciles: counters(
                 registry,
                 &name("reconcile"),
-                "Looks at the back end's own list, by outcome",
+                "Reconciliations with the back end's machine list, by outcome: ok, partial (invalid machines were skipped) or error",
             ),
-            panics: counter(registry, &name("panics"), "Panics that were caught"),
+            panics: counter(registry, &name("panics"), "Panics caught in the back end or in a gRPC handler"),
             store_errors: counter(
                 registry,
                 &name("store_errors"),
-                "Changes refused because the store failed",
+                "Changes that could not be written to the state store",
             ),
         };
         metrics.start_at_zero();

@@ -1,5 +1,5 @@
-//! Who may call what. Decided by the server's own settings: without TLS everybody may call everything, with TLS nobody
-//! may without a certificate that says so.
+//! Authorisation of gRPC calls. Without TLS every call is allowed; with TLS the caller's certificate must have a
+//! suitable role.
 
 use bigfleet_net::tls::access::Rejections;
 use bigfleet_net::tls::{Access, Identity, Role};
@@ -22,7 +22,12 @@ impl Policy {
     ///
     /// # Errors
     /// `PERMISSION_DENIED` with what is required and what was shown.
-    pub(super) fn moves(&self, extensions: &Extensions, method: Method, shard: &str) -> Result<(), Status> {
+    pub(super) fn check_write(
+        &self,
+        extensions: &Extensions,
+        method: Method,
+        shard: &str,
+    ) -> Result<(), Status> {
         if shard.is_empty() {
             let required = || "a shard id in the request, which must not be empty under TLS".to_owned();
             return self.0.require(extensions.get(), method.name(), |_| false, required);
@@ -30,11 +35,11 @@ impl Policy {
         self.0.require_own(extensions.get(), method.name(), Role::Shard, shard)
     }
 
-    /// Whether the caller may look.
+    /// Whether the caller may call Get and List.
     ///
     /// # Errors
-    /// As [`Policy::moves`].
-    pub(super) fn looks(&self, extensions: &Extensions, method: Method) -> Result<(), Status> {
+    /// As [`Policy::check_write`].
+    pub(super) fn check_read(&self, extensions: &Extensions, method: Method) -> Result<(), Status> {
         let may = |identity: &Identity| matches!(identity.role, Role::Shard | Role::Admin | Role::Readonly);
         self.0.require(extensions.get(), method.name(), may, || {
             "a certificate of a shard, admin or readonly".to_owned()

@@ -1,10 +1,10 @@
-//! Keeping the table in step with the back end, and changes that come from the provider's side.
+//! Reconciles the table with the back end's machine list, and applies changes that the provider itself makes.
 
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
-use bigfleet_types::MachineId;
+use bigfleet_types::{MachineId, duration};
 use futures::FutureExt as _;
 use tokio::time::timeout;
 
@@ -27,14 +27,14 @@ pub enum DescribeError {
     #[error("the back end cannot describe its machines: {0}")]
     Refused(#[from] backend::Error),
     /// It took too long.
-    #[error("the back end did not describe its machines within {0:?}")]
+    #[error("the back end did not describe its machines within {}", duration::print(*.0))]
     Timeout(Duration),
     /// It panicked.
-    #[error("the back end panicked while it described its machines; its log says where")]
+    #[error("the back end panicked while it described its machines; see the provider's log")]
     Panic,
 }
 
-/// What one look at the back end brought.
+/// The result of one reconciliation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Reconciled {
     /// Machines that are new, changed, failed or gone.
@@ -44,7 +44,7 @@ pub struct Reconciled {
 }
 
 impl Provider {
-    /// What the back end has. A panic in it is an answer like any other: the next look comes.
+    /// Calls the back end's `describe`. A panic becomes an error, so later reconciliations still run.
     pub(super) async fn described(&self) -> Result<Vec<Instance>, DescribeError> {
         let limit = self.shared.options.reconcile_timeout;
         let describe = AssertUnwindSafe(async { self.shared.backend.describe().await }).catch_unwind();
@@ -58,7 +58,7 @@ impl Provider {
         }
     }
 
-    /// The first look: any invalid instance stops the start.
+    /// The first reconciliation. Any invalid instance aborts the start.
     pub(super) async fn seed(&self) -> Result<Vec<Instance>, StartError> {
         let as_of = self.revision();
         let instances = self.described().await?;
@@ -73,25 +73,25 @@ impl Provider {
         Ok(instances)
     }
 
-    /// Looks at the back end's own list: adds what is new, refreshes facts, fails what vanished. Invalid instances
+    /// Reconciles with the back end's list: adds new machines, updates known ones, fails vanished ones. Invalid instances
     /// are left out with a warning and never count as vanished.
     ///
     /// # Errors
-    /// In words, when the back end does not answer or the store refuses; nothing or only a part was taken over.
+    /// The back end or the store failed. Some changes may have been applied.
     pub async fn reconcile(&self) -> Result<Reconciled, String> {
-        let result = self.look().await;
+        let result = self.reconcile_once().await;
         match &result {
             Ok(Reconciled { invalid: 0, .. }) => self.shared.metrics.reconciled("ok"),
             Ok(_) => self.shared.metrics.reconciled("partial"),
             Err(reason) => {
                 self.shared.metrics.reconciled("error");
-                tracing::warn!(%reason, "cannot look at the back end's machines; what is known stays");
+                tracing::warn!(%reason, "cannot reconcile with the back end's machine list; keeping the last known machines");
             }
         }
         result
     }
 
-    async fn look(&self) -> Result<Reconciled, String> {
+    async fn reconcile_once(&self) -> Result<Reconciled, String> {
         let _one_at_a_time = self.shared.reconciling.lock().await;
         let as_of = self.revision();
         let described = self.described().await.map_err(|error| error.to_string())?;
@@ -103,11 +103,14 @@ impl Provider {
                 Ok(id) if seen.insert(id.clone()) => valid.push(instance),
                 Ok(_) => {
                     invalid += 1;
-                    tracing::warn!(id = instance.id, "described twice; the first one counts");
+                    tracing::warn!(
+                        id = instance.id,
+                        "the back end describes this machine twice; using the first description"
+                    );
                 }
                 Err(error) => {
                     invalid += 1;
-                    tracing::warn!(%error, "instance left out");
+                    tracing::warn!(%error, "skipping an invalid machine that the back end describes");
                 }
             }
         }
@@ -149,9 +152,9 @@ impl Provider {
         // In id order, so that two of these cannot wait for each other.
         let mut order: Vec<usize> = (0..ids.len()).collect();
         order.sort_by(|a, b| ids[*a].cmp(&ids[*b]));
-        let mut gates = Vec::with_capacity(ids.len());
+        let mut locks = Vec::with_capacity(ids.len());
         for at in order {
-            gates.push(self.shared.gates.hold(&ids[at]).await);
+            locks.push(self.shared.locks.hold(&ids[at]).await);
         }
         let mut waits = Vec::new();
         for (at, id) in ids.iter().enumerate() {
@@ -181,7 +184,7 @@ impl Provider {
         plan: impl FnOnce(&mut Table) -> Option<Change>,
     ) -> Result<bool, NotStored> {
         let id = MachineId::trusted(id);
-        let _gate = self.shared.gates.hold(&id).await;
+        let _lock = self.shared.locks.hold(&id).await;
         let (planned, durable) = self.shared.journal.plan(|table| {
             let change = plan(table);
             (change.is_some(), change)
@@ -247,7 +250,7 @@ impl Provider {
     /// owner: no call on the wire leads out of Failed.
     ///
     /// # Errors
-    /// In words, when the back end does not answer, describes it wrongly, or the store refuses.
+    /// The back end failed or described the machine invalidly, or the store failed.
     pub async fn repair(&self, id: &str) -> Result<bool, String> {
         let _exclusive = self.shared.repairing.lock().await;
         let described = self.described().await.map_err(|error| error.to_string())?;
@@ -304,7 +307,7 @@ mod tests {
         let provider =
             Provider::open(backend, faults, options, store, None, &mut Registry::default()).await.unwrap();
         let id = MachineId::trusted("m");
-        let gate = provider.shared.gates.hold(&id).await;
+        let lock = provider.shared.locks.hold(&id).await;
         let call = Call {
             machine: id.clone(),
             token: Token::default(),
@@ -315,7 +318,7 @@ mod tests {
         let mut fail = Box::pin(async move { p.fail("m", "its disk died").await });
         let mut repair = Box::pin(async move { q.repair("m").await });
         let mut configure = Box::pin(async move { r.dispatch(call, Some(Blob::default())).await });
-        // They wait at the gate, in this order.
+        // They wait at the lock, in this order.
         assert!(poll!(&mut fail).is_pending() && poll!(&mut repair).is_pending());
         assert!(poll!(&mut configure).is_pending());
         // On threads of their own, because each comes to stand still in the middle.
@@ -325,8 +328,8 @@ mod tests {
         let repair = std::thread::spawn(move || r.block_on(repair));
         let configure = std::thread::spawn(move || c.block_on(configure));
         tokio::task::block_in_place(|| {
-            let pause = provider.shared.gates.pause();
-            let opened = std::thread::spawn(move || drop(gate));
+            let pause = provider.shared.locks.pause();
+            let opened = std::thread::spawn(move || drop(lock));
             let begun = Instant::now();
             while provider.shared.running().is_empty() {
                 assert!(begun.elapsed() < Duration::from_secs(60), "never configured");

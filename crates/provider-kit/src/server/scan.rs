@@ -46,7 +46,7 @@ impl Provider {
         let shared = &self.shared;
         if limit > 0 && cursor.is_empty() {
             let list = |start| shared.journal.read().list(states, limit, cursor, start);
-            return (shared.turns.take(states, list), false);
+            return (shared.list_rotation.take(states, list), false);
         }
         let cursor = {
             let table = shared.journal.read();

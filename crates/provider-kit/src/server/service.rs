@@ -1,4 +1,4 @@
-//! The six calls on the wire.
+//! The six `CapacityProvider` gRPC methods.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use super::Provider;
 use super::listing::Listed;
 use crate::blob::Blob;
 use crate::faults::Method;
-use crate::shape::{self, Malformed};
 use crate::table::{Ack, Call, Page, Refusal};
+use crate::validate::{self, Malformed};
 
 /// The response header that says whether a List continued from its cursor (`delta`) or not (`full`). The contract
 /// forbids an error for an unknown cursor, and the message cannot tell the two apart; a caller that took a full answer
@@ -40,8 +40,8 @@ impl Service {
             shared.faults.before(method, &machine).await?;
             let done = shared.tasks.spawn(work).await.map_err(|error| {
                 shared.metrics.panics.inc();
-                tracing::error!(method = method.name(), %machine, %error, "a call panicked");
-                Status::internal("the provider panicked in this call; its log says where")
+                tracing::error!(method = method.name(), %machine, %error, "a gRPC handler panicked");
+                Status::internal("the provider panicked in this call; see the provider's log")
             })??;
             shared.faults.after(method, &machine).await?;
             Ok(done)
@@ -64,7 +64,7 @@ impl Service {
         Ok(Response::new(self.wire(ack)))
     }
 
-    /// A call refused before it is looked into, on the same path as all others.
+    /// Rejects a call through `serve`, so that it is counted like any other.
     async fn refuse<T: Send + 'static>(
         &self,
         method: Method,
@@ -74,7 +74,7 @@ impl Service {
         self.serve(method, String::new(), async move { Err(reason) }).await
     }
 
-    /// A machine on its way into an answer.
+    /// Applies injected faults to a machine in a response.
     fn shown(&self, machine: Arc<pb::Machine>) -> pb::Machine {
         let shared = &self.0.shared;
         let mut machine = Arc::unwrap_or_clone(machine);
@@ -98,10 +98,11 @@ impl CapacityProvider for Service {
         request: Request<pb::CreateRequest>,
     ) -> Result<Response<pb::TransitionAck>, Status> {
         let (_, extensions, request) = request.into_parts();
-        if let Err(denied) = self.0.shared.policy.moves(&extensions, Method::Create, &request.shard_id) {
+        if let Err(denied) = self.0.shared.policy.check_write(&extensions, Method::Create, &request.shard_id)
+        {
             return self.refuse(Method::Create, denied).await;
         }
-        match shape::create(request) {
+        match validate::create(request) {
             Ok(call) => self.change(Method::Create, call, None).await,
             Err(malformed) => self.refuse(Method::Create, malformed).await,
         }
@@ -112,10 +113,12 @@ impl CapacityProvider for Service {
         request: Request<pb::ConfigureRequest>,
     ) -> Result<Response<pb::TransitionAck>, Status> {
         let (_, extensions, request) = request.into_parts();
-        if let Err(denied) = self.0.shared.policy.moves(&extensions, Method::Configure, &request.shard_id) {
+        if let Err(denied) =
+            self.0.shared.policy.check_write(&extensions, Method::Configure, &request.shard_id)
+        {
             return self.refuse(Method::Configure, denied).await;
         }
-        match shape::configure(request) {
+        match validate::configure(request) {
             Ok((call, blob)) => self.change(Method::Configure, call, Some(blob)).await,
             Err(malformed) => self.refuse(Method::Configure, malformed).await,
         }
@@ -123,10 +126,10 @@ impl CapacityProvider for Service {
 
     async fn drain(&self, request: Request<pb::DrainRequest>) -> Result<Response<pb::TransitionAck>, Status> {
         let (_, extensions, request) = request.into_parts();
-        if let Err(denied) = self.0.shared.policy.moves(&extensions, Method::Drain, &request.shard_id) {
+        if let Err(denied) = self.0.shared.policy.check_write(&extensions, Method::Drain, &request.shard_id) {
             return self.refuse(Method::Drain, denied).await;
         }
-        match shape::drain(request) {
+        match validate::drain(request) {
             Ok(call) => self.change(Method::Drain, call, None).await,
             Err(malformed) => self.refuse(Method::Drain, malformed).await,
         }
@@ -137,24 +140,25 @@ impl CapacityProvider for Service {
         request: Request<pb::DeleteRequest>,
     ) -> Result<Response<pb::TransitionAck>, Status> {
         let (_, extensions, request) = request.into_parts();
-        if let Err(denied) = self.0.shared.policy.moves(&extensions, Method::Delete, &request.shard_id) {
+        if let Err(denied) = self.0.shared.policy.check_write(&extensions, Method::Delete, &request.shard_id)
+        {
             return self.refuse(Method::Delete, denied).await;
         }
-        match shape::delete(request) {
+        match validate::delete(request) {
             Ok(call) => self.change(Method::Delete, call, None).await,
             Err(malformed) => self.refuse(Method::Delete, malformed).await,
         }
     }
 
     async fn get(&self, request: Request<pb::MachineRef>) -> Result<Response<pb::Machine>, Status> {
-        if let Err(denied) = self.0.shared.policy.looks(request.extensions(), Method::Get) {
+        if let Err(denied) = self.0.shared.policy.check_read(request.extensions(), Method::Get) {
             return self.refuse(Method::Get, denied).await;
         }
         let id = request.into_inner().id;
         let provider = self.0.clone();
         let found = self
             .serve(Method::Get, id.clone(), async move {
-                let id = shape::machine_id("id", &id)?;
+                let id = validate::machine_id("id", &id)?;
                 provider
                     .machine(id.as_str())
                     .ok_or_else(|| Status::not_found(format!("id: no machine {id:?}")))
@@ -164,14 +168,14 @@ impl CapacityProvider for Service {
     }
 
     async fn list(&self, request: Request<pb::ListFilter>) -> Result<Response<pb::MachineList>, Status> {
-        if let Err(denied) = self.0.shared.policy.looks(request.extensions(), Method::List) {
+        if let Err(denied) = self.0.shared.policy.check_read(request.extensions(), Method::List) {
             return self.refuse(Method::List, denied).await;
         }
         let filter = request.into_inner();
         let provider = self.0.clone();
         let (page, continues) = self
             .serve(Method::List, String::new(), async move {
-                let (states, limit) = shape::filter(&filter)?;
+                let (states, limit) = validate::filter(&filter)?;
                 if let Some(past) = provider.shared.faults.past() {
                     return Ok((Page::of_past(&past, &states, limit), false));
                 }
@@ -179,7 +183,7 @@ impl CapacityProvider for Service {
                 if provider.shared.options.switch().on().is_some()
                     && provider.shared.journal.read().refuses_cursor(cursor)
                 {
-                    return Err(Status::invalid_argument("since_revision is no cursor"));
+                    return Err(Status::invalid_argument("since_revision is not a valid cursor"));
                 }
                 Ok(provider.list(&states, limit, cursor).await)
             })

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1 as pb;
+use bigfleet_types::duration;
 
 use crate::kind::Kind;
 use crate::table::Work;
@@ -12,6 +13,11 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 /// Commissioning, rebooting and wiping a physical machine take far longer than their counterparts in a cloud.
 const BARE_METAL: Timeouts =
     Timeouts { create: HOUR.saturating_mul(6), configure: HOUR, drain: HOUR, delete: HOUR };
+
+/// The `last_error` of an operation that exceeded `limit`.
+pub(super) fn timed_out(kind: Kind, limit: Duration) -> String {
+    format!("timeout: {kind} took longer than {}", duration::print(limit))
+}
 
 /// How long work of each kind may take before the machine fails.
 ///

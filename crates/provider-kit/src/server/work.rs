@@ -1,4 +1,4 @@
-//! Background work: what the back end does after the caller was answered.
+//! Runs the back end's operations in the background, after the call has been acknowledged.
 
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::Provider;
+use super::timeouts::timed_out;
 use crate::backend::{Backend, Created, Error, Operation};
 use crate::blob::Blob;
 use crate::defects::Defect;
@@ -40,13 +41,13 @@ impl Provider {
         self.shared.tasks.spawn(async move { provider.work(work, begin, cancel).await });
     }
 
-    /// Takes up the work that a restart interrupted. `described` is what the back end said at this start.
+    /// Resumes the work that a restart interrupted. `described` is what the back end said at this start.
     pub(super) fn resume_all(&self, interrupted: Vec<Work>, described: &[Instance]) {
         let trusted = !interrupted.is_empty() && self.shared.backend.knows_hosts();
         let described = if trusted { described } else { &[] };
         let hosts: HashMap<_, _> = described.iter().map(|i| (i.id.as_str(), i.host.as_ref())).collect();
         for work in interrupted {
-            tracing::info!(machine = %work.machine_id, kind = %work.kind, "taking up work that a restart interrupted");
+            tracing::info!(machine = %work.machine_id, kind = %work.kind, "resuming an operation that a restart interrupted");
             let described = match (work.kind, hosts.get(work.machine_id.as_str())) {
                 (Kind::Create, Some(Some(host))) => {
                     Some(Created::host(&host.provider, &host.reference).into())
@@ -83,7 +84,7 @@ impl Provider {
                     shared.metrics.panics.inc();
                     Err(format!("the back end panicked in {}", work.kind).into())
                 }
-                Err(_elapsed) => Err(format!("timeout: {} took longer than {limit:?}", work.kind).into()),
+                Err(_elapsed) => Err(timed_out(work.kind, limit).into()),
             }
         };
         let mut result = tokio::select! {
@@ -108,11 +109,11 @@ impl Provider {
         let shared = &self.shared;
         let id = &work.machine_id;
         if let Err(Failure { reason, .. }) = &result {
-            tracing::warn!(machine = %id, kind = %work.kind, operation = work.operation_id, reason, "work failed");
+            tracing::warn!(machine = %id, kind = %work.kind, operation = work.operation_id, reason, "operation failed");
         }
         let outcome = if result.is_ok() { "succeeded" } else { "failed" };
         loop {
-            let gate = shared.gates.hold(id).await;
+            let lock = shared.locks.hold(id).await;
             let (current, durable) = shared.journal.plan(|table| {
                 let change = table.plan_end(work, result.clone());
                 (change.is_some(), change)
@@ -122,11 +123,11 @@ impl Provider {
                 if current {
                     shared.running().remove(id);
                 }
-                drop(gate);
+                drop(lock);
                 shared.metrics.transition(work.kind, if current { outcome } else { "stale" });
                 return;
             }
-            drop(gate);
+            drop(lock);
             shared.metrics.store_errors.inc();
             if shared.journal.broken().borrow().is_some() {
                 // The next start takes the work up.
@@ -139,7 +140,7 @@ impl Provider {
         }
     }
 
-    /// Stops the work of a machine that has moved on. The caller holds its gate: without it, this could stop the work
+    /// Stops the work of a machine that has moved on. The caller holds its lock: without it, this could stop the work
     /// of a call that was accepted meanwhile.
     pub(super) fn stop_stale_work(&self, id: &MachineId) {
         let works = {

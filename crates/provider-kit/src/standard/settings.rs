@@ -10,7 +10,7 @@ use bigfleet_types::duration;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 
-use crate::server::desk::socket_beside;
+use crate::server::admin_socket::socket_beside;
 use crate::server::{Options, Timeouts};
 
 /// The parsed flags.

@@ -1,4 +1,4 @@
-//! What a store needs of a file system: few enough steps that a double can fail at each of them.
+//! The file-system operations that the store uses, as a trait so that tests can fail each of them.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions, TryLockError};

@@ -90,7 +90,7 @@ impl FileStore {
             None => {
                 disk.write(TEMPORARY, HEADER).map_err(io("write", TEMPORARY))?;
                 disk.sync(TEMPORARY).map_err(io("sync", TEMPORARY))?;
-                disk.rename(TEMPORARY, LOG).map_err(io("put in place", LOG))?;
+                disk.rename(TEMPORARY, LOG).map_err(io("rename the temporary file to", LOG))?;
                 Bytes::from_static(HEADER)
             }
         };
@@ -100,7 +100,7 @@ impl FileStore {
             let start = &bytes[..bytes.len().min(HEADER.len())];
             return Err(Error::Foreign {
                 path: dir.join(LOG),
-                problem: format!("it begins with {start:02x?}"),
+                problem: format!("it begins with the bytes 0x{}", hex::encode(start)),
             });
         }
         let read = frame::read(&bytes);
@@ -113,7 +113,7 @@ impl FileStore {
             End::Torn(problem) => {
                 let cut = bytes.len() - read.good;
                 let path = dir.join(LOG);
-                tracing::warn!(path = %path.display(), bytes = cut, %problem, "cut an incomplete write from the end of the log");
+                tracing::warn!(path = %path.display(), bytes = cut, %problem, "removed an incomplete write from the end of the state log; it was never acknowledged");
                 disk.cut(LOG, good).map_err(io("truncate", LOG))?;
                 Some(Recovered { bytes: u64::try_from(cut).unwrap_or(u64::MAX), problem })
             }
@@ -200,7 +200,7 @@ impl Store for FileStore {
             let error = self.io("append to", LOG, source);
             // The file may hold a part of it: cut it off, or give up for good.
             if let Err(undo) = self.disk.cut(LOG, self.len) {
-                self.broken = Some(format!("{error}; and cutting it back failed: {undo}"));
+                self.broken = Some(format!("{error}; truncating the partial write also failed: {undo}"));
             }
             return Err(error);
         }
@@ -246,13 +246,13 @@ impl Store for FileStore {
         let placed = self.disk.rename(TEMPORARY, LOG).and_then(|()| self.disk.sync_names());
         if let Err(source) = placed {
             // Which of both files has the name is not known: nothing more may be appended.
-            let error = self.io("put in place", LOG, source);
+            let error = self.io("rename the temporary file to", LOG, source);
             self.broken = Some(error.to_string());
             return Err(error);
         }
         self.len = u64::try_from(written).unwrap_or(u64::MAX);
         self.base = self.len;
-        tracing::info!(path = %self.dir.join(LOG).display(), before, after = self.len, "rewrote the log");
+        tracing::info!(path = %self.dir.join(LOG).display(), before, after = self.len, "compacted the state log");
         Ok(())
     }
 }

@@ -84,9 +84,9 @@ fn frame_follows(rest: &[u8]) -> bool {
 
 /// The payload of the frame that `bytes` begins with.
 fn frame(bytes: &[u8]) -> Result<&[u8], String> {
-    let (head, rest) = bytes.split_at_checked(FRAME_HEAD).ok_or("the file ends within a frame's head")?;
+    let (head, rest) = bytes.split_at_checked(FRAME_HEAD).ok_or("the file ends inside a frame header")?;
     if &head[..4] != MARKER {
-        return Err("no frame begins here".into());
+        return Err("the frame marker is missing".into());
     }
     let length = [head[4], head[5], head[6], head[7]];
     let sum = u32::from_le_bytes([head[8], head[9], head[10], head[11]]);

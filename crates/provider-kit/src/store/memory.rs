@@ -1,4 +1,4 @@
-//! A store that forgets: for tests, demonstrations and providers that can describe everything anew.
+//! A store that keeps nothing: for tests, demos and back ends that can describe their whole state.
 
 use super::{Error, Store};
 use crate::table::Change;

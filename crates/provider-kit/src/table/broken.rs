@@ -1,4 +1,4 @@
-//! What the table does when a rule is broken on purpose: see [`crate::defects`].
+//! Implements the deliberate contract violations of [`crate::defects`].
 
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::MachineState;

@@ -1,4 +1,4 @@
-//! What stores keep: one message per change. Fields are only ever added.
+//! The stored format: one protobuf message per change. Fields are only ever added.
 
 use bytes::Bytes;
 
@@ -23,7 +23,7 @@ pub struct Change {
     /// Removals up to this revision are forgotten.
     #[prost(uint64, tag = "6")]
     pub horizon: u64,
-    /// What tells the cursors of this table from those of others; 0 for no news.
+    /// The table's identity, which distinguishes its cursors from those of other tables; 0 for unchanged.
     #[prost(uint64, tag = "7")]
     pub identity: u64,
 }

@@ -1,8 +1,7 @@
-//! Cursors: where a List goes on, as bytes that only their maker understands.
+//! List cursors, which are opaque to callers.
 //!
-//! A cursor carries check digits over itself and over the table's identity, so that changed bytes, or bytes of another
-//! life of the provider, are no cursor at all and bring a whole list. To readers it is a number that grows with the
-//! revision.
+//! A cursor carries a checksum over itself and the table's identity. An altered cursor, or one from a provider with
+//! another state, is ignored and yields a full list. As a number, a cursor grows with the revision.
 
 /// Check digits of a cursor.
 const DIGITS: usize = 6;

@@ -1,13 +1,13 @@
-//! Keeping up with the back end's own view: new machines, changed facts, vanished hosts, repairs.
+//! Plans the changes that follow from the back end's machine list: new machines, changed attributes, vanished hosts and
+//! repairs.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
 
 use super::plan::Binding;
-use super::{Change, Record, Table};
+use super::{Change, Record, Table, wire_resources};
 use crate::defects::Defect;
 use crate::instance::Instance;
 
@@ -106,7 +106,7 @@ impl Table {
 
 impl Record {
     pub(super) fn fail(&mut self, reason: &str) {
-        let reason = if reason.is_empty() { "failed without saying why" } else { reason };
+        let reason = if reason.is_empty() { "failed; no reason was given" } else { reason };
         self.edit().last_error = reason.to_owned();
         self.enter(MachineState::Failed);
     }
@@ -133,8 +133,4 @@ fn described(instance: &Instance) -> Record {
             record
         }
     }
-}
-
-pub(super) fn wire_resources(amounts: &BTreeMap<String, String>) -> Option<pb::Resources> {
-    (!amounts.is_empty()).then(|| pb::Resources { resources: amounts.clone() })
 }

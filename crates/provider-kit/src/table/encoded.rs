@@ -1,5 +1,5 @@
-//! Machines as the bytes of the wire. Between two changes nobody looks into most machines: they are kept as they are
-//! stored and sent, and only what the rules need is picked out.
+//! Machines kept in their protobuf encoding. Most are only stored and sent, so only the fields that the state machine
+//! needs are decoded.
 
 use std::sync::Arc;
 
@@ -68,7 +68,7 @@ impl Encoded {
                     pairs(part)?;
                     facts.noted = true;
                 }
-                (1..=10 | 12..=15, _) => return Err("a field is of another kind"),
+                (1..=10 | 12..=15, _) => return Err("a field has the wrong protobuf wire type"),
                 _ => {}
             }
         }
@@ -104,7 +104,7 @@ enum Value<'a> {
     Other,
 }
 
-const BROKEN: &str = "its bytes are no machine";
+const BROKEN: &str = "it is not a valid Machine message";
 
 fn field<'a>(rest: &mut &'a [u8]) -> Result<Option<(u32, Value<'a>)>, &'static str> {
     if rest.is_empty() {
@@ -129,7 +129,7 @@ fn field<'a>(rest: &mut &'a [u8]) -> Result<Option<(u32, Value<'a>)>, &'static s
 }
 
 fn text(part: &[u8]) -> Result<&str, &'static str> {
-    std::str::from_utf8(part).map_err(|_| "a text in it is no UTF-8")
+    std::str::from_utf8(part).map_err(|_| "a string field is not valid UTF-8")
 }
 
 /// A message of texts with numbers 1 and 2: a host, or an entry of a map.
@@ -137,7 +137,7 @@ fn pairs(mut part: &[u8]) -> Result<(), &'static str> {
     while let Some((number, value)) = field(&mut part)? {
         match (number, value) {
             (1 | 2, Value::Bytes(part)) => drop(text(part)?),
-            (1 | 2, _) => return Err("a field is of another kind"),
+            (1 | 2, _) => return Err("a field has the wrong protobuf wire type"),
             _ => {}
         }
     }
@@ -149,7 +149,7 @@ fn amounts(mut part: &[u8]) -> Result<(), &'static str> {
     while let Some((number, value)) = field(&mut part)? {
         match (number, value) {
             (1, Value::Bytes(entry)) => pairs(entry)?,
-            (1, _) => return Err("a field is of another kind"),
+            (1, _) => return Err("a field has the wrong protobuf wire type"),
             _ => {}
         }
     }

@@ -1,7 +1,7 @@
 //! Fencing marks: the highest accepted token per shard and machine.
 //!
-//! Marks exist for machines that are not there (yet, or any more) too, so that a stale caller learns nothing from the
-//! answer. Those are bounded per shard, the least recently used one going first.
+//! Marks are also kept for unknown machine ids, so that a stale caller is fenced before it learns whether a machine
+//! exists. Their number is limited per shard, and the least recently used one is evicted.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
@@ -23,12 +23,12 @@ struct ShardMarks {
     /// strict: whatever is used later has it too.
     newest: Option<i64>,
     marks: BTreeMap<String, (i64, i64)>,
-    ghosts: Ghosts,
+    ghosts: UnknownMarks,
 }
 
 /// Ids by the time of their last use.
 #[derive(Debug, Default)]
-struct Ghosts {
+struct UnknownMarks {
     uses: u64,
     by_use: BTreeMap<u64, String>,
     last_use: HashMap<String, u64>,
@@ -118,7 +118,7 @@ fn mark_of(shard: &str, machine: &str, (epoch, sequence): (i64, i64)) -> Mark {
     Mark { shard_id: shard.to_owned(), machine_id: machine.to_owned(), epoch, sequence }
 }
 
-impl Ghosts {
+impl UnknownMarks {
     fn forget(&mut self, id: &str) {
         if let Some(used) = self.last_use.remove(id) {
             self.by_use.remove(&used);

@@ -1,11 +1,11 @@
-//! Lists, whole or since a cursor.
+//! Full lists, and deltas since a cursor.
 //!
-//! Both go in the order of revisions, so that a capped answer ends with a cursor from which the next one goes on, and a
-//! walk meets every machine exactly once although machines change meanwhile: a machine that changes during a walk
-//! moves behind the revision at which the walk began, and what comes after the walk's end finds it there.
+//! Both are in revision order, so a page ends with a cursor from which the next page continues. Paging returns every
+//! machine exactly once: a machine that changes meanwhile gets a revision above the one at which paging began, and
+//! appears in the next delta.
 //!
-//! A capped list without a cursor does not begin with the same machine each time: a caller that wants any machine of a
-//! kind would be given one that another caller is about to take.
+//! A page without a cursor starts at a different machine each time, so that callers who want any machine in some state
+//! do not all pick the same one.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;

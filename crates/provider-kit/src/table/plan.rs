@@ -1,4 +1,4 @@
-//! Judging calls and completions.
+//! Plans the effect of a call, and of a finished operation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,12 +6,11 @@ use std::sync::Arc;
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
 
-use super::describe::wire_resources;
-use super::{Change, Mark, Table};
+use super::{Change, Mark, Table, wire_resources};
 use crate::defects::Defect;
 use crate::instance::Host;
 use crate::kind::Kind;
-use crate::shape::{self, Malformed};
+use crate::malformed::{self, Malformed};
 
 /// Who calls: a shard's process and the number of its attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -101,7 +100,9 @@ pub enum Refusal {
         mark_sequence: i64,
     },
     /// The shard's newer process was here already, with whatever machine.
-    #[error("fenced: epoch {epoch} of shard {shard:?} is over, epoch {newest} has begun to move machines")]
+    #[error(
+        "fenced: epoch {epoch} of shard {shard:?} is superseded by epoch {newest}; a newer process of this shard is running"
+    )]
     Superseded {
         /// The shard.
         shard: String,
@@ -129,10 +130,10 @@ pub enum Refusal {
         asked: String,
     },
     /// The back end cannot give hosts of this kind back.
-    #[error("machine {0:?} cannot be deleted: its provider keeps its hosts")]
+    #[error("machine {0:?} cannot be deleted: the provider does not support Delete for it")]
     CannotDelete(MachineId),
     /// The machine is not where the operation starts.
-    #[error("{kind} of machine {machine:?} starts from {origin}, but it is {state}{}", because(.last_error))]
+    #[error("{kind} requires machine {machine:?} to be {origin}, but it is {state}{}", because(.last_error))]
     Position {
         /// The operation.
         kind: Kind,
@@ -161,7 +162,7 @@ fn because(last_error: &str) -> String {
 
 /// What the back end can do, asked while a call is judged. Answers must be instant.
 pub trait Checks {
-    /// Whether the host of a machine can be given back.
+    /// Whether the host of a machine can be deleted.
     fn can_delete(&self, machine: &pb::Machine) -> bool;
     /// Whether a host for a machine can be had now.
     ///
@@ -221,7 +222,7 @@ pub enum Outcome {
     Configured,
     /// The host left its cluster.
     Drained,
-    /// The host was given back.
+    /// The host was deleted.
     Deleted,
 }
 
@@ -293,7 +294,7 @@ impl Table {
         }
         let token = (mark.epoch, mark.sequence);
         if !self.marks.has(&mark.shard_id, &mark.machine_id) {
-            return shape::first_token(mark.epoch, mark.sequence).map_err(Refusal::Token);
+            return malformed::first_token(mark.epoch, mark.sequence).map_err(Refusal::Token);
         }
         self.marks.check(&mark.shard_id, &mark.machine_id, token).map_err(|(mark_epoch, mark_sequence)| {
             Refusal::Fenced {
@@ -390,7 +391,7 @@ impl Table {
                 match outcome {
                     Outcome::Created { host, resources, allocatable } => {
                         if host.provider.is_empty() && host.reference.is_empty() {
-                            record.fail("the back end created a host without a name");
+                            record.fail("the back end created a host with an empty provider and reference");
                             return Some(self.change(record, None));
                         }
                         record.set_host(&host);
@@ -414,7 +415,11 @@ impl Table {
                 record.enter(work.kind.target());
             }
             Ok(outcome) => {
-                record.fail(&format!("the back end ended a {} as a {}", work.kind, outcome.kind()));
+                record.fail(&format!(
+                    "the back end returned the outcome of a {} for a {}",
+                    outcome.kind(),
+                    work.kind
+                ));
             }
             Err(Failure { reason, untouched }) => {
                 record.fail(&reason);

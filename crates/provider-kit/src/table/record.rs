@@ -1,4 +1,4 @@
-//! One machine: what callers see, and what the kit remembers beside it.
+//! One machine: the fields that callers see, and the kit's own bookkeeping.
 
 use std::sync::Arc;
 
@@ -139,14 +139,14 @@ impl Record {
             MachineState::Configuring | MachineState::Configured | MachineState::Draining => {
                 (Some(true), true)
             }
-            MachineState::Failed if !error => return Err("Failed without last_error"),
+            MachineState::Failed if !error => return Err("is Failed without last_error"),
             MachineState::Failed => (None, bound),
         };
         if wants_host.is_some_and(|wanted| wanted != host) {
-            return Err(if host { "has a host too many" } else { "has no host" });
+            return Err(if host { "has a host in a state that allows none" } else { "has no host" });
         }
         if wants_cluster != bound {
-            return Err(if bound { "has a cluster too many" } else { "has no cluster" });
+            return Err(if bound { "has a cluster in a state that allows none" } else { "has no cluster" });
         }
         if self.state.is_transitional()
             && Kind::under_way(self.state).is_none_or(|kind| self.operation(kind).is_none())

@@ -349,7 +349,7 @@ async fn an_epoch_that_is_over_moves_nothing_where_epochs_are_strict() {
             let mut text = String::new();
             prometheus_client::encoding::text::encode(&mut text, &cloud.handle.pages().registry).unwrap();
             assert!(text.contains("bigfleet_fenced_total{direction=\"shard_to_provider\"} 1"), "{text}");
-            assert!(status.message().contains("epoch 1 of shard \"s\" is over, epoch 2"), "{status}");
+            assert!(status.message().contains("epoch 1 of shard \"s\" is superseded by epoch 2"), "{status}");
             assert_eq!(cloud.control().state("spec-2"), Some(Speculative), "nothing was done");
         }
         // Another shard's epochs are its own, and equal ones go on.

@@ -79,10 +79,10 @@ async fn a_program_is_given_everything_and_the_blob_only_on_its_input() {
 #[tokio::test]
 async fn answers_that_are_none_fail_the_machine_and_say_what_came() {
     for (script, words) in [
-        (":", "no answer"),
+        (":", "invalid JSON response"),
         ("echo done", "\"done\\n\""),
         ("echo '{\"hots\":1}'", "unknown field"),
-        ("echo '{}'", "has no host"),
+        ("echo '{}'", "has no \"host\" field"),
         ("echo '{\"error\":\"quota of 5 reached\"}'", "quota of 5 reached"),
         ("echo '{\"error\":\"why\"}'; exit 9", "why"),
         ("echo half >&2; echo the disk died >&2; exit 2", "exit status: 2: the disk died"),

@@ -222,7 +222,7 @@ async fn quota_is_shed_and_machines_break_by_themselves() {
         control
             .machines()
             .iter()
-            .any(|m| m.state == number(Failed) && m.last_error == "failed by chance")
+            .any(|m| m.state == number(Failed) && m.last_error == "simulated random failure")
             .then_some(())
     })
     .await;
@@ -287,7 +287,7 @@ async fn spot_prices_move_and_dear_hosts_are_taken_away() {
         Some(cloud.client.get("spot-0").await.unwrap()).filter(|m| m.state == number(Failed))
     })
     .await;
-    assert!(taken.last_error.contains("taken away"), "{}", taken.last_error);
+    assert!(taken.last_error.contains("spot interruption"), "{}", taken.last_error);
     let machines = cloud.client.list_since(b"", 0).await.machines;
     for machine in machines {
         let moves = machine.id.starts_with("spot");

@@ -113,7 +113,9 @@ async fn work_that_goes_wrong_fails_the_machine_and_says_why() {
     let (_, handle) = start(["nameless", "panics", "panics-early", "slow", "fine"].map(slot).to_vec()).await;
     let handle = handle.unwrap();
     let client = Client::connect(&handle.dial_addr().to_string(), "s", 1);
-    for (id, words) in [("nameless", "without a name"), ("panics", "panicked"), ("slow", "timeout")] {
+    for (id, words) in
+        [("nameless", "empty provider and reference"), ("panics", "panicked"), ("slow", "timeout")]
+    {
         client.create(id).await.unwrap();
         let failed = eventually(id, async || {
             Some(client.get(id).await.unwrap()).filter(|m| m.state == number(Failed))

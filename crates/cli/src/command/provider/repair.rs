@@ -3,8 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
+use bigfleet_provider_kit::server::admin_socket::{RepairRequest, Reply, ask, socket_in};
 use bigfleet_provider_kit::server::cleanup::{self, Action, Report, Request};
-use bigfleet_provider_kit::server::desk::{Reply, Wish, ask, socket_in};
 use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
 use comfy_table::{Table, presets};
 
@@ -88,7 +88,7 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
 async fn repair_by_id(socket: &Path, machines: Vec<String>) -> Outcome {
     let mut refused = Vec::new();
     for machine in machines {
-        match ask(socket, &Wish { repair: machine.clone() }).await? {
+        match ask(socket, &RepairRequest { repair: machine.clone() }).await? {
             Reply::Repaired(state) => print(&format!("{machine} {state}\n"))?,
             Reply::Refused(reason) => refused.push(printable(&format!("{machine}: not repaired: {reason}"))),
         }

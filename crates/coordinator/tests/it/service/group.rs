@@ -90,7 +90,8 @@ pub(super) fn quota(slices: &[(&str, i32)]) -> pb::SetQuotaRequest {
 /// The status and body of a plain HTTP request.
 pub(super) async fn get(addr: SocketAddr, path: &'static str) -> (u16, String) {
     let fetch = move || {
-        let request = ureq::get(format!("http://{addr}{path}")).config().proxy(None).http_status_as_error(false);
+        let request =
+            ureq::get(format!("http://{addr}{path}")).config().proxy(None).http_status_as_error(false);
         let mut response = request.build().call().unwrap();
         (response.status().as_u16(), response.body_mut().read_to_string().unwrap())
     };

@@ -13,6 +13,7 @@ use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::scrub::scrub;
 use crate::server::Provider;
+use crate::server::timeouts::timed_out;
 use crate::table::{Record, Table, Work, wire_state};
 
 pub(super) const MOVED_ON: &str = "it changed during the clean-up; list the Failed machines again";
@@ -80,7 +81,7 @@ impl Provider {
         Ok(format!("{state} ({steps})"))
     }
 
-    /// Runs one Drain or Delete on the back end under the usual time-out.
+    /// Runs one Drain or Delete on the back end under the usual timeout.
     async fn release_step(
         &self,
         kind: Kind,
@@ -120,7 +121,7 @@ impl Provider {
                 self.shared.metrics.panics.inc();
                 Err(format!("the back end panicked in {kind}"))
             }
-            Err(_elapsed) => Err(format!("timeout: {kind} took longer than {limit:?}")),
+            Err(_elapsed) => Err(timed_out(kind, limit)),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Where the next capped List without a cursor begins: after the last machine of the one before it that asked for the
-//! same states.
+//! Rotates the start of a List that has `max_results` but no cursor: it begins after the last machine of the previous
+//! such List for the same states.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -10,15 +10,15 @@ use crate::table::Page;
 
 /// The last revision given, by set of states.
 #[derive(Debug, Default)]
-pub(super) struct Turns(Mutex<BTreeMap<u16, u64>>);
+pub(super) struct ListRotation(Mutex<BTreeMap<u16, u64>>);
 
-impl Turns {
+impl ListRotation {
     /// Takes an answer that begins after the revision which `list` is given, one caller at a time.
     pub(super) fn take(&self, states: &BTreeSet<MachineState>, list: impl FnOnce(u64) -> Page) -> Page {
-        let mut turns = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let turn = turns.entry(key(states)).or_default();
-        let page = list(*turn);
-        *turn = page.last;
+        let mut starts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let start = starts.entry(key(states)).or_default();
+        let page = list(*start);
+        *start = page.last;
         page
     }
 }

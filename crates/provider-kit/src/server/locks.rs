@@ -1,4 +1,4 @@
-//! One gate per machine: whoever plans a change of it holds the gate until the change is durable.
+//! One lock per machine, held from planning a change until the change is durable.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -6,29 +6,29 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bigfleet_types::MachineId;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
-/// The gates that are held or waited for.
+/// The locks that are held or waited for.
 #[derive(Debug, Default)]
-pub(super) struct Gates(Mutex<HashMap<MachineId, Arc<AsyncMutex<()>>>>);
+pub(super) struct MachineLocks(Mutex<HashMap<MachineId, Arc<AsyncMutex<()>>>>);
 
-/// A machine's gate, held until dropped.
+/// A machine's lock, held until dropped.
 #[derive(Debug)]
-pub(super) struct Gate {
-    gates: Arc<Gates>,
+pub(super) struct MachineGuard {
+    locks: Arc<MachineLocks>,
     id: MachineId,
     held: Option<OwnedMutexGuard<()>>,
 }
 
-impl Gates {
-    /// Waits for the gate of `id`.
-    pub(super) async fn hold(self: &Arc<Self>, id: &MachineId) -> Gate {
-        let gate = {
+impl MachineLocks {
+    /// Waits for the lock of `id`.
+    pub(super) async fn hold(self: &Arc<Self>, id: &MachineId) -> MachineGuard {
+        let lock = {
             let mut map = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(map.entry(id.clone()).or_default())
         };
-        Gate { gates: Arc::clone(self), id: id.clone(), held: Some(gate.lock_owned().await) }
+        MachineGuard { locks: Arc::clone(self), id: id.clone(), held: Some(lock.lock_owned().await) }
     }
 
-    /// Lets nobody come to a gate, or leave one for good, while it lives.
+    /// Blocks acquiring and removing locks until it is dropped.
     #[cfg(test)]
     pub(super) fn pause(&self) -> impl Drop + '_ {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
@@ -40,12 +40,12 @@ impl Gates {
     }
 }
 
-impl Drop for Gate {
+impl Drop for MachineGuard {
     fn drop(&mut self) {
         self.held = None;
-        let mut map = self.gates.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut map = self.locks.0.lock().unwrap_or_else(PoisonError::into_inner);
         // The map's own reference is the last one: nobody waits, and nobody can begin to while the map is locked.
-        if map.get(&self.id).is_some_and(|gate| Arc::strong_count(gate) == 1) {
+        if map.get(&self.id).is_some_and(|lock| Arc::strong_count(lock) == 1) {
             map.remove(&self.id);
         }
     }
@@ -56,20 +56,20 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_gate_lets_one_in_at_a_time_and_leaves_nothing_behind() {
-        let gates = Arc::new(Gates::default());
+    async fn a_lock_is_exclusive_and_is_removed_after_use() {
+        let locks = Arc::new(MachineLocks::default());
         let (a, b) = (MachineId::trusted("a"), MachineId::trusted("b"));
-        let first = gates.hold(&a).await;
-        let other = gates.hold(&b).await;
+        let first = locks.hold(&a).await;
+        let other = locks.hold(&b).await;
         let waiting = tokio::spawn({
-            let (gates, a) = (Arc::clone(&gates), a.clone());
-            async move { drop(gates.hold(&a).await) }
+            let (locks, a) = (Arc::clone(&locks), a.clone());
+            async move { drop(locks.hold(&a).await) }
         });
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
         drop(first);
         waiting.await.unwrap();
         drop(other);
-        assert_eq!(gates.len(), 0);
+        assert_eq!(locks.len(), 0);
     }
 }
