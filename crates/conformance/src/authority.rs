@@ -1,5 +1,5 @@
-//! Certificates under TLS: one authority, a server leaf for a provider that the suite starts, and a client leaf for each
-//! shard id that it speaks as.
+//! A test certificate authority. It issues a server certificate for the provider under test, and a client certificate
+//! for each shard id that the suite uses.
 
 use std::fmt;
 use std::fs::{OpenOptions, Permissions};
@@ -15,7 +15,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, Issuer, 
 #[derive(Debug, thiserror::Error)]
 pub enum AuthorityError {
     /// A file cannot be read or written.
-    #[error("{}: {source}", path.display())]
+    #[error("cannot read or write the TLS file {}: {source}", path.display())]
     Io {
         /// The file.
         path: PathBuf,
@@ -23,7 +23,7 @@ pub enum AuthorityError {
         source: std::io::Error,
     },
     /// What was read is no authority, or it signs nothing.
-    #[error("cannot make certificates: {0}")]
+    #[error("cannot issue test certificates: {0}; the CA certificate and its PKCS #8 key must be PEM files")]
     Certificate(#[from] rcgen::Error),
     /// What was written cannot be used.
     #[error(transparent)]

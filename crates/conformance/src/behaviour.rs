@@ -1,5 +1,4 @@
-//! What a behaviour is: an id that never changes its meaning, the clause of the contract that it watches, and the
-//! probe that watches it.
+//! A behaviour is one check: a stable id, a clause of the provider contract, and the probe function that tests it.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,6 +8,7 @@ use serde::Serialize;
 
 use crate::check::Check;
 use crate::context::Context;
+use crate::lane::Lane;
 
 /// What an author claims for a provider. Each profile requires behaviours of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -16,13 +16,13 @@ use crate::context::Context;
 pub enum Profile {
     /// Every provider.
     Core,
-    /// Machines can be given back: Delete works.
+    /// Machines can be deleted: Delete works.
     Cloud,
     /// Some machines are SPOT.
     Spot,
     /// Machines are owned: Delete is unimplemented.
     BareMetal,
-    /// The provider breaks on demand, so that its handling of failures can be seen.
+    /// The provider injects faults, so that its handling of failures can be seen.
     Fault,
     /// What was acknowledged survives SIGKILL.
     Durable,
@@ -58,7 +58,7 @@ impl fmt::Display for Profile {
 
 /// A word that is no profile.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no profile; there are core, cloud, spot, bare-metal, fault, durable and scale")]
+#[error("{0:?} is not a profile; use core, cloud, spot, bare-metal, fault, durable or scale")]
 pub struct UnknownProfile(String);
 
 impl FromStr for Profile {
@@ -77,22 +77,8 @@ pub enum Series {
     Baseline,
     /// The 93 that extend them, B101 to B1205.
     Extension,
-    /// Ours beyond both, N-ids. They inform; they decide no verdict.
+    /// Advisory checks, whose ids begin with N. They do not affect the verdict.
     Ours,
-}
-
-/// Which process a behaviour runs against.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Lane {
-    /// A plain provider.
-    Core,
-    /// One that breaks on demand, with a transition time-out of 2 s.
-    Fault,
-    /// One that is killed and started again on the same state.
-    Durable,
-    /// One with thousands of machines.
-    Scale,
 }
 
 /// An optional feature, found by a probe.
@@ -134,7 +120,7 @@ pub struct Behaviour {
     pub needs: Option<Feature>,
     /// What must hold, in a sentence.
     pub clause: &'static str,
-    /// What authors usually did when it does not hold, and what mends it.
+    /// The usual fix when the check fails.
     pub mend: &'static str,
     pub(crate) probe: Probe,
 }
@@ -152,7 +138,7 @@ macro_rules! behaviours {
         &[$($crate::behaviour::Behaviour {
             id: $id,
             series: $crate::behaviour::Series::$series,
-            lane: $crate::behaviour::Lane::$lane,
+            lane: $crate::lane::Lane::$lane,
             profiles: &[$($crate::behaviour::Profile::$profile),+],
             needs: behaviours!(@feature $($feature)?),
             clause: $clause,

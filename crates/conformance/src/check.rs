@@ -1,21 +1,31 @@
-//! How a probe ends, and the comparisons that end it.
+//! The result of a probe, and the assertions that probes use.
 
 use std::fmt;
 
 use bigfleet_net::metrics::code_label;
+use serde::Serialize;
 use tonic::{Code, Status};
 
 use bigfleet_proto::v1alpha1 as pb;
+
+use crate::record;
 
 /// Why a probe ends before its end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Stop {
     /// The provider broke the clause; the text says with what.
     Broken(String),
-    /// The clause could not be looked at; the text says why.
-    Unseen(String),
-    /// There is nothing to look at, and that is allowed.
+    /// The clause could not be checked; the text says why.
+    Skipped(String),
+    /// There is nothing to check, and that is allowed.
     NotApplicable(String),
+}
+
+impl Stop {
+    pub(crate) fn into_reason(self) -> String {
+        let (Self::Broken(reason) | Self::Skipped(reason) | Self::NotApplicable(reason)) = self;
+        reason
+    }
 }
 
 /// What a probe gives.
@@ -47,7 +57,7 @@ pub(crate) fn answers<T>(what: &str, answer: &Result<T, Status>, wanted: &[Code]
     ensure(wanted.contains(&got), || {
         let names: Vec<_> = wanted.iter().map(|code| code_label(*code)).collect();
         let text = answer.as_ref().err().map(shown).unwrap_or_else(|| "OK".into());
-        format!("{what}: must be answered {}, got {text}", names.join(" or "))
+        format!("{what}: must return {}, got {text}", names.join(" or "))
     })
 }
 
@@ -66,7 +76,9 @@ pub(crate) fn refused<T>(what: &str, answer: &Result<T, Status>) -> Check {
 /// A call must not be refused by the code of the fence. Whether it is accepted does not matter.
 pub(crate) fn not_fenced<T>(what: &str, answer: &Result<T, Status>) -> Check {
     ensure(code(answer) != Code::FailedPrecondition, || {
-        format!("{what}: FAILED_PRECONDITION is for fencing alone, and this call was not fenced out")
+        format!(
+            "{what}: got FAILED_PRECONDITION, which is reserved for stale fencing tokens; this call had none"
+        )
     })
 }
 
@@ -77,14 +89,11 @@ pub(crate) fn operation(what: &str, ack: &pb::TransitionAck) -> Check<String> {
 }
 
 /// Two values must be equal.
-pub(crate) fn equal<T: PartialEq + fmt::Debug>(what: &str, got: &T, wanted: &T) -> Check {
-    ensure(got == wanted, || {
-        let cut = |value: &T| crate::record::cut(&format!("{value:?}"), 300);
-        format!("{what}: got {}, wanted {}", cut(got), cut(wanted))
-    })
+pub(crate) fn equal<T: PartialEq + Serialize>(what: &str, got: &T, wanted: &T) -> Check {
+    ensure(got == wanted, || format!("{what}: got {}, expected {}", record::json(got), record::json(wanted)))
 }
 
 /// A status in a line.
 pub(crate) fn shown(status: &Status) -> String {
-    format!("{} {:?}", code_label(status.code()), crate::record::cut(status.message(), 300))
+    format!("{} {:?}", code_label(status.code()), record::truncate(status.message(), 300))
 }

@@ -1,9 +1,9 @@
-//! What a probe has at hand: a recorded client of one provider, machines to try things on, and patience.
+//! A probe's environment: a recording client of one provider, machines to test with, and timeouts.
 
 mod callers;
 mod calls;
-mod lives;
 mod machines;
+mod restartable;
 mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,15 +13,15 @@ use std::time::Duration;
 
 use bigfleet_types::chance::Seeded;
 
+use crate::authority::Authority;
 use crate::check::Check;
 use crate::launch::Launch;
 use crate::record::{Exchange, Log};
-use crate::run::Options;
 
 pub(crate) use calls::{CLUSTER, Kind, Token, metadata, token};
 pub(crate) use waits::{rest, transitional};
 
-/// How patient the suite is, and how large it makes things.
+/// Timeouts and sizes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// How long a transition may take; default 30 s. Real clouds need minutes.
@@ -34,7 +34,7 @@ pub struct Settings {
     pub scale_seed: u32,
     /// How long the scale lane churns; default 10 s.
     pub soak: Duration,
-    /// Where chance begins; default 1. The same number asks the same questions.
+    /// The seed of the generated test cases; default 1.
     pub random_seed: u64,
 }
 
@@ -66,7 +66,7 @@ pub(crate) struct Run {
     names: AtomicU64,
     /// Machines that were tried on before.
     used: Mutex<BTreeSet<String>>,
-    /// Machines of this run that rest in Idle because they cannot be given back.
+    /// Machines of this run that rest in Idle because they cannot be deleted.
     spare: Mutex<Vec<String>>,
     callers: callers::Callers,
 }
@@ -95,7 +95,7 @@ pub(crate) struct Programs {
 pub(crate) struct Context {
     addr: String,
     grpc: callers::Client,
-    authority: callers::Trust,
+    authority: Option<Arc<Authority>>,
     log: Arc<Log>,
     run: Arc<Run>,
     programs: Programs,
@@ -104,7 +104,7 @@ pub(crate) struct Context {
     picked: Mutex<BTreeSet<String>>,
 }
 
-fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -117,10 +117,10 @@ impl Context {
         addr: &str,
         run: &Arc<Run>,
         programs: &Programs,
-        options: &Options,
+        settings: &Settings,
+        authority: Option<Arc<Authority>>,
         features: Features,
     ) -> Check<Self> {
-        let authority = options.authority.clone();
         Ok(Self {
             addr: addr.to_owned(),
             grpc: callers::reader(addr, authority.as_deref())?,
@@ -128,7 +128,7 @@ impl Context {
             log: Arc::default(),
             run: Arc::clone(run),
             programs: programs.clone(),
-            settings: options.settings.clone(),
+            settings: settings.clone(),
             features,
             picked: Mutex::default(),
         })
@@ -168,8 +168,8 @@ impl Context {
         format!("conformance-{prefix}-{}-{n}", self.run.tag)
     }
 
-    /// Chance that depends on the run's seed and `salt` only.
-    pub(crate) fn chance(&self, salt: u64) -> Seeded {
+    /// A random number generator that depends on the run's seed and `salt` only.
+    pub(crate) fn rng(&self, salt: u64) -> Seeded {
         Seeded::new(self.settings.random_seed.wrapping_mul(0x9E37_79B9).wrapping_add(salt))
     }
 }

@@ -1,5 +1,6 @@
 //! All behaviours, in the order in which they run.
 
+mod advisory;
 mod baseline;
 mod concurrency;
 mod durability;
@@ -10,7 +11,6 @@ mod fields;
 mod lifecycle;
 mod list;
 mod metadata;
-mod ours;
 mod property;
 mod scale;
 
@@ -32,9 +32,9 @@ pub fn all() -> impl Iterator<Item = &'static Behaviour> {
         durability::TABLE,
         scale::TABLE,
         property::TABLE,
-        ours::TABLE,
-        ours::FAULT,
-        ours::DURABLE,
+        advisory::TABLE,
+        advisory::FAULT,
+        advisory::DURABLE,
     ]
     .into_iter()
     .flatten()

@@ -1,4 +1,4 @@
-//! Starting the provider under test, as a program or in whatever way a caller knows.
+//! Starts and kills the provider under test.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use bigfleet_net::tls::Files;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::{Child, Command};
 
-use crate::behaviour::Lane;
+use crate::lane::Lane;
 
 /// How long a program may take until it listens.
 const LISTENING: Duration = Duration::from_secs(20);
@@ -41,7 +41,7 @@ pub enum LaunchError {
         source: std::io::Error,
     },
     /// The program ended before it listened.
-    #[error("{program:?} ended with {status} before it listened on {addr}; {log} ends with:\n{tail}")]
+    #[error("{program:?} exited ({status}) before it listened on {addr}; {log} ends with:\n{tail}")]
     Ended {
         /// The program.
         program: String,
@@ -149,12 +149,12 @@ impl Launch for Program {
             move |source| LaunchError::Io { what, source }
         };
         let port = std::net::TcpListener::bind("127.0.0.1:0").map_err(io("cannot find a free port"))?;
-        let addr = port.local_addr().map_err(io("cannot read the port"))?;
+        let addr = port.local_addr().map_err(io("cannot read the number of the free port"))?;
         drop(port);
         let n = self.started.fetch_add(1, Ordering::Relaxed);
         let log = self.logs.join(format!("provider-{n}.log"));
         let out = std::fs::File::create(&log).map_err(io(&format!("cannot write {}", log.display())))?;
-        let err = out.try_clone().map_err(io("cannot share the log"))?;
+        let err = out.try_clone().map_err(io("cannot redirect the provider's standard error to its log"))?;
         let program = self.words.first().cloned().unwrap_or_default();
         let child = Command::new(&program)
             .args(self.words.iter().skip(1))
@@ -176,7 +176,9 @@ impl Launch for Program {
             }
             let tail = || tail(&log);
             let shown = log.display().to_string();
-            if let Some(status) = process.child.try_wait().map_err(io("cannot watch the program"))? {
+            if let Some(status) =
+                process.child.try_wait().map_err(io("cannot check whether the provider is still running"))?
+            {
                 return Err(LaunchError::Ended { program, status, addr, log: shown, tail: tail() });
             }
             if begun.elapsed() > LISTENING {
@@ -232,7 +234,7 @@ impl Running for Process {
 impl Drop for Process {
     fn drop(&mut self) {
         if let Err(error) = self.signal() {
-            tracing::warn!(%error, "a provider that was started here cannot be ended");
+            tracing::warn!(%error, pid = self.child.id(), "cannot kill the provider under test; stop it by hand");
         }
     }
 }

@@ -1,29 +1,31 @@
-//! The contract of a capacity provider as a suite: what every provider must do, run against any address.
+//! The conformance suite for capacity providers. It runs against any gRPC address or provider command.
 //!
-//! [`run`] runs it and gives a [`Report`] with a [`Verdict`]. A behaviour is one row of a table in a file of its
-//! family, with its clause, the usual mistake, and a small function that watches it; `behaviours` lists them all.
+//! [`run`] returns a [`Report`] with a [`Verdict`]. Each check is a *behaviour*: a table row in a `family` module with
+//! an id, the contract clause, the usual fix and the function that tests it. [`behaviours`] lists them all.
 //!
-//! * Families: `baseline` (the contract's first tests, by name), B101 to B1205 (93 that extend them), and our N-ids,
-//!   which inform and decide no verdict.
-//! * Lanes: a plain provider, one that breaks on demand, one that is killed and started again, one with thousands of
-//!   machines. A [`Launch`] starts the last three; by address, each lane's behaviours run against what is there.
+//! * Series: the baseline tests, which have names; 93 extensions, B101 to B1205; and advisory checks, whose ids begin
+//!   with N and which do not affect the verdict.
+//! * Lanes: an ordinary provider, one with fault injection, one that is killed and restarted, and one with thousands
+//!   of machines. A [`Launch`] starts a process for each lane; with an address, all lanes use the running provider.
 //!
-//! Everything that a behaviour sends and receives is recorded, and shown when it fails.
+//! Requests and responses are recorded, and the latest are shown when a behaviour fails.
 
 mod authority;
 mod behaviour;
 mod check;
 mod context;
 mod family;
+mod lane;
 mod launch;
 mod record;
 mod report;
 mod run;
 
 pub use authority::{Authority, AuthorityError};
-pub use behaviour::{Behaviour, Feature, Lane, Only, Profile, Series, UnknownProfile};
+pub use behaviour::{Behaviour, Feature, Only, Profile, Series, UnknownProfile};
 pub use context::Settings;
 pub use family::all as behaviours;
+pub use lane::Lane;
 pub use launch::{Launch, LaunchError, Program, Running, Spec};
 pub use record::Exchange;
 pub use report::{Finding, Outcome, Probes, Report, Verdict};

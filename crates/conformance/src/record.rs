@@ -1,4 +1,4 @@
-//! What was sent and what came back, kept for the report of a failure.
+//! Records requests and responses, and formats values for failure reports.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -46,10 +46,33 @@ impl Log {
 }
 
 /// A text cut to `most` characters, saying so.
-pub(crate) fn cut(text: &str, most: usize) -> String {
+pub(crate) fn truncate(text: &str, most: usize) -> String {
     match text.char_indices().nth(most) {
         Some((at, _)) => format!("{}... ({} bytes)", text.get(..at).unwrap_or_default(), text.len()),
         None => text.to_owned(),
+    }
+}
+
+/// A value as JSON of at most about 300 characters; an absent value is "nothing".
+pub(crate) fn json(value: &impl Serialize) -> String {
+    match serde_json::to_string(value) {
+        Ok(text) if text == "null" => "nothing".to_owned(),
+        Ok(text) => truncate(&text, 300),
+        Err(error) => format!("a value that cannot be shown ({error})"),
+    }
+}
+
+/// A cursor as a quoted string, with unprintable bytes escaped.
+pub(crate) fn cursor(bytes: &[u8]) -> String {
+    format!("\"{}\"", truncate(&bytes.escape_ascii().to_string(), 80))
+}
+
+/// Describes a call's fencing token together with the highest token that the provider has accepted.
+pub(crate) fn token_after(epoch: i64, sequence: i64, highest: Option<(i64, i64)>) -> String {
+    let token = format!("token (epoch {epoch}, sequence {sequence})");
+    match highest {
+        Some((epoch, sequence)) => format!("{token} after the accepted token ({epoch}, {sequence})"),
+        None => format!("{token}, the first for this shard and machine"),
     }
 }
 
@@ -63,10 +86,10 @@ pub(crate) fn machine(m: &pb::Machine) -> String {
         text += &format!(" cluster={:?}", m.cluster);
     }
     if !m.shard_metadata.is_empty() {
-        text += &format!(" shard_metadata={}", cut(&format!("{:?}", m.shard_metadata), 200));
+        text += &format!(" shard_metadata={}", json(&m.shard_metadata));
     }
     if !m.last_error.is_empty() {
-        text += &format!(" last_error={:?}", cut(&m.last_error, 200));
+        text += &format!(" last_error={:?}", truncate(&m.last_error, 200));
     }
     text
 }
@@ -91,25 +114,37 @@ pub(crate) fn list(list: &pb::MachineList) -> String {
     let removed = if list.removed_ids.is_empty() {
         String::new()
     } else {
-        format!(" removed_ids={:?}", list.removed_ids)
+        format!(" removed_ids={}", json(&list.removed_ids))
     };
     format!(
-        "{} machines [{}{rest}] revision={:?}{removed}",
+        "{} machines [{}{rest}] revision={}{removed}",
         list.machines.len(),
         shown.join("; "),
-        list.revision
+        cursor(&list.revision)
     )
 }
 
 pub(crate) fn filter(filter: &pb::ListFilter) -> String {
     let states: Vec<_> = filter.states.iter().map(|s| state(*s)).collect();
-    let cursor = cut(&format!("{:?}", filter.since_revision), 80);
+    let cursor = cursor(&filter.since_revision);
     format!("List states=[{}] max_results={} since_revision={cursor}", states.join(" "), filter.max_results)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn values_are_shown_without_rust_syntax() {
+        let metadata = std::collections::BTreeMap::from([("k", "a\0")]);
+        assert_eq!(json(&Some(metadata)), r#"{"k":"a\u0000"}"#);
+        assert_eq!(json(&None::<String>), "nothing");
+        assert_eq!(cursor(b"7\xff\""), r#""7\xff\"""#);
+        assert_eq!(
+            token_after(2, 4, Some((2, 5))),
+            "token (epoch 2, sequence 4) after the accepted token (2, 5)"
+        );
+    }
 
     #[test]
     fn repeats_are_counted_and_old_calls_go() {
@@ -126,6 +161,6 @@ mod tests {
         log.add("Get".into(), "IDLE".into());
         log.add("Get".into(), "IDLE".into());
         assert_eq!(log.take()[0].times, 2);
-        assert_eq!(cut("\u{e9}\u{e9}\u{e9}", 2), "\u{e9}\u{e9}... (6 bytes)");
+        assert_eq!(truncate("\u{e9}\u{e9}\u{e9}", 2), "\u{e9}\u{e9}... (6 bytes)");
     }
 }

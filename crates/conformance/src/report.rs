@@ -1,4 +1,4 @@
-//! What a run found, and what that means.
+//! The findings of a run, and its verdict.
 
 mod junit;
 mod text;
@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::behaviour::{Lane, Profile, Series};
+use crate::behaviour::{Profile, Series};
+use crate::lane::Lane;
 use crate::record::Exchange;
 
 /// How one behaviour came out.
@@ -18,7 +19,7 @@ pub enum Outcome {
     Passed,
     /// It does not; the text says what was seen.
     Failed(String),
-    /// It could not be looked at, and the text says why. For a required behaviour that leaves the run incomplete.
+    /// It could not be checked, and the text says why. For a required behaviour that leaves the run incomplete.
     Skipped(String),
     /// A probe found that the feature it speaks of is absent, which is allowed.
     NotApplicable(String),
@@ -35,7 +36,7 @@ pub struct Finding {
     pub lane: Lane,
     /// What must hold.
     pub clause: &'static str,
-    /// How authors usually mend it.
+    /// The usual fix.
     pub mend: &'static str,
     /// How it came out.
     #[serde(flatten)]
@@ -47,7 +48,7 @@ pub struct Finding {
     pub calls: Vec<Exchange>,
 }
 
-/// Optional features of the provider, as far as they were looked for.
+/// Optional features of the provider; `None` if undetermined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 pub struct Probes {
     /// Delete is implemented.
@@ -64,11 +65,11 @@ pub struct Probes {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Verdict {
-    /// Every required behaviour was looked at and holds.
+    /// Every required behaviour was checked and passed.
     Certified,
     /// A required behaviour does not hold.
     Failed,
-    /// None was seen broken, but not all that is required was looked at.
+    /// No required behaviour failed, but some were not checked.
     Incomplete,
 }
 
@@ -102,13 +103,13 @@ pub struct Report {
     pub unix_seconds: u64,
     /// Whether it ran under TLS.
     pub tls: bool,
-    /// Where chance began.
+    /// The seed of the generated test cases.
     pub random_seed: u64,
     /// Optional features.
     pub probes: Probes,
     /// Every behaviour that was run, in the order of running.
     pub findings: Vec<Finding>,
-    /// Machines that are not where they were found, by id.
+    /// Ids of machines that could not be returned to their original state.
     pub left_behind: Vec<String>,
 }
 
@@ -126,18 +127,17 @@ impl Report {
             deciding.iter().filter(|f| matches!(f.outcome, Outcome::Skipped(_))).map(|f| f.id).collect();
         let mut reasons = Vec::new();
         if !failed.is_empty() {
-            reasons.push(format!("{} required behaviours do not hold: {}", failed.len(), failed.join(" ")));
+            reasons.push(format!("{} required behaviours failed: {}", failed.len(), failed.join(" ")));
         }
         if !skipped.is_empty() {
             reasons.push(format!(
-                "{} required behaviours could not be looked at: {}",
+                "{} required behaviours were skipped: {}",
                 skipped.len(),
                 skipped.join(" ")
             ));
         }
         if let Some(words) = only {
-            reasons
-                .push(format!("only {words} was asked for; a verdict needs all that the profiles require"));
+            reasons.push(format!("only {words} was run; run without --only to certify"));
         } else if deciding.is_empty() {
             reasons.push("no required behaviour was run".to_owned());
         }
@@ -145,7 +145,11 @@ impl Report {
             Verdict::Failed
         } else if reasons.is_empty() {
             let names: Vec<_> = profiles.iter().map(|p| p.name()).collect();
-            reasons.push(format!("all {} behaviours of {} hold", deciding.len(), names.join(", ")));
+            reasons.push(format!(
+                "all {} behaviours of {} passed or do not apply",
+                deciding.len(),
+                names.join(", ")
+            ));
             Verdict::Certified
         } else {
             Verdict::Incomplete
@@ -184,7 +188,7 @@ impl Report {
         junit::write(self)
     }
 
-    /// For people: what failed and how it is mended, then the counts and the verdict.
+    /// Plain text: each failure with its usual fix, then the counts and the verdict.
     #[must_use]
     pub fn text(&self) -> String {
         text::write(self)
@@ -202,7 +206,7 @@ pub(crate) mod tests {
             }
             _ => Vec::new(),
         };
-        let (clause, mend) = ("It holds.", "Mend it.");
+        let (clause, mend) = ("It holds.", "Fix it.");
         Finding { id, series, lane: Lane::Core, clause, mend, outcome, seconds: 0.25, calls }
     }
 

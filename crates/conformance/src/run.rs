@@ -1,4 +1,4 @@
-//! Running the suite: a process for each lane, a probe of the optional features, one behaviour after the other.
+//! Runs the suite: for each lane it starts a provider, detects optional features, and runs the behaviours in order.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,16 +9,17 @@ use pb::MachineState as S;
 use tonic::Code;
 
 use crate::authority::Authority;
-use crate::behaviour::{Behaviour, Feature, Lane, Only, Profile};
+use crate::behaviour::{Behaviour, Feature, Only, Profile};
 use crate::check::{Check, Stop, code, ok};
 use crate::context::{Context, Features, Programs, Run, Settings, transitional};
 use crate::family;
+use crate::lane::Lane;
 use crate::launch::{Launch, LaunchError, Running, Spec};
 use crate::report::{Finding, Outcome, Probes, Report};
 
 /// Speculative slots that a plain provider is started with.
 const CORE_SEED: u32 = 256;
-/// Those of a provider that breaks on demand.
+/// Those of a provider that injects faults.
 const FAULT_SEED: u32 = 64;
 /// The limit of its transitions.
 const FAULT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,7 +34,7 @@ pub enum Subject {
     Program {
         /// The provider under test.
         program: Arc<dyn Launch>,
-        /// The one that breaks on demand; often the same.
+        /// The one that injects faults; often the same.
         fault: Arc<dyn Launch>,
         /// How it is called in reports.
         name: String,
@@ -47,7 +48,7 @@ pub struct Options {
     pub profiles: BTreeSet<Profile>,
     /// A part of the suite; all that the profiles require when `None`.
     pub only: Option<Only>,
-    /// Patience and sizes.
+    /// Timeouts and sizes.
     pub settings: Settings,
     /// Mints a certificate for each shard id, and so runs everything under TLS; plaintext when `None`.
     pub authority: Option<Arc<Authority>>,
@@ -71,7 +72,7 @@ pub enum Error {
         status: String,
     },
     /// `only` chose nothing.
-    #[error("--only {only} chooses no behaviour of the profiles {profiles}; `--list` prints them")]
+    #[error("--only {only} matches no behaviour of the profiles {profiles}; --list prints the behaviours")]
     Nothing {
         /// Its words.
         only: String,
@@ -142,7 +143,10 @@ pub async fn run(
     let only = options.only.as_ref().map(ToString::to_string);
     let (verdict, mut reasons) = Report::judge(&suite.findings, &profiles, only.as_deref());
     if profiles.contains(&Profile::Spot) && suite.probes.spot == Some(false) {
-        reasons.push("no machine is SPOT, so the claim spot rests on nothing".to_owned());
+        reasons.push(
+            "the provider has no SPOT machine, so the spot profile tested nothing specific to spot"
+                .to_owned(),
+        );
     }
     Ok(Report {
         verdict,
@@ -208,7 +212,7 @@ impl Suite<'_> {
             features.revision = probed.since_revision.unwrap_or(true);
             self.note(probed);
             probe.features = features;
-            self.left_behind.extend(probe.tidy().await);
+            self.left_behind.extend(probe.clean_up().await);
         }
         for behaviour in behaviours {
             progress(&Event::Begun(behaviour));
@@ -234,9 +238,9 @@ impl Suite<'_> {
     }
 
     fn context(&self, addr: &str, features: Features) -> Result<Context, Error> {
-        Context::new(addr, &self.run, &self.programs, self.options, features).map_err(|stop| match stop {
-            Stop::Broken(why) | Stop::Unseen(why) | Stop::NotApplicable(why) => Error::Address(why),
-        })
+        let Options { settings, authority, .. } = self.options;
+        Context::new(addr, &self.run, &self.programs, settings, authority.clone(), features)
+            .map_err(|stop| Error::Address(stop.into_reason()))
     }
 
     /// What the first lane found stands; later lanes may run other programs.
@@ -246,11 +250,14 @@ impl Suite<'_> {
         }
     }
 
-    /// Looks for optional features with one machine. What the look could not decide stays `None`.
+    /// Detects optional features with one machine. Undetermined ones stay `None`.
     async fn probe(&self, c: &Context) -> Probes {
         let mut probes = Probes::default();
-        if let Err(stop) = look(c, &mut probes).await {
-            tracing::warn!(?stop, "the probe of optional features ended early");
+        if let Err(stop) = detect_features(c, &mut probes).await {
+            tracing::warn!(
+                reason = stop.into_reason(),
+                "could not detect all optional features; assuming that the rest are supported"
+            );
         }
         probes
     }
@@ -268,7 +275,9 @@ impl Suite<'_> {
         });
         let begun = Instant::now();
         let ended = match absent {
-            Some(feature) => Err(Stop::NotApplicable(format!("the provider has no {}", feature.name()))),
+            Some(feature) => {
+                Err(Stop::NotApplicable(format!("the provider does not support {}", feature.name())))
+            }
             None => (behaviour.probe)(&context).await,
         };
         let seconds = begun.elapsed().as_secs_f64();
@@ -276,10 +285,10 @@ impl Suite<'_> {
         let outcome = match ended {
             Ok(()) => Outcome::Passed,
             Err(Stop::Broken(what)) => Outcome::Failed(what),
-            Err(Stop::Unseen(why)) => Outcome::Skipped(why),
+            Err(Stop::Skipped(why)) => Outcome::Skipped(why),
             Err(Stop::NotApplicable(why)) => Outcome::NotApplicable(why),
         };
-        self.left_behind.extend(context.tidy().await);
+        self.left_behind.extend(context.clean_up().await);
         let calls = if matches!(outcome, Outcome::Failed(_)) { calls } else { Vec::new() };
         Ok(Finding {
             id: behaviour.id,
@@ -294,7 +303,7 @@ impl Suite<'_> {
     }
 }
 
-async fn look(c: &Context, probes: &mut Probes) -> Check {
+async fn detect_features(c: &Context, probes: &mut Probes) -> Check {
     let machines = c.listed(&[]).await?;
     probes.spot = Some(machines.iter().any(|m| m.capacity_type() == pb::CapacityType::Spot));
     let before = c.cursor().await?;

@@ -86,9 +86,9 @@ fn a_broken_clause_fails_and_says_how_it_is_mended() {
         "  clause  Create, Configure, Drain and Delete each lead to their target",
         "  sent    Create machine_id=",
         "  got     operation_id=",
-        "  mend    Begin with the four edges",
+        "  fix     Implement the four transitions",
         "baseline   1 passed, 1 failed",
-        "FAILED: 1 required behaviours do not hold: FullLifecycle",
+        "FAILED: 1 required behaviours failed: FullLifecycle",
     ] {
         assert!(text.contains(words), "{words:?} not in\n{text}");
     }
@@ -105,11 +105,11 @@ fn a_part_is_incomplete_and_so_is_an_address_without_its_command() {
     let target = program.ready("provider").to_string();
     let part = run(&["conformance", "--target", &target, "--only", "B31*,B208", "--out", folder]);
     assert_eq!(part.status.code(), Some(3), "{}{}", stderr(&part), stdout(&part));
-    assert!(stdout(&part).contains("INCOMPLETE: only B31*,B208 was asked for"), "{}", stdout(&part));
+    assert!(stdout(&part).contains("INCOMPLETE: only B31*,B208 was run"), "{}", stdout(&part));
     assert!(stdout(&part).contains("extension  4 passed, 0 failed"), "{}", stdout(&part));
     let durable = run(&["conformance", "--target", &target, "--profile", "durable", "--out", folder]);
     assert_eq!(durable.status.code(), Some(3), "{}", stderr(&durable));
-    assert!(stdout(&durable).contains("could not be looked at: B1001"), "{}", stdout(&durable));
+    assert!(stdout(&durable).contains("were skipped: B1001"), "{}", stdout(&durable));
     program.terminate();
 }
 
@@ -122,7 +122,7 @@ fn under_tls_every_shard_has_a_certificate_of_its_own() {
     let text = stdout(&done);
     for words in [
         "fakecloud, mutual TLS",
-        "does not apply B308: under TLS it is refused, see N308",
+        "does not apply B308: under TLS a call without a token is rejected; N308 checks that",
         "extension  2 passed, 0 failed, 0 skipped, 1 do not apply",
         "N-ids      1 passed",
     ] {
@@ -145,7 +145,7 @@ fn what_cannot_be_tested_is_refused_before_anything_starts() {
         (&["--target", "h:1", "--tls"], "trusts an authority of its own"),
         (&["--target", "h:1", "--tls-ca", "ca.crt"], "both of them or not at all"),
         (&["--target", "h:1", "--tls-cert=x"], "mints a certificate for each shard id"),
-        (&["--target", "h:1", "--only", "B999,Full"], "--only B999,Full chooses no behaviour"),
+        (&["--target", "h:1", "--only", "B999,Full"], "--only B999,Full matches no behaviour"),
     ] {
         let mut all = vec!["conformance", "--out", folder];
         all.extend(words);
@@ -165,7 +165,7 @@ fn what_cannot_be_tested_is_refused_before_anything_starts() {
     let ends = run(&["conformance", "--out", folder, "--exec", &provider("fakecloud --no-such-flag")]);
     assert_eq!(ends.status.code(), Some(1));
     assert!(
-        stderr(&ends).contains("ended with") && stderr(&ends).contains("no-such-flag"),
+        stderr(&ends).contains("exited (") && stderr(&ends).contains("no-such-flag"),
         "{}",
         stderr(&ends)
     );

@@ -1,9 +1,11 @@
-//! The six calls, recorded.
+//! The six gRPC calls, each recorded for the report.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::future::Future;
 
 use bigfleet_proto::v1alpha1 as pb;
+use bigfleet_types::duration;
 use tonic::{Response, Status};
 
 use super::{Context, map};
@@ -28,9 +30,9 @@ pub(crate) fn token(shard: &str, epoch: i64, sequence: i64) -> Token {
 }
 
 impl Token {
-    fn shown(&self) -> String {
+    pub(crate) fn shown(&self) -> String {
         if *self == Self::default() {
-            return "unfenced".to_owned();
+            return "without a fencing token".to_owned();
         }
         format!("shard_id={:?} shard_epoch={} sequence_number={}", self.shard, self.epoch, self.sequence)
     }
@@ -47,6 +49,17 @@ pub(crate) enum Kind {
 
 impl Kind {
     pub(crate) const ALL: [Self; 4] = [Self::Create, Self::Configure, Self::Drain, Self::Delete];
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Create => "Create",
+            Self::Configure => "Configure",
+            Self::Drain => "Drain",
+            Self::Delete => "Delete",
+        })
+    }
 }
 
 /// Metadata of calls whose metadata does not matter.
@@ -66,7 +79,9 @@ impl Context {
         let limit = self.settings.call;
         let answer = match tokio::time::timeout(limit, call).await {
             Ok(answer) => answer.map(Response::into_inner),
-            Err(_) => Err(Status::deadline_exceeded(format!("no answer within {limit:?}"))),
+            Err(_) => {
+                Err(Status::deadline_exceeded(format!("no response within {}", duration::print(limit))))
+            }
         };
         let received = match &answer {
             Ok(message) => show(message),
@@ -131,7 +146,7 @@ impl Context {
         let sent = format!(
             "Configure machine_id={id:?} cluster_id={cluster:?} bootstrap_blob={} bytes shard_metadata={} {}",
             blob.len(),
-            record::cut(&format!("{metadata:?}"), 200),
+            record::json(metadata),
             token.shown()
         );
         let answer = self.recorded(sent, caller.grpc.clone().configure(request), record::ack).await;

@@ -1,4 +1,4 @@
-//! Machines to try things on, and putting them back.
+//! Picks machines for a probe, and restores them afterwards.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,13 @@ use bigfleet_proto::v1alpha1 as pb;
 use futures::future::join_all;
 use pb::MachineState as S;
 
-use super::{Context, held, metadata};
+use super::{Context, lock, metadata};
 use crate::check::{Check, Stop, ok};
 
 /// The label of machines whose Create fails on purpose.
 pub(crate) const CREATE_FAULT: (&str, &str) = ("conformance.fault/create", "error");
 
-fn doomed(machine: &pb::Machine) -> bool {
+fn fails_on_create(machine: &pb::Machine) -> bool {
     machine.labels.get(CREATE_FAULT.0).is_some_and(|value| value == CREATE_FAULT.1)
 }
 
@@ -25,17 +25,17 @@ impl Context {
     /// Several of them.
     pub(crate) async fn speculatives(&self, wanted: usize) -> Check<Vec<String>> {
         // A few are listed first: a large fleet's List for every machine would take most of the time.
-        let few = held(&self.picked).len().saturating_add(wanted).saturating_add(16);
+        let few = lock(&self.picked).len().saturating_add(wanted).saturating_add(16);
         let mut free = self.free_slots(i32::try_from(few).unwrap_or(0)).await?;
         if free.len() < wanted {
             free = self.free_slots(0).await?;
         }
         {
-            let used = held(&self.run.used);
+            let used = lock(&self.run.used);
             free.sort_by_key(|id| used.contains(id));
         }
         if free.len() < wanted {
-            return Err(Stop::Unseen(format!(
+            return Err(Stop::Skipped(format!(
                 "needs {wanted} Speculative machines, {} are left; give the provider at least 100 slots (--seed-count)",
                 free.len()
             )));
@@ -50,34 +50,34 @@ impl Context {
         let states = vec![i32::from(S::Speculative)];
         let filter = pb::ListFilter { states, max_results: most, ..pb::ListFilter::default() };
         let listed = ok("List of Speculative machines", self.list(filter).await)?.machines;
-        let picked = held(&self.picked);
+        let picked = lock(&self.picked);
         Ok(listed
             .into_iter()
-            .filter(|m| !doomed(m))
+            .filter(|m| !fails_on_create(m))
             .map(|m| m.id)
             .filter(|id| !picked.contains(id))
             .collect())
     }
 
     /// A machine whose Create fails on purpose.
-    pub(crate) async fn doomed(&self) -> Check<String> {
-        let found = self.listed(&[S::Speculative]).await?.into_iter().find(doomed);
+    pub(crate) async fn fails_on_create(&self) -> Check<String> {
+        let found = self.listed(&[S::Speculative]).await?.into_iter().find(fails_on_create);
         let Some(machine) = found else {
             let (key, value) = CREATE_FAULT;
-            return Err(Stop::Unseen(format!("no Speculative machine has the label {key}={value}")));
+            return Err(Stop::Skipped(format!("no Speculative machine has the label {key}={value}")));
         };
         self.note(&machine.id);
         Ok(machine.id)
     }
 
     fn note(&self, id: &str) {
-        held(&self.picked).insert(id.to_owned());
-        held(&self.run.used).insert(id.to_owned());
+        lock(&self.picked).insert(id.to_owned());
+        lock(&self.run.used).insert(id.to_owned());
     }
 
     /// An Idle machine: one left over by an earlier behaviour, or a new one.
     pub(crate) async fn idle(&self) -> Check<String> {
-        let spare = held(&self.run.spare).pop();
+        let spare = lock(&self.run.spare).pop();
         if let Some(id) = spare {
             self.note(&id);
             return Ok(id);
@@ -145,8 +145,8 @@ impl Context {
 
     /// Puts back what was picked: drained, and deleted where that works. Gives the ids of machines that are not
     /// where they were found.
-    pub(crate) async fn tidy(&self) -> Vec<String> {
-        let picked: Vec<String> = std::mem::take(&mut *held(&self.picked)).into_iter().collect();
+    pub(crate) async fn clean_up(&self) -> Vec<String> {
+        let picked: Vec<String> = std::mem::take(&mut *lock(&self.picked)).into_iter().collect();
         let left = join_all(picked.iter().map(|id| self.put_back(id))).await;
         picked.into_iter().zip(left).filter(|(_, back)| !back).map(|(id, _)| id).collect()
     }
@@ -166,7 +166,7 @@ impl Context {
                 self.delete(id).await.is_ok() && self.reach(id, S::Speculative).await.is_ok()
             }
             S::Idle => {
-                held(&self.run.spare).push(id.to_owned());
+                lock(&self.run.spare).push(id.to_owned());
                 true
             }
             _ => false,

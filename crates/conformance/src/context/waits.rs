@@ -1,8 +1,9 @@
-//! Waiting for what must come, and watching for what must not.
+//! Polls a machine until it reaches a state, or to check that it stays in one.
 
 use std::time::{Duration, Instant};
 
 use bigfleet_proto::v1alpha1 as pb;
+use bigfleet_types::duration;
 use pb::MachineState as S;
 
 use super::Context;
@@ -32,7 +33,8 @@ impl Context {
             return Ok(machine);
         }
         let wanted = record::state(state.into());
-        broken(format!("{id} must come to {wanted} within {limit:?}; it is {}", record::machine(&machine)))
+        let limit = duration::print(limit);
+        broken(format!("{id} must reach {wanted} within {limit}; last seen: {}", record::machine(&machine)))
     }
 
     /// Waits until a machine rests, wherever.
@@ -40,7 +42,8 @@ impl Context {
         let limit = self.settings.settle;
         let machine = self.wait(id, limit, |m| rest(m.state())).await?;
         ensure(rest(machine.state()), || {
-            format!("{id} must come to rest within {limit:?}; it is {}", record::machine(&machine))
+            let limit = duration::print(limit);
+            format!("{id} must reach a stable state within {limit}; last seen: {}", record::machine(&machine))
         })?;
         Ok(machine)
     }
@@ -85,7 +88,7 @@ impl Context {
         let begun = Instant::now();
         loop {
             let machine = self.machine(id).await?;
-            ensure(fine(&machine), || format!("{id} must {must}; it is {}", record::machine(&machine)))?;
+            ensure(fine(&machine), || format!("{id} must {must}; last seen: {}", record::machine(&machine)))?;
             if begun.elapsed() >= span {
                 return Ok(());
             }
@@ -110,7 +113,7 @@ impl Context {
             if late || state == S::Failed {
                 let states: Vec<_> = seen.iter().map(record::machine).collect();
                 return broken(format!(
-                    "{id} must come to {}; it was seen as {}",
+                    "{id} must reach {}; it was seen as {}",
                     record::state(target.into()),
                     states.join(", then ")
                 ));

@@ -1,4 +1,4 @@
-//! The contract's first tests, under their names.
+//! The baseline tests of the contract, which have names instead of numbers.
 
 use std::time::{Duration, Instant};
 
@@ -15,25 +15,25 @@ use crate::record;
 pub(super) const TABLE: &[Behaviour] = behaviours![Baseline, Core:
     "FullLifecycle" [Core] => full_lifecycle;
         "Create, Configure, Drain and Delete each lead to their target, with an operation_id each."
-        "Begin with the four edges and one function that takes them."
+        "Implement the four transitions in one function, and return an operation_id from each call."
     "CreateIdempotent" [Core] => create_twice;
         "Two Creates in a row have one operation_id."
-        "Store the operation_id with the machine and answer repeats with it."
+        "Store the operation_id with the machine, and return it for repeated calls."
     "ConfigureIdempotent" [Core] => configure_twice;
         "Two Configures in a row have one operation_id."
-        "Store the operation_id with the machine and answer repeats with it."
+        "Store the operation_id with the machine, and return it for repeated calls."
     "DrainIdempotent" [Core] => drain_twice;
         "Two Drains in a row have one operation_id."
-        "Store the operation_id with the machine and answer repeats with it."
+        "Store the operation_id with the machine, and return it for repeated calls."
     "DeleteIdempotent" [Core] needs Delete => delete_twice;
         "Two Deletes in a row have one operation_id."
-        "Store the operation_id with the machine and answer repeats with it."
+        "Store the operation_id with the machine, and return it for repeated calls."
     "GetUnknown" [Core] => get_unknown;
         "Get of a machine that is not there is answered NOT_FOUND."
-        "Answer NOT_FOUND, not an empty machine."
+        "Return NOT_FOUND, not an empty machine."
     "DeleteUnknown" [Core] => delete_unknown;
         "Delete of a machine that is not there is answered NOT_FOUND or UNIMPLEMENTED."
-        "Look the machine up before its position is checked."
+        "Look up the machine before checking its state."
     "ListFiltersByState" [Core] => list_filters;
         "A List of one state gives machines in that state only."
         "Apply the filter before the limit."
@@ -42,46 +42,46 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Baseline, Core:
         "Apply the limit after the filter."
     "LabelShape" [Core] => label_shape;
         "Every machine has an instance_type and a state."
-        "Fill the fields from the offer."
+        "Set instance_type and state on every machine, including Speculative ones."
     "CostFieldBounds" [Core] => cost_bounds;
         "price_per_hour is a number of at least 0, interruption_probability one from 0 to 1."
-        "Refuse an offer whose price is unknown; do not serve NaN."
+        "Omit machines whose price is unknown; never return NaN."
     "ListRevisionAdvances" [Core] => revision_advances;
         "If List gives a revision, it changes after a change."
-        "Move the revision with every change, or give none at all."
+        "Advance the revision with every change, or return no revision at all."
     "DrainOnSpeculative" [Core] => drain_on_speculative;
         "Drain of a Speculative machine is refused, not with FAILED_PRECONDITION."
-        "Refuse calls out of place with INTERNAL."
+        "Return INTERNAL for a call that the machine's state does not allow."
     "DeleteOnConfigured" [Core] => delete_on_configured;
         "Delete of a Configured machine is refused, not with FAILED_PRECONDITION."
-        "Refuse calls out of place with INTERNAL."
+        "Return INTERNAL for a call that the machine's state does not allow."
     "TransitionalStateObservability" [Core] => transitional_states;
         "For a second after a Create only states on its way are seen."
         "Keep the state in one place and change it by one function."
     "DrainGraceTimeout" [Core] => drain_without_grace;
         "A Drain with grace 0 ends in IDLE, or in FAILED with last_error."
-        "A grace of 0 means now: cut the host off; never wait for ever, never go back to CONFIGURED."
+        "Treat a grace of 0 as immediate: detach the host without waiting, and never return to CONFIGURED."
     "FencingUnknownShardAccepted" [Core] => fencing_first_contact;
         "The first token of a shard is accepted and becomes the mark."
-        "Start a mark at the first contact."
+        "Store a shard's first token for a machine as its mark: the highest token accepted so far."
     "FencingStaleEpoch" [Core] => fencing_stale_epoch;
         "A token of a lower epoch is fenced out."
         "Compare epochs before sequence numbers."
     "FencingStaleSequence" [Core] => fencing_stale_sequence;
         "A token of the same epoch with an equal or lower sequence number is fenced out."
-        "Newer means strictly newer."
+        "Accept only a token that is strictly higher than the highest accepted one."
     "FencingNewEpochResetsSequence" [Core] => fencing_new_epoch;
         "A token of a higher epoch is accepted whatever its sequence number."
         "Compare epochs before sequence numbers."
     "FencingReadsUnaffected" [Core] => fencing_reads;
         "Get and List work for everyone."
-        "Reads carry no token."
+        "Get and List carry no token; do not fence them."
     "FencingPerMachineIsolation" [Core] => fencing_isolation;
         "A high mark of one machine does not fence a lower token for another."
-        "Key marks by (shard_id, machine_id)."
+        "Store the highest accepted token per (shard_id, machine_id)."
     "MetadataEcho" [Core] => metadata_echo;
         "shard_metadata come back as they were sent, keys that nobody knows included."
-        "Store the map as it came; no list of allowed keys."
+        "Store the map unchanged; do not filter keys."
     "MetadataClearedOnDrain" [Core] => metadata_cleared;
         "A Drain clears shard_metadata together with cluster."
         "Clear both in the one place where a Drain completes."
@@ -90,11 +90,11 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Baseline, Core:
 pub(super) const FAULT: &[Behaviour] = behaviours![Baseline, Fault:
     "Readiness" [Fault] => readiness;
         "A machine whose node is not Ready is held in CONFIGURING."
-        "Ask the substrate, or the cluster, whether the node joined, before saying CONFIGURED."
+        "Report CONFIGURED only after the infrastructure or the cluster confirms that the node joined."
 ];
 
 async fn step(c: &Context, kind: Kind, id: &str, target: S) -> Check {
-    let what = format!("{kind:?} of {id}");
+    let what = format!("{kind} of {id}");
     let answer = c.act(kind, id, &Token::default()).await;
     if kind == Kind::Delete && code(&answer) == Code::Unimplemented {
         return Ok(());
@@ -170,9 +170,11 @@ async fn label_shape(c: &Context) -> Check {
 
 async fn cost_bounds(c: &Context) -> Check {
     for m in c.listed(&[]).await? {
-        let (price, chance) = (m.price_per_hour, m.interruption_probability);
+        let (price, probability) = (m.price_per_hour, m.interruption_probability);
         ensure(price >= 0.0, || format!("{}: price_per_hour is {price}", m.id))?;
-        ensure((0.0..=1.0).contains(&chance), || format!("{}: interruption_probability is {chance}", m.id))?;
+        ensure((0.0..=1.0).contains(&probability), || {
+            format!("{}: interruption_probability is {probability}", m.id)
+        })?;
     }
     Ok(())
 }
@@ -181,7 +183,9 @@ async fn revision_advances(c: &Context) -> Check {
     let before = c.cursor().await?;
     c.configured(CLUSTER).await?;
     let after = c.cursor().await?;
-    ensure(before.is_empty() || before != after, || format!("a change left the revision at {after:?}"))
+    ensure(before.is_empty() || before != after, || {
+        format!("the revision is still {} after a change", record::cursor(&after))
+    })
 }
 
 async fn drain_on_speculative(c: &Context) -> Check {
@@ -202,7 +206,7 @@ async fn transitional_states(c: &Context) -> Check {
     let span = c.settings.window.max(Duration::from_millis(100)) * 3;
     let on_the_way =
         |m: &pb::Machine| matches!(m.state(), S::Speculative | S::Creating | S::Idle | S::Failed);
-    c.watch(&id, span, on_the_way, "only be seen on the way of its Create").await?;
+    c.watch(&id, span, on_the_way, "be SPECULATIVE, CREATING, IDLE or FAILED after a Create").await?;
     c.reach(&id, S::Idle).await.map(drop)
 }
 
@@ -237,30 +241,30 @@ async fn fencing_first_contact(c: &Context) -> Check {
 
 async fn fencing_stale_epoch(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("epoch"));
-    ok("(5, 1)", c.create_as(&id, &token(&shard, 5, 1)).await)?;
-    fenced("(4, 9)", &c.create_as(&id, &token(&shard, 4, 9)).await)
+    ok("token (5, 1)", c.create_as(&id, &token(&shard, 5, 1)).await)?;
+    fenced("token (4, 9)", &c.create_as(&id, &token(&shard, 4, 9)).await)
 }
 
 async fn fencing_stale_sequence(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("sequence"));
-    ok("(5, 5)", c.create_as(&id, &token(&shard, 5, 5)).await)?;
-    fenced("(5, 4)", &c.create_as(&id, &token(&shard, 5, 4)).await)?;
-    fenced("(5, 5)", &c.create_as(&id, &token(&shard, 5, 5)).await)
+    ok("token (5, 5)", c.create_as(&id, &token(&shard, 5, 5)).await)?;
+    fenced("token (5, 4)", &c.create_as(&id, &token(&shard, 5, 4)).await)?;
+    fenced("token (5, 5)", &c.create_as(&id, &token(&shard, 5, 5)).await)
 }
 
 async fn fencing_new_epoch(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("reset"));
-    ok("(5, 500)", c.create_as(&id, &token(&shard, 5, 500)).await)?;
-    ok("(6, 1)", c.create_as(&id, &token(&shard, 6, 1)).await).map(drop)
+    ok("token (5, 500)", c.create_as(&id, &token(&shard, 5, 500)).await)?;
+    ok("token (6, 1)", c.create_as(&id, &token(&shard, 6, 1)).await).map(drop)
 }
 
 async fn fencing_reads(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("reads"));
-    ok("(5, 5)", c.create_as(&id, &token(&shard, 5, 5)).await)?;
-    fenced("(1, 1)", &c.create_as(&id, &token(&shard, 1, 1)).await)?;
+    ok("token (5, 5)", c.create_as(&id, &token(&shard, 5, 5)).await)?;
+    fenced("token (1, 1)", &c.create_as(&id, &token(&shard, 1, 1)).await)?;
     c.machine(&id).await?;
     let listed = c.listed(&[]).await?;
-    ensure(listed.iter().any(|m| m.id == id), || format!("List lacks {id}"))
+    ensure(listed.iter().any(|m| m.id == id), || format!("List is missing {id}"))
 }
 
 async fn fencing_isolation(c: &Context) -> Check {
@@ -286,7 +290,7 @@ async fn metadata_cleared(c: &Context) -> Check {
     let id = c.configured_with(CLUSTER, &notes()).await?;
     let idle = c.free(&id).await?;
     ensure(idle.cluster.is_empty() && idle.shard_metadata.is_empty(), || {
-        format!("the binding is left after the Drain: {}", record::machine(&idle))
+        format!("cluster or shard_metadata is still set after the Drain: {}", record::machine(&idle))
     })
 }
 

@@ -1,4 +1,4 @@
-//! B401 to B409: many calls at once.
+//! B401 to B409: concurrent calls.
 
 use std::collections::BTreeSet;
 
@@ -18,19 +18,19 @@ const MANY: usize = 16;
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
     "B401" [Core] => creates_collapse;
         "Identical Creates of one machine at once have one operation_id and one effect."
-        "Take the machine's lock before the repeat is looked for, and keep it until the record is written."
+        "Hold the machine's lock from the check for a repeated call until the record is written."
     "B402" [Core] => configures_collapse;
         "Identical Configures of one machine at once have one operation_id and one effect."
-        "Take the machine's lock before the repeat is looked for, and keep it until the record is written."
+        "Hold the machine's lock from the check for a repeated call until the record is written."
     "B403" [Core] => drains_collapse;
         "Identical Drains of one machine at once have one operation_id, one effect, and leave no binding."
-        "Take the machine's lock before the repeat is looked for, and keep it until the record is written."
+        "Hold the machine's lock from the check for a repeated call until the record is written."
     "B404" [Core] => conflicts_have_one_winner;
         "Of a Configure and a Drain at once the machine ends in one stable state with the fields of that state."
-        "Decide position and transition under one lock; the loser sees the winner's state."
+        "Check the state and change it under one lock, so that the second call sees the result of the first."
     "B405" [Core] => the_higher_epoch_wins;
         "However tokens of two epochs interleave, the old epoch's are fenced out and one of the new passes."
-        "Compare and move the mark under one lock."
+        "Compare and store the token under one lock."
     "B406" [Core] => connections_do_not_matter;
         "Identical calls over different connections have one operation_id."
         "Key repeats by machine and kind of call, not by session, peer or request."
@@ -39,10 +39,10 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Share no state between machines but the counter of ids, and make that atomic."
     "B408" [Core] => snapshots_are_whole;
         "The machine in each acknowledgement of a burst is whole: its state, and the fields of that state."
-        "Copy the record under the lock that guards it; never a pointer that work goes on with."
+        "Return a copy of the record taken under its lock, not a reference that background work still changes."
     "B409" [Cloud] needs Delete => deletes_collapse;
         "Identical Deletes of one machine at once have one operation_id and one effect."
-        "Take the machine's lock before the repeat is looked for, and keep it until the record is written."
+        "Hold the machine's lock from the check for a repeated call until the record is written."
 ];
 
 type Answers = Vec<Result<pb::TransitionAck, Status>>;
@@ -58,12 +58,12 @@ fn one_operation(what: &str, answers: Answers) -> Check {
         ids.insert(operation(what, &ok(what, answer)?)?);
     }
     ensure(ids.len() == 1, || {
-        format!("{MANY} identical calls at once got {} operation_ids: {ids:?}", ids.len())
+        format!("{MANY} identical calls at once got {} operation_ids: {}", ids.len(), record::json(&ids))
     })
 }
 
 async fn collapse(c: &Context, kind: Kind, id: &str, target: S) -> Check<pb::Machine> {
-    one_operation(&format!("{kind:?} in a burst"), burst(c, kind, id).await)?;
+    one_operation(&format!("{kind} in a burst"), burst(c, kind, id).await)?;
     let machine = c.reach(id, target).await?;
     c.stays(id, target).await?;
     Ok(machine)
@@ -84,7 +84,7 @@ async fn drains_collapse(c: &Context) -> Check {
     let id = c.configured("conformance-b403").await?;
     let machine = collapse(c, Kind::Drain, &id, S::Idle).await?;
     ensure(machine.cluster.is_empty() && machine.shard_metadata.is_empty(), || {
-        format!("the binding is left after the Drain: {}", record::machine(&machine))
+        format!("cluster or shard_metadata is still set after the Drain: {}", record::machine(&machine))
     })
 }
 
@@ -103,20 +103,25 @@ async fn conflicts_have_one_winner(c: &Context) -> Check {
     match m.state() {
         S::Idle => equal("cluster at Idle", &m.cluster.as_str(), &"")?,
         S::Configured => equal("cluster at Configured", &m.cluster.as_str(), &"conformance-b404")?,
-        _ => return broken(format!("the race ended elsewhere: {}", record::machine(&m))),
+        _ => {
+            return broken(format!(
+                "a concurrent Configure and Drain must end in IDLE or CONFIGURED: {}",
+                record::machine(&m)
+            ));
+        }
     }
     c.stays(&id, m.state()).await
 }
 
 async fn the_higher_epoch_wins(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("b405"));
-    ok("(1, 1000)", c.create_as(&id, &token(&shard, 1, 1000)).await)?;
+    ok("token (1, 1000)", c.create_as(&id, &token(&shard, 1, 1000)).await)?;
     c.reach(&id, S::Idle).await?;
     let tokens: Vec<_> = (0..12).flat_map(|n| [token(&shard, 1, n), token(&shard, 2, 100 + n)]).collect();
     let all = join_all(tokens.iter().map(|t| c.create_as(&id, t))).await;
     let mut passed = 0;
     for (t, answer) in tokens.iter().zip(&all) {
-        let what = format!("({}, {}) in the storm", t.epoch, t.sequence);
+        let what = format!("token ({}, {}) among concurrent calls", t.epoch, t.sequence);
         if t.epoch == 1 {
             fenced(&what, answer)?;
         } else {
@@ -125,8 +130,8 @@ async fn the_higher_epoch_wins(c: &Context) -> Check {
         }
     }
     ensure(passed > 0, || "no token of the new epoch passed".to_owned())?;
-    fenced("(1, 9999) afterwards", &c.create_as(&id, &token(&shard, 1, 9999)).await)?;
-    ok("(2, 9999) afterwards", c.create_as(&id, &token(&shard, 2, 9999)).await).map(drop)
+    fenced("token (1, 9999) afterwards", &c.create_as(&id, &token(&shard, 1, 9999)).await)?;
+    ok("token (2, 9999) afterwards", c.create_as(&id, &token(&shard, 2, 9999)).await).map(drop)
 }
 
 async fn connections_do_not_matter(c: &Context) -> Check {
@@ -171,7 +176,12 @@ async fn snapshots_are_whole(c: &Context) -> Check {
         let Some(m) = ack.machine else { return broken("an acknowledgement has no machine") };
         let on_the_way = matches!(m.state(), S::Configuring | S::Configured);
         let whole = m.id == id && on_the_way && m.cluster == CLUSTER && m.shard_metadata == metadata();
-        ensure(whole, || format!("torn: {}", record::machine(&m)))?;
+        ensure(whole, || {
+            format!(
+                "an acknowledgement has inconsistent state, cluster or shard_metadata: {}",
+                record::machine(&m)
+            )
+        })?;
     }
     c.reach(&id, S::Configured).await.map(drop)
 }

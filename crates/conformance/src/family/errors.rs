@@ -1,4 +1,4 @@
-//! B201 to B215: calls out of place, repeats, and malformed requests.
+//! B201 to B215: calls in the wrong state, repeated calls and malformed requests.
 
 use std::collections::BTreeMap;
 
@@ -14,46 +14,46 @@ use crate::record;
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
     "B201" [Core] => create_on_configured;
         "Create of a Configured machine is refused, not with FAILED_PRECONDITION, and changes nothing."
-        "Check the position before anything is started; INTERNAL is the customary code."
+        "Check the machine's state before starting anything; INTERNAL is the usual code."
     "B202" [Core] => configure_on_speculative;
         "Configure of a Speculative machine is refused, not with FAILED_PRECONDITION, and changes nothing."
-        "Check the position before anything is started; INTERNAL is the customary code."
+        "Check the machine's state before starting anything; INTERNAL is the usual code."
     "B203" [Core] => drain_on_idle;
         "Drain of an Idle machine is never answered FAILED_PRECONDITION and leaves it Idle."
-        "Answer a repeat alike and refuse everything else with INTERNAL; FAILED_PRECONDITION is for the fence."
+        "Acknowledge a repeated Drain again and reject any other with INTERNAL; FAILED_PRECONDITION is for fencing only."
     "B204" [Core Cloud] => delete_out_of_place;
         "Delete of a Speculative or Configured machine is never answered FAILED_PRECONDITION and changes nothing."
-        "Delete starts from Idle only; refuse elsewhere with INTERNAL, or with UNIMPLEMENTED if there is no Delete."
+        "Allow Delete only in IDLE; otherwise return INTERNAL, or UNIMPLEMENTED if Delete is unsupported."
     "B205" [Core] => repeats_change_nothing;
         "Create at Idle and Configure at Configured, asked again, succeed and change nothing."
-        "Look for a repeat before the position check, and answer it from the record."
+        "Detect a repeated call before checking the machine's state, and acknowledge it from the stored record."
     "B206" [Core] => repeats_keep_the_operation;
         "A repeat at the target carries the operation_id of the call that led there."
-        "Store the id with the machine when the call is accepted; do not mint one per request."
+        "Store the operation_id with the machine when the call is accepted; do not generate one per request."
     "B207" [Core] => unknown_machine;
         "Create, Configure and Drain of a machine that is not there are answered NOT_FOUND."
-        "Look the machine up after the fence and before all other checks."
+        "Look up the machine after the fencing check and before the state check."
     "B208" [Core] => empty_machine_id;
         "Get, Create, Configure and Drain without a machine id are answered INVALID_ARGUMENT."
-        "Check the shape of a request before anything else; an empty id is not an unknown one."
+        "Validate the request first: an empty id is invalid, not unknown."
     "B209" [Core] => large_metadata;
         "512 KiB of metadata are kept to the byte or refused with INVALID_ARGUMENT, changing nothing."
-        "Check the size before the machine is touched; never cut."
+        "Check the size before changing the machine; never truncate."
     "B210" [Core] => negative_grace;
         "A Drain with a negative grace is refused with INVALID_ARGUMENT (or drains to the end), nothing in between."
-        "Refuse with INVALID_ARGUMENT; N101 says who does."
+        "Return INVALID_ARGUMENT for a negative grace; N101 checks for that."
     "B211" [Core] => negative_token;
         "A negative epoch or sequence number is refused with INVALID_ARGUMENT (or taken), never with FAILED_PRECONDITION."
-        "Refuse with INVALID_ARGUMENT before the fence compares; N102 says who does."
+        "Return INVALID_ARGUMENT before comparing tokens; N102 checks for that."
     "B212" [Core] => largest_token;
         "A token of two largest 64-bit numbers is accepted, and is the mark from then on."
-        "Compare epoch, then sequence; never add to them or fold them into one number."
+        "Compare the epoch, then the sequence number; never add to them or combine them into one number."
     "B213" [Core] => large_blob;
         "A 3 MiB bootstrap blob is taken or refused with INVALID_ARGUMENT, changing nothing."
         "Set the server's receive limit above gRPC's 4 MiB and check the blob's size yourself."
     "B214" [Core] => new_cycles_mint_new_operations;
         "Every new transition of a machine has an operation_id of its own."
-        "Mint from a persisted counter or a UUID at acceptance; never derive the id from machine and kind."
+        "Generate the id from a persisted counter or a UUID; never derive it from the machine and the kind of call."
     "B215" [Core Cloud] => unknown_get_and_delete;
         "Get of a machine that is not there is answered NOT_FOUND; Delete too, or UNIMPLEMENTED."
         "Let Delete look the machine up like every other call."
@@ -116,18 +116,18 @@ async fn repeats_keep_the_operation(c: &Context) -> Check {
 }
 
 async fn unknown_machine(c: &Context) -> Check {
-    let ghost = c.unique("ghost");
+    let unknown = c.unique("ghost");
     for kind in [Kind::Create, Kind::Configure, Kind::Drain] {
-        let what = format!("{kind:?} of an unknown machine");
-        answers(&what, &c.act(kind, &ghost, &Token::default()).await, &[Code::NotFound])?;
+        let what = format!("{kind} of an unknown machine");
+        answers(&what, &c.act(kind, &unknown, &Token::default()).await, &[Code::NotFound])?;
     }
-    answers("Get afterwards: nothing may have come into being", &c.get(&ghost).await, &[Code::NotFound])
+    answers("Get of the unknown machine afterwards", &c.get(&unknown).await, &[Code::NotFound])
 }
 
 async fn empty_machine_id(c: &Context) -> Check {
     answers("Get without an id", &c.get("").await, &[Code::InvalidArgument])?;
     for kind in [Kind::Create, Kind::Configure, Kind::Drain] {
-        let what = format!("{kind:?} without machine_id");
+        let what = format!("{kind} without machine_id");
         answers(&what, &c.act(kind, "", &Token::default()).await, &[Code::InvalidArgument])?;
     }
     Ok(())
@@ -154,7 +154,7 @@ pub(super) async fn kept_or_refused(
             )
         });
     }
-    answers("a Configure too large to be taken", &answer, refusals)?;
+    answers("a rejected oversized Configure", &answer, refusals)?;
     c.stays(id, S::Idle).await?;
     let m = c.machine(id).await?;
     ensure(m.cluster.is_empty() && m.shard_metadata.is_empty(), || {
@@ -238,7 +238,7 @@ async fn new_cycles_mint_new_operations(c: &Context) -> Check {
 }
 
 async fn unknown_get_and_delete(c: &Context) -> Check {
-    let ghost = c.unique("ghost");
-    answers("Get of an unknown machine", &c.get(&ghost).await, &[Code::NotFound])?;
-    answers("Delete of an unknown machine", &c.delete(&ghost).await, &[Code::NotFound, Code::Unimplemented])
+    let unknown = c.unique("ghost");
+    answers("Get of an unknown machine", &c.get(&unknown).await, &[Code::NotFound])?;
+    answers("Delete of an unknown machine", &c.delete(&unknown).await, &[Code::NotFound, Code::Unimplemented])
 }

@@ -1,4 +1,4 @@
-//! B701 to B708: a substrate that fails. The provider breaks on demand, by cluster id and by label.
+//! B701 to B708: infrastructure failures, which the provider injects for certain cluster ids and labels.
 
 use std::time::Duration;
 
@@ -22,13 +22,13 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Fault:
         "Turn every error of the back end into FAILED, with its text."
     "B703" [Fault] => timed_out;
         "A transition beyond its time limit ends in FAILED with last_error, and never goes back silently."
-        "Give every transition a limit of its own and say in last_error that it passed."
+        "Give every transition a timeout, and mention the timeout in last_error."
     "B704" [Fault] => late_success_is_dropped;
         "A success that comes after the machine failed changes nothing."
-        "When work ends, compare the machine's state and operation with those it began with; drop it if they moved on."
+        "When an operation ends, discard its result if the machine's state or operation_id has changed since it began."
     "B705" [Fault] => failed_is_final;
         "A FAILED machine refuses every change, not with FAILED_PRECONDITION, and keeps last_error."
-        "FAILED is no state from which any call starts; a person repairs, the shard takes another machine."
+        "Allow no call in FAILED; an operator repairs the machine, and the shard uses another one."
     "B706" [Fault] => failed_drain;
         "A Drain with grace 0 whose work fails ends in IDLE, or in FAILED with last_error; it does not get stuck."
         "Turn the back end's error into FAILED; never go back to CONFIGURED."
@@ -58,7 +58,7 @@ async fn failed_configure(c: &Context) -> Check {
 }
 
 async fn failed_create(c: &Context) -> Check {
-    let id = c.doomed().await?;
+    let id = c.fails_on_create().await?;
     ok("Create", c.create(&id).await)?;
     let failed = c.reach_within(&id, S::Failed, limit(c)).await?;
     ensure(!failed.last_error.is_empty(), || "FAILED without last_error".to_owned())?;
@@ -83,7 +83,7 @@ async fn late_success_is_dropped(c: &Context) -> Check {
 async fn failed_is_final(c: &Context) -> Check {
     let (id, error) = fail(c, "fault-error").await?;
     for kind in Kind::ALL {
-        refused(&format!("{kind:?} of a FAILED machine"), &c.act(kind, &id, &Token::default()).await)?;
+        refused(&format!("{kind} of a FAILED machine"), &c.act(kind, &id, &Token::default()).await)?;
     }
     let m = c.machine(&id).await?;
     ensure(m.state() == S::Failed, || format!("it left FAILED: {}", record::machine(&m)))?;
@@ -97,7 +97,7 @@ async fn failed_drain(c: &Context) -> Check {
     match m.state() {
         S::Idle => Ok(()),
         S::Failed => ensure(!m.last_error.is_empty(), || "FAILED without last_error".to_owned()),
-        _ => broken(format!("the Drain ended elsewhere: {}", record::machine(&m))),
+        _ => broken(format!("the Drain must end in IDLE or FAILED: {}", record::machine(&m))),
     }
 }
 

@@ -1,4 +1,4 @@
-//! B301 to B312: who may change a machine.
+//! B301 to B312: fencing tokens. A *mark* is the highest token accepted for a shard and machine.
 
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::chance::Chance;
@@ -8,55 +8,56 @@ use tonic::Code;
 use crate::behaviour::{Behaviour, behaviours};
 use crate::check::{Check, Stop, answers, code, ensure, equal, fenced, ok, refused};
 use crate::context::{Context, Kind, Token, token};
+use crate::record;
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
     "B301" [Core] => fence_before_lookup;
         "A stale token is fenced out before the machine is looked up, so that a zombie learns nothing."
-        "Make the fence the first thing after the shape of the request; keep marks for unknown ids too."
+        "Check the token right after validating the request, and store accepted tokens for unknown machine ids too."
     "B302" [Core] => marks_stand_alone;
         "Marks belong to one shard and one machine: none fences another shard, or another machine of its shard."
-        "Key marks by (shard_id, machine_id). One mark per shard fences a shard against its own parallel calls."
+        "Store the highest accepted token per (shard_id, machine_id); one per shard rejects the shard's own parallel calls."
     "B303" [Core] => tokens_compare_exactly;
         "A token is newer if its epoch is higher, or equal with a higher sequence; all others are fenced out."
-        "Compare the pair in this order; a higher epoch starts its sequence anew, at 0 even."
+        "Compare the epoch, then the sequence number; a higher epoch may restart the sequence at 0."
     "B305" [Core] => reads_are_free;
         "Get and List work whatever was fenced out, and a fenced call changes nothing."
-        "Reads carry no token; leave them out of the fence."
+        "Get and List carry no token; do not fence them."
     "B306" [Core] => fence_before_repeat_of_configure;
         "A stale token that repeats a finished Configure is fenced out, not answered as a repeat."
-        "Fence first, then look for a repeat."
+        "Check the token first, and only then check whether the call is a repeat."
     "B307" [Core] => fence_before_repeat_of_drain;
         "A stale token that repeats a finished Drain is fenced out, not answered as a repeat."
-        "Fence first, then look for a repeat."
+        "Check the token first, and only then check whether the call is a repeat."
     "B308" [Core] => zero_token_passes;
         "On plaintext an all-zero token passes the fence every time."
-        "Skip the fence only when shard id, epoch and sequence are all empty."
+        "Skip the fencing check only when shard_id, shard_epoch and sequence_number are all unset."
     "B309" [Core] => tokens_in_order_pass;
         "Rising tokens of one shard pass on Create, Configure and Drain."
-        "Every mutating call reads and moves the same mark."
+        "Use the same stored token for Create, Configure, Drain and Delete."
     "B310" [Core] => an_epoch_ends_the_one_before;
         "After a call of a new epoch, tokens of the old one are fenced out."
-        "Store the epoch with the sequence; do not reset the mark when a new epoch appears."
+        "Store the epoch together with the sequence number, and reject every token of a lower epoch."
     "B311" [Core] => failed_calls_move_the_mark;
         "A token that passes moves the mark even if its call is then refused."
-        "Write the mark when the token passes, before the position is checked."
+        "Store the token as soon as it passes the fencing check, before checking the machine's state."
     "B312" [Core] => tokens_match_the_rule_at_random;
         "Over a random stream of tokens, exactly those above the highest so far are accepted."
-        "Compare the pair in order; move the mark on every pass and never on a refusal."
+        "Compare the epoch, then the sequence number; store every token that passes, and none that is stale."
 ];
 
 async fn fence_before_lookup(c: &Context) -> Check {
-    let (ghost, shard) = (c.unique("ghost"), c.unique("b301"));
-    let first = c.create_as(&ghost, &token(&shard, 5, 5)).await;
+    let (unknown, shard) = (c.unique("ghost"), c.unique("b301"));
+    let first = c.create_as(&unknown, &token(&shard, 5, 5)).await;
     answers("a first token for an unknown machine", &first, &[Code::NotFound])?;
     for kind in Kind::ALL {
-        let answer = c.act(kind, &ghost, &token(&shard, 1, 1)).await;
+        let answer = c.act(kind, &unknown, &token(&shard, 1, 1)).await;
         if kind == Kind::Delete && code(&answer) == Code::Unimplemented {
             continue;
         }
-        fenced(&format!("{kind:?} of an unknown machine with a stale token"), &answer)?;
+        fenced(&format!("{kind} of an unknown machine with a stale token"), &answer)?;
     }
-    let newer = c.create_as(&ghost, &token(&shard, 9, 9)).await;
+    let newer = c.create_as(&unknown, &token(&shard, 9, 9)).await;
     answers("a newer token for an unknown machine", &newer, &[Code::NotFound])
 }
 
@@ -105,7 +106,7 @@ async fn tokens_compare_exactly(c: &Context) -> Check {
     let mut mark = None;
     for (epoch, sequence, newer) in steps {
         let answer = c.create_as(&id, &token(&shard, epoch, sequence)).await;
-        let what = format!("({epoch}, {sequence}) at mark {mark:?}");
+        let what = record::token_after(epoch, sequence, mark);
         if newer {
             ok(&what, answer)?;
             mark = Some((epoch, sequence));
@@ -124,7 +125,7 @@ async fn reads_are_free(c: &Context) -> Check {
         fenced("a stale token", &c.create_as(&id, &token(&shard, 1, sequence)).await)?;
         c.machine(&id).await?;
         let idle = c.listed(&[S::Idle]).await?;
-        ensure(idle.iter().any(|m| m.id == id), || format!("List of Idle machines lacks {id}"))?;
+        ensure(idle.iter().any(|m| m.id == id), || format!("List of Idle machines is missing {id}"))?;
     }
     c.stays(&id, S::Idle).await
 }
@@ -140,7 +141,7 @@ async fn fence_before_repeat_of_drain(c: &Context) -> Check {
 }
 
 async fn fence_before_repeat(c: &Context, kind: Kind, id: &str, shard: &str, target: S) -> Check {
-    let first = ok(&format!("{kind:?} with (5, 5)"), c.act(kind, id, &token(shard, 5, 5)).await)?;
+    let first = ok(&format!("{kind} with (5, 5)"), c.act(kind, id, &token(shard, 5, 5)).await)?;
     c.reach(id, target).await?;
     fenced("its repeat with (1, 1)", &c.act(kind, id, &token(shard, 1, 1)).await)?;
     fenced("its repeat with (5, 5)", &c.act(kind, id, &token(shard, 5, 5)).await)?;
@@ -151,7 +152,9 @@ async fn fence_before_repeat(c: &Context, kind: Kind, id: &str, shard: &str, tar
 
 async fn zero_token_passes(c: &Context) -> Check {
     if c.secured() {
-        return Err(Stop::NotApplicable("under TLS it is refused, see N308".into()));
+        return Err(Stop::NotApplicable(
+            "under TLS a call without a token is rejected; N308 checks that".into(),
+        ));
     }
     let (id, shard) = (c.speculative().await?, c.unique("b308"));
     ok("Create without a token", c.create(&id).await)?;
@@ -165,7 +168,7 @@ async fn tokens_in_order_pass(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("b309"));
     let steps = [(Kind::Create, S::Idle), (Kind::Configure, S::Configured), (Kind::Drain, S::Idle)];
     for (sequence, (kind, target)) in (1..).zip(steps) {
-        ok(&format!("{kind:?} with (1, {sequence})"), c.act(kind, &id, &token(&shard, 1, sequence)).await)?;
+        ok(&format!("{kind} with (1, {sequence})"), c.act(kind, &id, &token(&shard, 1, sequence)).await)?;
         c.reach(&id, target).await?;
     }
     fenced("the first token again, on Create", &c.act(Kind::Create, &id, &token(&shard, 1, 1)).await)
@@ -173,12 +176,12 @@ async fn tokens_in_order_pass(c: &Context) -> Check {
 
 async fn an_epoch_ends_the_one_before(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("b310"));
-    ok("(1, 1)", c.create_as(&id, &token(&shard, 1, 1)).await)?;
-    ok("(1, 2)", c.create_as(&id, &token(&shard, 1, 2)).await)?;
-    ok("(2, 1), a new epoch", c.create_as(&id, &token(&shard, 2, 1)).await)?;
-    fenced("(1, 2) of the old epoch", &c.create_as(&id, &token(&shard, 1, 2)).await)?;
-    fenced("(1, 99) of the old epoch", &c.create_as(&id, &token(&shard, 1, 99)).await)?;
-    ok("(2, 2)", c.create_as(&id, &token(&shard, 2, 2)).await).map(drop)
+    ok("token (1, 1)", c.create_as(&id, &token(&shard, 1, 1)).await)?;
+    ok("token (1, 2)", c.create_as(&id, &token(&shard, 1, 2)).await)?;
+    ok("token (2, 1), a new epoch", c.create_as(&id, &token(&shard, 2, 1)).await)?;
+    fenced("token (1, 2) of the old epoch", &c.create_as(&id, &token(&shard, 1, 2)).await)?;
+    fenced("token (1, 99) of the old epoch", &c.create_as(&id, &token(&shard, 1, 99)).await)?;
+    ok("token (2, 2)", c.create_as(&id, &token(&shard, 2, 2)).await).map(drop)
 }
 
 async fn failed_calls_move_the_mark(c: &Context) -> Check {
@@ -193,14 +196,14 @@ async fn failed_calls_move_the_mark(c: &Context) -> Check {
 
 async fn tokens_match_the_rule_at_random(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("b312"));
-    let mut chance = c.chance(312);
-    let stream = (0..60).map(|_| (small(&mut chance, 5) + 1, small(&mut chance, 8)));
+    let mut rng = c.rng(312);
+    let stream = (0..60).map(|_| (small(&mut rng, 5) + 1, small(&mut rng, 8)));
     follow(c, &id, &shard, stream.collect()).await
 }
 
 /// A number below `n`.
-pub(super) fn small(chance: &mut impl Chance, n: u64) -> i64 {
-    i64::try_from(chance.below(n)).unwrap_or(0)
+pub(super) fn small(rng: &mut impl Chance, n: u64) -> i64 {
+    i64::try_from(rng.below(n)).unwrap_or(0)
 }
 
 /// Creates of one machine with these tokens: exactly those above the mark pass.
@@ -208,7 +211,7 @@ pub(super) async fn follow(c: &Context, id: &str, shard: &str, stream: Vec<(i64,
     let mut mark: Option<(i64, i64)> = None;
     for (step, (epoch, sequence)) in stream.into_iter().enumerate() {
         let answer = c.create_as(id, &Token { shard: shard.to_owned(), epoch, sequence }).await;
-        let what = format!("step {step}: ({epoch}, {sequence}) at mark {mark:?}");
+        let what = format!("step {step}: {}", record::token_after(epoch, sequence, mark));
         if mark.is_none_or(|mark| (epoch, sequence) > mark) {
             ok(&what, answer)?;
             mark = Some((epoch, sequence));

@@ -1,4 +1,4 @@
-//! B801 to B807: what a machine says of itself.
+//! B801 to B807: the fields of a machine.
 
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{Family, Quantity};
@@ -10,7 +10,7 @@ use crate::context::{Context, metadata};
 use crate::record;
 
 /// Labels under which careless providers put what has a field of its own.
-const SMUGGLED: [&str; 9] = [
+const RESERVED_LABELS: [&str; 9] = [
     "instance-type",
     "instance_type",
     "instanceType",
@@ -28,19 +28,19 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Fill the fields; labels are for what has no field."
     "B802" [Core Spot] => prices_are_possible;
         "price_per_hour is finite and not negative, interruption_probability in [0, 1], above 0 for SPOT."
-        "Give SPOT machines the rate that their market shows; a probability of 0 makes them look like on-demand."
+        "Report the real interruption rate of SPOT machines; with 0 they look like on-demand machines."
     "B803" [Core] => fields_follow_the_state;
         "No host and no cluster at Speculative, a host at Idle, both at Configured, on Get and List."
-        "Let one function write a state together with the fields it demands."
+        "Set host and cluster in the same function that sets the state."
     "B804" [Core] => both_vectors_count;
         "Where resources and allocatable are both given, both can be computed with, in every dimension they share."
-        "Write Kubernetes quantities; leave a dimension out rather than giving it no amount."
+        "Use Kubernetes quantities; omit a resource rather than giving it an empty amount."
     "B805" [Core] => the_host_keeps_its_provider;
         "host.provider stays the same from Idle over Configured back to Idle, on Get and List."
         "Write the host once, when the Create completes."
     "B806" [Core] => hosts_are_somewhere;
         "A machine with a host has a capacity type and a zone."
-        "Fill both from the offer, before there is a host."
+        "Set capacity_type and zone on every machine, including Speculative ones."
     "B807" [Cloud] needs Delete => deleted_is_blank;
         "A deleted machine has no host, no cluster and no metadata."
         "Clear all three when the Delete completes."
@@ -59,11 +59,15 @@ pub(super) fn named(m: &pb::Machine) -> Check {
 }
 
 pub(super) fn priced(m: &pb::Machine) -> Check {
-    let (price, chance) = (m.price_per_hour, m.interruption_probability);
+    let (price, probability) = (m.price_per_hour, m.interruption_probability);
     ensure(price.is_finite() && price >= 0.0, || format!("{}: price_per_hour is {price}", m.id))?;
-    ensure((0.0..=1.0).contains(&chance), || format!("{}: interruption_probability is {chance}", m.id))?;
+    ensure((0.0..=1.0).contains(&probability), || {
+        format!("{}: interruption_probability is {probability}", m.id)
+    })?;
     let spot = m.capacity_type() == pb::CapacityType::Spot;
-    ensure(!spot || chance > 0.0, || format!("{} is SPOT and its interruption_probability is {chance}", m.id))
+    ensure(!spot || probability > 0.0, || {
+        format!("{} is SPOT and its interruption_probability is {probability}", m.id)
+    })
 }
 
 pub(super) fn placed(m: &pb::Machine) -> Check {
@@ -90,8 +94,8 @@ fn in_shape(m: &pb::Machine) -> Check {
 async fn fields_are_top_level(c: &Context) -> Check {
     for m in inventory(c).await? {
         named(&m)?;
-        if let Some(key) = SMUGGLED.iter().find(|key| m.labels.contains_key(**key)) {
-            return broken(format!("{} hides {key} in its labels", m.id));
+        if let Some(key) = RESERVED_LABELS.iter().find(|key| m.labels.contains_key(**key)) {
+            return broken(format!("{} has the label {key}; use the dedicated field instead", m.id));
         }
     }
     Ok(())
@@ -110,7 +114,7 @@ async fn fields_follow_the_state(c: &Context) -> Check {
     in_shape(&c.bind(&id, "conformance-b803", &metadata()).await?)?;
     let listed = c.listed(&[S::Configured]).await?;
     let Some(m) = listed.iter().find(|m| m.id == id) else {
-        return broken(format!("List of Configured machines lacks {id}"));
+        return broken(format!("List of Configured machines is missing {id}"));
     };
     in_shape(m)?;
     in_shape(&c.free(&id).await?)
@@ -167,10 +171,12 @@ async fn hosts_are_somewhere(c: &Context) -> Check {
 async fn deleted_is_blank(c: &Context) -> Check {
     let id = c.configured("conformance-b807").await?;
     let idle = c.free(&id).await?;
-    ensure(hosted(&idle), || format!("no host to be cleared: {}", record::machine(&idle)))?;
+    ensure(hosted(&idle), || {
+        format!("the machine has no host before the Delete: {}", record::machine(&idle))
+    })?;
     ok("Delete", c.delete(&id).await)?;
     let m = c.reach(&id, S::Speculative).await?;
     ensure(!hosted(&m) && m.cluster.is_empty() && m.shard_metadata.is_empty(), || {
-        format!("the Delete left something: {}", record::machine(&m))
+        format!("host, cluster or shard_metadata is still set after the Delete: {}", record::machine(&m))
     })
 }

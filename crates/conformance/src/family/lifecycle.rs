@@ -1,4 +1,4 @@
-//! B101 to B109: the states that a machine goes through, and what it carries in each.
+//! B101 to B109: state transitions, and the fields that are set in each state.
 
 use bigfleet_proto::v1alpha1 as pb;
 use pb::MachineState as S;
@@ -14,13 +14,13 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Clear all three in the one place where a Drain completes, in the same record that says Idle."
     "B103" [Core] => configure_passes_configuring;
         "During a Configure no transitional state other than CONFIGURING is seen, and it ends in CONFIGURED."
-        "Derive the transitional state from the kind of the call, not from what the substrate says meanwhile."
+        "Derive the transitional state from the call, not from the infrastructure's current status."
     "B104" [Core] => drain_passes_draining;
         "During a Drain no transitional state other than DRAINING is seen, and it ends in IDLE."
-        "Derive the transitional state from the kind of the call, not from what the substrate says meanwhile."
+        "Derive the transitional state from the call, not from the infrastructure's current status."
     "B105" [Core] => traces_follow_edges;
         "The states seen over Create, Configure and Drain follow the legal edges; none is skipped backwards."
-        "Let one transition function decide every change of state, and refuse all other edges there."
+        "Make every state change in one function that rejects illegal transitions."
     "B106" [Core] => cluster_while_bound;
         "cluster is set in CONFIGURED and in every CONFIGURING that is seen, and is empty after a Drain."
         "Write the binding when the Configure is accepted, before the acknowledgement, not when it completes."
@@ -29,10 +29,10 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Set host when a Create completes and clear it when a Delete completes; nowhere else."
     "B108" [Core] => settled_stays;
         "A machine that has settled does not move again by itself."
-        "Do not feed the substrate's status into the state of a machine that nobody asked to move."
+        "Do not copy the infrastructure's status into the state of a machine that has no operation in progress."
     "B109" [Cloud] needs Delete => delete_passes_deleting;
         "During a Delete no transitional state other than DELETING is seen, and it ends in SPECULATIVE."
-        "Derive the transitional state from the kind of the call, not from what the substrate says meanwhile."
+        "Derive the transitional state from the call, not from the infrastructure's current status."
 ];
 
 async fn cycles_leave_nothing_behind(c: &Context) -> Check {
@@ -41,7 +41,12 @@ async fn cycles_leave_nothing_behind(c: &Context) -> Check {
         c.bind(&id, &format!("conformance-b101-{round}"), &metadata()).await?;
         let idle = c.free(&id).await?;
         let clean = idle.cluster.is_empty() && idle.shard_metadata.is_empty() && idle.last_error.is_empty();
-        ensure(clean, || format!("round {round}: something is left at Idle: {}", record::machine(&idle)))?;
+        ensure(clean, || {
+            format!(
+                "round {round}: cluster, shard_metadata or last_error is still set in IDLE: {}",
+                record::machine(&idle)
+            )
+        })?;
     }
     Ok(())
 }
@@ -49,7 +54,7 @@ async fn cycles_leave_nothing_behind(c: &Context) -> Check {
 /// The only transitional state of a trace may be `only`.
 fn passes(seen: &[pb::Machine], only: S) -> Check {
     match seen.iter().find(|m| transitional(m.state()) && m.state() != only) {
-        Some(m) => broken(format!("seen on the way: {}", record::machine(m))),
+        Some(m) => broken(format!("unexpected transitional state: {}", record::machine(m))),
         None => Ok(()),
     }
 }
@@ -103,7 +108,7 @@ async fn traces_follow_edges(c: &Context) -> Check {
         if let [from, to] = pair {
             ensure(legal(*from, *to), || {
                 let names = [*from, *to].map(|s| record::state(s.into()));
-                format!("{} came after {}, which no edge allows", names[1], names[0])
+                format!("{} came after {}, which is not a legal transition", names[1], names[0])
             })?;
         }
     }

@@ -20,22 +20,22 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Treat 0 as no limit, not as no machine."
     "B903" [Core] needs Revision => changes_are_in_the_delta;
         "A List since a cursor contains the machine that changed afterwards."
-        "Move the revision with every change, in the transaction of the change."
+        "Advance the revision in the same transaction as the change."
     "B904" [Core] needs Revision => no_change_no_delta;
         "A List since the newest cursor is empty while nothing changes."
-        "Answer with the machines whose revision is above the cursor; not at it."
+        "Return only machines whose revision is strictly above the cursor."
     "B905" [Core] needs Revision => cursors_rise;
         "Every change moves the cursor, and any earlier cursor leads to all that changed after it."
         "Keep the revision of each machine's latest change; do not forget old ones at a newer cursor."
     "B906" [Core] => garbage_is_no_cursor;
         "A cursor that the provider never gave is no cursor: a full list, no error."
-        "Treat what does not parse, or lies beyond the head, as absent."
+        "Ignore a cursor that does not parse or is above the current revision, and return the full list."
     "B907" [Core] needs Revision => pages_cover_the_set;
         "Pages through what changed meet every machine, none twice."
-        "When a limit cuts a List, give the cursor of the last machine in it, not of the head."
+        "When max_results truncates a List, return the revision of its last machine, not the current revision."
     "B908" [Core] needs Revision => idling_changes_nothing;
         "While nobody changes anything, Lists since a cursor stay empty."
-        "Compare before writing: a look at the substrate that finds nothing new must not move the revision."
+        "Compare before writing: a poll of the infrastructure that finds no change must not advance the revision."
     "B909" [Core] needs Revision => cursors_are_opaque_bytes;
         "A cursor given back as it came is taken; an altered one gives a full list or a subset, never an error."
         "Compare the whole text of a cursor, and fall back to the full list."
@@ -50,7 +50,7 @@ fn set(what: &str, machines: &[pb::Machine]) -> Check<BTreeSet<String>> {
 fn covers(what: &str, got: &BTreeSet<String>, wanted: &BTreeSet<String>) -> Check {
     match wanted.difference(got).next() {
         None => Ok(()),
-        Some(id) => broken(format!("{what} lacks {id}")),
+        Some(id) => broken(format!("{what} is missing {id}")),
     }
 }
 
@@ -131,7 +131,7 @@ async fn garbage_is_no_cursor(c: &Context) -> Check {
     let all = set("List", &c.listed(&[]).await?)?;
     let long = [0xde_u8; 4096];
     for garbage in [&b""[..], b"not a cursor", &[0, 0xff, 0x10, 0x42, 0x7f], &long] {
-        let what = format!("the List since the cursor {}", record::cut(&format!("{garbage:?}"), 40));
+        let what = format!("the List since the cursor {}", record::cursor(garbage));
         covers(&what, &set(&what, &c.since(garbage, 0).await?.machines)?, &all)?;
     }
     Ok(())
@@ -177,8 +177,8 @@ async fn idling_changes_nothing(c: &Context) -> Check {
         let delta = c.since(&cursor, 0).await?.machines;
         ensure(delta.is_empty(), || {
             format!(
-                "{:?} after the cursor, without any change, the delta has {} machines, first {}",
-                begun.elapsed(),
+                "{} ms after the cursor, without any change, the delta has {} machines, first {}",
+                begun.elapsed().as_millis(),
                 delta.len(),
                 record::machine(&delta[0])
             )
@@ -198,7 +198,7 @@ async fn cursors_are_opaque_bytes(c: &Context) -> Check {
     ensure(delta.is_empty(), || format!("nothing changed, and the delta has {} machines", delta.len()))?;
     let altered = |before: &[u8], after: &[u8]| [before, &cursor, after].concat();
     for garbage in [altered(b"", b"!"), altered(b"~", b""), altered(b"", &[0, 0xff])] {
-        let what = format!("the List since the altered cursor {garbage:?}");
+        let what = format!("the List since the altered cursor {}", record::cursor(&garbage));
         covers(&what, &set(&what, &c.since(&garbage, 0).await?.machines)?, &all)?;
     }
     let mut flipped = cursor.clone();

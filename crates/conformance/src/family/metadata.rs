@@ -1,4 +1,4 @@
-//! B501 to B505: the shard's notes, kept to the byte.
+//! B501 to B505: `shard_metadata` is stored and returned byte for byte.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +15,13 @@ use crate::record;
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
     "B501" [Core] => hostile_map_comes_back;
         "55 keys with NUL, control characters, Unicode and empty values come back to the byte, on Get and List."
-        "Keep the map as it came: no trimming, no lower case, no filter of keys or of empty values."
+        "Store the map unchanged: do not trim, change case, or drop keys or empty values."
     "B502" [Core] => drained_is_cleared;
         "A Drain clears shard_metadata with the cluster; the next binding has no key of the one before."
         "Replace the map at Configure and clear it at the end of a Drain; never merge."
     "B503" [Core] => large_map_is_not_cut;
         "2 MiB of metadata are kept to the byte or refused with INVALID_ARGUMENT; never cut."
-        "Check the size when the request comes; if the substrate's tags are too small, keep the map yourself."
+        "Check the size on arrival; if the infrastructure's tags are too small, store the map yourself."
     "B504" [Core] => visible_while_configuring;
         "Metadata are there already in a CONFIGURING that is seen, and in CONFIGURED."
         "Write the binding when the Configure is accepted, before the acknowledgement."
@@ -68,7 +68,7 @@ async fn drained_is_cleared(c: &Context) -> Check {
     let id = c.configured_with("conformance-b502-old", &old).await?;
     let idle = c.free(&id).await?;
     ensure(idle.cluster.is_empty() && idle.shard_metadata.is_empty(), || {
-        format!("the binding is left after the Drain: {}", record::machine(&idle))
+        format!("cluster or shard_metadata is still set after the Drain: {}", record::machine(&idle))
     })?;
     let new = map(&[("new/x", "10")]);
     let bound = c.bind(&id, "conformance-b502-new", &new).await?;

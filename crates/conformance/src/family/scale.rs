@@ -31,33 +31,33 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Scale:
         "Index machines by the revision of their latest change."
     "B1103" [Scale] needs Revision => pages_cover_the_fleet;
         "Pages of 500 through the whole fleet meet every machine, none twice."
-        "When a limit cuts a List, give the cursor of the last machine in it; walk in the order of revisions."
+        "List in revision order; when max_results truncates a List, return the revision of its last machine."
     "B1104" [Scale] => churn_leaves_nothing_behind;
         "Configure and Drain over and over leave no cluster, metadata or error at any Idle."
         "Clear all three in the one place where a Drain completes."
     "B1105" [Scale] => the_count_is_conserved;
         "Creating and deleting over and over changes the number of machines by nothing."
-        "A Delete turns the machine back into its slot; it does not remove or duplicate it."
+        "Delete returns a machine to SPECULATIVE; it must not remove or duplicate the machine."
     "B1106" [Scale] => calls_keep_their_budget;
         "99 of 100 Gets and Creates take at most 250 ms, 99 of 100 Lists at most 2 s."
         "Write what changed, not the whole inventory, and never hold a lock over disk or network."
     "B1107" [Scale] => the_full_list_keeps_its_budget;
         "A full List takes at most 3 s."
-        "Answer from a snapshot in memory; do not ask the substrate for each machine."
+        "Serve List from memory; do not query the infrastructure for each machine."
     "B1108" [Scale] => parallel_creates_stand_alone;
         "16 machines created at once have 16 operation_ids and all come to Idle."
         "Share no state between machines but the counter of ids, and make that atomic."
     "B1109" [Scale] => nothing_drifts;
         "Machines that nobody asks to move stay where they are."
-        "Do not feed the substrate's status into the state of a machine that nobody asked to move."
+        "Do not copy the infrastructure's status into the state of a machine that has no operation in progress."
 ];
 
 async fn fleet(c: &Context) -> Check<Vec<pb::Machine>> {
     let machines = c.listed(&[]).await?;
     let wanted = usize::try_from(c.settings.scale_seed).unwrap_or(usize::MAX);
     if machines.len() < wanted {
-        return Err(Stop::Unseen(format!(
-            "the provider has {} machines, the scale lane wants {wanted}; seed more, or say --scale-seed",
+        return Err(Stop::Skipped(format!(
+            "the provider has {} machines, the scale checks need {wanted}; seed more machines, or lower --scale-seed",
             machines.len()
         )));
     }
@@ -87,7 +87,11 @@ async fn deltas_stay_exact(c: &Context) -> Check {
     ensure(got == wanted, || {
         let missing: Vec<_> = wanted.difference(&got).collect();
         let extra: Vec<_> = got.difference(&wanted).collect();
-        format!("missing from the delta: {missing:?}; too many in it: {extra:?}")
+        format!(
+            "missing from the delta: {}; unexpected in it: {}",
+            record::json(&missing),
+            record::json(&extra)
+        )
     })
 }
 
@@ -109,7 +113,9 @@ async fn pages_cover_the_fleet(c: &Context) -> Check {
         }
         cursor = page.revision.to_vec();
     }
-    ensure(left.is_empty(), || format!("the pages lack {} machines, first {:?}", left.len(), left.first()))
+    ensure(left.is_empty(), || {
+        format!("paging missed {} machines, first {}", left.len(), record::json(&left.first()))
+    })
 }
 
 async fn churn_leaves_nothing_behind(c: &Context) -> Check {
@@ -122,7 +128,12 @@ async fn churn_leaves_nothing_behind(c: &Context) -> Check {
         for idle in join_all(ids.iter().map(|id| c.free(id))).await {
             let m = idle?;
             let clean = m.cluster.is_empty() && m.shard_metadata.is_empty() && m.last_error.is_empty();
-            ensure(clean, || format!("round {rounds}: something is left at Idle: {}", record::machine(&m)))?;
+            ensure(clean, || {
+                format!(
+                    "round {rounds}: cluster, shard_metadata or last_error is still set in IDLE: {}",
+                    record::machine(&m)
+                )
+            })?;
         }
         rounds += 1;
     }
@@ -139,7 +150,7 @@ async fn the_count_is_conserved(c: &Context) -> Check {
             c.bind(&id, "conformance-b1105", &metadata()).await?;
             c.free(&id).await?;
         }
-        c.tidy().await;
+        c.clean_up().await;
         rounds += 1;
     }
     let after = c.listed(&[]).await?.len();
@@ -175,7 +186,14 @@ async fn calls_keep_their_budget(c: &Context) -> Check {
         [("Get", gets, CALL_BUDGET), ("Create", creates, CALL_BUDGET), ("List", lists, LIST_BUDGET)];
     for (what, times, budget) in budgets {
         let p99 = p99(times);
-        ensure(p99 <= budget, || format!("p99 of {what} is {p99:?} at {} machines", machines.len()))?;
+        ensure(p99 <= budget, || {
+            format!(
+                "p99 of {what} is {} ms at {} machines; the limit is {} ms",
+                p99.as_millis(),
+                machines.len(),
+                budget.as_millis()
+            )
+        })?;
     }
     Ok(())
 }
@@ -185,7 +203,14 @@ async fn the_full_list_keeps_its_budget(c: &Context) -> Check {
     let begun = Instant::now();
     let machines = c.listed(&[]).await?;
     let took = begun.elapsed();
-    ensure(took <= FULL_LIST_BUDGET, || format!("a List of {} machines took {took:?}", machines.len()))
+    ensure(took <= FULL_LIST_BUDGET, || {
+        format!(
+            "a List of {} machines took {} ms; the limit is {} ms",
+            machines.len(),
+            took.as_millis(),
+            FULL_LIST_BUDGET.as_millis()
+        )
+    })
 }
 
 async fn parallel_creates_stand_alone(c: &Context) -> Check {
@@ -211,7 +236,7 @@ async fn nothing_drifts(c: &Context) -> Check {
         for id in &ids {
             let m = c.machine(id).await?;
             if transitional(m.state()) || m.state() == S::Failed {
-                return broken(format!("nobody asked it to move, and it is {}", record::machine(&m)));
+                return broken(format!("a machine changed state without a call: {}", record::machine(&m)));
             }
         }
         tokio::time::sleep(Duration::from_millis(20)).await;

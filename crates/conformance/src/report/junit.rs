@@ -30,7 +30,9 @@ fn case(finding: &Finding, suite: &str) -> TestCase {
     let status = match &finding.outcome {
         Outcome::Passed => TestCaseStatus::success(),
         // Advisory checks must not fail a CI build.
-        Outcome::Failed(what) if finding.series == Series::Ours => skipped(&format!("does not hold: {what}")),
+        Outcome::Failed(what) if finding.series == Series::Ours => {
+            skipped(&format!("advisory check failed: {what}"))
+        }
         Outcome::Failed(what) => failure(finding, what),
         Outcome::Skipped(why) => skipped(why),
         Outcome::NotApplicable(why) => skipped(&format!("does not apply: {why}")),

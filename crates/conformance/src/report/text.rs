@@ -1,4 +1,4 @@
-//! The report for people.
+//! Renders the report as plain text.
 
 use super::{Finding, Outcome, Report};
 use crate::behaviour::Series;
@@ -45,7 +45,7 @@ pub(super) fn write(report: &Report) -> String {
             Series::Extension => "extension ",
             Series::Ours => "N-ids     ",
         };
-        let informs = if series == Series::Ours { " (inform, decide nothing)" } else { "" };
+        let informs = if series == Series::Ours { " (advisory: they do not affect the verdict)" } else { "" };
         say(&format!(
             "{name} {passed} passed, {failed} failed, {skipped} skipped, {absent} do not apply{informs}"
         ));
@@ -53,7 +53,7 @@ pub(super) fn write(report: &Report) -> String {
     if !report.left_behind.is_empty() {
         let some: Vec<_> = report.left_behind.iter().take(5).map(String::as_str).collect();
         say(&format!(
-            "machines   {} are not where they were found: {}{}",
+            "machines   {} could not be returned to their original state: {}{}",
             report.left_behind.len(),
             some.join(", "),
             if report.left_behind.len() > some.len() { ", ..." } else { "" }
@@ -63,7 +63,7 @@ pub(super) fn write(report: &Report) -> String {
     out
 }
 
-/// What was sent, what came back, which clause that breaks, how it is mended.
+/// The violated clause, the latest calls and the usual fix.
 fn failure(finding: &Finding, what: &str) -> String {
     let mut text = format!("\n{} FAILED\n  clause  {}\n  seen    {what}\n", finding.id, finding.clause);
     let shown = finding.calls.len().saturating_sub(8);
@@ -71,7 +71,7 @@ fn failure(finding: &Finding, what: &str) -> String {
         let times = if call.times > 1 { format!(" (x{})", call.times) } else { String::new() };
         text += &format!("  sent    {}{times}\n  got     {}\n", call.sent, call.received);
     }
-    text += &format!("  mend    {}", finding.mend);
+    text += &format!("  fix     {}", finding.mend);
     text
 }
 
@@ -82,7 +82,7 @@ mod tests {
     use crate::report::tests::{finding, report};
 
     #[test]
-    fn a_failure_shows_what_was_sent_and_how_it_is_mended() {
+    fn a_failure_shows_what_was_sent_and_the_usual_fix() {
         let text = report(vec![
             finding("B101", Series::Extension, Outcome::Failed("cluster is left".into())),
             finding("B103", Series::Extension, Outcome::Passed),
@@ -93,10 +93,10 @@ mod tests {
             "  clause  It holds.",
             "  seen    cluster is left",
             "  got     INTERNAL",
-            "  mend    Mend it.",
+            "  fix     Fix it.",
             "extension  1 passed, 1 failed, 0 skipped, 0 do not apply",
             "features   Delete yes",
-            "FAILED: 1 required behaviours do not hold: B101",
+            "FAILED: 1 required behaviours failed: B101",
         ] {
             assert!(text.lines().any(|l| l == line), "{line:?} not in\n{text}");
         }

@@ -66,7 +66,7 @@ async fn missed(runs: Vec<Run>) -> Vec<String> {
         // What an author is told.
         let text = report.text();
         let told = text.split("\n\n").find(|part| part.trim_start().starts_with(&format!("{broken} FAILED")));
-        for line in ["  clause  ", "  seen    ", "  sent    ", "  got     ", "  mend    "] {
+        for line in ["  clause  ", "  seen    ", "  sent    ", "  got     ", "  fix     "] {
             let there =
                 told.is_some_and(|told| told.lines().any(|l| l.len() > line.len() && l.starts_with(line)));
             assert!(there, "{name}: {line:?} is not said of {broken}:\n{text}");

@@ -1,19 +1,19 @@
-//! Providers that a probe starts, kills and starts again on the same state.
+//! Providers that a probe starts, kills and restarts on the same state.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::Context;
-use crate::behaviour::Lane;
 use crate::check::{Check, Stop};
+use crate::lane::Lane;
 use crate::launch::{Launch, Running, Spec};
 
 /// Machines of a provider that is killed.
 const SEED: u32 = 64;
 
-/// One provider over several processes.
-pub(crate) struct Life {
+/// A provider that can be killed and restarted on the same state directory.
+pub(crate) struct Restartable {
     launch: Arc<dyn Launch>,
     spec: Spec,
     running: Option<Box<dyn Running>>,
@@ -22,17 +22,20 @@ pub(crate) struct Life {
 
 impl Context {
     /// A provider with a state of its own, just started.
-    pub(crate) async fn life(&self) -> Check<(Life, Self)> {
+    pub(crate) async fn restartable(&self) -> Check<(Restartable, Self)> {
         let Some(launch) = &self.programs.subject else {
-            return Err(Stop::Unseen(
-                "the provider must be started and killed: give its command with --exec".into(),
+            return Err(Stop::Skipped(
+                "this check kills and restarts the provider; give its command with --exec".into(),
             ));
         };
         self.start(launch, Lane::Durable, None).await
     }
 
-    /// The same that breaks on demand, if there is a program for it.
-    pub(crate) async fn faulty_life(&self, timeout: Duration) -> Check<Option<(Life, Self)>> {
+    /// The same that injects faults, if there is a program for it.
+    pub(crate) async fn restartable_with_faults(
+        &self,
+        timeout: Duration,
+    ) -> Check<Option<(Restartable, Self)>> {
         match &self.programs.fault {
             Some(launch) => self.start(launch, Lane::Fault, Some(timeout)).await.map(Some),
             None => Ok(None),
@@ -44,18 +47,19 @@ impl Context {
         launch: &Arc<dyn Launch>,
         lane: Lane,
         transition_timeout: Option<Duration>,
-    ) -> Check<(Life, Self)> {
+    ) -> Check<(Restartable, Self)> {
         let folder = std::env::temp_dir().join(self.unique("life"));
-        std::fs::create_dir_all(&folder)
-            .map_err(|error| Stop::Unseen(format!("cannot make {}: {error}", folder.display())))?;
+        std::fs::create_dir_all(&folder).map_err(|error| {
+            Stop::Skipped(format!("cannot create the state directory {}: {error}", folder.display()))
+        })?;
         let spec = Spec { lane, seed: SEED, state: Some(folder.join("state")), transition_timeout };
-        let mut life = Life { launch: Arc::clone(launch), spec, running: None, folder };
-        let context = life.begin(self).await?;
-        Ok((life, context))
+        let mut provider = Restartable { launch: Arc::clone(launch), spec, running: None, folder };
+        let context = provider.begin(self).await?;
+        Ok((provider, context))
     }
 }
 
-impl Life {
+impl Restartable {
     async fn begin(&mut self, context: &Context) -> Check<Context> {
         let running = self.launch.start(&self.spec).await.map_err(|error| Stop::Broken(error.to_string()))?;
         let next = context.at(running.addr())?;
@@ -64,9 +68,9 @@ impl Life {
     }
 
     /// SIGKILL, and a new process on the same state.
-    pub(crate) async fn reborn(&mut self, context: &Context) -> Check<Context> {
+    pub(crate) async fn restart(&mut self, context: &Context) -> Check<Context> {
         if let Some(mut running) = self.running.take() {
-            running.kill().await.map_err(|error| Stop::Unseen(error.to_string()))?;
+            running.kill().await.map_err(|error| Stop::Skipped(error.to_string()))?;
         }
         context.log.add("SIGKILL, then a new process on the same state".into(), "started".into());
         self.begin(context).await
@@ -75,18 +79,18 @@ impl Life {
     /// SIGKILL, and the state is thrown away.
     pub(crate) async fn end(mut self) -> Check {
         if let Some(mut running) = self.running.take() {
-            running.kill().await.map_err(|error| Stop::Unseen(error.to_string()))?;
+            running.kill().await.map_err(|error| Stop::Skipped(error.to_string()))?;
         }
         Ok(())
     }
 }
 
-impl Drop for Life {
+impl Drop for Restartable {
     fn drop(&mut self) {
         // The process first: it must not write into a folder that is going away.
         self.running = None;
         if let Err(error) = std::fs::remove_dir_all(&self.folder) {
-            tracing::warn!(folder = %self.folder.display(), %error, "a provider's state stays behind");
+            tracing::warn!(folder = %self.folder.display(), %error, "cannot remove the temporary state directory of the provider under test");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! N-ids: what we ask beyond the public programme. They inform; they decide no verdict.
+//! Advisory checks beyond the contract. Their ids begin with N, and they do not affect the verdict.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,23 +17,24 @@ use super::metadata::hostile;
 use crate::behaviour::{Behaviour, behaviours};
 use crate::check::{Check, Stop, answers, code, ensure, equal, fenced, ok, operation, refused};
 use crate::context::{CLUSTER, Context, Kind, Token, map, metadata, token};
+use crate::record;
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Ours, Core:
     "N101" [Core] => negative_grace;
         "A Drain with a negative grace is refused with INVALID_ARGUMENT; it is not clamped."
-        "Check the shape of a request first."
+        "Validate the request before anything else."
     "N102" [Core] => negative_token;
         "A negative epoch or sequence number in a shard's first token for a machine is refused with INVALID_ARGUMENT."
-        "Check the shape of a token that there is no mark to compare with; compare all others."
+        "Validate a token when none is stored for the shard and machine; otherwise only compare it."
     "N103" [Core] => another_cluster;
         "Configure of a bound machine for another cluster is refused; the binding stays."
-        "A repeat is the same cluster. Answer another one with ABORTED, not with the old acknowledgement."
+        "A Configure is a repeat only for the same cluster; return ABORTED for any other."
     "N104" [Core] => no_cluster;
         "Configure without a cluster id is refused with INVALID_ARGUMENT."
-        "Check the shape of a request first."
+        "Validate the request before anything else."
     "N105" [Core] => many_workers;
         "64 calls at once with tokens of one shard, over as many machines, are never fenced out falsely."
-        "Key marks by (shard_id, machine_id)."
+        "Store the highest accepted token per (shard_id, machine_id)."
     "N106" [Core] => given_up_and_asked_again;
         "A call whose caller gave up, asked again, is the same operation with one effect."
         "Finish what was accepted, in a task of its own, whether the caller waits or not."
@@ -42,25 +43,25 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Ours, Core:
         "Write the record before the acknowledgement, and read from the same place."
     "N108" [Core] needs Revision => capped_lists_go_on;
         "A List that max_results cuts gives a cursor from which the next one goes on."
-        "Give the cursor of the last machine in the answer; the head's cursor loses the rest."
+        "When max_results truncates a List, return the revision of its last machine, not the current revision."
     "N109" [Core] => capped_lists_turn;
         "Lists of one machine without a cursor do not all begin with the same one (the public runner picks machines so)."
-        "Begin each capped List elsewhere when it has no cursor."
+        "Rotate the starting machine of Lists that have max_results but no cursor."
     "N110" [Core] => a_shard_restarts;
         "After a shard's restart under a new epoch its notes are there, its new token drains, its old one does not."
-        "Keep bindings apart from marks; a new epoch changes no machine."
+        "Store bindings separately from fencing tokens; a new epoch must not change any machine."
     "N111" [Core] => health;
         "The gRPC health service says SERVING for the provider's service."
         "Serve grpc.health.v1 on the same port."
     "N114" [Core] => large_lists_arrive;
         "A List of more than 4 MiB, the usual limit of a gRPC message, arrives whole."
-        "Raise the largest message that your server sends; shards take a List of up to 1 GiB."
+        "Raise your gRPC server's send limit; shards accept a List of up to 1 GiB."
     "N308" [Core] => only_the_named_shard;
         "Under TLS a call without a shard id, or with another one than its certificate names, is refused."
         "Compare shard_id with the caller's identity before anything else; the zero token is for plaintext."
     "N112" [Spot] => spot_is_there;
         "A provider that claims spot has a SPOT machine."
-        "Leave the claim out, or seed a SPOT offer."
+        "Drop the spot profile, or add a SPOT machine."
     "N113" [BareMetal] => owned_machines_stay;
         "A provider that claims bare-metal answers Delete with UNIMPLEMENTED and keeps the machine."
         "Do not implement Delete for machines that you own."
@@ -69,19 +70,19 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Ours, Core:
 pub(super) const FAULT: &[Behaviour] = behaviours![Ours, Fault:
     "N701" [Fault] => errors_tell_no_secrets;
         "last_error has at most 4 KiB and nothing of the bootstrap blob."
-        "Scrub tokens and PEM blocks out of what the back end says, and cut it."
+        "Remove tokens and PEM blocks from the back end's error, and truncate it to 4 KiB."
 ];
 
 pub(super) const DURABLE: &[Behaviour] = behaviours![Ours, Durable:
     "N1001" [Durable] => cursors_survive;
         "A cursor from before SIGKILL leads to what changes after the restart."
-        "Store the revision, or treat old cursors as none."
+        "Persist the revision, or return the full list for a cursor from before the restart."
     "N1002" [Durable] => hostile_metadata_survive;
         "55 hostile keys survive SIGKILL to the byte."
         "Store the map as bytes; JSON escapes and line formats alter it."
     "N1003" [Durable] => many_restarts;
         "Three SIGKILLs in a row, with changes between, lose nothing that was acknowledged."
-        "Sync before the answer, and cut a torn tail at the last whole record."
+        "Sync to disk before responding, and at start-up discard an incomplete record at the end of the log."
 ];
 
 async fn negative_grace(c: &Context) -> Check {
@@ -167,7 +168,7 @@ async fn capped_lists_go_on(c: &Context) -> Check {
         left.remove(&m.id);
         cursor = page.revision.to_vec();
     }
-    ensure(left.is_empty(), || format!("the pages of one machine lack {left:?}"))
+    ensure(left.is_empty(), || format!("paging with max_results 1 missed {}", record::json(&left)))
 }
 
 async fn capped_lists_turn(c: &Context) -> Check {
@@ -177,7 +178,7 @@ async fn capped_lists_turn(c: &Context) -> Check {
         let filter = pb::ListFilter { states, max_results: 1, ..pb::ListFilter::default() };
         first.extend(ok("List of one", c.list(filter).await)?.machines.into_iter().map(|m| m.id));
     }
-    ensure(first.len() > 1, || format!("8 Lists of one machine all gave {first:?}"))
+    ensure(first.len() > 1, || format!("8 Lists with max_results 1 all returned {}", record::json(&first)))
 }
 
 async fn a_shard_restarts(c: &Context) -> Check {
@@ -194,7 +195,7 @@ async fn health(c: &Context) -> Check {
     let service = "bigfleet.v1alpha1.CapacityProvider".to_owned();
     let answer = HealthClient::new(c.channel()?).check(HealthCheckRequest { service }).await;
     let status = ok("health check", answer)?.into_inner().status();
-    equal("health of the service", &status, &ServingStatus::Serving)
+    equal("health of the service", &status.as_str_name(), &ServingStatus::Serving.as_str_name())
 }
 
 async fn large_lists_arrive(c: &Context) -> Check {
@@ -212,7 +213,7 @@ async fn large_lists_arrive(c: &Context) -> Check {
     let listed = c.listed(&[S::Configured]).await?;
     for (id, large) in bound {
         let whole = listed.iter().any(|m| m.id == id && m.shard_metadata == large);
-        ensure(whole, || format!("the List lacks {id}, or a part of its shard_metadata"))?;
+        ensure(whole, || format!("the List is missing {id}, or a part of its shard_metadata"))?;
     }
     Ok(())
 }
@@ -223,7 +224,7 @@ async fn only_the_named_shard(c: &Context) -> Check {
     }
     let (id, shard) = (c.speculative().await?, c.unique("n308"));
     for foreign in [Token::default(), token("conformance-foreign", 1, 1)] {
-        let what = format!("Create as {shard} with {foreign:?}");
+        let what = format!("Create as {shard}, {}", foreign.shown());
         let answer = c.create_over(&shard, &id, &foreign).await;
         answers(&what, &answer, &[Code::PermissionDenied, Code::Unauthenticated])?;
     }
@@ -254,18 +255,21 @@ async fn errors_tell_no_secrets(c: &Context) -> Check {
 }
 
 async fn cursors_survive(c: &Context) -> Check {
-    let (mut life, first) = c.life().await?;
+    let (mut provider, first) = c.restartable().await?;
     let cursor = first.cursor().await?;
     if cursor.is_empty() {
         return Err(Stop::NotApplicable("List gives no revision".into()));
     }
-    let second = life.reborn(&first).await?;
+    let second = provider.restart(&first).await?;
     let id = second.idle().await?;
     let delta = second.since(&cursor, 0).await?;
     ensure(delta.machines.iter().any(|m| m.id == id), || {
-        format!("the List since a cursor from before the restart lacks {id}, {} bytes", delta.encoded_len())
+        format!(
+            "the List since a cursor from before the restart is missing {id}, {} bytes",
+            delta.encoded_len()
+        )
     })?;
-    life.end().await
+    provider.end().await
 }
 
 async fn hostile_metadata_survive(c: &Context) -> Check {
@@ -273,12 +277,12 @@ async fn hostile_metadata_survive(c: &Context) -> Check {
 }
 
 async fn many_restarts(c: &Context) -> Check {
-    let (mut life, mut now) = c.life().await?;
+    let (mut provider, mut now) = c.restartable().await?;
     let mut bound = Vec::new();
     for round in 0..3 {
         let cluster = format!("conformance-n1003-{round}");
         bound.push((now.configured(&cluster).await?, cluster));
-        now = life.reborn(&now).await?;
+        now = provider.restart(&now).await?;
         for (id, cluster) in &bound {
             equal(
                 &format!("cluster of {id} after restart {round}"),
@@ -287,5 +291,5 @@ async fn many_restarts(c: &Context) -> Check {
             )?;
         }
     }
-    life.end().await
+    provider.end().await
 }
