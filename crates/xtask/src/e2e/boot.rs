@@ -1,25 +1,24 @@
-//! The host that `fakecloud` starts at each Configure and again at each Drain: it joins by what the blob says.
+//! The simulated host that `fakecloud` runs as its boot command at each Configure and Drain.
 //!
-//! At Configure the blob is a JSON object: `kubeconfig` to join with, `machine`, `labels` and `taints` of the node. What
-//! hardware the host has it knows itself, from the catalogue. It creates its Node, gives the operator time to see that,
-//! lets its kubelet (kwok) make it Ready, settles, and only then ends well: what BigFleet says of it too early is seen
-//! to be early. At Drain it waits until its pods have left or the grace is over, and takes its Node away.
+//! At Configure the bootstrap blob is a JSON object with `kubeconfig`, `machine`, `labels` and `taints`; the hardware
+//! comes from the catalogue. The host creates its Node, gives the operator time to see it, lets kwok make it Ready, and
+//! pauses before it exits, so that a premature status from BigFleet can be detected. At Drain it waits until its pods
+//! have left or the grace period is over, and deletes its Node.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use super::kubectl::Kubectl;
 use super::plane::{KWOK, OFF};
 use super::watch::condition;
-use super::world::ensure;
 
 /// How long a host tries to do one thing.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(300);
 /// How long a Node stays without a kubelet, unless the operator says before that it has registered.
 const UNSEEN: Duration = Duration::from_secs(10);
@@ -110,7 +109,8 @@ impl Host {
         insist(|| kubectl.run(&["annotate", "node", &name, &format!("{OFF}-")]))?;
         insist(|| {
             let ready = condition(&kubectl.get(&["node", &name])?, "Ready") == Some("True");
-            ensure(ready, || format!("{name} is not Ready"))
+            ensure!(ready, "{name} is not Ready");
+            Ok(())
         })?;
         std::thread::sleep(SETTLE);
         self.note("done")
@@ -157,8 +157,8 @@ fn insist<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let start = Instant::now();
     loop {
         match attempt() {
-            Err(error) if start.elapsed() > PATIENCE => {
-                return Err(error.context(format!("gave up after {} s", PATIENCE.as_secs())));
+            Err(error) if start.elapsed() > TIMEOUT => {
+                return Err(error.context(format!("gave up after {} s", TIMEOUT.as_secs())));
             }
             Err(_) => std::thread::sleep(PAUSE),
             done => return done,

@@ -10,6 +10,7 @@ mod file;
 mod hosts;
 mod play;
 mod scenarios;
+mod setup;
 mod testbed;
 mod upgrade;
 
@@ -25,7 +26,7 @@ use super::process::Reaper;
 use crate::workspace;
 use file::Case;
 use scenarios::Scenario;
-use testbed::Setup;
+use setup::Setup;
 
 /// What runs when nothing is named, and so in CI: one case of each kind whose outcome is the same on a slow machine.
 /// The longest come first.

@@ -1,4 +1,4 @@
-//! Our own programs beside the control plane, each with no more rights than we ship.
+//! BigFleet's programs, run next to the control plane with only the shipped RBAC rules.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,5 @@
-//! The Kubernetes programs: built once from `e2e/kubebox`, kept outside the clone by what they were built from.
+//! Builds the Kubernetes executables from `e2e/kubebox`, and caches them outside the checkout by a hash of their
+//! sources.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

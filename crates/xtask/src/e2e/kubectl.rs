@@ -1,4 +1,4 @@
-//! kubectl as we call it: one kubeconfig, JSON out.
+//! Runs kubectl with one kubeconfig and parses its JSON output.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Processes that live beside the suite: each with a log, each ended by its id, also when we are killed.
+//! Child processes of the suite. Each has a log and is stopped by its id, even if the suite itself is killed.
 
 use std::fs::File;
 use std::io::Write as _;

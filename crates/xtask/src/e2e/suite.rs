@@ -1,4 +1,4 @@
-//! The steps, in order: one story on one cluster. Each step says what it expects and gives up at its time-out.
+//! The steps of the end-to-end test. They run in order on one cluster, each with a timeout.
 
 mod arithmetic;
 mod away;

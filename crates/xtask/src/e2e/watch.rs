@@ -1,4 +1,4 @@
-//! Everything that happens to nodes, pods and our objects, in the order of the API server's own revisions.
+//! Records every change to nodes, pods and BigFleet objects, in resource-version order.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;

@@ -1,4 +1,4 @@
-//! What a step of the suite has at hand.
+//! The state that the steps of the suite share.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

@@ -16,7 +16,7 @@ use super::super::process::Process;
 use super::super::program::Launcher;
 use super::super::watch::condition;
 use super::super::world::name;
-use super::testbed::Setup;
+use super::setup::Setup;
 use crate::workspace;
 
 /// The API server behind one `kubectl proxy`: starting kubectl for each request would cost more CPU than the cluster.

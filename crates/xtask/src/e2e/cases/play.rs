@@ -7,7 +7,8 @@ use anyhow::{Context, Result, bail};
 use super::super::world::name;
 use super::figure::Figure;
 use super::file::{Case, Step};
-use super::testbed::{OPERATOR_RIGHTS, Setup, Testbed};
+use super::setup::Setup;
+use super::testbed::{OPERATOR_RIGHTS, Testbed};
 
 /// Returns the figure when the case has its right outcome.
 pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {

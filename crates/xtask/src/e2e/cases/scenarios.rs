@@ -10,7 +10,8 @@ use super::super::kubectl::list;
 use super::super::world::{ensure, name};
 use super::catalogue::Class;
 use super::cluster::{Cluster, node_of, uid};
-use super::testbed::{OPERATOR_RIGHTS, Setup, Testbed};
+use super::setup::Setup;
+use super::testbed::{OPERATOR_RIGHTS, Testbed};
 
 /// A run with checks of its own.
 #[derive(Debug, Clone, Copy)]

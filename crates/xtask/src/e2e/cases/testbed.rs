@@ -2,21 +2,19 @@
 
 use std::fs::File;
 use std::io::Write as _;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use super::super::kubebox::Kubebox;
 use super::super::plane::free_ports;
-use super::super::process::Reaper;
 use super::super::program::{self, Launcher, Program};
 use super::super::world::ensure;
 use super::catalogue::Class;
 use super::cluster::Cluster;
 use super::figure::Figure;
 use super::hosts::{BOOT_SCRIPT, Hosts, TEMPLATE};
+use super::setup::Setup;
 
 /// The operator's rights as shipped.
 pub(super) const OPERATOR_RIGHTS: &str = "deploy/rbac/operator.yaml";
@@ -37,18 +35,6 @@ const TIMERS: [(&str, &str, u32, u32); 8] = [
     ("operator", "--drain-stall-timeout", 120, 40),
     ("operator", "--node-failure-timeout", 600, 60),
 ];
-
-/// What every run starts from.
-#[derive(Debug)]
-pub(super) struct Setup<'a> {
-    pub(super) kubebox: &'a Kubebox,
-    pub(super) executable: &'a Path,
-    pub(super) reaper: &'a Reaper,
-    /// Empty, and for this run only.
-    pub(super) folder: &'a Path,
-    /// By how much timers and waits are divided.
-    pub(super) speed: u32,
-}
 
 /// A program, and how it was started.
 #[derive(Debug)]

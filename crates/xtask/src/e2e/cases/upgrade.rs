@@ -9,7 +9,8 @@ use serde_json::json;
 use super::super::suite::deployment;
 use super::super::world::ensure;
 use super::catalogue::Class;
-use super::testbed::{OPERATOR_RIGHTS, Setup, Testbed};
+use super::setup::Setup;
+use super::testbed::{OPERATOR_RIGHTS, Testbed};
 use crate::workspace;
 
 /// In the order of `docs/upgrade.md`.

@@ -1,4 +1,4 @@
-//! What a pod requests, against the scheduler's own helper, on generated pods that a real API server has admitted.
+//! Compares BigFleet's pod request arithmetic with the scheduler's, on generated pods that a real API server admitted.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! BigFleet, or a part of it, is away. Nothing in the cluster may notice.
+//! Outages of BigFleet or one of its parts must not affect the cluster.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! A drain that a budget blocks, with an operator that dies in it. A scripted shard sends the short grace.
+//! A drain that a PodDisruptionBudget blocks while the operator is killed. A scripted shard sends a short grace period.
 
 use std::fs::File;
 use std::io::Write as _;

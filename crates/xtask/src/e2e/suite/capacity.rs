@@ -1,4 +1,4 @@
-//! Capacity that is no longer wanted goes back.
+//! Capacity that is no longer needed is reclaimed.
 
 use anyhow::Result;
 use serde_json::{Value, json};

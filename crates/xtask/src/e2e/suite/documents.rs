@@ -1,4 +1,4 @@
-//! What `docs/on-your-cluster.md` tells a newcomer to type, typed.
+//! Runs the commands of `docs/on-your-cluster.md`.
 
 use std::process::Command;
 

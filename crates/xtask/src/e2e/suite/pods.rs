@@ -1,4 +1,4 @@
-//! Pods in, machines, Nodes and running pods out; and in which order things are said.
+//! Pending pods lead to machines, Nodes and running pods, with status updates in the right order.
 
 use std::collections::BTreeMap;
 

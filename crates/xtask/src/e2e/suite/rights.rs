@@ -1,4 +1,4 @@
-//! What our programs may do in a cluster: `deploy/rbac`, held against what they did.
+//! Compares `deploy/rbac` with the requests that BigFleet's programs made.
 
 use std::collections::BTreeSet;
 

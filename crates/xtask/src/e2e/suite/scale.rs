@@ -1,5 +1,4 @@
-//! 25,000 CapacityRequests in one cluster, measured: what a roll-up costs, what the operator holds, what it asks of the
-//! API server.
+//! Measures the operator with 25,000 CapacityRequests: roll-up cost, memory and API requests.
 
 use std::time::{Duration, Instant};
 

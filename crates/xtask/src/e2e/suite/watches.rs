@@ -1,4 +1,4 @@
-//! Watches that end and cannot go on where they were.
+//! Watches that break and cannot resume from their resource version.
 
 use anyhow::{Context, Result};
 use rustix::process::Signal;

@@ -1,0 +1,18 @@
+//! The inputs that every case and scenario starts from.
+
+use std::path::Path;
+
+use super::super::kubebox::Kubebox;
+use super::super::process::Reaper;
+
+/// The executables, folder and speed of one run.
+#[derive(Debug)]
+pub(super) struct Setup<'a> {
+    pub(super) kubebox: &'a Kubebox,
+    pub(super) executable: &'a Path,
+    pub(super) reaper: &'a Reaper,
+    /// Empty, and for this run only.
+    pub(super) folder: &'a Path,
+    /// By how much timers and waits are divided.
+    pub(super) speed: u32,
+}
