@@ -1,0 +1,56 @@
+//! Kubernetes manifests, with the scalar types that `kubectl` gives them.
+
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use crate::error::{ParseError, Refused};
+use crate::limits::{Limits, MAX_DEPTH, too_deep};
+use crate::node::Node;
+use crate::yaml::{self, Schema};
+
+/// Reads YAML documents, or JSON values one after the other. Empty documents are left out.
+///
+/// Plain scalars follow YAML 1.1, as in `kubectl`: `yes` is a boolean and `0644` is octal.
+///
+/// # Errors
+/// A syntax error, a limit or a repeated key.
+pub fn manifests(text: &str, limits: Limits) -> Result<Vec<Value>, ParseError> {
+    if text.len() > limits.file_bytes {
+        return Err(Refused::here(limits.too_large()).into());
+    }
+    let text = text.trim_start_matches('\u{feff}');
+    let read = |json: &str| value(Node::parse(json)?, 0);
+    let stream = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
+    if let Ok(values) = stream.collect::<Result<Vec<_>, _>>() {
+        let values = values.into_iter().map(RawValue::get).filter(|json| *json != "null");
+        return Ok(values.map(read).collect::<Result<_, _>>()?);
+    }
+    let documents = yaml::to_json(text, Schema::Kubernetes, limits).map_err(|error| error.error)?;
+    let document = |document: yaml::Document| {
+        read(&document.json).map_err(|mut refused| {
+            refused.reason += &format!(" (in the document that begins on line {})", document.start.line);
+            refused.into()
+        })
+    };
+    documents.into_iter().map(document).collect()
+}
+
+fn value(node: Node<'_>, depth: usize) -> Result<Value, Refused> {
+    match node.source().as_bytes().first() {
+        Some(b'{' | b'[') if depth >= MAX_DEPTH => Err(Refused::here(too_deep())),
+        Some(b'{') => {
+            let member = |(key, node): (String, Node<'_>)| {
+                let member = value(node, depth + 1).map_err(|refused| refused.within(&key))?;
+                Ok((key, member))
+            };
+            node.entries()?.into_iter().map(member).collect::<Result<_, _>>().map(Value::Object)
+        }
+        Some(b'[') => node.each(|_, node| value(node, depth + 1)).map(Value::Array),
+        Some(b'"') => node.text().map(Value::String),
+        // `kubectl` sends `replicas: 2.0` as 2.
+        _ => node.int64().map(Value::from).or_else(|_| {
+            serde_json::from_str(node.source())
+                .map_err(|_| Refused::here("is too large a number; put it in quotes"))
+        }),
+    }
+}
