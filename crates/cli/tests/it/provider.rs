@@ -354,7 +354,15 @@ pub(crate) fn build_provider(source: &Path, name: &str) -> (std::path::PathBuf, 
     std::fs::copy(root().join("Cargo.lock"), source.join("Cargo.lock")).unwrap();
     // Where the workspace is built and with its profile, so that what both need is built once.
     let target = Path::new(env!("CARGO_BIN_EXE_bigfleet")).ancestors().nth(2).unwrap();
-    let built = std::process::Command::new(env!("CARGO"))
+    let mut cargo = std::process::Command::new(env!("CARGO"));
+    // Cargo sets these for tests, and the build script of `ring` watches them. Left in place, they make the next build of
+    // the workspace compile `ring` and everything that depends on it again.
+    for (name, _) in std::env::vars() {
+        if name == "OUT_DIR" || name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(name);
+        }
+    }
+    let built = cargo
         .args(["build", "--offline", "--quiet"])
         .args(["--config", "profile.dev.debug='line-tables-only'"])
         .args(["--config", "profile.dev.package.'*'.debug=false"])
