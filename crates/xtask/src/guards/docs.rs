@@ -17,7 +17,7 @@ const MANIFEST: &str = "docs/commands.txt";
 enum How {
     /// `.ci/run` runs it.
     Ci,
-    /// The named function in the named file covers it.
+    /// The named function runs it, or covers part of its code. The guard checks only that the function exists.
     Test { file: String, function: String },
     /// The guard runs it, and it must succeed within this many seconds.
     Run { seconds: u32 },
@@ -90,13 +90,13 @@ fn parse(text: &str) -> Result<BTreeMap<String, How>> {
                     .parse()
                     .with_context(|| format!("{MANIFEST}:{number}: {seconds} is not a number of seconds"))?,
             },
-            ["test", at] => {
+            ["test" | "part", at] => {
                 let (file, function) = at.split_once("::").with_context(|| {
                     format!("{MANIFEST}:{number}: {at} is not of the form file::function")
                 })?;
                 How::Test { file: file.to_owned(), function: function.to_owned() }
             }
-            _ => bail!("{MANIFEST}:{number} must begin with ci, test or run"),
+            _ => bail!("{MANIFEST}:{number} must begin with ci, test, part or run"),
         };
         if manifest.insert(command.trim().to_owned(), how).is_some() {
             bail!("{MANIFEST}:{number} repeats `{}`", command.trim());
@@ -202,7 +202,7 @@ mod tests {
         let document = "```console\n$ x\n```";
         assert_eq!(found(document, "test a.rs::covered | x"), Vec::<String>::new());
         assert!(found(document, "test a.rs::renamed | x")[0].contains("not there"));
-        assert!(found(document, "test gone.rs::covered | x")[0].contains("not there"));
+        assert!(found(document, "part gone.rs::covered | x")[0].contains("not there"));
         assert!(found(document, "ci | x")[0].contains(".ci/run has no line"));
         assert_eq!(
             found("```console\n$ cargo xtask test\n```", "ci | cargo xtask test"),

@@ -52,7 +52,10 @@ fn broken(root: &Path, file: &Path, text: &str) -> Vec<String> {
 }
 
 fn markdown_links(line: &str) -> Vec<&str> {
-    let targets = line.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+    let outside_code_spans = line.split('`').step_by(2);
+    let targets = outside_code_spans
+        .flat_map(|text| text.split("](").skip(1))
+        .filter_map(|rest| rest.split(')').next());
     targets.filter(|target| !target.contains(':')).collect()
 }
 
@@ -96,7 +99,7 @@ mod tests {
 
     #[test]
     fn a_link_to_a_missing_file_or_heading_is_found() {
-        let text = "# Top\n[b](b.md#the-x-part) [web](https://example.org/x) [here](#top)\n[b](b.md#comment) [c](c.md)\n";
+        let text = "# Top\n[b](b.md#the-x-part) [web](https://example.org/x) [`here`](#top) `[a](b)`\n[b](b.md#comment) [c](c.md)\n";
         let expected = [
             "docs/a.md:3 refers to b.md#comment, which has no such heading",
             "docs/a.md:3 refers to c.md, which does not exist",

@@ -86,10 +86,11 @@ async fn metrics_follow_the_state_and_forget_a_removed_shard() {
 async fn every_metric_is_documented() {
     let group = Group::start(1).await;
     let (_, page) = get(group.replica(0).metrics_addr().unwrap(), "/metrics").await;
-    let manual = include_str!("../../../../../docs/coordinator.md");
+    let manual = include_str!("../../../../../docs/reference/metrics.md");
     let types = page.lines().filter_map(|line| line.strip_prefix("# TYPE bigfleet_coordinator_"));
     let names: Vec<&str> = types.filter_map(|line| line.split(' ').next()).collect();
     assert!(names.len() > 20, "{page}");
-    let missing: Vec<_> = names.iter().filter(|name| !manual.contains(&format!("`{name}"))).collect();
-    assert!(missing.is_empty(), "docs/coordinator.md lacks {missing:?}");
+    let missing: Vec<_> =
+        names.iter().filter(|name| !manual.contains(&format!("`bigfleet_coordinator_{name}"))).collect();
+    assert!(missing.is_empty(), "docs/reference/metrics.md lacks {missing:?}");
 }
