@@ -304,7 +304,7 @@ mod tests {
             (&["--addr=9000"], "--addr \"9000\""),
             (&["--use-fake-backend=perhaps"], "--use-fake-backend \"perhaps\": expected true or false"),
             (&["--log-level=loud"], "--log-level \"loud\": expected error, warn"),
-            (&["--tls-key=k"], "--tls-cert, --tls-ca missing"),
+            (&["--tls-key=k"], "--tls-cert, --tls-ca must be set"),
             (&["--transition-timeout=soon"], "--transition-timeout \"soon\""),
         ] {
             let error = read(words).unwrap_err().to_string();
