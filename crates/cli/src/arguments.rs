@@ -1,5 +1,5 @@
-//! What the command line means before it is parsed: program names by which `bigfleet` also answers, and flags with a
-//! single dash, which the public programs accept.
+//! Rewrites the command line before parsing, for compatibility with the Go implementation: other names of the
+//! executable select a subcommand, and long flags may have a single dash.
 
 use std::ffi::OsString;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! `bigfleet ctl`: looking at a running fleet.
+//! `bigfleet ctl`: inspects a running fleet and administers its coordinator.
 //!
 //! Most commands ask a shard's `ShardInspect` service page by page. `needs`, `explain` and `machines` fall back to
 //! `ShardRead` or the provider for a shard without it; `audit` reads files. The commands in [`coordinator`] ask the
@@ -7,6 +7,7 @@
 mod actions;
 mod args;
 mod audit;
+mod call_error;
 mod client;
 mod coordinator;
 mod cost;
@@ -32,11 +33,11 @@ use bigfleet_net::tls::{Expect, Files, Role, Tls};
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
-use crate::command::{Failure, Outcome, block_on, told};
+use crate::outcome::{Failure, Outcome, block_on, one_line};
 pub(crate) use args::command;
 use output::Format;
 
-/// What every `ctl` command knows: whom to ask, how long to wait, how to print.
+/// The global flags of `ctl`: addresses, timeout, TLS and output format.
 struct Context {
     shard: String,
     provider: String,
@@ -126,9 +127,9 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         Some((name, m)) => block_on(coordinator::run(&context, name, m)),
         None => Err(Failure::Usage("ctl needs a command; see `bigfleet ctl --help`".to_owned())),
     };
-    // Errors quote peers and files, too.
+    // Errors can quote text from peers and files, so escape their control characters too.
     outcome.map_err(|failure| match failure {
-        Failure::Run(error) => Failure::Run(anyhow::Error::msg(output::printable(&told(&error)))),
+        Failure::Run(error) => Failure::Run(anyhow::Error::msg(output::printable(&one_line(&error)))),
         Failure::Usage(message) => Failure::Usage(output::printable(&message)),
         other => other,
     })

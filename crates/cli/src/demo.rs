@@ -1,5 +1,5 @@
 //! `bigfleet demo`: a simulated cloud, a real shard and three simulated clusters with real operators in one process,
-//! shown live in the terminal or line by line. The `rebalance` story adds a second shard and three coordinators.
+//! shown live in the terminal or line by line. The `rebalance` scenario adds a second shard and three coordinators.
 
 mod audit;
 mod cluster;
@@ -24,9 +24,10 @@ use anyhow::Context as _;
 use bigfleet_shard::control::Config;
 use tokio::sync::mpsc;
 
-use crate::command::dashboard::Embedded;
-use crate::command::{Failure, Outcome, print, ready, told};
+use crate::console::{print, ready};
+use crate::embedded_dashboard::EmbeddedDashboard;
 use crate::logging;
+use crate::outcome::{Failure, Outcome, one_line};
 use crate::stop::Signals;
 use live::Live;
 use scenario::Report;
@@ -41,12 +42,12 @@ pub(crate) const MOST_MACHINES: u32 = 100;
 
 /// What is real and what is not.
 const HONESTY: [&str; 3] = [
-    "Real: the decisions and their costs, the wire (gRPC on loopback), operators, rails, durable files, metrics.",
+    "Real: the decisions and their costs, the wire (gRPC on loopback), operators, safety limits, durable files, metrics.",
     "Simulated: the cloud, its machines, prices, probabilities and latencies; the clusters, their nodes and pods.",
     "No saving is measured or claimed.",
 ];
-/// How often it is looked and drawn.
-const BEAT: Duration = Duration::from_millis(100);
+/// How often the fleet is sampled and the view is redrawn.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a demo is started with.
 #[derive(Debug, Clone)]
@@ -54,22 +55,22 @@ pub(crate) struct Settings {
     pub(crate) stage: Stage,
     /// `None` for a temporary folder.
     pub(crate) data_dir: Option<PathBuf>,
-    /// A story to begin with.
+    /// The scenario to run at start.
     pub(crate) scenario: Option<Scenario>,
     pub(crate) scenario_timeout: Duration,
     pub(crate) afterwards: Afterwards,
-    /// Lines even on a terminal.
+    /// Print lines even on a terminal.
     pub(crate) plain: bool,
 }
 
-/// What comes after the story.
+/// What comes after the scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Afterwards {
     /// The demo goes on until it is ended.
     Stay,
-    /// The same, and how to look at it from outside is printed at the start.
+    /// The same, and commands for inspecting it are printed at the start.
     Keep,
-    /// The end.
+    /// The demo exits.
     Exit,
 }
 
@@ -81,33 +82,42 @@ enum End {
 }
 
 /// Runs a demo to its end.
-pub(crate) async fn run(settings: Settings, dashboard: Option<Embedded>) -> Outcome {
+pub(crate) async fn run(settings: Settings, dashboard: Option<EmbeddedDashboard>) -> Outcome {
     let temporary = match &settings.data_dir {
         Some(_) => None,
-        None => {
-            Some(tempfile::Builder::new().prefix("bigfleet-demo-").tempdir().context("a temporary folder")?)
-        }
+        None => Some(
+            tempfile::Builder::new()
+                .prefix("bigfleet-demo-")
+                .tempdir()
+                .context("cannot create a temporary directory; set TMPDIR or --data-dir")?,
+        ),
     };
     let folder = settings.data_dir.clone().or_else(|| temporary.as_ref().map(|t| t.path().to_owned()));
     let folder = folder.unwrap_or_default();
     if folder.join("provider").exists() {
         let folder = folder.display();
         return Err(Failure::Usage(format!(
-            "--data-dir {folder}: holds the state of an earlier demo, whose clusters are gone; give a new folder"
+            "--data-dir {folder}: contains the state of an earlier demo, which cannot be resumed; give a new directory"
         )));
     }
-    std::fs::create_dir_all(&folder).with_context(|| format!("--data-dir {}", folder.display()))?;
+    std::fs::create_dir_all(&folder)
+        .with_context(|| format!("--data-dir {}: cannot be created", folder.display()))?;
     let log = folder.join("demo.log");
-    logging::into_file(&log).with_context(|| format!("the log {}", log.display()))?;
+    logging::into_file(&log).with_context(|| format!("cannot open the log {}", log.display()))?;
 
     let outcome = Box::pin(in_folder(settings, dashboard, &folder, &log)).await;
     if let (Err(_), Some(temporary)) = (&outcome, temporary) {
-        print(&format!("kept for you to read: {}\n", temporary.keep().display()))?;
+        print(&format!("the logs and state are kept in {}\n", temporary.keep().display()))?;
     }
     outcome
 }
 
-async fn in_folder(settings: Settings, dashboard: Option<Embedded>, folder: &Path, log: &Path) -> Outcome {
+async fn in_folder(
+    settings: Settings,
+    dashboard: Option<EmbeddedDashboard>,
+    folder: &Path,
+    log: &Path,
+) -> Outcome {
     let signals = Signals::listen()?;
     let world = Arc::new(World::start(settings.stage.clone(), folder).await?);
     let coordinator = world.coordinators().map(|coordinators| coordinators.addresses.clone());
@@ -121,7 +131,8 @@ async fn in_folder(settings: Settings, dashboard: Option<Embedded>, folder: &Pat
     stopped?;
     match end {
         End::Left(how) if settings.afterwards == Afterwards::Exit => {
-            Err(anyhow::anyhow!("{how} came before the scenario's end; its claims are not known").into())
+            Err(anyhow::anyhow!("the scenario was interrupted by {how} before its claims were checked")
+                .into())
         }
         End::Left(_) => Ok(()),
         End::Played(report) if report.holds() => Ok(()),
@@ -167,7 +178,7 @@ async fn shown(
         show.play(scenario);
     }
     let (mut surface, events) = if live {
-        let (live, events) = Live::start().context("the terminal cannot be drawn upon; try --plain")?;
+        let (live, events) = Live::start().context("cannot draw on the terminal; try --plain")?;
         show.tell("press ? for keys and addresses, s for scenarios");
         (Surface::Live(live), events)
     } else {
@@ -207,7 +218,7 @@ async fn perform(
     afterwards: Afterwards,
     mut signals: Signals,
 ) -> anyhow::Result<End> {
-    let mut beats = tokio::time::interval(BEAT);
+    let mut beats = tokio::time::interval(REFRESH_INTERVAL);
     beats.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     loop {
         tokio::select! {
@@ -236,7 +247,7 @@ async fn perform(
                     surface.show(show)?;
                     return Err(error);
                 }
-                Err(error) => show.tell(told(&error)),
+                Err(error) => show.tell(one_line(&error)),
             },
         }
         surface.show(show)?;

@@ -1,42 +1,45 @@
 //! `bigfleet`: one executable for every part of BigFleet.
 //!
-//! Exit status: 0 when all went well or a signal ended it, 1 when it failed at run time, 2 when the command line or
-//! another setting cannot be used, 3 when a conformance run is incomplete.
+//! Exit status: 0 on success or after SIGINT or SIGTERM, 1 after a run-time failure, 2 for an invalid command line,
+//! setting or input file, and 3 for an incomplete conformance run. The coordinator commands of `ctl` also use 3 to 5.
 
 mod allocator;
 mod arguments;
 mod command;
 mod config;
+mod console;
 mod ctl;
 mod demo;
+mod embedded_dashboard;
 mod logging;
+mod outcome;
 mod reporting;
 mod stop;
 mod transport;
 
 use std::process::ExitCode;
 
+use outcome::{Failure, finish, say};
+
 fn main() -> ExitCode {
-    // Before any key is read. Not a reason to refuse to work where the kernel does not let us.
+    // This must precede reading any key. If the kernel refuses, running is still better than not running.
     if let Err(error) = bigfleet_net::core_dump::disable() {
-        command::say(&format!("bigfleet: core dumps cannot be switched off, and could hold keys: {error}"));
+        say(&format!("bigfleet: cannot disable core dumps, which could contain private keys: {error}"));
     }
     if let Err(error) = bigfleet_net::open_files::raise_limit() {
-        command::say(&format!(
-            "bigfleet: cannot raise the open-file limit; connections beyond it will wait: {error}"
-        ));
+        say(&format!("bigfleet: cannot raise the open-file limit; connections beyond it will wait: {error}"));
     }
     let arguments = match arguments::normalise(std::env::args_os()) {
         Ok(arguments) => arguments,
-        Err(message) => return command::usage(&message),
+        Err(message) => return finish(Err(Failure::Usage(message))),
     };
     let matches = match command::tree().try_get_matches_from(arguments) {
         Ok(matches) => matches,
         Err(error) => {
-            // Help and version come this way too, with status 0; a message that cannot be printed has no reader.
+            // clap also returns --help and --version as errors, with status 0. A failure to print cannot be reported.
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
-    command::run(&matches)
+    finish(command::run(&matches))
 }

@@ -1,4 +1,4 @@
-//! Connects a running shard to the coordinator's report loop. The two crates do not know each other.
+//! Connects a running shard to the coordinator's report loop. Neither crate depends on the other.
 
 use std::time::Duration;
 

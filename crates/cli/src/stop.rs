@@ -1,9 +1,9 @@
-//! Waiting for the end: a signal, or a part that stopped by itself.
+//! Waiting for a shutdown signal.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Listens for SIGINT and SIGTERM from its making on. A program makes one before it says that it is ready: whoever
-/// read that may send a signal at once.
+/// Listens for SIGINT and SIGTERM from its creation on. Create it before printing a `ready` line, because the
+/// reader of that line may send a signal immediately.
 #[derive(Debug)]
 pub(crate) struct Signals {
     interrupt: Signal,

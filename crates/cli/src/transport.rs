@@ -1,62 +1,73 @@
-//! The TLS flags that all programs share.
+//! The TLS flags that all servers share.
 
 use bigfleet_net::tls::{Files, Guards, Identity, Role, Tls};
 
-use crate::command::Failure;
-use crate::config::{Flag, Kind, Values};
+use crate::config::kind::{FilePath, Optional, Switch};
+use crate::config::settings;
+use crate::outcome::Failure;
 
-const fn path(name: &'static str, help: &'static str) -> Flag {
-    Flag { name, kind: Kind::Path, default: Some(""), help }
+settings! {
+    pub(crate) struct TlsFlags {
+        /// Certificate chain (PEM) for mutual TLS. Set it with --tls-key and --tls-ca, or omit all three for plaintext.
+        /// {id} in these paths is replaced by the process's ID
+        "tls-cert" => cert: Optional<FilePath> = "",
+        /// Private key (PEM) of --tls-cert
+        "tls-key" => key: Optional<FilePath> = "",
+        /// CA certificates (PEM) that peers' certificates are verified against
+        "tls-ca" => ca: Optional<FilePath> = "",
+        /// Certificate revocation list (PEM). It is reloaded when it changes, and revoked peers are disconnected
+        "tls-crl" => crl: Optional<FilePath> = "",
+        /// File of identities to reject, one bigfleet://ROLE/ID on each line. It is reloaded when it changes
+        "identity-denylist" => denylist: Optional<FilePath> = "",
+        /// Refuse to start without TLS
+        "require-tls" => required: Switch = "false",
+    }
 }
-
-pub(crate) const FLAGS: &[Flag] = &[
-    path(
-        "tls-cert",
-        "Certificate chain (PEM) for mutual TLS; with --tls-key and --tls-ca, or none of them for plaintext; {id} in a path is this process's id",
-    ),
-    path("tls-key", "Private key of --tls-cert (PEM)"),
-    path("tls-ca", "Authorities that sign peers' certificates (PEM)"),
-    path("tls-crl", "Revoked certificates (PEM); reloaded when it changes, and their connections end"),
-    path(
-        "identity-denylist",
-        "Identities bigfleet://ROLE/ID that are refused, one a line; reloaded likewise",
-    ),
-    Flag {
-        name: "require-tls",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Refuse to start in plaintext",
-    },
-];
 
 fn usage(error: bigfleet_net::tls::Error) -> Failure {
     Failure::Usage(error.to_string())
 }
 
-pub(crate) fn guards(values: &Values) -> Guards {
-    Guards { crl: values.path("tls-crl"), denylist: values.path("identity-denylist") }
+impl TlsFlags {
+    pub(crate) fn guards(&self) -> Guards {
+        Guards { crl: self.crl.clone(), denylist: self.denylist.clone() }
+    }
+
+    /// Loads an unexpired certificate of any identity; `None` for plaintext. `id` replaces `{id}` in the paths.
+    pub(crate) fn load(&self, id: &str) -> Result<Option<Tls>, Failure> {
+        let files = Files::from_flags(self.cert.clone(), self.key.clone(), self.ca.clone());
+        let files = files.map_err(usage)?.map(|files| files.of_id(id));
+        let tls = Tls::from_flags(files, self.guards(), self.required).map_err(usage)?;
+        tls.iter().try_for_each(|tls| tls.require_identity(Vec::new())).map_err(usage)?;
+        Ok(tls)
+    }
+
+    /// As [`Self::load`], but the certificate must be that of `role/id`. A coordinator may use `admin` instead.
+    pub(crate) fn load_as(&self, role: Role, id: &str) -> Result<Option<Tls>, Failure> {
+        let Some(tls) = self.load(id)? else { return Ok(None) };
+        let mut identities = vec![identity(role, id).map_err(Failure::Usage)?];
+        identities
+            .extend((role == Role::Coordinator).then(|| Identity { role: Role::Admin, id: String::new() }));
+        tls.require_identity(identities).map_err(usage)?;
+        Ok(Some(tls))
+    }
+
+    /// The identity that a server must prove, given the value `id` of `--provider-id` or `--shard-id`.
+    pub(crate) fn server_identity(&self, role: Role, id: Option<&str>) -> Result<Option<Identity>, Failure> {
+        let Some(id) = id else { return Ok(None) };
+        let identity = match self.cert {
+            Some(_) => identity(role, id),
+            None => {
+                Err("only a certificate can prove an id; give --tls-cert, --tls-key and --tls-ca too"
+                    .to_owned())
+            }
+        };
+        identity.map(Some).map_err(|problem| Failure::Usage(format!("--{}-id: {problem}", role.name())))
+    }
 }
 
-/// TLS as [`FLAGS`] ask for it, with an unexpired certificate of any identity. `id` replaces `{id}` in the paths.
-pub(crate) fn load(values: &Values, id: &str) -> Result<Option<Tls>, Failure> {
-    let files = Files::from_flags(values.path("tls-cert"), values.path("tls-key"), values.path("tls-ca"));
-    let files = files.map_err(usage)?.map(|files| files.of_id(id));
-    let tls = Tls::from_flags(files, guards(values), values.switch("require-tls")).map_err(usage)?;
-    tls.iter().try_for_each(|tls| tls.require_identity(Vec::new())).map_err(usage)?;
-    Ok(tls)
-}
-
-/// As [`load`], for a process whose certificate must be that of `role/id`. A replica may carry `admin` instead.
-pub(crate) fn load_as(values: &Values, role: Role, id: &str) -> Result<Option<Tls>, Failure> {
-    let Some(tls) = load(values, id)? else { return Ok(None) };
-    let mut identities = vec![identity(role, id).map_err(Failure::Usage)?];
-    identities.extend((role == Role::Coordinator).then(|| Identity { role: Role::Admin, id: String::new() }));
-    tls.require_identity(identities).map_err(usage)?;
-    Ok(Some(tls))
-}
-
-/// `role/id`, if a certificate can have it.
-pub(crate) fn identity(role: Role, id: &str) -> Result<Identity, String> {
+/// The identity `role/id`, if `id` is valid in a certificate.
+fn identity(role: Role, id: &str) -> Result<Identity, String> {
     Identity::of_uri(&format!("bigfleet://{}/{id}", role.name())).ok_or_else(|| {
         format!(
             "the {} id {id:?} cannot be used with TLS; use lower-case letters and digits, with `.` and `-` between them",
@@ -65,18 +76,7 @@ pub(crate) fn identity(role: Role, id: &str) -> Result<Identity, String> {
     })
 }
 
-/// The identity that a flag such as `--provider-id` demands of a server, if it is set.
-pub(crate) fn demanded(values: &Values, flag: &str, role: Role) -> Result<Option<Identity>, Failure> {
-    match values.text(flag) {
-        "" => Ok(None),
-        _ if values.path("tls-cert").is_none() => Err(Failure::Usage(format!(
-            "--{flag}: only a certificate can prove an id; give --tls-cert, --tls-key and --tls-ca too"
-        ))),
-        id => identity(role, id).map(Some).map_err(|problem| Failure::Usage(format!("--{flag}: {problem}"))),
-    }
-}
-
-/// Call it once the settings are accepted, so that an error in them is the only output.
+/// Call this after all settings are validated, so that an invalid setting produces only its error.
 pub(crate) fn warn_of_plaintext(tls: Option<&Tls>) {
     if tls.is_none() {
         tracing::warn!(

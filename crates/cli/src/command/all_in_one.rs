@@ -2,7 +2,6 @@
 
 mod embedded;
 
-use std::path::Path;
 use std::time::Duration;
 
 use bigfleet_coordinator_client::Client;
@@ -15,108 +14,93 @@ use bigfleet_types::ShardId;
 use prometheus_client::registry::Registry;
 use tokio::sync::oneshot;
 
-use super::shard::{
-    PROVIDER_TLS, RAILS, SETTINGS, address, announce, options, provider_tls, serve, settings,
-};
-use super::{Failure, Outcome, block_on, dashboard, ready};
-use crate::config::{Flag, Kind, Program, Values};
+use super::shard::{ControlFlags, PaceFlags, ProviderTlsFlags, TuningFlags, announce, serve};
+use super::{Failure, Outcome, block_on, ready};
+use crate::config::kind::{Address, FilePath, Line, Listen, ListenOrOff, OneOf, Optional};
+use crate::config::{Program, settings};
+use crate::embedded_dashboard::{self, EmbeddedDashboard};
+use crate::logging::LogFlags;
 use crate::reporting::start_reporting_shard_with_metrics;
 use crate::stop::Signals;
-use crate::{logging, transport};
+use crate::transport::{self, TlsFlags};
+use embedded::CoordinatorFlags;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-const OWN: &[Flag] = &[
-    Flag {
-        name: "shard-listen",
-        kind: Kind::AddressOrOff,
-        default: Some(":7780"),
-        help: "Where operators and readers connect",
-    },
-    Flag {
-        name: "shard-metrics-addr",
-        kind: Kind::AddressOrOff,
-        default: Some(":8780"),
-        help: "Metrics and probes; 0 switches them off",
-    },
-    Flag {
-        name: "data-dir",
-        kind: Kind::Required,
-        default: Some("./bigfleet-data"),
-        help: "Holds the folders shard, coord and provider",
-    },
-    Flag { name: "shard-id", kind: Kind::Required, default: Some("shard-0"), help: "The shard's identity" },
-    Flag {
-        name: "provider-addr",
-        kind: Kind::Address,
-        default: Some(""),
-        help: "Use this provider instead of starting fakecloud",
-    },
-    Flag {
-        name: "provider-listen",
-        kind: Kind::AddressOrOff,
-        default: Some("127.0.0.1:0"),
-        help: "Where fakecloud listens",
-    },
-    Flag {
-        name: "seed-profile",
-        kind: Kind::Choice(&["dev", "demo", "none"]),
-        default: Some("dev"),
-        help: "What fakecloud begins with: dev (8 GPU machines and 8 small ones), demo or none",
-    },
-    Flag {
-        name: "dashboard-listen",
-        kind: Kind::AddressOrOff,
-        default: Some("0"),
-        help: "Serve the dashboard on this loopback address, such as 127.0.0.1:8080; 0 switches it off",
-    },
-];
+settings! {
+    pub(super) struct Flags {
+        /// Address of the shard's gRPC server for operators, ctl and the dashboard
+        "shard-listen" => shard_listen: Listen = ":7780",
+        /// Address of the shard's HTTP server for metrics and health probes; 0 disables it
+        "shard-metrics-addr" => shard_metrics_addr: ListenOrOff = ":8780",
+        /// Directory for all state, in the subdirectories shard, coord and provider
+        "data-dir" => data_dir: FilePath = "./bigfleet-data",
+        /// ID of the shard. It must not change across restarts
+        "shard-id" => shard_id: Line = "shard-0",
+        /// Address of an external provider to use instead of the built-in fakecloud
+        "provider-addr" => provider_addr: Optional<Address> = "",
+        /// Address of the built-in fakecloud's gRPC server
+        "provider-listen" => provider_listen: ListenOrOff = "127.0.0.1:0",
+        /// Initial machines of the built-in fakecloud: dev has 8 GPU machines and 8 small ones, demo 48 machines and 72 slots
+        "seed-profile" => seed_profile: OneOf<Profile> = "dev",
+        /// Loopback address of the web dashboard, such as 127.0.0.1:8080; 0 disables it
+        "dashboard-listen" => dashboard_listen: ListenOrOff = "0",
+    }
+    include {
+        coordinator: CoordinatorFlags,
+        pace: PaceFlags,
+        control: ControlFlags,
+        tuning: TuningFlags,
+        tls: TlsFlags,
+        provider_tls: ProviderTlsFlags,
+        log: LogFlags,
+    }
+}
 
-pub(super) const PROGRAM: Program = Program {
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "all-in-one",
-    about: "A shard, a coordinator and a simulated provider in one process",
-    flags: &[OWN, embedded::FLAGS, RAILS, SETTINGS, transport::FLAGS, PROVIDER_TLS, logging::FLAGS],
-    later: &[dashboard::ADDR_FLAG],
+    about: "Run a shard, a coordinator and a simulated provider in one process",
+    unsupported: &[embedded_dashboard::GO_FLAG],
+    run,
 };
 
-pub(super) fn run(values: &Values) -> Outcome {
+fn run(flags: &Flags) -> Outcome {
+    flags.log.start();
     let id =
-        ShardId::parse(values.text("shard-id")).map_err(|e| Failure::Usage(format!("--shard-id: {e}")))?;
-    let listen = address(values, "shard-listen")?;
-    let metrics_addr: admin::Addr = address(values, "shard-metrics-addr")?;
-    let data_dir = Path::new(values.text("data-dir")).to_owned();
-    // Looked at before anything starts, so that a bad flag has no side effect.
-    options(values, "127.0.0.1:1")?;
-    let mut settings = settings(values)?;
-    let tls = transport::load_as(values, Role::Shard, id.as_str())?;
-    (settings.provider_tls, settings.tls) = (provider_tls(values, tls.as_ref())?, tls.clone());
-    let plan = embedded::Plan::new(values, &data_dir)?;
+        ShardId::parse(&flags.shard_id).map_err(|error| Failure::Usage(format!("--shard-id: {error}")))?;
+    // Validate before anything starts, so that a bad flag has no side effects. The provider's address is not known yet.
+    flags.control.options(&flags.pace, "127.0.0.1:1")?;
+    let mut settings = flags.tuning.settings()?;
+    let tls = flags.tls.load_as(Role::Shard, id.as_str())?;
+    settings.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
+    settings.tls.clone_from(&tls);
+    let plan = embedded::Plan::new(flags)?;
     block_on(async {
         let signals = Signals::listen()?;
-        let dashboard = dashboard::Embedded::bind(values).await?;
-        if dashboard.is_some() && (tls.is_some() || values.text("shard-listen") == "0") {
+        let dashboard = EmbeddedDashboard::bind(&flags.dashboard_listen).await?;
+        if dashboard.is_some() && tls.is_some() {
             return Err(Failure::Usage(
                 "--dashboard-listen: needs a plaintext --shard-listen; with TLS, run `bigfleet dashboard` with a readonly \
                  certificate"
                     .to_owned(),
             ));
         }
-        let provider = match values.text("provider-addr") {
-            "" => {
-                // It serves with the shard's own certificate.
+        let (provider, provider_addr) = match &flags.provider_addr {
+            Some(address) => (None, address.clone()),
+            None => {
+                // The built-in provider serves with the shard's own certificate.
                 let own = Expect::Identity(Identity { role: Role::Shard, id: id.to_string() });
                 settings.provider_tls = tls.as_ref().map(|tls| tls.expecting(own));
-                Some(start_provider(values, &data_dir.join("provider"), tls.clone()).await?)
+                let provider = start_provider(flags, tls.clone()).await?;
+                let address = provider.dial_addr().to_string();
+                (Some(provider), address)
             }
-            _ => None,
         };
-        let provider_addr = match &provider {
-            Some(provider) => provider.dial_addr().to_string(),
-            None => values.text("provider-addr").to_owned(),
-        };
-        let mut options = options(values, &provider_addr)?;
-        (options.id, options.listen, options.metrics_addr) = (id, listen, metrics_addr);
-        options.data_dir = data_dir.join("shard");
+        let mut options = flags.control.options(&flags.pace, &provider_addr)?;
+        options.id = id;
+        options.listen = flags.shard_listen.clone();
+        options.metrics_addr = flags.shard_metrics_addr.clone();
+        options.data_dir = flags.data_dir.join("shard");
         let mut registry = Registry::default();
         let coordinator = match plan {
             Some(plan) => plan.start(&mut registry).await?,
@@ -139,7 +123,7 @@ pub(super) fn run(values: &Values) -> Outcome {
         dashboard.iter().try_for_each(|dashboard| ready("dashboard", dashboard.address()))?;
         let (shard_running, shard_ended) = oneshot::channel::<()>();
         let run_shard = async {
-            let _until_the_end = (reporter, shard_running);
+            let _dropped_when_the_shard_stops = (reporter, shard_running);
             serve(&mut shard, signals).await
         };
         let (outcome, ()) = tokio::join!(run_shard, embedded::serve(coordinator, shard_ended));
@@ -150,18 +134,15 @@ pub(super) fn run(values: &Values) -> Outcome {
     })
 }
 
-async fn start_provider(
-    values: &Values,
-    folder: &Path,
-    tls: Option<Tls>,
-) -> Result<fakecloud::Handle, Failure> {
-    let options = fakecloud::Options {
-        profile: Profile::named(values.text("seed-profile")),
-        ..fakecloud::Options::default()
+async fn start_provider(flags: &Flags, tls: Option<Tls>) -> Result<fakecloud::Handle, Failure> {
+    let admin::Addr::On(address) = &flags.provider_listen else {
+        let message =
+            "--provider-listen: the built-in provider needs an address; give one, or set --provider-addr";
+        return Err(Failure::Usage(message.to_owned()));
     };
-    let addr: listen::Addr = address(values, "provider-listen")?;
-    let listener = listen::bind_addr(&addr).await?;
-    let store = FileStore::open(folder)?;
+    let listener = listen::bind_addr(address).await?;
+    let store = FileStore::open(flags.data_dir.join("provider"))?;
+    let options = fakecloud::Options { profile: flags.seed_profile, ..fakecloud::Options::default() };
     let options = options.take_environment(|name| std::env::var(name).ok());
     let provider = FakeCloud::new(options)?.store(store).kit(|kit| kit.tls = tls).start(listener).await?;
     ready("provider", provider.dial_addr())?;

@@ -32,19 +32,19 @@ pub(super) fn command() -> Command {
                 .value_name("IDENTITY")
                 .num_args(0..)
                 .value_parser(identity)
-                .help("admin, readonly, cluster/ID, shard/ID, coordinator/ID or provider/ID"),
-            option("dir", "DIR", "Holds the authority, which is created if it is missing")
+                .help("Identities to issue certificates for: admin, readonly, cluster/ID, shard/ID, coordinator/ID or provider/ID"),
+            option("dir", "DIR", "Directory of the CA and the certificates; a CA is created if there is none")
                 .default_value("certs")
                 .value_parser(value_parser!(PathBuf)),
-            count("shards", "Also issue shard/bigfleet-shard-0 and so on, as the chart names them"),
-            count("coordinators", "Also issue coordinator/bigfleet-coordinator-0 and so on"),
-            option("host", "NAME", "A further DNS name or IP address of the shards and providers; may be repeated")
+            count("shards", "Also issue certificates for this many shards, named bigfleet-shard-0 and so on as in the Helm chart"),
+            count("coordinators", "Also issue certificates for this many coordinator replicas, named bigfleet-coordinator-0 and so on"),
+            option("host", "NAME", "Additional DNS name or IP address for shard and provider certificates; may be repeated")
                 .action(ArgAction::Append)
                 .value_parser(host),
-            option("namespace", "NAME", "The namespace of the Secrets and Services")
+            option("namespace", "NAME", "Kubernetes namespace of the Secrets and Services")
                 .default_value("bigfleet-system")
                 .value_parser(host),
-            option("days", "N", "How long the certificates last")
+            option("days", "N", "Validity of the certificates in days, from 1 to 3650")
                 .default_value("365")
                 .value_parser(value_parser!(u16).range(1..=3650)),
         ])

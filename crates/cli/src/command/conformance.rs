@@ -11,142 +11,94 @@ use bigfleet_conformance::{
 };
 
 use super::{Failure, Outcome, block_on, print};
-use crate::config::{Flag, Kind, Later, Program, Values};
-use crate::logging;
+use crate::config::kind::{
+    Address, AnyDuration, Count, FilePath, List, Optional, PositiveDuration, Switch, Text,
+};
+use crate::config::{Program, Unsupported, settings};
+use crate::logging::LogFlags;
+use crate::outcome::say;
 
-const MINTED: &str = "the suite mints a certificate for each shard id; name the authority with --tls-ca and --tls-ca-key, or say --tls";
-/// Names the provider to test when no flag does, as it does for the public suite.
+const MINTED: &str = "is not supported: the suite issues a certificate for each shard ID; give the CA with --tls-ca and --tls-ca-key, or use --tls";
+/// The provider to test when no flag names one, as in the Go implementation's suite.
 const TARGET_VARIABLE: &str = "BIGFLEET_PROVIDER_TARGET";
-/// The status of a run that certifies nothing and saw nothing broken.
+/// The exit status of a run that found no failure but did not cover enough to certify.
 const INCOMPLETE: u8 = 3;
 
-const FLAGS: &[Flag] = &[
-    Flag {
-        name: "target",
-        kind: Kind::Address,
-        default: Some(""),
-        help: "Test the provider that runs at this address; without it and --exec, BIGFLEET_PROVIDER_TARGET",
-    },
-    Flag {
-        name: "exec",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "Test this command, started with the contract's flags added; quotes as in a shell",
-    },
-    Flag {
-        name: "fault-exec",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "The command that breaks on demand, for the profiles fault and durable; without it that of --exec",
-    },
-    Flag {
-        name: "profile",
-        kind: Kind::Required,
-        default: Some("core"),
-        help: "What the provider claims: core, cloud, spot, bare-metal, fault, durable, scale; with commas between",
-    },
-    Flag {
-        name: "only",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "Run these behaviours only, such as B3*,FullLifecycle; there is no certificate for a part",
-    },
-    Flag {
-        name: "out",
-        kind: Kind::Path,
-        default: Some("conformance-report"),
-        help: "The folder for report.json, junit.xml, summary.txt and what providers print",
-    },
-    Flag {
-        name: "list",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Print every behaviour with its profiles and its clause, and test nothing",
-    },
-    Flag {
-        name: "tls",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Run --exec under mutual TLS, with an authority made for the run",
-    },
-    Flag {
-        name: "tls-ca",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "The test authority that the provider trusts (PEM); a client certificate is minted for each shard id",
-    },
-    Flag {
-        name: "tls-ca-key",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "The private key of --tls-ca (PEM)",
-    },
-    Flag {
-        name: "settle-timeout",
-        kind: Kind::PositiveDuration,
-        default: Some("30s"),
-        help: "How long a transition may take; real clouds need minutes",
-    },
-    Flag {
-        name: "scale-seed",
-        kind: Kind::Count(100),
-        default: Some("8000"),
-        help: "Machines of the profile scale",
-    },
-    Flag {
-        name: "soak",
-        kind: Kind::Duration,
-        default: Some("10s"),
-        help: "How long the profile scale churns",
-    },
-    Flag { name: "random-seed", kind: Kind::Count(0), default: Some("1"), help: "Where chance begins" },
-];
-
-pub(super) const PROGRAM: Program = Program {
-    name: "conformance",
-    about: "Test a provider against the contract: exit 0 certified, 1 failed, 3 incomplete",
-    flags: &[FLAGS, logging::FLAGS],
-    later: &[Later { name: "tls-cert", reason: MINTED }, Later { name: "tls-key", reason: MINTED }],
-};
-
-fn options(values: &Values) -> Result<Options, Failure> {
-    let words = values.text("profile").split(',').map(str::trim).filter(|word| !word.is_empty());
-    let profiles: BTreeSet<Profile> = words
-        .map(str::parse)
-        .collect::<Result<_, _>>()
-        .map_err(|error| Failure::Usage(format!("--profile: {error}")))?;
-    if profiles.is_empty() {
-        return Err(Failure::Usage("--profile: names no profile".to_owned()));
+settings! {
+    pub(super) struct Flags {
+        /// Address of a running provider to test; without this flag and --exec, $BIGFLEET_PROVIDER_TARGET is used
+        "target" => target: Optional<Address> = "",
+        /// Command that starts the provider to test, quoted as in a shell; the suite appends the standard provider flags
+        "exec" => exec: Optional<Text> = "",
+        /// Command that starts the provider with fault injection, for the fault and durable profiles; defaults to --exec
+        "fault-exec" => fault_exec: Optional<Text> = "",
+        /// Profiles to test: any of core, cloud, spot, bare-metal, fault, durable and scale
+        "profile" => profiles: List = "core",
+        /// Run only these comma-separated behaviours, such as B3*,FullLifecycle; a partial run does not certify
+        "only" => only: Optional<Text> = "",
+        /// Directory for report.json, junit.xml, summary.txt and the providers' output
+        "out" => out: Optional<FilePath> = "conformance-report",
+        /// List every behaviour with its profiles and its rule, and exit
+        "list" => list: Switch = "false",
+        /// Run --exec with mutual TLS, using a CA that is generated for this run
+        "tls" => tls: Switch = "false",
+        /// Certificate (PEM) of a test CA that the provider trusts; the suite uses it to issue client certificates
+        "tls-ca" => tls_ca: Optional<FilePath> = "",
+        /// Private key (PEM) of --tls-ca
+        "tls-ca-key" => tls_ca_key: Optional<FilePath> = "",
+        /// Time allowed for each state transition of a machine; real clouds need minutes
+        "settle-timeout" => settle_timeout: PositiveDuration = "30s",
+        /// Number of machines in the scale profile; at least 100
+        "scale-seed" => scale_seed: Count<u32, 100> = "8000",
+        /// How long the scale profile keeps changing machines
+        "soak" => soak: AnyDuration = "10s",
+        /// Seed of the random number generator, to reproduce a run
+        "random-seed" => random_seed: Count<u64> = "1",
     }
-    let only = values.text("only");
-    let settings = Settings {
-        settle: values.duration("settle-timeout"),
-        scale_seed: u32::try_from(values.count("scale-seed"))
-            .map_err(|_| Failure::Usage("--scale-seed: is larger than 4294967295".to_owned()))?,
-        soak: values.duration("soak"),
-        random_seed: u64::try_from(values.count("random-seed")).unwrap_or(u64::MAX),
-        ..Settings::default()
-    };
-    Ok(Options { profiles, only: (!only.is_empty()).then(|| Only::new(only)), settings, authority: None })
+    include { log: LogFlags }
 }
 
-fn authority(values: &Values, out: &Path) -> Result<Option<Arc<Authority>>, Failure> {
+pub(super) const PROGRAM: Program<Flags> = Program {
+    name: "conformance",
+    about: "Test a provider against the provider contract; exit status 0 is certified, 1 failed, 3 incomplete",
+    unsupported: &[
+        Unsupported { name: "tls-cert", reason: MINTED },
+        Unsupported { name: "tls-key", reason: MINTED },
+    ],
+    run,
+};
+
+fn options(flags: &Flags) -> Result<Options, Failure> {
+    let profiles: Result<BTreeSet<Profile>, _> = flags.profiles.iter().map(|word| word.parse()).collect();
+    let profiles = profiles.map_err(|error| Failure::Usage(format!("--profile: {error}")))?;
+    if profiles.is_empty() {
+        return Err(Failure::Usage(
+            "--profile: names no profile; give at least one, such as core".to_owned(),
+        ));
+    }
+    let settings = Settings {
+        settle: flags.settle_timeout,
+        scale_seed: flags.scale_seed,
+        soak: flags.soak,
+        random_seed: flags.random_seed,
+        ..Settings::default()
+    };
+    Ok(Options { profiles, only: flags.only.as_deref().map(Only::new), settings, authority: None })
+}
+
+fn authority(flags: &Flags, out: &Path) -> Result<Option<Arc<Authority>>, Failure> {
     let folder = out.join("tls");
-    let made = match (values.path("tls-ca"), values.path("tls-ca-key"), values.switch("tls")) {
+    let made = match (&flags.tls_ca, &flags.tls_ca_key, flags.tls) {
         (None, None, false) => return Ok(None),
-        (None, None, true) if values.text("exec").is_empty() => {
+        (None, None, true) if flags.exec.is_none() => {
             return Err(Failure::Usage(
-                "--tls: a provider at --target trusts an authority of its own; name it with --tls-ca and --tls-ca-key"
+                "--tls: a provider at --target does not trust a generated CA; give its CA with --tls-ca and --tls-ca-key"
                     .to_owned(),
             ));
         }
         (None, None, true) => Authority::generate(&folder),
-        (Some(ca), Some(key), _) => Authority::load(&ca, &key, &folder),
-        _ => {
-            return Err(Failure::Usage(
-                "--tls-ca, --tls-ca-key: certificates are minted with both of them or not at all".to_owned(),
-            ));
-        }
+        (Some(ca), Some(key), _) => Authority::load(ca, key, &folder),
+        _ => return Err(Failure::Usage("--tls-ca, --tls-ca-key: give both or neither".to_owned())),
     };
     Ok(Some(Arc::new(made.map_err(|error| Failure::Usage(format!("--tls-ca, --tls-ca-key: {error}")))?)))
 }
@@ -157,8 +109,8 @@ fn program(
     logs: &Path,
     authority: Option<&Authority>,
 ) -> Result<Arc<dyn Launch>, Failure> {
-    let words =
-        shlex::split(line).ok_or_else(|| Failure::Usage(format!("--{flag} {line:?}: a quote is open")))?;
+    let words = shlex::split(line)
+        .ok_or_else(|| Failure::Usage(format!("--{flag} {line:?}: a quote is not closed")))?;
     let Some(program) = Provider::new(words, logs) else {
         return Err(Failure::Usage(format!("--{flag} {line:?}: names no program")));
     };
@@ -168,46 +120,47 @@ fn program(
     }
 }
 
-fn subject(values: &Values, out: &Path, authority: Option<&Authority>) -> Result<Subject, Failure> {
-    let (target, exec, fault) = (values.text("target"), values.text("exec"), values.text("fault-exec"));
-    let fallback = std::env::var(TARGET_VARIABLE).unwrap_or_default();
-    let target = if target.is_empty() && exec.is_empty() { &fallback } else { target };
-    match (target, exec) {
-        ("", "") => Err(Failure::Usage(format!(
-            "--target or --exec: one of them says what to test, or else {TARGET_VARIABLE}"
-        ))),
-        (addr, "") if fault.is_empty() => Ok(Subject::Address(addr.to_owned())),
-        (_, "") => Err(Failure::Usage(
-            "--fault-exec: goes with --exec; for a --target, run the profile fault against its address"
-                .to_owned(),
-        )),
-        ("", line) => {
-            let program = program("exec", line, out, authority)?;
-            let fault = match fault {
-                "" => Arc::clone(&program),
-                line => self::program("fault-exec", line, &fault_logs(out)?, authority)?,
-            };
-            Ok(Subject::Program { program, fault, name: line.to_owned() })
-        }
-        _ => Err(Failure::Usage("--target, --exec: only one of them can be tested at a time".to_owned())),
+fn subject(flags: &Flags, out: &Path, authority: Option<&Authority>) -> Result<Subject, Failure> {
+    let usage = |message: &str| Err(Failure::Usage(message.to_owned()));
+    let Some(line) = &flags.exec else {
+        let from_environment = || std::env::var(TARGET_VARIABLE).ok().filter(|target| !target.is_empty());
+        return match (flags.target.clone().or_else(from_environment), &flags.fault_exec) {
+            (None, _) => usage(&format!("--target or --exec: give one of them, or set {TARGET_VARIABLE}")),
+            (Some(address), None) => Ok(Subject::Address(address)),
+            (Some(_), Some(_)) => usage(
+                "--fault-exec: requires --exec; with --target, run --profile=fault against the fault provider's address",
+            ),
+        };
+    };
+    if flags.target.is_some() {
+        return usage("--target, --exec: give only one of them");
     }
+    let program = program("exec", line, out, authority)?;
+    let fault = match &flags.fault_exec {
+        None => Arc::clone(&program),
+        Some(line) => self::program("fault-exec", line, &fault_logs(out)?, authority)?,
+    };
+    Ok(Subject::Program { program, fault, name: line.clone() })
 }
 
 fn fault_logs(out: &Path) -> Result<PathBuf, Failure> {
     let folder = out.join("fault");
-    std::fs::create_dir_all(&folder).with_context(|| format!("--out: cannot make {}", folder.display()))?;
+    std::fs::create_dir_all(&folder)
+        .with_context(|| format!("--out: cannot create the directory {}", folder.display()))?;
     Ok(folder)
 }
 
-pub(super) fn run(values: &Values) -> Outcome {
-    if values.switch("list") {
+fn run(flags: &Flags) -> Outcome {
+    flags.log.start();
+    if flags.list {
         return print(&listing());
     }
-    let mut options = options(values)?;
-    let out = values.path("out").unwrap_or_else(|| ".".into());
-    std::fs::create_dir_all(&out).with_context(|| format!("--out: cannot make {}", out.display()))?;
-    options.authority = authority(values, &out)?;
-    let subject = subject(values, &out, options.authority.as_deref())?;
+    let mut options = options(flags)?;
+    let out = flags.out.clone().unwrap_or_else(|| ".".into());
+    std::fs::create_dir_all(&out)
+        .with_context(|| format!("--out: cannot create the directory {}", out.display()))?;
+    options.authority = authority(flags, &out)?;
+    let subject = subject(flags, &out, options.authority.as_deref())?;
     block_on(async {
         let report = run_suite(&subject, &options, &mut progress).await;
         let report = report.map_err(|error| match error {
@@ -253,7 +206,7 @@ fn progress(event: &Event<'_>) {
             format!("  {word:8} {:<8} {:6.2} s  {}", finding.id, finding.seconds, finding.clause)
         }
     };
-    super::say(&line);
+    say(&line);
 }
 
 fn listing() -> String {

@@ -6,86 +6,97 @@ use bigfleet_coordinator::backup::Export;
 use bigfleet_coordinator::{Coordinator, Handle, Options, StartError};
 use bigfleet_net::tls::Role;
 
-use super::shard::address;
 use super::{Failure, Outcome, block_on, print, ready};
-use crate::config::{Flag, Kind, Program, Values};
+use crate::config::kind::{
+    Address, AnyDuration, Count, FilePath, Line, List, Listen, ListenOrOff, Optional, PositiveDuration,
+    Switch,
+};
+use crate::config::{Program, settings};
+use crate::logging::LogFlags;
 use crate::stop::Signals;
-use crate::{logging, transport};
+use crate::transport::{self, TlsFlags};
 
-const fn flag(name: &'static str, kind: Kind, default: &'static str, help: &'static str) -> Flag {
-    Flag { name, kind, default: Some(default), help }
+settings! {
+    pub(super) struct Flags {
+        /// ID of this replica. It must not change across restarts, and with --join-addr it must end in -ORDINAL
+        "id" => id: Line = "node-1",
+        /// Directory for the Raft log and snapshot
+        "data-dir" => data_dir: FilePath = "./coord-data",
+        /// Address of the gRPC server for shards, ctl and the dashboard
+        "listen" => listen: Listen = ":7790",
+        /// Address at which clients reach --listen; defaults to its port on the host of --raft-advertise
+        "grpc-advertise" => grpc_advertise: Optional<Address> = "",
+        /// Address of the HTTP server for metrics and health probes; 0 disables it
+        "metrics-addr" => metrics_addr: ListenOrOff = ":8790",
+        /// Address of the Raft listener for the other replicas
+        "raft-bind" => raft_bind: Listen = ":7791",
+        /// Address at which the other replicas reach --raft-bind; required with --join-addr if --raft-bind has no host
+        /// or a wildcard host
+        "raft-advertise" => raft_advertise: Optional<Address> = "",
+        /// Allow a replica without data to create a new Raft group; with --join-addr only ordinal 0 does so
+        "bootstrap" => bootstrap: Switch = "false",
+        /// Number of voters in a new Raft group; 0 means 3 with --join-addr and otherwise 1
+        "bootstrap-expect" => bootstrap_expect: Count<usize> = "0",
+        /// The --listen addresses of all replicas, or one host:port whose DNS name resolves to all of them
+        "join-addr" => join_addr: List = "",
+        /// Maximum Raft election timeout; use the same value on all replicas
+        "election-timeout" => election_timeout: PositiveDuration = "600ms",
+        /// Directory into which the leader writes periodic backups; without it none are written
+        "snapshot-export-dir" => export_dir: Optional<FilePath> = "",
+        /// Time between two backups in --snapshot-export-dir
+        "snapshot-export-interval" => export_interval: PositiveDuration = "5m",
+        /// Number of backups to keep in --snapshot-export-dir
+        "snapshot-export-keep" => export_keep: Count<NonZeroUsize, 1> = "48",
+        /// Time between two rebalancing passes; 0 disables rebalancing
+        "rebalance-interval" => rebalance_interval: AnyDuration = "30s",
+        /// How long a new leader collects shard reports before it rebalances
+        "rebalance-grace" => rebalance_grace: AnyDuration = "60s",
+        /// How long a shortfall must last before capacity is moved to its shard
+        "rebalance-min-age" => rebalance_min_age: AnyDuration = "30s",
+        /// How long a shortfall must last before another shard's machines are drained for it
+        "rebalance-drain-age" => rebalance_drain_age: AnyDuration = "2m",
+        /// Minimum time between two moves of the same kind of capacity between the same two shards
+        "rebalance-cooldown" => rebalance_cooldown: AnyDuration = "5m",
+        /// Time without a report after which a shard is excluded from rebalancing
+        "shard-suspect-after" => shard_suspect_after: PositiveDuration = "30s",
+        /// Time without a report after which a shard counts as dead
+        "shard-dead-after" => shard_dead_after: PositiveDuration = "10m",
+    }
+    include { tls: TlsFlags, log: LogFlags }
 }
 
-#[rustfmt::skip]
-const FLAGS: &[Flag] = &[
-    flag("id", Kind::Required, "node-1",
-        "The replica's name; it must stay the same over restarts, and with --join-addr end in -ORDINAL"),
-    flag("data-dir", Kind::Required, "./coord-data", "Holds the Raft log and snapshot"),
-    flag("listen", Kind::Address, ":7790", "Where shards and ctl connect"),
-    flag("grpc-advertise", Kind::Address, "",
-        "Where clients reach --listen; by default its port at the host of --raft-advertise"),
-    flag("metrics-addr", Kind::AddressOrOff, ":8790", "Metrics and probes; 0 switches them off"),
-    flag("raft-bind", Kind::Address, ":7791", "Where the other replicas connect"),
-    flag("raft-advertise", Kind::Address, "",
-        "Where the other replicas reach --raft-bind; needed with --join-addr if that is a wildcard"),
-    flag("bootstrap", Kind::Bool, "false",
-        "Allow an empty replica to create the group; with --join-addr only ordinal 0 does"),
-    flag("bootstrap-expect", Kind::Count(0), "0", "The voters of a new group; 0 is 3 with --join-addr, otherwise 1"),
-    flag("join-addr", Kind::Text, "",
-        "The --listen addresses of all replicas, separated by commas, or one name that resolves to them"),
-    flag("election-timeout", Kind::PositiveDuration, "600ms",
-        "The longest Raft election timeout; the same on all replicas"),
-    flag("snapshot-export-dir", Kind::Path, "", "The leader writes backups into this directory"),
-    flag("snapshot-export-interval", Kind::PositiveDuration, "5m", "The time between exports"),
-    flag("snapshot-export-keep", Kind::Count(1), "48", "How many exports are kept"),
-    flag("rebalance-interval", Kind::Duration, "30s", "The time between rebalancing passes; 0 switches them off"),
-    flag("rebalance-grace", Kind::Duration, "60s", "How long a new leader collects reports before it rebalances"),
-    flag("rebalance-min-age", Kind::Duration, "30s", "How long a shortfall must last before capacity is moved"),
-    flag("rebalance-drain-age", Kind::Duration, "2m",
-        "How long a shortfall must last before another shard's machines are drained for it"),
-    flag("rebalance-cooldown", Kind::Duration, "5m",
-        "How long two shards move no more capacity of the same kind after a move"),
-    flag("shard-suspect-after", Kind::PositiveDuration, "30s",
-        "How long a shard may be silent before it is left out of rebalancing"),
-    flag("shard-dead-after", Kind::PositiveDuration, "10m", "How long a shard may be silent before it counts as dead"),
-];
-
-pub(super) const PROGRAM: Program = Program {
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "coordinator",
-    about: "Record which shard owns what, and move capacity between shards",
-    flags: &[FLAGS, transport::FLAGS, logging::FLAGS],
-    later: &[],
+    about: "Run a coordinator replica, which assigns domains and quotas to shards and moves capacity between them",
+    unsupported: &[],
+    run,
 };
 
-fn options(values: &Values) -> Result<Options, Failure> {
-    let optional = |flag| Some(values.text(flag).to_owned()).filter(|text| !text.is_empty());
-    let required =
-        |flag| optional(flag).ok_or_else(|| Failure::Usage(format!("--{flag}: must not be empty")));
-    let mut options = Options::new(values.text("id"), values.text("data-dir"));
-    options.listen = required("listen")?;
-    options.grpc_advertise = optional("grpc-advertise");
-    options.metrics_addr = address(values, "metrics-addr")?;
-    options.raft_bind = required("raft-bind")?;
-    options.raft_advertise = optional("raft-advertise");
-    options.bootstrap = values.switch("bootstrap");
-    options.bootstrap_expect = Some(values.count("bootstrap-expect")).filter(|voters| *voters > 0);
-    let join = values.text("join-addr").split(',').map(str::trim).filter(|addr| !addr.is_empty());
-    options.join = join.map(str::to_owned).collect();
-    options.election_timeout = values.duration("election-timeout");
-    options.export = values.path("snapshot-export-dir").map(|dir| Export {
+fn options(flags: &Flags) -> Result<Options, Failure> {
+    let mut options = Options::new(&flags.id, &flags.data_dir);
+    options.listen = flags.listen.to_string();
+    options.grpc_advertise.clone_from(&flags.grpc_advertise);
+    options.metrics_addr = flags.metrics_addr.clone();
+    options.raft_bind = flags.raft_bind.to_string();
+    options.raft_advertise.clone_from(&flags.raft_advertise);
+    options.bootstrap = flags.bootstrap;
+    options.bootstrap_expect = Some(flags.bootstrap_expect).filter(|voters| *voters > 0);
+    options.join.clone_from(&flags.join_addr);
+    options.election_timeout = flags.election_timeout;
+    options.export = flags.export_dir.clone().map(|dir| Export {
         dir,
-        interval: values.duration("snapshot-export-interval"),
-        keep: NonZeroUsize::new(values.count("snapshot-export-keep")).unwrap_or(NonZeroUsize::MIN),
+        interval: flags.export_interval,
+        keep: flags.export_keep,
     });
-    options.tls = transport::load_as(values, Role::Coordinator, &options.id)?;
+    options.tls = flags.tls.load_as(Role::Coordinator, &options.id)?;
     let leader = &mut options.leader;
-    leader.rebalance_interval = values.duration("rebalance-interval");
-    leader.grace = values.duration("rebalance-grace");
-    leader.min_age = values.duration("rebalance-min-age");
-    leader.drain_age = values.duration("rebalance-drain-age");
-    leader.cooldown = values.duration("rebalance-cooldown");
-    leader.suspect_after = values.duration("shard-suspect-after");
-    leader.dead_after = values.duration("shard-dead-after");
+    leader.rebalance_interval = flags.rebalance_interval;
+    leader.grace = flags.rebalance_grace;
+    leader.min_age = flags.rebalance_min_age;
+    leader.drain_age = flags.rebalance_drain_age;
+    leader.cooldown = flags.rebalance_cooldown;
+    leader.suspect_after = flags.shard_suspect_after;
+    leader.dead_after = flags.shard_dead_after;
     if leader.dead_after < leader.suspect_after {
         return Err(Failure::Usage(
             "--shard-dead-after: must not be shorter than --shard-suspect-after".to_owned(),
@@ -94,8 +105,9 @@ fn options(values: &Values) -> Result<Options, Failure> {
     Ok(options)
 }
 
-pub(super) fn run(values: &Values) -> Outcome {
-    let options = options(values)?;
+fn run(flags: &Flags) -> Outcome {
+    flags.log.start();
+    let options = options(flags)?;
     block_on(async {
         let mut signals = Signals::listen()?;
         let tls = options.tls.clone();
@@ -121,7 +133,7 @@ pub(super) fn not_started(error: StartError, listen_flag: &str) -> Failure {
     }
 }
 
-/// Prints where a replica can be reached.
+/// Prints the replica's `ready` lines.
 pub(super) fn announce(coordinator: &Handle) -> Outcome {
     ready("coordinator", coordinator.grpc_addr())?;
     print(&format!("ready coordinator-raft {}\n", coordinator.raft_addr()))?;
@@ -134,9 +146,7 @@ mod tests {
 
     #[test]
     fn the_default_flags_are_the_default_timers() {
-        let values =
-            crate::config::load(&PROGRAM, &PROGRAM.command().get_matches_from(["coordinator"]), &|_| None);
-        let (parsed, default) = (options(&values.unwrap()).unwrap(), Options::new("node-1", ""));
+        let (parsed, default) = (options(&PROGRAM.parse(&[]).unwrap()).unwrap(), Options::new("node-1", ""));
         assert_eq!((parsed.leader, parsed.election_timeout), (default.leader, default.election_timeout));
     }
 }

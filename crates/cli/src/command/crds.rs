@@ -3,54 +3,68 @@
 use bigfleet_kubernetes::connect;
 use bigfleet_kubernetes::crd::install::{Change, Mode};
 use bigfleet_kubernetes::crd::{install, manifest};
+use clap::{ArgMatches, Command};
 
-use super::{Outcome, block_on, print};
-use crate::config::{Flag, Kind, Program, Values};
-use crate::logging;
+use super::{Failure, Outcome, block_on, print};
+use crate::config::kind::{FilePath, Optional, PositiveDuration};
+use crate::config::{Program, settings};
+use crate::logging::LogFlags;
 
-const KUBECONFIG: Flag = Flag {
-    name: "kubeconfig",
-    kind: Kind::Path,
-    default: Some(""),
-    help: "The cluster to connect to; without it $KUBECONFIG, then the pod's own service account",
-};
-const INTO_A_CLUSTER: &[Flag] = &[
-    KUBECONFIG,
-    Flag {
-        name: "timeout",
-        kind: Kind::PositiveDuration,
-        default: Some("60s"),
-        help: "How long to wait for each definition to be Established",
-    },
-];
+settings! {
+    struct PrintFlags {
+        /// Write one file for each definition into this existing directory, instead of printing
+        "dir" => dir: Optional<FilePath> = "",
+    }
+}
 
-pub(super) const PRINT: Program = Program {
+settings! {
+    struct ApplyFlags {
+        /// Kubeconfig file of the cluster; defaults to $KUBECONFIG, then to the pod's service account
+        "kubeconfig" => kubeconfig: Optional<FilePath> = "",
+        /// Time to wait for each definition to become Established
+        "timeout" => timeout: PositiveDuration = "60s",
+    }
+    include { log: LogFlags }
+}
+
+const PRINT: Program<PrintFlags> = Program {
     name: "print",
-    about: "Print the definitions as YAML",
-    flags: &[&[Flag {
-        name: "dir",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "Write one file a definition into this folder instead",
-    }]],
-    later: &[],
+    about: "Print the CustomResourceDefinitions as YAML",
+    unsupported: &[],
+    run: print_definitions,
 };
-pub(super) const INSTALL: Program = Program {
+const INSTALL: Program<ApplyFlags> = Program {
     name: "install",
-    about: "Bring the definitions into a cluster, by server-side apply",
-    flags: &[INTO_A_CLUSTER, logging::FLAGS],
-    later: &[],
+    about: "Install the CustomResourceDefinitions in a cluster with server-side apply",
+    unsupported: &[],
+    run: |flags| apply(flags, Mode::Install),
 };
-pub(super) const UPGRADE: Program = Program {
+const UPGRADE: Program<ApplyFlags> = Program {
     name: "upgrade",
-    about: "Bring definitions that are in a cluster up to date; refuses to drop a stored version",
-    flags: &[INTO_A_CLUSTER, logging::FLAGS],
-    later: &[],
+    about: "Update the installed CustomResourceDefinitions; refuses to remove a stored version",
+    unsupported: &[],
+    run: |flags| apply(flags, Mode::Upgrade),
 };
 
-pub(super) fn run_print(values: &Values) -> Outcome {
+pub(super) fn command() -> Command {
+    Command::new("crds")
+        .about("Print, install or upgrade BigFleet's CustomResourceDefinitions")
+        .subcommand_required(true)
+        .subcommands([PRINT.command(), INSTALL.command(), UPGRADE.command()])
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Outcome {
+    match matches.subcommand() {
+        Some(("print", m)) => PRINT.start(m),
+        Some(("install", m)) => INSTALL.start(m),
+        Some(("upgrade", m)) => UPGRADE.start(m),
+        _ => Err(Failure::Usage("crds needs a subcommand; see `bigfleet crds --help`".to_owned())),
+    }
+}
+
+fn print_definitions(flags: &PrintFlags) -> Outcome {
     let definitions = manifest::all()?;
-    let Some(folder) = values.path("dir") else {
+    let Some(folder) = &flags.dir else {
         let texts: Result<Vec<String>, _> = definitions.iter().map(manifest::Definition::yaml).collect();
         return print(&texts?.concat());
     };
@@ -62,26 +76,17 @@ pub(super) fn run_print(values: &Values) -> Outcome {
     Ok(())
 }
 
-pub(super) fn run_install(values: &Values) -> Outcome {
-    apply(values, Mode::Install)
-}
-
-pub(super) fn run_upgrade(values: &Values) -> Outcome {
-    apply(values, Mode::Upgrade)
-}
-
-fn apply(values: &Values, mode: Mode) -> Outcome {
-    let kubeconfig = values.path("kubeconfig");
-    let patience = values.duration("timeout");
+fn apply(flags: &ApplyFlags, mode: Mode) -> Outcome {
+    flags.log.start();
     block_on(async {
-        let client = connect::client(kubeconfig.as_deref()).await?;
-        for (name, change) in install::apply(&client, mode, patience).await? {
-            let what = match change {
+        let client = connect::client(flags.kubeconfig.as_deref()).await?;
+        for (name, change) in install::apply(&client, mode, flags.timeout).await? {
+            let verb = match change {
                 Change::Created => "created",
                 Change::Updated => "updated",
                 Change::Unchanged => "unchanged",
             };
-            print(&format!("customresourcedefinition {name} {what}\n"))?;
+            print(&format!("customresourcedefinition {name} {verb}\n"))?;
         }
         Ok(())
     })

@@ -1,147 +1,120 @@
-//! `bigfleet dashboard`, and the dashboard inside `demo` and `all-in-one`.
+//! `bigfleet dashboard`.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
+use std::path::PathBuf;
 
 use bigfleet_dashboard::{Auth, Dashboard, Error, IpNet, Options};
+use bigfleet_input::{Limits, read_text};
 use bigfleet_net::admin::{self, BuildInfo, Pages, Readiness};
-use bigfleet_net::listen::{self, Listener};
+use bigfleet_net::listen;
 use bigfleet_net::tls::{Files, Role, Tls};
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
-use super::shard::address;
 use super::{Failure, Outcome, block_on, ready};
-use crate::config::{Flag, Kind, Later, Program, Values};
+use crate::config::kind::{
+    Choice, Count, FilePath, Line, List, Listen, ListenOrOff, OneOf, Optional, Switch, Text,
+};
+use crate::config::{Program, settings};
+use crate::logging::LogFlags;
 use crate::stop::Signals;
-use crate::{logging, transport};
+use crate::transport::{self, TlsFlags};
 
-const fn flag(name: &'static str, kind: Kind, default: &'static str, help: &'static str) -> Flag {
-    Flag { name, kind, default: Some(default), help }
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum AuthMode {
+    None,
+    Token,
+    Proxy,
+    Mtls,
 }
 
-const FLAGS: &[Flag] = &[
-    flag(
-        "listen",
-        Kind::Address,
-        "127.0.0.1:8080",
-        "Where browsers connect; any address but loopback needs --auth",
-    ),
-    flag("metrics-addr", Kind::AddressOrOff, "0", "Metrics and probes; 0 switches them off"),
-    flag(
-        "coordinator-addr",
-        Kind::Text,
-        "",
-        "The coordinator's replicas, comma-separated; it lists the shards",
-    ),
-    flag("shard-addr", Kind::Text, "", "Shards to show besides those, comma-separated"),
-    flag("auth", Kind::Choice(&["none", "token", "proxy", "mtls"]), "none", "How viewers are authenticated"),
-    flag(
-        "insecure-no-auth",
-        Kind::Bool,
-        "false",
-        "Allow --auth=none on any address and with any Host header",
-    ),
-    flag("auth-token-file", Kind::Path, "", "For --auth=token: a file with the shared token, read at start"),
-    flag(
-        "auth-proxy-header",
-        Kind::Required,
-        "X-Forwarded-User",
-        "For --auth=proxy: the header that names the user",
-    ),
-    flag(
-        "trusted-proxy",
-        Kind::Text,
-        "",
-        "Addresses or CIDRs, comma-separated, whose X-Forwarded headers are believed",
-    ),
-    flag(
-        "serve-tls-cert",
-        Kind::Path,
-        "",
-        "For --auth=mtls: the certificate chain (PEM) that browsers are shown",
-    ),
-    flag(
-        "serve-tls-key",
-        Kind::Path,
-        "",
-        "Its private key (PEM); viewers' certificates are checked against --serve-tls-ca",
-    ),
-    flag("serve-tls-ca", Kind::Path, "", "Authorities that sign viewers' certificates (PEM)"),
-    flag("base-path", Kind::Required, "/", "The path under which everything is served, such as /bigfleet"),
-    flag("rate-limit", Kind::Count(0), "20", "API requests a second for each client; 0 for no limit"),
-    flag(
-        "what-if-max-machines",
-        Kind::Count(1),
-        "100000",
-        "The largest shard that a what-if copies, with its slots",
-    ),
-    flag(
-        "frame-ancestors",
-        Kind::Required,
-        "'none'",
-        "Origins that may show the dashboard in a frame, separated by spaces",
-    ),
-    flag("grafana-url", Kind::Text, "", "A link to Grafana, for longer time ranges"),
-];
+impl Choice for AuthMode {
+    const WORDS: &'static [(&'static str, Self)] =
+        &[("none", Self::None), ("token", Self::Token), ("proxy", Self::Proxy), ("mtls", Self::Mtls)];
+}
 
-/// Flags of the Go dashboard, which are accepted so that its command lines work.
-const UNUSED: &[Flag] = &[
-    flag("prometheus-url", Kind::Text, "", "Not used: history comes from the shards"),
-    flag("kubeconfig", Kind::Text, "", "Not used: what is known of clusters comes from the shards"),
-];
+settings! {
+    pub(super) struct Flags {
+        /// Address of the web server; an address other than loopback requires --auth
+        "listen" => listen: Listen = "127.0.0.1:8080",
+        /// Address of the HTTP server for metrics and health probes; 0 disables it
+        "metrics-addr" => metrics_addr: ListenOrOff = "0",
+        /// Comma-separated host:port addresses of the coordinator replicas, from which the shards are discovered
+        "coordinator-addr" => coordinator_addr: Optional<Text> = "",
+        /// Addresses (host:port) of shards to show in addition to those that the coordinator lists
+        "shard-addr" => shard_addr: List = "",
+        /// How viewers are authenticated: not at all, with a shared token, by a proxy, or with client certificates
+        "auth" => auth: OneOf<AuthMode> = "none",
+        /// Allow --auth=none on any address and with any Host header
+        "insecure-no-auth" => insecure_no_auth: Switch = "false",
+        /// For --auth=token: file that contains the shared token; it is read once, at start
+        "auth-token-file" => auth_token_file: Optional<FilePath> = "",
+        /// For --auth=proxy: request header that contains the user's name
+        "auth-proxy-header" => auth_proxy_header: Line = "X-Forwarded-User",
+        /// IP addresses or CIDRs of the proxies whose X-Forwarded headers are trusted
+        "trusted-proxy" => trusted_proxy: List = "",
+        /// For --auth=mtls: certificate chain (PEM) that is presented to browsers
+        "serve-tls-cert" => serve_tls_cert: Optional<FilePath> = "",
+        /// For --auth=mtls: private key (PEM) of --serve-tls-cert
+        "serve-tls-key" => serve_tls_key: Optional<FilePath> = "",
+        /// For --auth=mtls: CA certificates (PEM) that viewers' certificates are verified against
+        "serve-tls-ca" => serve_tls_ca: Optional<FilePath> = "",
+        /// URL path under which the dashboard is served, such as /bigfleet
+        "base-path" => base_path: Line = "/",
+        /// Maximum API requests per second for each client; 0 means no limit
+        "rate-limit" => rate_limit: Count<u32> = "20",
+        /// Largest shard, in machines and Speculative slots, that a what-if prediction may copy
+        "what-if-max-machines" => what_if_max_machines: Count<u32, 1> = "100000",
+        /// Space-separated origins that may embed the dashboard in a frame
+        "frame-ancestors" => frame_ancestors: Line = "'none'",
+        /// URL of a Grafana instance, which the dashboard links to for longer time ranges
+        "grafana-url" => grafana_url: Optional<Line> = "",
+        /// Ignored, because history comes from the shards; accepted for compatibility with the Go dashboard
+        "prometheus-url" => prometheus_url: Optional<Text> = "",
+        /// Ignored, because cluster data comes from the shards; accepted for compatibility with the Go dashboard
+        "kubeconfig" => kubeconfig: Optional<Text> = "",
+    }
+    include { tls: TlsFlags, log: LogFlags }
+}
 
-pub(super) const ADDR_FLAG: Later = Later { name: "dashboard-addr", reason: "use --dashboard-listen" };
-
-pub(super) const PROGRAM: Program = Program {
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "dashboard",
-    about: "The web dashboard for a running fleet; it only reads",
-    flags: &[FLAGS, transport::FLAGS, UNUSED, logging::FLAGS],
-    later: &[],
+    about: "Serve the read-only web dashboard of a running fleet",
+    unsupported: &[],
+    run,
 };
 
-fn list<'a>(values: &'a Values, flag: &str) -> impl Iterator<Item = &'a str> {
-    values.text(flag).split(',').map(str::trim).filter(|item| !item.is_empty())
-}
-
-fn auth(values: &Values) -> Result<Auth, String> {
-    let mode = values.text("auth");
+fn auth(flags: &Flags) -> Result<Auth, String> {
     // A credential without its mode would leave the dashboard open while it looks protected.
-    for (flag, of) in [
-        ("auth-token-file", "token"),
-        ("serve-tls-cert", "mtls"),
-        ("serve-tls-key", "mtls"),
-        ("serve-tls-ca", "mtls"),
-    ] {
-        match (values.path(flag).is_some(), mode == of) {
-            (true, false) => return Err(format!("--{flag}: has no effect without --auth={of}")),
-            (false, true) => return Err(format!("--auth={of}: needs --{flag}")),
-            _ => {}
+    let credential =
+        |path: &Option<PathBuf>, flag: &str, mode: AuthMode, word: &str| match (path, flags.auth == mode) {
+            (Some(_), false) => Err(format!("--{flag}: has no effect without --auth={word}")),
+            (None, true) => Err(format!("--auth={word}: needs --{flag}")),
+            _ => Ok(path.clone().unwrap_or_default()),
+        };
+    let token_file = credential(&flags.auth_token_file, "auth-token-file", AuthMode::Token, "token")?;
+    let files = Files {
+        cert: credential(&flags.serve_tls_cert, "serve-tls-cert", AuthMode::Mtls, "mtls")?,
+        key: credential(&flags.serve_tls_key, "serve-tls-key", AuthMode::Mtls, "mtls")?,
+        ca: credential(&flags.serve_tls_ca, "serve-tls-ca", AuthMode::Mtls, "mtls")?,
+    };
+    Ok(match flags.auth {
+        AuthMode::Token => {
+            let token = read_text(&token_file, Limits::SETTINGS)
+                .map_err(|error| format!("--auth-token-file {}: {error}", token_file.display()))?;
+            Auth::Token(token.trim().to_owned())
         }
-    }
-    let path = |flag| values.path(flag).unwrap_or_default();
-    Ok(match mode {
-        "token" => {
-            let file = path("auth-token-file");
-            let token = std::fs::read_to_string(&file)
-                .map_err(|error| format!("--auth-token-file {}: {error}", file.display()))?;
-            Auth::Token(token.trim_start_matches('\u{feff}').trim().to_owned())
-        }
-        "proxy" => Auth::Proxy(values.text("auth-proxy-header").to_owned()),
-        "mtls" => {
-            let files =
-                Files { cert: path("serve-tls-cert"), key: path("serve-tls-key"), ca: path("serve-tls-ca") };
-            Auth::Mtls(
-                Tls::guarded(files, transport::guards(values))
-                    .map_err(|error| format!("--auth=mtls: {error}"))?,
-            )
-        }
-        _ if values.switch("insecure-no-auth") => Auth::Open,
-        _ => Auth::Loopback,
+        AuthMode::Proxy => Auth::Proxy(flags.auth_proxy_header.clone()),
+        AuthMode::Mtls => Auth::Mtls(
+            Tls::guarded(files, flags.tls.guards()).map_err(|error| format!("--auth=mtls: {error}"))?,
+        ),
+        AuthMode::None if flags.insecure_no_auth => Auth::Open,
+        AuthMode::None => Auth::Loopback,
     })
 }
 
-fn options(values: &Values) -> Result<Options, Failure> {
-    let network = |text: &str| {
+fn options(flags: &Flags) -> Result<Options, Failure> {
+    let network = |text: &String| {
         let network = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
         network.ok_or_else(|| {
             Failure::Usage(format!(
@@ -150,17 +123,16 @@ fn options(values: &Values) -> Result<Options, Failure> {
         })
     };
     let mut options = Options::default();
-    options.shards = list(values, "shard-addr").map(str::to_owned).collect();
-    options.coordinator =
-        Some(values.text("coordinator-addr").to_owned()).filter(|addresses| !addresses.is_empty());
-    options.tls = transport::load(values, "dashboard")?;
-    options.auth = auth(values).map_err(Failure::Usage)?;
-    options.trusted_proxies = list(values, "trusted-proxy").map(network).collect::<Result<_, _>>()?;
-    options.base_path = values.text("base-path").to_owned();
-    options.rate_limit = u32::try_from(values.count("rate-limit")).unwrap_or(u32::MAX);
-    options.what_if_max_machines = u32::try_from(values.count("what-if-max-machines")).unwrap_or(u32::MAX);
-    options.frame_ancestors = values.text("frame-ancestors").to_owned();
-    options.grafana_url = values.text("grafana-url").to_owned();
+    options.shards.clone_from(&flags.shard_addr);
+    options.coordinator.clone_from(&flags.coordinator_addr);
+    options.tls = flags.tls.load("dashboard")?;
+    options.auth = auth(flags).map_err(Failure::Usage)?;
+    options.trusted_proxies = flags.trusted_proxy.iter().map(network).collect::<Result<_, _>>()?;
+    options.base_path.clone_from(&flags.base_path);
+    options.rate_limit = flags.rate_limit;
+    options.what_if_max_machines = flags.what_if_max_machines;
+    options.frame_ancestors.clone_from(&flags.frame_ancestors);
+    options.grafana_url = flags.grafana_url.clone().unwrap_or_default();
     Ok(options)
 }
 
@@ -179,7 +151,7 @@ fn check_certificate(tls: &Tls) -> Outcome {
     Ok(())
 }
 
-/// It is ready at once: when the fleet is down, that is what people come to see.
+/// The dashboard reports ready immediately, because it is also needed while the fleet is down.
 fn pages(tls: Option<&Tls>) -> Pages {
     let (mut registry, build, readiness) =
         (Registry::default(), BuildInfo::this("dashboard"), Readiness::latched("starting"));
@@ -189,9 +161,10 @@ fn pages(tls: Option<&Tls>) -> Pages {
     Pages { registry: registry.into(), readiness, build }
 }
 
-pub(super) fn run(values: &Values) -> Outcome {
-    let (options, addr) = (options(values)?, address(values, "listen")?);
-    let (tls, metrics_addr) = (options.tls.clone(), address(values, "metrics-addr")?);
+fn run(flags: &Flags) -> Outcome {
+    flags.log.start();
+    let options = options(flags)?;
+    let tls = options.tls.clone();
     tls.iter().try_for_each(check_certificate)?;
     if options.shards.is_empty() && options.coordinator.is_none() {
         return Err(Failure::Usage(
@@ -201,64 +174,36 @@ pub(super) fn run(values: &Values) -> Outcome {
     block_on(async {
         let mut signals = Signals::listen()?;
         let is_open = matches!(options.auth, Auth::Open);
-        let dashboard =
-            Dashboard::start(listen::bind_addr(&addr).await?, options).map_err(|error| match error {
+        let dashboard = Dashboard::start(listen::bind_addr(&flags.listen).await?, options).map_err(
+            |error| match error {
                 Error::Exposed(_) => {
                     Failure::Usage(format!("--listen: {error}; choose an --auth, or give --insecure-no-auth"))
                 }
                 _ => Failure::Usage(error.to_string()),
-            })?;
+            },
+        )?;
         transport::warn_of_plaintext(tls.as_ref());
         if is_open {
-            tracing::warn!("--insecure-no-auth: whoever reaches the dashboard can read the fleet");
+            tracing::warn!(
+                "--insecure-no-auth: anyone who can reach the dashboard can read the fleet's data"
+            );
         }
-        for flag in UNUSED.iter().filter(|flag| !values.text(flag.name).is_empty()) {
-            tracing::warn!(flag = flag.name, "{}", flag.help);
+        for (flag, value) in [("prometheus-url", &flags.prometheus_url), ("kubeconfig", &flags.kubeconfig)] {
+            if value.is_some() {
+                tracing::warn!("--{flag} is ignored: the dashboard reads all its data from the shards");
+            }
         }
-        let metrics = match metrics_addr {
+        let metrics = match &flags.metrics_addr {
             admin::Addr::Off => None,
-            admin::Addr::On(addr) => Some(admin::Server::bind(&addr, pages(tls.as_ref())).await?),
+            admin::Addr::On(addr) => Some(admin::Server::bind(addr, pages(tls.as_ref())).await?),
         };
         ready("dashboard", dashboard.address())?;
         if let Some(metrics) = metrics {
             ready("dashboard-metrics", metrics.dial_addr())?;
             tokio::spawn(metrics.serve(CancellationToken::new()));
         }
-        tracing::info!(url = dashboard.url(), "serving");
+        tracing::info!(url = dashboard.url(), "serving the dashboard");
         tracing::info!(signal = signals.next().await, "stopping");
         Ok(())
     })
-}
-
-/// The listener of `--dashboard-listen`. It is bound before anything else starts, so that a bad address has no side effect.
-pub(crate) struct Embedded(Listener);
-
-impl Embedded {
-    /// `None` if it is switched off.
-    pub(super) async fn bind(values: &Values) -> Result<Option<Self>, Failure> {
-        if matches!(values.text("dashboard-listen"), "" | "0") {
-            return Ok(None);
-        }
-        let listener = listen::bind_addr(&address(values, "dashboard-listen")?).await?;
-        if !listener.local_addr().ip().is_loopback() {
-            return Err(Failure::Usage(format!(
-                "--dashboard-listen: {}; use 127.0.0.1, or run `bigfleet dashboard` with --auth",
-                Error::Exposed(listener.local_addr())
-            )));
-        }
-        Ok(Some(Self(listener)))
-    }
-
-    pub(crate) fn start(
-        self,
-        shards: &[SocketAddr],
-        coordinator: Option<String>,
-    ) -> Result<Dashboard, Error> {
-        let mut options = Options::default();
-        options.shards = shards.iter().map(|shard| listen::dialable(*shard).to_string()).collect();
-        options.coordinator = coordinator;
-        // All viewers have one address here.
-        options.rate_limit = 0;
-        Dashboard::start(self.0, options)
-    }
 }

@@ -1,242 +1,185 @@
 //! `bigfleet demo`.
 
-use std::collections::BTreeMap;
-
+use bigfleet_net::admin;
 use bigfleet_provider_kit::fakecloud::Profile;
 
-use super::shard::{RAILS, address, options};
-use super::{Failure, Outcome, block_on, dashboard};
-use crate::config::{Flag, Kind, Later, Program, Values};
+use super::shard::{ControlFlags, PaceFlags};
+use super::{Failure, Outcome, block_on};
+use crate::config::kind::{
+    AnyDuration, Choice, Count, FilePath, Fraction, Listen, ListenOrOff, OneOf, Optional, PositiveDuration,
+    Switch,
+};
+use crate::config::{Program, Unsupported, settings};
 use crate::demo::{self, Afterwards, Pace, Scenario, Settings, Stage};
-use crate::logging;
+use crate::embedded_dashboard::{self, EmbeddedDashboard};
+use crate::logging::LogFlags;
 
-const OWN: &[Flag] = &[
-    Flag {
-        name: "scenario",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "Play a story and check its claims: move (machines travel from one cluster to another), saturate (more demand than owned machines), critical (batch gives way to what matters most) or rebalance (a shard borrows from another while the coordinator's leader is killed)",
-    },
-    Flag {
-        name: "exit",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "End with the scenario; status 1 when one of its claims does not hold",
-    },
-    Flag {
-        name: "keep",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Stay up until a signal, after a scenario too, and print commands for ctl and curl",
-    },
-    Flag {
-        name: "scenario-timeout",
-        kind: Kind::PositiveDuration,
-        default: Some("4m"),
-        help: "How long a scenario may take",
-    },
-    Flag {
-        name: "plain",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Print lines instead of the live view, as it does when standard output is no terminal",
-    },
-    Flag {
-        name: "data-dir",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "Keep the log, the audit log and all state here; without it they are in a temporary folder and gone at the end",
-    },
-    Flag {
-        name: "provider-listen",
-        kind: Kind::Address,
-        default: Some("127.0.0.1:0"),
-        help: "Where the simulated cloud listens",
-    },
-    Flag {
-        name: "shard-listen",
-        kind: Kind::Address,
-        default: Some("127.0.0.1:0"),
-        help: "Where operators and readers connect",
-    },
-    Flag {
-        name: "shard-metrics-addr",
-        kind: Kind::Address,
-        default: Some("127.0.0.1:0"),
-        help: "The shard's metrics and probes",
-    },
-    Flag {
-        name: "dashboard-listen",
-        kind: Kind::AddressOrOff,
-        default: Some("127.0.0.1:0"),
-        help: "Where the dashboard listens, on loopback; 0 switches it off",
-    },
-    Flag {
-        name: "create-latency",
-        kind: Kind::Duration,
-        default: Some("800ms"),
-        help: "How long the cloud takes to make a machine, give or take a quarter",
-    },
-    Flag {
-        name: "join-latency",
-        kind: Kind::Duration,
-        default: Some("1500ms"),
-        help: "How long a machine takes to boot and join, give or take a quarter",
-    },
-    Flag {
-        name: "drain-latency",
-        kind: Kind::Duration,
-        default: Some("1s"),
-        help: "How long a machine takes to leave, give or take a quarter",
-    },
-    Flag {
-        name: "repair-latency",
-        kind: Kind::Duration,
-        default: Some("45s"),
-        help: "How long the cloud takes to replace a machine that was killed",
-    },
-];
+impl Choice for Scenario {
+    const WORDS: &'static [(&'static str, Self)] = &[
+        ("move", Self::Move),
+        ("saturate", Self::Saturate),
+        ("critical", Self::Critical),
+        ("rebalance", Self::Rebalance),
+    ];
+}
 
-/// The shard's flags whose defaults differ here, so that each story takes less than a minute.
-const SHORTENED: &[Flag] = &[
-    Flag {
-        name: "cycle-interval",
-        kind: Kind::PositiveDuration,
-        default: Some("2s"),
-        help: "The longest time between two cycles; a real shard has 10s",
-    },
-    Flag {
-        name: "reclaim-after",
-        kind: Kind::Duration,
-        default: Some("3s"),
-        help: "How long a machine is unneeded before it is reclaimed; a real shard has 60s",
-    },
-    Flag {
-        name: "reclaim-cap-fraction",
-        kind: Kind::Fraction,
-        default: Some("0.25"),
-        help: "The share of a cluster's machines that may be reclaimed in 10 s; a real shard has 0.05",
-    },
-];
-
-/// How many machines of each class there are; the names are those of the demo's catalogue.
-const SIZES: &[Flag] = &[
-    Flag {
-        name: "onprem",
-        kind: Kind::Count(0),
-        default: Some("28"),
-        help: "Bare-metal machines on premises, $0",
-    },
-    Flag { name: "aws-reserved", kind: Kind::Count(0), default: Some("20"), help: "Reserved machines, $0" },
-    Flag {
-        name: "aws-od",
-        kind: Kind::Count(0),
-        default: Some("24"),
-        help: "On-demand slots, $0.38 an hour",
-    },
-    Flag { name: "aws-spot", kind: Kind::Count(0), default: Some("12"), help: "Spot slots, $0.12 an hour" },
-    Flag {
-        name: "gcp-od",
-        kind: Kind::Count(0),
-        default: Some("24"),
-        help: "On-demand slots, $0.38 an hour",
-    },
-    Flag { name: "gcp-spot", kind: Kind::Count(0), default: Some("12"), help: "Spot slots, $0.10 an hour" },
-];
+settings! {
+    pub(super) struct Flags {
+        /// Run a scenario and check its results. move: machines move from one cluster to another. saturate: demand
+        /// exceeds the owned machines. critical: high-priority pods preempt batch work. rebalance: a shard borrows
+        /// machines from another while the coordinator's leader is killed
+        "scenario" => scenario: Optional<OneOf<Scenario>> = "",
+        /// Exit when the scenario ends, with status 1 if one of its checks failed
+        "exit" => exit: Switch = "false",
+        /// Run until SIGINT or SIGTERM, also after a scenario, and print example ctl and curl commands
+        "keep" => keep: Switch = "false",
+        /// Time allowed for a scenario
+        "scenario-timeout" => scenario_timeout: PositiveDuration = "4m",
+        /// Print lines instead of the live view; automatic when standard output is not a terminal
+        "plain" => plain: Switch = "false",
+        /// Directory for the log, the audit log and all state; defaults to a temporary directory that is removed on exit
+        "data-dir" => data_dir: Optional<FilePath> = "",
+        /// Address of the simulated provider's gRPC server
+        "provider-listen" => provider_listen: Listen = "127.0.0.1:0",
+        /// Address of the shard's gRPC server for operators, ctl and the dashboard
+        "shard-listen" => shard_listen: Listen = "127.0.0.1:0",
+        /// Address of the shard's HTTP server for metrics and health probes
+        "shard-metrics-addr" => shard_metrics_addr: Listen = "127.0.0.1:0",
+        /// Loopback address of the web dashboard; 0 disables it
+        "dashboard-listen" => dashboard_listen: ListenOrOff = "127.0.0.1:0",
+        /// Simulated time to create a machine; varies by up to 25%
+        "create-latency" => create_latency: AnyDuration = "800ms",
+        /// Simulated time for a machine to boot and join a cluster; varies by up to 25%
+        "join-latency" => join_latency: AnyDuration = "1500ms",
+        /// Simulated time to drain a machine; varies by up to 25%
+        "drain-latency" => drain_latency: AnyDuration = "1s",
+        /// Simulated time to replace a machine that was killed
+        "repair-latency" => repair_latency: AnyDuration = "45s",
+        /// Number of on-premises bare-metal machines, at $0 an hour; at most 100
+        "onprem" => onprem: Count<u32> = "28",
+        /// Number of reserved AWS machines, at $0 an hour; at most 100
+        "aws-reserved" => aws_reserved: Count<u32> = "20",
+        /// Number of on-demand AWS slots, at $0.38 an hour; at most 100
+        "aws-od" => aws_on_demand: Count<u32> = "24",
+        /// Number of AWS spot slots, at $0.12 an hour; at most 100
+        "aws-spot" => aws_spot: Count<u32> = "12",
+        /// Number of on-demand GCP slots, at $0.38 an hour; at most 100
+        "gcp-od" => gcp_on_demand: Count<u32> = "24",
+        /// Number of GCP spot slots, at $0.10 an hour; at most 100
+        "gcp-spot" => gcp_spot: Count<u32> = "12",
+        // The shard's `PaceFlags`, with defaults that let each scenario finish within a minute.
+        /// Maximum time between two decision cycles; `bigfleet shard` defaults to 10s
+        "cycle-interval" => cycle_interval: PositiveDuration = "2s",
+        /// How long a machine must be unneeded before it is reclaimed; `bigfleet shard` defaults to 60s
+        "reclaim-after" => reclaim_after: AnyDuration = "3s",
+        /// Maximum fraction of a cluster's Configured machines to reclaim in 10 s; `bigfleet shard` defaults to 0.05
+        "reclaim-cap-fraction" => reclaim_cap_fraction: Fraction = "0.25",
+    }
+    include { control: ControlFlags, log: LogFlags }
+}
 
 const NO_TLS: &str = "the demo runs in plaintext; to try TLS, use `bigfleet all-in-one`";
 const NO_COORDINATOR: &str =
-    "only --scenario rebalance runs coordinators, and it chooses their ports; leave the flag out";
-const LATER: &[Later] = &[
-    Later { name: "tls-cert", reason: NO_TLS },
-    Later { name: "tls-key", reason: NO_TLS },
-    Later { name: "tls-ca", reason: NO_TLS },
-    dashboard::ADDR_FLAG,
-    Later { name: "coordinator-listen", reason: NO_COORDINATOR },
-    Later { name: "coordinator-metrics-addr", reason: NO_COORDINATOR },
-];
+    "only --scenario rebalance runs coordinators, and it chooses their ports; remove the flag";
 
-pub(super) const PROGRAM: Program = Program {
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "demo",
-    about: "A simulated cloud, a shard and three simulated clusters in one process, live in the terminal",
-    flags: &[OWN, SIZES, SHORTENED, RAILS, logging::FLAGS],
-    later: LATER,
+    about: "Run a simulated cloud, a shard and three simulated clusters in one process, with a live terminal view",
+    unsupported: &[
+        Unsupported { name: "tls-cert", reason: NO_TLS },
+        Unsupported { name: "tls-key", reason: NO_TLS },
+        Unsupported { name: "tls-ca", reason: NO_TLS },
+        embedded_dashboard::GO_FLAG,
+        Unsupported { name: "coordinator-listen", reason: NO_COORDINATOR },
+        Unsupported { name: "coordinator-metrics-addr", reason: NO_COORDINATOR },
+    ],
+    run,
 };
 
-pub(super) fn run(values: &Values) -> Outcome {
-    let settings = settings(values)?;
-    block_on(async { Box::pin(demo::run(settings, dashboard::Embedded::bind(values).await?)).await })
+fn run(flags: &Flags) -> Outcome {
+    flags.log.start();
+    let settings = demo_settings(flags)?;
+    block_on(async {
+        let dashboard = EmbeddedDashboard::bind(&flags.dashboard_listen).await?;
+        Box::pin(demo::run(settings, dashboard)).await
+    })
 }
 
-fn settings(values: &Values) -> Result<Settings, Failure> {
-    let usage = |text: String| Failure::Usage(text);
-    let scenario = match values.text("scenario") {
-        "" => None,
-        name => Some(Scenario::parse(name).map_err(|why| usage(format!("--scenario {name:?}: {why}")))?),
-    };
-    let afterwards = match (values.switch("exit"), values.switch("keep")) {
-        (true, true) => return Err(usage("--exit: contradicts --keep; give one of them".to_owned())),
-        (true, false) if scenario.is_none() => {
-            return Err(usage(
-                "--exit: ends with a scenario; give --scenario move, saturate, critical or rebalance"
-                    .to_owned(),
-            ));
+/// The number of machines in each class of the demo's catalogue. Each flag has the name of its class.
+fn class_sizes(flags: &Flags) -> [(&'static str, u32); 6] {
+    [
+        ("onprem", flags.onprem),
+        ("aws-reserved", flags.aws_reserved),
+        ("aws-od", flags.aws_on_demand),
+        ("aws-spot", flags.aws_spot),
+        ("gcp-od", flags.gcp_on_demand),
+        ("gcp-spot", flags.gcp_spot),
+    ]
+}
+
+fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
+    let usage = |text: &str| Err(Failure::Usage(text.to_owned()));
+    let afterwards = match (flags.exit, flags.keep) {
+        (true, true) => return usage("--exit: contradicts --keep; give one of them"),
+        (true, false) if flags.scenario.is_none() => {
+            return usage(
+                "--exit: requires a scenario; give --scenario move, saturate, critical or rebalance",
+            );
         }
         (true, false) => Afterwards::Exit,
         (false, true) => Afterwards::Keep,
         (false, false) => Afterwards::Stay,
     };
-    // The provider's address is known once it listens; everything else is checked before anything starts.
-    let mut shard = options(values, "127.0.0.1:1")?;
-    shard.listen = address(values, "shard-listen")?;
-    shard.metrics_addr = address(values, "shard-metrics-addr")?;
+    let pace = PaceFlags {
+        cycle_interval: flags.cycle_interval,
+        reclaim_after: flags.reclaim_after,
+        reclaim_cap_fraction: flags.reclaim_cap_fraction,
+    };
+    // The provider's address is replaced once it listens. Everything else is validated before anything starts.
+    let mut shard = flags.control.options(&pace, "127.0.0.1:1")?;
+    shard.listen = flags.shard_listen.clone();
+    shard.metrics_addr = admin::Addr::On(flags.shard_metrics_addr.clone());
     let mut classes = Profile::Demo.classes();
-    let sizes: BTreeMap<&str, usize> =
-        SIZES.iter().map(|flag| (flag.name, values.count(flag.name))).collect();
-    for class in &mut classes {
-        let Some(size) = sizes.get(class.name.as_str()) else { continue };
-        class.count =
-            u32::try_from(*size).ok().filter(|size| *size <= demo::MOST_MACHINES).ok_or_else(|| {
-                usage(format!("--{}: the demo takes at most {}", class.name, demo::MOST_MACHINES))
-            })?;
+    for (name, size) in class_sizes(flags) {
+        if size > demo::MOST_MACHINES {
+            return usage(&format!("--{name}: must be at most {}", demo::MOST_MACHINES));
+        }
+        classes.iter_mut().filter(|class| class.name == name).for_each(|class| class.count = size);
     }
     Ok(Settings {
         stage: Stage {
             classes,
             pace: Pace {
-                create: values.duration("create-latency"),
-                join: values.duration("join-latency"),
-                drain: values.duration("drain-latency"),
-                repair: values.duration("repair-latency"),
+                create: flags.create_latency,
+                join: flags.join_latency,
+                drain: flags.drain_latency,
+                repair: flags.repair_latency,
             },
-            provider_listen: address(values, "provider-listen")?,
+            provider_listen: flags.provider_listen.clone(),
             shard,
-            has_two_shards: scenario == Some(Scenario::Rebalance),
+            has_two_shards: flags.scenario == Some(Scenario::Rebalance),
         },
-        data_dir: values.path("data-dir"),
-        scenario,
-        scenario_timeout: values.duration("scenario-timeout"),
+        data_dir: flags.data_dir.clone(),
+        scenario: flags.scenario,
+        scenario_timeout: flags.scenario_timeout,
         afterwards,
-        plain: values.switch("plain"),
+        plain: flags.plain,
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config;
 
     fn read(arguments: &[&str]) -> Result<Settings, Failure> {
-        let words = [&["demo"], arguments].concat();
-        let matches = PROGRAM.command().try_get_matches_from(words).unwrap();
-        settings(&config::load(&PROGRAM, &matches, &|_| None).unwrap())
+        demo_settings(&PROGRAM.parse(arguments).map_err(Failure::Usage)?)
     }
 
     fn refused(arguments: &[&str]) -> String {
         match read(arguments) {
             Err(Failure::Usage(text)) => text,
             Err(other) => panic!("{arguments:?} failed instead: {other:?}"),
-            Ok(_) => panic!("{arguments:?} was taken"),
+            Ok(_) => panic!("{arguments:?} was accepted"),
         }
     }
 
@@ -244,13 +187,14 @@ mod tests {
     fn the_catalogue_has_a_size_flag_for_every_class() {
         let defaults = read(&[]).unwrap().stage.classes;
         assert_eq!(defaults, Profile::Demo.classes());
-        assert_eq!(defaults.len(), SIZES.len());
+        let names = class_sizes(&PROGRAM.parse(&[]).unwrap()).map(|(name, _)| name);
+        assert_eq!(Vec::from_iter(defaults.iter().map(|class| class.name.as_str())), names);
         let sized = read(&["--gcp-od=3"]).unwrap().stage.classes;
         assert_eq!(sized.iter().find(|class| class.name == "gcp-od").unwrap().count, 3);
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused_by_name() {
+    fn invalid_combinations_are_refused_with_the_flag_name() {
         assert!(refused(&["--scenario=dance"]).contains("move, saturate, critical"));
         assert!(refused(&["--exit"]).starts_with("--exit: "));
         assert!(refused(&["--scenario=move", "--exit", "--keep"]).starts_with("--exit: contradicts --keep"));

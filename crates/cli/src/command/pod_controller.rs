@@ -1,7 +1,5 @@
 //! `bigfleet pod-controller`.
 
-use std::collections::BTreeSet;
-
 use bigfleet_kubernetes::client::Limits;
 use bigfleet_kubernetes::connect;
 use bigfleet_kubernetes::pods::core::Rules;
@@ -9,120 +7,78 @@ use bigfleet_kubernetes::pods::facts::parse_requests;
 use bigfleet_kubernetes::pods::service::{self, Options};
 use bigfleet_net::admin;
 
-use super::shard::address;
 use super::{Failure, Outcome, block_on, ready};
-use crate::config::{Flag, Kind, Program, Values};
-use crate::logging;
+use crate::config::kind::{AnyDuration, Count, FilePath, List, ListenOrOff, Optional, Switch, Text};
+use crate::config::{Program, settings};
+use crate::logging::LogFlags;
 use crate::stop::Signals;
 
-const FLAGS: &[Flag] = &[
-    Flag {
-        name: "kubeconfig",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "The cluster to connect to; without it $KUBECONFIG, then the pod's own service account",
-    },
-    Flag {
-        name: "metrics-addr",
-        kind: Kind::AddressOrOff,
-        default: Some(":8080"),
-        help: "Metrics and probes; 0 switches them off",
-    },
-    Flag {
-        name: "priority-class-defaults",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "A YAML file with penalties by PriorityClass; read again when it changes",
-    },
-    Flag {
-        name: "qps",
-        kind: Kind::Count(1),
-        default: Some("200"),
-        help: "Calls a second to the API server",
-    },
-    Flag { name: "burst", kind: Kind::Count(1), default: Some("400"), help: "Calls at once after a pause" },
-    Flag {
-        name: "leader-elect",
-        kind: Kind::Bool,
-        default: Some("true"),
-        help: "Act only while holding a lease, so that two replicas are safe",
-    },
-    Flag {
-        name: "exclude-namespaces",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "Namespaces, separated by commas, whose pods get no CapacityRequest",
-    },
-    Flag {
-        name: "unmanaged-node-selector",
-        kind: Kind::Text,
-        default: Some("node-role.kubernetes.io/control-plane"),
-        help: "A label selector for nodes that are not the fleet's: their pods get no CapacityRequest; empty is none",
-    },
-    Flag {
-        name: "terminating-pod-grace",
-        kind: Kind::Duration,
-        default: Some("5m"),
-        help: "How long after its grace a pod that does not end is still counted",
-    },
-    Flag {
-        name: "default-requests",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "What a pod without any request counts as, such as cpu=100m,memory=200Mi; empty is nothing",
-    },
-];
+settings! {
+    pub(super) struct Flags {
+        /// Kubeconfig file of the cluster; defaults to $KUBECONFIG, then to the pod's service account
+        "kubeconfig" => kubeconfig: Optional<FilePath> = "",
+        /// Address of the HTTP server for metrics and health probes; 0 disables it
+        "metrics-addr" => metrics_addr: ListenOrOff = ":8080",
+        /// YAML file with the default penalties of each PriorityClass. It is reloaded when it changes
+        "priority-class-defaults" => priority_class_defaults: Optional<FilePath> = "",
+        /// Maximum sustained rate of calls to the API server, in requests per second
+        "qps" => qps: Count<u32, 1> = "200",
+        /// Maximum number of requests to the API server in a burst above --qps
+        "burst" => burst: Count<u32, 1> = "400",
+        /// Elect a leader with a Lease, so that further replicas wait on standby
+        "leader-elect" => leader_elect: Switch = "true",
+        /// Namespaces whose pods get no CapacityRequest
+        "exclude-namespaces" => exclude_namespaces: List = "",
+        /// Label selector for nodes that BigFleet does not manage; pods on them get no CapacityRequest. An empty
+        /// selector matches no node
+        "unmanaged-node-selector" => unmanaged_node_selector: Text = "node-role.kubernetes.io/control-plane",
+        /// How long a terminating pod still counts as demand after its grace period has ended
+        "terminating-pod-grace" => terminating_pod_grace: AnyDuration = "5m",
+        /// Resource requests to assume for a pod that has none, such as cpu=100m,memory=200Mi
+        "default-requests" => default_requests: Text = "",
+    }
+    include { log: LogFlags }
+}
 
-pub(super) const PROGRAM: Program = Program {
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "pod-controller",
-    about: "Turn a cluster's pods into CapacityRequests",
-    flags: &[FLAGS, logging::FLAGS],
-    later: &[],
+    about: "Run the controller that creates a CapacityRequest for each pod of a cluster",
+    unsupported: &[],
+    run,
 };
 
-fn options(values: &Values) -> Result<Options, Failure> {
-    let count = |name: &str| {
-        let too_many = || Failure::Usage(format!("--{name}: is larger than 4294967295"));
-        u32::try_from(values.count(name)).map_err(|_| too_many())
-    };
-    let namespaces: BTreeSet<String> = values
-        .text("exclude-namespaces")
-        .split(',')
-        .map(str::trim)
-        .filter(|name| !name.is_empty())
-        .map(str::to_owned)
-        .collect();
-    let default_requests = parse_requests(values.text("default-requests"))
+fn options(flags: &Flags) -> Result<Options, Failure> {
+    let default_requests = parse_requests(&flags.default_requests)
         .map_err(|error| Failure::Usage(format!("--default-requests: {error}")))?;
-    let metrics_addr = match address::<admin::Addr>(values, "metrics-addr")? {
+    let metrics_addr = match &flags.metrics_addr {
         admin::Addr::Off => None,
-        admin::Addr::On(addr) => Some(addr),
+        admin::Addr::On(addr) => Some(addr.clone()),
     };
     Ok(Options {
         metrics_addr,
-        limits: Limits { qps: count("qps")?, burst: count("burst")?, ..Limits::default() },
-        leader_elect: values.switch("leader-elect"),
+        limits: Limits { qps: flags.qps, burst: flags.burst, ..Limits::default() },
+        leader_elect: flags.leader_elect,
         rules: Rules {
-            excluded_namespaces: namespaces,
-            terminating_grace: values.duration("terminating-pod-grace"),
+            excluded_namespaces: flags.exclude_namespaces.iter().cloned().collect(),
+            terminating_grace: flags.terminating_pod_grace,
             default_requests,
             ..Rules::default()
         },
-        defaults_file: values.path("priority-class-defaults"),
-        unmanaged_node_selector: values.text("unmanaged-node-selector").to_owned(),
+        defaults_file: flags.priority_class_defaults.clone(),
+        unmanaged_node_selector: flags.unmanaged_node_selector.clone(),
     })
 }
 
-pub(super) fn run(values: &Values) -> Outcome {
-    let options = options(values)?;
-    let kubeconfig = values.path("kubeconfig");
+fn run(flags: &Flags) -> Outcome {
+    flags.log.start();
+    let options = options(flags)?;
     let serves = options.metrics_addr.is_some();
     block_on(async {
         let mut signals = Signals::listen()?;
-        let client = connect::client(kubeconfig.as_deref()).await?;
+        let client = connect::client(flags.kubeconfig.as_deref()).await?;
         let mut controller = service::start(client, options)?;
         if serves {
-            // A taken port is tried again for ever; the work does not wait for it.
+            // If the port is in use, binding is retried indefinitely. The controller works without it.
             tokio::select! {
                 addr = controller.metrics_addr() => {
                     if let Some(addr) = addr {
@@ -141,7 +97,7 @@ pub(super) fn run(values: &Values) -> Outcome {
             }
             ended = controller.wait() => {
                 ended?;
-                Err(anyhow::anyhow!("the pod controller ended though nobody asked it to").into())
+                Err(anyhow::anyhow!("the pod controller stopped unexpectedly; see the preceding log lines").into())
             }
         }
     })

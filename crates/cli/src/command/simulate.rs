@@ -9,7 +9,7 @@ use super::{Failure, Outcome, decide};
 
 pub(super) fn command() -> Command {
     Command::new("simulate")
-        .about("Play a scenario with the real engine in virtual time, and print a trace of what it does")
+        .about("Run a scenario through the decision engine in simulated time, and print a trace")
         .after_help(
             "Exit status: 0 done; 1 an expectation of the scenario failed (the trace is complete); 2 the file was refused.",
         )

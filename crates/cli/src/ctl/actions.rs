@@ -12,7 +12,7 @@ use clap::ArgMatches;
 use super::client::{self, NOT_COMPUTED, Shard};
 use super::output::{self, Format, List, notice, optional, or_dash};
 use super::{Context, names, text, time};
-use crate::command::{Failure, Outcome};
+use crate::outcome::{Failure, Outcome};
 
 const WHAT: &str = "its actions";
 /// COST is the effective cost for the Need, NEXT that of the cheapest alternative.
@@ -107,5 +107,9 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
         }
         show(&frame.actions.into_iter().map(Line::from).collect::<Vec<_>>())?;
     }
-    Err(anyhow!("shard {} ended the stream of actions", context.shard).into())
+    Err(anyhow!(
+        "shard {} stopped sending actions; check that it is running, then run the command again",
+        context.shard
+    )
+    .into())
 }

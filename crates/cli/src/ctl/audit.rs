@@ -13,11 +13,11 @@ use clap::ArgMatches;
 use super::actions::{self, HEADERS};
 use super::output::{List, notice};
 use super::{Context, names, time};
-use crate::command::Outcome;
+use crate::outcome::Outcome;
 
 /// Records printed at once.
 const PAGE: usize = 1000;
-/// A longer line is no record, and is not read into memory.
+/// A longer line cannot be a record, and is not read into memory.
 const LINE_BYTES: u64 = 1 << 20;
 /// Cluster names kept to correct a misspelt `--cluster`.
 const NAMES: usize = 10_000;
@@ -45,7 +45,7 @@ pub(super) fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     }
     if !filter.cluster_id.is_empty() && !clusters.contains(&filter.cluster_id) {
         let known = clusters.iter().map(String::as_str);
-        return Err(names::unknown_cluster(&filter.cluster_id, "is in no record of the log", known));
+        return Err(names::unknown_cluster(&filter.cluster_id, "does not appear in the audit log", known));
     }
     list.page(&page, actions::cells)?;
     list.finish()
@@ -63,7 +63,7 @@ fn is_wanted(filter: &ActionFilter, line: &Line) -> bool {
         && ((since, until) == (0, 0) || time::parse(&line.time).is_some_and(is_in_range))
 }
 
-/// Hands `take` every record of a file. Other lines are skipped and reported: a crash may tear the last one.
+/// Passes every record of a file to `take`. Other lines are skipped and reported, because a crash can truncate the last one.
 fn read(path: &Path, mut take: impl FnMut(Line) -> Outcome) -> Outcome {
     let unreadable = || format!("cannot read the audit log {}", path.display());
     let mut file = BufReader::new(File::open(path).with_context(unreadable)?);
@@ -90,7 +90,7 @@ fn read(path: &Path, mut take: impl FnMut(Line) -> Outcome) -> Outcome {
     }
     let (Some(first), path) = (first_skipped, path.display()) else { return Ok(()) };
     if records == 0 {
-        return Err(anyhow!("{path} holds no audit record; give the file of a shard's --audit-log").into());
+        return Err(anyhow!("{path} contains no audit record; give the file of a shard's --audit-log").into());
     }
     notice(&format!("{path}:{first}: not an audit record; lines skipped in this file: {skipped}"));
     Ok(())

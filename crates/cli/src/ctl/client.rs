@@ -1,4 +1,4 @@
-//! Calls to a shard's `ShardInspect` service, with errors in plain words.
+//! Calls to a shard's `ShardInspect` service.
 
 use std::time::Duration;
 
@@ -9,8 +9,9 @@ use bigfleet_proto::v1alpha1::{Freshness, ListSessionsRequest};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
+use super::call_error::{plain, timed_out};
 use super::{Context, names};
-use crate::command::Failure;
+use crate::outcome::Failure;
 
 /// Rows to ask for at once; the shard's maximum.
 const PAGE_ROWS: u32 = 5000;
@@ -20,7 +21,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 pub(super) const NOT_COMPUTED: &str =
     "not computed yet: the shard has not had its first List from the provider; see `bigfleet ctl status`";
 
-/// The `page_size` for so many more rows.
+/// The `page_size` for `wanted` more rows.
 pub(super) fn page_size(wanted: usize) -> i32 {
     u32::try_from(wanted).unwrap_or(u32::MAX).min(PAGE_ROWS).cast_signed()
 }
@@ -37,11 +38,6 @@ pub(super) fn limit(matches: &clap::ArgMatches) -> usize {
 pub(super) fn computed(freshness: Option<Freshness>) -> Result<i64, Failure> {
     let freshness = freshness.filter(|freshness| freshness.computed).ok_or_else(|| anyhow!(NOT_COMPUTED))?;
     Ok(freshness.now_unix_nanos)
-}
-
-/// A status without tonic's dump of its fields.
-pub(super) fn plain(status: Status) -> anyhow::Error {
-    anyhow::Error::msg(bigfleet_inspect::failure::plain(&status))
 }
 
 pub(super) struct Shard<'a> {
@@ -65,8 +61,7 @@ impl<'a> Shard<'a> {
         &self,
         call: impl AsyncFn(&mut ShardInspectClient<Channel>) -> Result<Response<T>, Status>,
     ) -> Result<T, Status> {
-        let seconds = self.context.timeout.as_secs();
-        let mut last = Status::deadline_exceeded(format!("no answer within {seconds} s (--timeout)"));
+        let mut last = Status::deadline_exceeded(timed_out(self.context.timeout));
         let attempts = async {
             loop {
                 match call(&mut self.client.clone()).await {

@@ -16,7 +16,7 @@ mod transfers;
 use clap::ArgMatches;
 
 use super::Context;
-use crate::command::{Failure, Outcome};
+use crate::outcome::{Failure, Outcome};
 pub(super) use args::commands;
 use client::Coordinator;
 

@@ -9,7 +9,8 @@ use serde::Serialize;
 use super::client::{self, Shard};
 use super::output::{List, printable};
 use super::{Context, names, text};
-use crate::command::{Outcome, print};
+use crate::console::print;
+use crate::outcome::Outcome;
 
 const HEADERS: [&str; 6] = ["BY", "VALUE", "MACHINES", "$/H", "IDLE", "WASTE $/H"];
 const CSV_HEADERS: [&str; 6] =

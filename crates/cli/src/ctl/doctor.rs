@@ -15,13 +15,14 @@ use bigfleet_proto::v1alpha1::{
 use serde::Serialize;
 use tonic::Code;
 
-use super::client::{Shard, plain};
+use super::call_error::plain;
+use super::client::Shard;
 use super::fleet::Target;
 use super::output::List;
 use super::{Context, time};
-use crate::command::{Failure, Outcome};
+use crate::outcome::{Failure, Outcome};
 
-/// A certificate is due when less is left than this and than a fifth of its life.
+/// A certificate should be renewed when its remaining time is below both this and a fifth of its lifetime.
 const RENEW_WITHIN: Duration = Duration::from_hours(14 * 24);
 const CLOCK_WARNS: Duration = Duration::from_secs(5);
 /// Tokens and new certificates stop working at about this difference.
@@ -35,6 +36,16 @@ enum Verdict {
     Ok,
     Warn,
     Fail,
+}
+
+impl Verdict {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Ok => "OK",
+            Self::Warn => "WARN",
+            Self::Fail => "FAIL",
+        }
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -74,12 +85,7 @@ pub(super) async fn run(context: &Context, given: impl Fn(&'static str) -> bool)
     }
     let mut list = List::new(context, ["RESULT", "TARGET", "CHECK", "MESSAGE"]);
     list.page(&report.checks, |row| {
-        [
-            format!("{:?}", row.result).to_uppercase(),
-            row.target.clone(),
-            row.check.to_owned(),
-            row.message.clone(),
-        ]
+        [row.result.name().to_owned(), row.target.clone(), row.check.to_owned(), row.message.clone()]
     })?;
     list.finish()?;
     if report.checks.iter().any(|check| check.result == Verdict::Fail) {
@@ -109,7 +115,11 @@ impl Report {
                 self.add(Verdict::Ok, "connection", "it answers");
                 certificate.iter().for_each(|certificate| self.certificate(certificate));
             }
-            Err(problem) => self.add(Verdict::Fail, "connection", problem),
+            Err(problem) => self.add(
+                Verdict::Fail,
+                "connection",
+                format!("{problem}; check that the {kind} runs at this address"),
+            ),
         }
         probed.is_ok()
     }
@@ -219,9 +229,13 @@ impl Report {
         warn_of(
             totals.unreported_clusters,
             "clusters",
-            "hold machines and have not reported; see `ctl sessions`",
+            "with machines have not sent a roll-up; see `ctl sessions`",
         );
-        warn_of(totals.held_rollups, "clusters", "have a roll-up that is held; see `ctl sessions`");
+        warn_of(
+            totals.held_rollups,
+            "clusters",
+            "with a roll-up held by --empty-rollup-guard; see `ctl sessions`",
+        );
         warn_of(totals.shortfalls, "demand", "Needs are not met; see `ctl needs --unmet`");
     }
 
@@ -255,7 +269,7 @@ impl Report {
             self.add(
                 Verdict::Fail,
                 "leader",
-                "no replica names a leader; most replicas must run and reach each other",
+                "no replica names a leader; a majority of the replicas must be running and able to reach each other",
             );
             return Ok(());
         }

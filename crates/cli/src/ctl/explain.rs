@@ -17,7 +17,7 @@ use super::client::{NOT_COMPUTED, Shard};
 use super::needs::{self, Pages};
 use super::output::{self, field, fields};
 use super::{Context, actions, machines, names, sessions, text, time};
-use crate::command::{Failure, Outcome};
+use crate::outcome::{Failure, Outcome};
 
 /// Needs explained at once. Each unmet one costs the shard a scan of its machines.
 const NEEDS: usize = 10;

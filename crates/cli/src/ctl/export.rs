@@ -11,7 +11,7 @@ use tonic::Status;
 use super::Context;
 use super::client::Shard;
 use super::output::notice;
-use crate::command::Outcome;
+use crate::outcome::Outcome;
 
 const WHAT: &str = "an export";
 
@@ -38,6 +38,6 @@ async fn download(context: &Context, to: &mut impl Write) -> anyhow::Result<()> 
         let next = tokio::time::timeout(context.timeout, stream.message()).await.map_err(silent).flatten();
         let Some(chunk) = next.map_err(|status| shard.error(WHAT, status))? else { return Ok(to.flush()?) };
         to.write_all(&chunk.data).context("cannot write the export")?;
-        chunk.warnings.iter().for_each(|warning| notice(&format!("not exact: {warning}")));
+        chunk.warnings.iter().for_each(|warning| notice(&format!("the export is not exact: {warning}")));
     }
 }

@@ -1,4 +1,4 @@
-//! The two kinds of flags that `ctl` commands have.
+//! Constructors for the options and switches of `ctl` commands.
 
 use clap::{Arg, ArgAction};
 

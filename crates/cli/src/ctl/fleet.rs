@@ -1,4 +1,4 @@
-//! Asking a shard for its Needs and a provider for its machines.
+//! Reads a shard's Needs through `ShardRead`, and a provider's machines through `List`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +11,9 @@ use bigfleet_proto::v1alpha1::shard_read_client::ShardReadClient;
 use bigfleet_proto::v1alpha1::{InspectNeedsHeader, InspectNeedsRequest, ListFilter, Machine, NeedView};
 use bigfleet_types::MachineState;
 
-/// A server, and how it is called.
+use super::call_error::{plain, timed_out};
+
+/// A server's address and connection options.
 pub(crate) struct Target<'a> {
     pub(crate) address: &'a str,
     pub(crate) options: channel::Options,
@@ -26,13 +28,13 @@ impl<'a> Target<'a> {
 
 /// What a shard last decided.
 pub(crate) struct Needs {
-    /// When and for how many.
+    /// The cycle and the number of Needs.
     pub(crate) header: InspectNeedsHeader,
-    /// One view a Need, in the shard's order.
+    /// One view for each Need, in the shard's order.
     pub(crate) views: Vec<NeedView>,
 }
 
-/// Asks a shard what became of the Needs of one cluster, or of all for the empty id.
+/// Asks a shard for the status of the Needs of one cluster, or of all for the empty id.
 pub(crate) async fn needs(shard: Target<'_>, cluster: &str) -> anyhow::Result<Needs> {
     let Target { address: shard, options, timeout } = shard;
     let ask = async {
@@ -41,13 +43,17 @@ pub(crate) async fn needs(shard: Target<'_>, cluster: &str) -> anyhow::Result<Ne
         let request = InspectNeedsRequest { cluster_id: cluster.to_owned(), limit: 0 };
         let mut frames = client.inspect_needs(request).await?.into_inner();
         let Some(Frame::Header(header)) = frames.message().await?.and_then(|first| first.frame) else {
-            bail!("the answer does not begin with a header");
+            bail!(
+                "the response does not begin with a header; check that ctl and the shard have compatible versions"
+            );
         };
         let mut views = Vec::new();
         while let Some(frame) = frames.message().await? {
             match frame.frame {
                 Some(Frame::Need(view)) => views.push(view),
-                Some(Frame::Header(_)) | None => bail!("the answer holds a frame that is no Need"),
+                Some(Frame::Header(_)) | None => bail!(
+                    "the response contains an unexpected message; check that ctl and the shard have compatible versions"
+                ),
             }
         }
         Ok(Needs { header, views })
@@ -79,8 +85,8 @@ pub(super) async fn machines_in(provider: Target<'_>, states: Vec<i32>) -> anyho
 async fn within<T>(timeout: Duration, ask: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     tokio::time::timeout(timeout, ask)
         .await
-        .map_err(|_| anyhow!("no answer within {} s (--timeout)", timeout.as_secs()))?
-        .map_err(|error| error.downcast().map_or_else(|other| other, super::client::plain))
+        .map_err(|_| anyhow!(timed_out(timeout)))?
+        .map_err(|error| error.downcast().map_or_else(|other| other, plain))
 }
 
 /// The name of a machine's state; the number where it is unknown.

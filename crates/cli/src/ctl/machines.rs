@@ -15,7 +15,7 @@ use tonic::Code;
 use super::client::{self, NOT_COMPUTED, Shard};
 use super::output::{List, notice, optional, or_dash};
 use super::{Context, fleet, names, text, time};
-use crate::command::{Failure, Outcome, told};
+use crate::outcome::{Failure, Outcome, one_line};
 
 const WHAT: &str = "its machines";
 const HEADERS: [&str; 10] =
@@ -93,7 +93,7 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let needs_shard = summary || !filter.dispositions.is_empty();
     if context.provider_only && needs_shard {
         return Err(Failure::Usage(
-            "--why and --summary ask the shard: give --shard, or leave out --provider".into(),
+            "--why and --summary need the shard: give --shard, or remove --provider".into(),
         ));
     }
     if context.provider_only {
@@ -111,7 +111,7 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let problem = match first {
         Ok(page) if is_early(&page) && context.provider_given && !needs_shard => NOT_COMPUTED.to_owned(),
         Err(status) if !needs_shard && !matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
-            told(&shard.error(WHAT, status))
+            one_line(&shard.error(WHAT, status))
         }
         Err(status) => return Err(shard.failure(WHAT, &filter.cluster_id, status).await),
         Ok(page) if summary => return print_summary(context, page),
@@ -178,7 +178,12 @@ async fn from_provider(context: &Context, matches: &ArgMatches, filter: &Machine
 
 fn print_summary(context: &Context, page: ListMachinesResponse) -> Outcome {
     client::computed(page.freshness)?;
-    let total = page.total.ok_or_else(|| anyhow!("the shard's answer has no total"))?;
+    let total = page.total.ok_or_else(|| {
+        anyhow!(
+            "shard {} sent a summary without a total; check that ctl and the shard have compatible versions",
+            context.shard
+        )
+    })?;
     let mut values = vec![("total".to_owned(), total)];
     for facet in page.facets {
         let by = if facet.name == "disposition" { "why".to_owned() } else { facet.name };

@@ -1,9 +1,9 @@
-//! Names that people type: a wrong one is an error that offers the right ones.
+//! Parses names given on the command line. The error for an unknown name suggests valid ones.
 
 pub(super) use bigfleet_inspect::names::{disposition, need_status, of_enum};
 use clap::ArgMatches;
 
-use crate::command::Failure;
+use crate::outcome::Failure;
 
 const SUGGESTIONS: usize = 5;
 

@@ -12,7 +12,8 @@ use tonic::Code;
 use super::client::{self, NOT_COMPUTED, Shard};
 use super::output::{Format, List, notice, optional, or_dash};
 use super::{Context, fleet, names, text, time};
-use crate::command::{Failure, Outcome, print};
+use crate::console::print;
+use crate::outcome::{Failure, Outcome};
 
 /// DECIDED and DELIVERED count machines, PENDING counts pods.
 const HEADERS: [&str; 12] = [

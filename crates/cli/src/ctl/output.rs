@@ -1,4 +1,4 @@
-//! Prints tables, JSON and YAML page by page, and keeps other programs' text from controlling the terminal.
+//! Prints tables, JSON and YAML page by page, and escapes control characters in text from other programs.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,8 @@ use comfy_table::{Table, presets};
 use serde::Serialize;
 
 use super::Context;
-use crate::command::{Outcome, print, say};
+use crate::console::print;
+use crate::outcome::{Outcome, say};
 
 /// `--output`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::client::{self, Shard};
 use super::output::{List, optional, or_dash};
 use super::{Context, text, time};
-use crate::command::Outcome;
+use crate::outcome::Outcome;
 
 pub(super) const WHAT: &str = "its sessions";
 const HEADERS: [&str; 10] =

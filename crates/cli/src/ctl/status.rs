@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::client::Shard;
 use super::output::{self, field, fields};
 use super::{Context, time};
-use crate::command::Outcome;
+use crate::outcome::Outcome;
 
 /// The status as JSON or YAML. What is not known yet is `None`.
 #[derive(Serialize)]

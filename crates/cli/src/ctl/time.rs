@@ -1,4 +1,4 @@
-//! Times and ages, as people read and type them.
+//! Formatting and parsing of times and ages.
 
 use std::time::Duration;
 
@@ -6,15 +6,16 @@ use bigfleet_types::{UnixNanos, duration};
 use clap::ArgMatches;
 use jiff::Timestamp;
 
-use crate::command::Failure;
+use crate::config::parse_duration;
+use crate::outcome::Failure;
 
-/// RFC 3339 in UTC, to the second; `None` for the wire's 0.
+/// RFC 3339 in UTC, to the second; `None` for 0, which means unset.
 pub(super) fn timestamp(unix_nanos: i64) -> Option<String> {
     let time = Timestamp::from_second(unix_nanos / 1_000_000_000).ok()?;
     (unix_nanos != 0).then(|| time.to_string())
 }
 
-/// Whole seconds from `since` to `now`; `None` for the wire's 0.
+/// Whole seconds from `since` to `now`; `None` for 0, which means unset.
 pub(super) fn seconds_since(since: i64, now: i64) -> Option<u64> {
     (since != 0).then(|| UnixNanos(now).since(UnixNanos(since)).as_secs())
 }
@@ -38,7 +39,7 @@ pub(super) fn flag(matches: &ArgMatches, flag: &str) -> Result<i64, Failure> {
     let Some(text) = matches.get_one::<String>(flag) else { return Ok(0) };
     let ago =
         |age: Duration| nanos(Timestamp::now()).saturating_sub(age.as_nanos().try_into().unwrap_or(i64::MAX));
-    let time = parse(text).or_else(|| duration::parse(text).ok().map(ago));
+    let time = parse(text).or_else(|| parse_duration(text).ok().map(ago));
     time.map(|time| time.max(1)).ok_or_else(|| {
         Failure::Usage(format!(
             "--{flag}: {text:?} is neither a time such as 2026-01-31T14:02:00Z nor an age such as 15m"

@@ -1,4 +1,4 @@
-//! `bigfleet ctl watch`: one summary line a look when something changed, and a line for each change.
+//! `bigfleet ctl watch`: polls the fleet, and prints each change followed by a summary line.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,9 +8,10 @@ use serde::Serialize;
 
 use super::output::{self, Format, printable};
 use super::{Context, fleet};
-use crate::command::{Outcome, print};
+use crate::console::print;
+use crate::outcome::Outcome;
 
-/// What one look saw.
+/// The result of one poll.
 #[derive(Serialize, PartialEq, Clone, Default)]
 struct Look {
     machines: BTreeMap<String, usize>,

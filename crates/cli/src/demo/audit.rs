@@ -1,4 +1,4 @@
-//! The shard's audit log as the demo reads it: what became of each action, and why it was decided.
+//! Reads the shard's audit log for the demo: each action's outcome and reason.
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -29,11 +29,11 @@ impl Entry {
     /// The reason in words.
     pub(crate) fn why(&self) -> &str {
         match self.reason.as_str() {
-            "phase1.idle" => "a Need lacks it; the cheapest Idle machine that fits",
-            "phase1.speculative" => "a Need lacks it and nothing Idle fits; the cheapest that can be bought",
-            "phase2.inversion" => "a more important Need waits",
+            "phase1.idle" => "the cheapest Idle machine that fits an unmet Need",
+            "phase1.speculative" => "no Idle machine fits an unmet Need; the cheapest that can be bought",
+            "phase2.inversion" => "a Need with a higher priority is unmet",
             "phase3.excess" => "no Need of its cluster claims it any more",
-            "phase3.release" => "nobody wanted it while it was held",
+            "phase3.release" => "it stayed Idle for its whole hold time",
             other => other,
         }
     }
@@ -77,7 +77,7 @@ impl Tail {
     /// # Errors
     /// When the file cannot be read or a line is no record of an action.
     pub(crate) fn read(&mut self) -> anyhow::Result<Vec<Entry>> {
-        let context = || format!("reading the audit log {}", self.path.display());
+        let context = || format!("cannot read the audit log {}", self.path.display());
         let mut file = File::open(&self.path).with_context(context)?;
         file.seek(SeekFrom::Start(self.at)).with_context(context)?;
         let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! Three coordinator replicas in this process, for the story with two shards.
+//! Three coordinator replicas in this process, for the `rebalance` scenario.
 
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};

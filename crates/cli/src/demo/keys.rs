@@ -1,4 +1,4 @@
-//! What the keys of the live view mean.
+//! The key bindings of the live view.
 
 use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
@@ -35,10 +35,10 @@ pub(crate) const HELP: [(&str, &str); 9] = [
     ("up, down", "select the demand of a cluster"),
     ("+, -", "change it by one level: 7 pods that fill a machine"),
     ("k", "kill a machine of the cluster, as a spot reclaim would"),
-    ("p", "pause: the file PAUSE stops every action; again to go on"),
-    ("b", "break the provider: every call fails; again to heal it"),
+    ("p", "pause: the file PAUSE stops every action; press again to resume"),
+    ("b", "break the provider: every call fails; press again to restore it"),
     ("s", "play a scenario: m move, a saturate, c critical"),
-    ("0", "back to the demand of the beginning"),
+    ("0", "reset demand to its initial levels"),
     ("?", "this help"),
     ("q", "quit"),
 ];

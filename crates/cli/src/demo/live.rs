@@ -1,4 +1,4 @@
-//! The terminal in its two modes: drawn upon, or restored. Every way out restores it, a panic included.
+//! Switches the terminal to the live view, and restores it on every exit, including a panic.
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_millis(100);
 /// Keys that may wait.
 const KEYS: usize = 64;
 
-/// A terminal that is drawn upon. Dropping it restores the terminal.
+/// A terminal that is in live mode. Dropping it restores the terminal.
 pub(crate) struct Live {
     terminal: DefaultTerminal,
     ended: Arc<AtomicBool>,
@@ -43,9 +43,13 @@ impl Live {
                                 return;
                             }
                         }
-                        Err(error) => return tracing::error!(%error, "cannot read keys any more"),
+                        Err(error) => {
+                            return tracing::error!(%error, "cannot read from the terminal; keys no longer work");
+                        }
                     },
-                    Err(error) => return tracing::error!(%error, "cannot wait for keys any more"),
+                    Err(error) => {
+                        return tracing::error!(%error, "cannot poll the terminal; keys no longer work");
+                    }
                 }
             }
         };
@@ -65,7 +69,7 @@ impl Drop for Live {
         if let Some(reader) = self.reader.take()
             && reader.join().is_err()
         {
-            tracing::error!("the reader of keys panicked");
+            tracing::error!("the thread that reads the terminal panicked");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Looking at a world: pictures of it, and a line for everything that changed between two looks.
+//! Samples the running demo into a [`Picture`], and describes each change between two samples in a line.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,8 +14,8 @@ use super::audit::{Entry, Tail};
 use super::cluster::Cluster;
 use super::picture::{ActionLine, ClassLine, ClusterLine, Picture, STATES, UnmetLine};
 use super::world::{World, state};
-use crate::command;
 use crate::ctl::fleet;
+use crate::outcome::one_line;
 
 /// How many actions a picture shows at most.
 const ACTIONS: usize = 40;
@@ -57,8 +57,7 @@ impl Observer {
             async move {
                 loop {
                     // An unanswered question shows as a missing cycle; the reason is in the log.
-                    let told =
-                        world.needs().await.inspect_err(|error| tracing::warn!("{}", command::told(error)));
+                    let told = world.needs().await.inspect_err(|error| tracing::warn!("{}", one_line(error)));
                     answer.send_replace(told.map(|needs| understood(&needs)).unwrap_or_default());
                     tokio::time::sleep(ASK_EVERY).await;
                 }
@@ -80,7 +79,7 @@ impl Observer {
         &self.last
     }
 
-    /// Adds a line to the story.
+    /// Adds a line to the scenario.
     pub(crate) fn tell(&mut self, line: String) {
         self.last.story.push(line);
         let surplus = self.last.story.len().saturating_sub(STORY);

@@ -1,4 +1,4 @@
-//! What the demo shows at one moment, as plain data: the views draw it, the lines print it.
+//! A snapshot of the demo as plain data, which the live view draws.
 
 use std::time::Duration;
 

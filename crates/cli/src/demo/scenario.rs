@@ -1,5 +1,5 @@
-//! Stories that the demo plays, each with claims that are checked against what the provider and the shard say, never
-//! against what the demo asked for.
+//! Scripted demo scenarios. Their claims are checked against what the provider and the shard report, not against
+//! what the demo requested.
 
 mod critical;
 mod r#move;
@@ -19,12 +19,12 @@ use super::audit::Entry;
 use super::world::{World, is_bought, state};
 use crate::ctl::fleet;
 
-/// How often a story looks whether what it waits for has come.
+/// How often a scenario looks whether what it waits for has come.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Sums of declared prices may differ by their rounding, in dollars.
 const CENT_FRACTION: f64 = 1e-6;
 
-/// Which story.
+/// Which scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scenario {
     /// Machines travel from one cluster to another.
@@ -35,19 +35,6 @@ pub(crate) enum Scenario {
     Critical,
     /// One shard borrows from another, while the coordinator's leader is killed.
     Rebalance,
-}
-
-impl Scenario {
-    /// Reads a name, or says why there is no such story.
-    pub(crate) fn parse(name: &str) -> Result<Self, &'static str> {
-        match name {
-            "move" => Ok(Self::Move),
-            "saturate" => Ok(Self::Saturate),
-            "critical" => Ok(Self::Critical),
-            "rebalance" => Ok(Self::Rebalance),
-            _ => Err("is none of move, saturate, critical, rebalance"),
-        }
-    }
 }
 
 impl fmt::Display for Scenario {
@@ -61,7 +48,7 @@ impl fmt::Display for Scenario {
     }
 }
 
-/// One thing that a story says, and what was found.
+/// One thing that a scenario says, and what was found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Claim {
     pub(crate) what: &'static str,
@@ -88,7 +75,7 @@ impl fmt::Display for Claim {
     }
 }
 
-/// What a story found.
+/// What a scenario found.
 #[derive(Debug)]
 pub(crate) struct Report {
     pub(crate) scenario: Scenario,
@@ -118,7 +105,7 @@ impl Report {
     }
 }
 
-/// Plays a story. What happens meanwhile is told to `say`.
+/// Plays a scenario. What happens meanwhile is told to `say`.
 ///
 /// # Errors
 /// When it cannot be played to its end: the fleet is not at rest, something did not happen within `limit`, or a
@@ -143,7 +130,7 @@ pub(crate) async fn play(
     Ok(Report { scenario, took: began.elapsed(), claims })
 }
 
-/// What a story works with.
+/// What a scenario works with.
 struct Director<'a> {
     scenario: Scenario,
     world: &'a World,
@@ -155,7 +142,7 @@ struct Director<'a> {
 impl Director<'_> {
     /// Tells the audience.
     fn say(&self, what: impl fmt::Display) {
-        // Without an audience the story goes on.
+        // Without an audience the scenario goes on.
         let _ = self.say.send(format!("scenario {}: {what}", self.scenario));
     }
 
@@ -182,7 +169,7 @@ impl Director<'_> {
         }
     }
 
-    /// Fails once the story takes too long; `what` has not come true by then.
+    /// Fails once the scenario takes too long; `what` has not come true by then.
     fn check_time(&self, what: &str) -> anyhow::Result<()> {
         if self.began.elapsed() >= self.limit {
             let seconds = self.limit.as_secs_f64();

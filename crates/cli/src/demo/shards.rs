@@ -35,7 +35,7 @@ pub(crate) struct RunningShard {
 
 impl RunningShard {
     pub(crate) async fn ended(self) -> anyhow::Result<()> {
-        self.task.await.context("the shard's task")?
+        self.task.await.context("the shard's task failed")?
     }
 }
 
@@ -57,7 +57,8 @@ pub(crate) async fn start(
         // What cannot be looked at now is reported by the shard, which opens it.
         let audit_from = std::fs::metadata(&audit_log).map_or(0, |file| file.len());
         let files = Files { pause: options.data_dir.join("PAUSE"), audit_log, audit_from };
-        let (shard, reporter) = start_one(options.clone(), coordinators).await.context("the shard")?;
+        let (shard, reporter) =
+            start_one(options.clone(), coordinators).await.context("cannot start the shard")?;
         shards.push(RunningShard {
             address: shard.grpc_addr(),
             metrics: shard
@@ -93,8 +94,8 @@ async fn supervise(
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     if let Some(ended) = stop.run_until_cancelled(shard.wait()).await {
-        let why = ended.err().map_or("nobody asked it to".to_owned(), |error| error.to_string());
-        failed.send_replace(Some(format!("the shard ended: {why}")));
+        let why = ended.err().map_or("no error was reported".to_owned(), |error| error.to_string());
+        failed.send_replace(Some(format!("the shard stopped unexpectedly: {why}")));
         return Ok(());
     }
     shard.shutdown();

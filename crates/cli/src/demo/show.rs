@@ -1,4 +1,4 @@
-//! The demo while it runs: what keys and scenarios do to the world, and what is shown of it.
+//! Applies key presses and scenarios to the running demo, and collects its output.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ impl Drop for Show {
 impl Show {
     /// A show of a world; a scenario may take `limit`.
     pub(crate) fn new(world: Arc<World>, hints: Vec<String>, notices: Vec<String>, limit: Duration) -> Self {
-        // As many lines as a story tells, and it is read at every beat.
+        // As many lines as a scenario tells, and it is read at every beat.
         let (teller, told) = mpsc::unbounded_channel();
         let observer = Observer::new(Arc::clone(&world), hints, notices);
         Self { world, observer, choice: Choice::default(), limit, teller, told, playing: None }
@@ -77,7 +77,7 @@ impl Show {
     fn cancel(&mut self) {
         if let Some(playing) = self.playing.take() {
             playing.abort();
-            self.tell("the scenario that was playing ends unfinished");
+            self.tell("the running scenario was cancelled");
         }
     }
 
@@ -95,7 +95,7 @@ impl Show {
             return false;
         }
         if let Err(error) = self.carry_out(command).await {
-            self.tell(format!("did not work: {error:#}"));
+            self.tell(format!("the key had no effect: {error:#}"));
         }
         true
     }
@@ -114,7 +114,7 @@ impl Show {
                 let level = cluster.level(tier);
                 let level = if command == Command::More { level + 1 } else { level.saturating_sub(1) };
                 if level > MOST_LEVELS {
-                    anyhow::bail!("{MOST_LEVELS} levels are the most");
+                    anyhow::bail!("demand is limited to {MOST_LEVELS} levels");
                 }
                 let level = cluster.set_level(tier, level)?;
                 self.tell(format!("{} wants {tier} {level}", cluster.name()));
@@ -126,7 +126,7 @@ impl Show {
             Command::Pause => {
                 let pause = !world.is_paused();
                 world.pause(pause)?;
-                self.tell(if pause { "paused: nothing is executed" } else { "going on" });
+                self.tell(if pause { "paused: nothing is executed" } else { "resumed" });
             }
             Command::Break => {
                 if world.control().is_broken() {
@@ -140,7 +140,7 @@ impl Show {
             Command::Reset => {
                 self.cancel();
                 world.reset()?;
-                self.tell("demand is as in the beginning");
+                self.tell("demand is reset to its initial levels");
             }
             Command::Play(scenario) => {
                 self.choice.overlay = super::keys::Overlay::None;

@@ -147,7 +147,7 @@ fn scenarios(frame: &mut Frame<'_>) {
         "c  critical: nothing can be bought, so batch gives way to a higher priority",
         "a  saturate: more demand than owned machines, so spot and on-demand are bought",
         "",
-        "any other key: none of them. One that plays already ends.",
+        "any other key: close. Starting a scenario cancels the running one.",
     ];
     over(frame, "Which scenario?", lines.map(Line::from).into());
 }

@@ -51,7 +51,7 @@ pub(crate) struct Stage {
     pub(crate) classes: Vec<Class>,
     pub(crate) pace: Pace,
     pub(crate) provider_listen: listen::Addr,
-    /// The shard with all its rails; the provider's address and the data directory are filled in.
+    /// The shard with all its safety limits; the provider's address and the data directory are filled in.
     pub(crate) shard: ShardOptions,
     /// Adds three coordinators and a second shard, which serves the last cluster.
     pub(crate) has_two_shards: bool,
@@ -73,7 +73,7 @@ pub(crate) struct World {
     clusters: Vec<Cluster>,
     control: Control,
     places: Places,
-    /// Told why a part ended although nobody asked it to.
+    /// Told why a part ended unexpectedly.
     failed: watch::Receiver<Option<String>>,
     coordinators: Option<Coordinators>,
     repaired_after: Duration,
@@ -104,7 +104,8 @@ impl World {
         let clusters = clusters.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
 
         let hosts = Hosts(clusters.iter().map(|c| (c.name().to_owned(), c.memory().clone())).collect());
-        let store = FileStore::open(data_dir.join("provider")).context("the simulated cloud's store")?;
+        let store =
+            FileStore::open(data_dir.join("provider")).context("cannot open the simulated cloud's store")?;
         let listener = listen::bind_addr(&stage.provider_listen).await.context("--provider-listen")?;
         let cloud = fakecloud::Options {
             classes: stage.classes,
@@ -112,12 +113,12 @@ impl World {
             ..Default::default()
         };
         let cloud = FakeCloud::new(cloud)?.hook(Arc::new(hosts)).store(store);
-        let provider = cloud.start(listener).await.context("the simulated cloud")?;
+        let provider = cloud.start(listener).await.context("cannot start the simulated cloud")?;
 
         let mut options = stage.shard;
         options.provider_addr = provider.dial_addr().to_string();
         let coordinators = if stage.has_two_shards {
-            Some(Box::pin(Coordinators::start(data_dir)).await.context("the coordinators")?)
+            Some(Box::pin(Coordinators::start(data_dir)).await.context("cannot start the coordinators")?)
         } else {
             None
         };
@@ -162,11 +163,11 @@ impl World {
         }
         let ended = futures::future::join_all(shards.into_iter().map(RunningShard::ended)).await;
         self.coordinators.iter().for_each(Coordinators::kill_all);
-        provider.shutdown().await.context("the simulated cloud")?;
+        provider.shutdown().await.context("cannot stop the simulated cloud")?;
         ended.into_iter().collect()
     }
 
-    /// Waits until a part ends although nobody asked it to; gives which and why.
+    /// Waits until a part ends unexpectedly; gives which and why.
     pub(crate) async fn failed(&self) -> String {
         let mut failed = self.failed.clone();
         match failed.wait_for(Option::is_some).await {
@@ -299,7 +300,7 @@ impl World {
                 (false, true) => std::fs::remove_file(path),
                 _ => return Ok(()),
             };
-            changed.with_context(|| format!("the file {}", path.display()))
+            changed.with_context(|| format!("cannot create or remove {}", path.display()))
         })
     }
 

@@ -137,14 +137,14 @@ fn what_cannot_be_tested_is_refused_before_anything_starts() {
     let folder = folder.to_str().unwrap();
     for (words, says) in [
         (&["--target", "h:1", "--exec", "x"][..], "only one of them"),
-        (&[], "one of them says what to test"),
-        (&["--target", "h:1", "--fault-exec", "x"], "goes with --exec"),
+        (&[], "--target or --exec: give one of them"),
+        (&["--target", "h:1", "--fault-exec", "x"], "requires --exec"),
         (&["--target", "h:1", "--profile", "core,moon"], "\"moon\" is no profile"),
         (&["--target", "h:1", "--profile", ","], "names no profile"),
-        (&["--exec", "an 'open quote"], "a quote is open"),
-        (&["--target", "h:1", "--tls"], "trusts an authority of its own"),
-        (&["--target", "h:1", "--tls-ca", "ca.crt"], "both of them or not at all"),
-        (&["--target", "h:1", "--tls-cert=x"], "mints a certificate for each shard id"),
+        (&["--exec", "an 'open quote"], "a quote is not closed"),
+        (&["--target", "h:1", "--tls"], "does not trust a generated CA"),
+        (&["--target", "h:1", "--tls-ca", "ca.crt"], "give both or neither"),
+        (&["--target", "h:1", "--tls-cert=x"], "issues a certificate for each shard ID"),
         (&["--target", "h:1", "--only", "B999,Full"], "--only B999,Full matches no behaviour"),
     ] {
         let mut all = vec!["conformance", "--out", folder];

@@ -57,7 +57,7 @@ fn unusable_settings_end_with_status_2_and_write_nothing() {
     let dir = tempfile::tempdir().unwrap();
     for (flags, said) in [
         (&["--id=a b"][..], "--id: "),
-        (&["--listen="], "--listen: must not be empty"),
+        (&["--listen="], "--listen \"\": is not a listen address: it is empty"),
         (&["--id=first", "--join-addr=127.0.0.1:1"], "ordinal"),
         (&["--join-addr=no-port"], "--join-addr: "),
         (&["--bootstrap-expect=3"], "--bootstrap-expect"),

@@ -131,5 +131,5 @@ fn audit_filters_old_and_rotated_logs_and_survives_a_torn_line() {
     assert_has(&ctl(1, &[&["audit", log, "--cluster", "wets"]]), &["the clusters are west, east"]);
     assert_has(&ctl(1, &[&["audit", &format!("{log}.2")]]), &["cannot read the audit log", "audit.jsonl.2"]);
     std::fs::write(log, b"\xff\xfe no log\n{}\n").unwrap();
-    assert_has(&ctl(1, &[&["audit", log]]), &["holds no audit record"]);
+    assert_has(&ctl(1, &[&["audit", log]]), &["contains no audit record"]);
 }

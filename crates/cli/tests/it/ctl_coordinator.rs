@@ -217,7 +217,7 @@ fn mistakes_are_usage_errors_and_an_absent_coordinator_is_named() {
         assert_has(&failure(2, command), &[part]);
     }
     assert_has(&failure(5, "list-shards"), &["cannot list shards", &address, "check --coordinator"]);
-    assert_has(&failure(5, "unbind-cluster --cluster c"), &[&address, "may have been made"]);
+    assert_has(&failure(5, "unbind-cluster --cluster c"), &[&address, "may still have been applied"]);
     assert_has(&failure(5, "coordinator-status"), &[&address, "no replica names a leader"]);
     assert_has(&failure(3, "snapshot verify /nonexistent"), &["/nonexistent"]);
 }

@@ -239,7 +239,7 @@ fn move_takes_machines_from_one_cluster_to_another_and_shows_the_shortened_timer
 fn critical_takes_machines_from_batch_when_nothing_can_be_bought() {
     let told = [
         "bought 2 on-demand; spot $0.10, on demand $0.38",
-        ": a more important Need waits (success)",
+        ": a Need with a higher priority is unmet (success)",
         "action Preempt ",
         "42 evicted, 42 wait; others undisturbed: true",
         "scenario critical holds: 6 claims",
@@ -275,10 +275,10 @@ fn a_story_that_never_ends_is_a_failure() {
     let mut demo =
         Demo::plain(&[&["--scenario=move", "--exit", "--scenario-timeout=4s"][..], &sizes].concat());
     assert_eq!(demo.ends().code(), Some(1), "{}", demo.seen);
-    for text in ["not within 4 s (--scenario-timeout)", "unmet cluster-", "kept for you to read: "] {
+    for text in ["not within 4 s (--scenario-timeout)", "unmet cluster-", "the logs and state are kept in "] {
         assert!(demo.seen.contains(text), "{text:?} is not in\n{}", demo.seen);
     }
-    assert!(std::path::Path::new(&demo.line("kept for you to read: ")).join("demo.log").exists());
+    assert!(std::path::Path::new(&demo.line("the logs and state are kept in ")).join("demo.log").exists());
 }
 
 #[test]
@@ -318,7 +318,7 @@ fn a_terminal_shows_it_live_obeys_keys_and_is_restored() {
     for (key, answer) in [
         ("+", "cluster-a wants batch 7"),
         ("p", "PAUSED"),
-        ("p", "going on"),
+        ("p", "resumed"),
         ("b", "PROVIDER BROKEN"),
         ("b", "answers again"),
         ("k", "is taken away"),

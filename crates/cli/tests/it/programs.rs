@@ -141,7 +141,7 @@ fn settings_of_the_operator_and_the_pod_controller_are_refused_whatever_their_or
             ("BIGFLEET_DAEMONSET_OVERHEAD", "some"),
             &[
                 "--leader-elect \"perhaps\"",
-                "BIGFLEET_DAEMONSET_OVERHEAD \"some\": is none of off, auto",
+                "BIGFLEET_DAEMONSET_OVERHEAD \"some\": must be one of off, auto",
                 "many",
                 "no-such-flag",
             ][..],
@@ -259,7 +259,10 @@ fn flags_of_later_parts_are_refused_with_the_reason() {
     const OPERATOR: [&str; 3] = ["operator", "--cluster-id=c", "--shard-addr=127.0.0.1:1"];
     all_refused(&[
         (&["shard", SHARD, "--tls-cert=a.pem"], "--tls-key, --tls-ca must be set together with --tls-cert"),
-        (&["provider", "fakecloud", "--tls-key=a.pem"], "--tls-cert, --tls-ca must be set together with --tls-key"),
+        (
+            &["provider", "fakecloud", "--tls-key=a.pem"],
+            "--tls-cert, --tls-ca must be set together with --tls-key",
+        ),
         (&["all-in-one", "--tls-ca=a.pem"], "--tls-cert, --tls-key must be set together with --tls-ca"),
         (&["shard", SHARD, "--require-assignment"], "set --coordinator-addr too"),
         (&["shard", SHARD, "--coordinator-addr=c:1,no-port"], "--coordinator-addr: "),
@@ -274,7 +277,7 @@ fn flags_of_later_parts_are_refused_with_the_reason() {
     ]);
 }
 
-/// Example 49 of the cluster side: found before anything is dialled.
+/// The template is checked before any connection is opened.
 #[test]
 fn a_bootstrap_template_that_does_not_parse_ends_the_operator_at_its_start() {
     let folder = tempfile::tempdir().unwrap();

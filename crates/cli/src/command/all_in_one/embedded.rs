@@ -1,73 +1,59 @@
 //! The single coordinator replica of `all-in-one`.
 //!
-//! With default flags it needs nothing that the shard does not need: no particular port, no other interface and no
-//! other writable directory.
-
-use std::path::Path;
+//! With default flags it requires nothing beyond what the shard does: no fixed port, no other interface and no other
+//! writable directory.
 
 use bigfleet_coordinator::{Bound, Coordinator, Handle, Options, StartError};
 use bigfleet_net::tls::Role;
 use bigfleet_net::{admin, listen};
 use prometheus_client::registry::Registry;
 
-use crate::command::Failure;
+use super::Flags;
 use crate::command::coordinator::{announce, not_started};
-use crate::command::shard::address;
-use crate::config::{Flag, Kind, Values};
-use crate::transport;
+use crate::config::kind::{Line, ListenOrOff, Optional};
+use crate::config::settings;
+use crate::outcome::Failure;
 
-/// The ports that `ctl` dials by default.
+/// The ports that `ctl` connects to by default.
 const SHARD_PORT: u16 = 7780;
 const COORDINATOR_PORT: u16 = 7790;
 
-pub(super) const FLAGS: &[Flag] = &[
-    Flag {
-        name: "coordinator-listen",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "Where the coordinator listens; 0 switches it off. By default on the shard's host: \
-               port 7790 if that is free and the shard's port is 7780, otherwise any free port",
-    },
-    Flag {
-        name: "coordinator-metrics-addr",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "The coordinator's metrics and probes; 0 switches them off. By default its metrics are on the shard's page",
-    },
-    Flag {
-        name: "coordinator-id",
-        kind: Kind::Required,
-        default: Some("node-1"),
-        help: "The coordinator's name",
-    },
-    Flag {
-        name: "raft-bind",
-        kind: Kind::AddressOrOff,
-        default: Some("127.0.0.1:0"),
-        help: "The coordinator's Raft listener",
-    },
-];
+settings! {
+    pub(crate) struct CoordinatorFlags {
+        /// Address of the coordinator's gRPC server; 0 disables the coordinator. Defaults to the shard's host, with port
+        /// 7790 if that is free and the shard uses 7780, and otherwise any free port
+        "coordinator-listen" => listen: Optional<ListenOrOff> = "",
+        /// Address of the coordinator's HTTP server for metrics and health probes; 0 disables it. By default its metrics
+        /// are served with the shard's
+        "coordinator-metrics-addr" => metrics_addr: Optional<ListenOrOff> = "",
+        /// ID of the coordinator replica
+        "coordinator-id" => id: Line = "node-1",
+        /// Address of the coordinator's Raft listener
+        "raft-bind" => raft_bind: ListenOrOff = "127.0.0.1:0",
+    }
+}
 
-/// The checked flags.
+/// A validated coordinator that has not started yet.
 pub(super) struct Plan {
     options: Options,
-    /// `None` leaves the address to us.
+    /// `None` if the address is chosen automatically.
     listen: Option<listen::Addr>,
     shard_listen: listen::Addr,
-    /// The coordinator's metrics belong on the shard's page.
+    /// Whether the shard serves the coordinator's metrics.
     shares_metrics: bool,
 }
 
 impl Plan {
-    /// `None` when the coordinator is switched off, or has no certificate and no flag asked for it.
-    pub(super) fn new(values: &Values, data_dir: &Path) -> Result<Option<Self>, Failure> {
-        let listen = match values.text("coordinator-listen") {
-            "0" => return Ok(None),
-            "" => None,
-            _ => Some(address(values, "coordinator-listen")?),
+    /// `None` when the coordinator is disabled, or has no certificate and no flag asked for it.
+    pub(super) fn new(flags: &Flags) -> Result<Option<Self>, Failure> {
+        let own = &flags.coordinator;
+        let listen = match &own.listen {
+            Some(admin::Addr::Off) => return Ok(None),
+            Some(admin::Addr::On(address)) => Some(address.clone()),
+            None => None,
         };
-        let mut options = Options::new(values.text("coordinator-id"), data_dir.join("coord"));
-        options.tls = match transport::load_as(values, Role::Coordinator, &options.id) {
+        let mut options = Options::new(&own.id, flags.data_dir.join("coord"));
+        options.tls = match flags.tls.load_as(Role::Coordinator, &options.id) {
             Err(Failure::Usage(problem)) if listen.is_none() => {
                 tracing::warn!(
                     problem,
@@ -77,13 +63,16 @@ impl Plan {
             }
             loaded => loaded?,
         };
-        options.raft_bind = address::<listen::Addr>(values, "raft-bind")?.to_string();
-        let shares_metrics =
-            ["", values.text("shard-metrics-addr")].contains(&values.text("coordinator-metrics-addr"));
-        if !shares_metrics {
-            options.metrics_addr = address::<admin::Addr>(values, "coordinator-metrics-addr")?;
-        }
-        Ok(Some(Self { options, listen, shard_listen: address(values, "shard-listen")?, shares_metrics }))
+        let admin::Addr::On(raft_bind) = &own.raft_bind else {
+            let message =
+                "--raft-bind: the coordinator needs an address; give one, or set --coordinator-listen=0";
+            return Err(Failure::Usage(message.to_owned()));
+        };
+        options.raft_bind = raft_bind.to_string();
+        let separate = own.metrics_addr.clone().filter(|address| *address != flags.shard_metrics_addr);
+        let shares_metrics = separate.is_none();
+        options.metrics_addr = separate.unwrap_or(admin::Addr::Off);
+        Ok(Some(Self { options, listen, shard_listen: flags.shard_listen.clone(), shares_metrics }))
     }
 
     /// `None` when its directory is not writable and no flag asked for it. `registry` is the shard's.

@@ -1,4 +1,4 @@
-//! The operator's flags for what machines boot with.
+//! The operator's flags for the bootstrap data with which machines join the cluster.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,52 +8,34 @@ use bigfleet_operator::template::bootstrap::Bootstrap;
 use bigfleet_operator::template::{NodeTaints, Template};
 use bigfleet_types::ClusterId;
 
-use crate::command::Failure;
-use crate::config::{Flag, Kind, Values};
+use crate::config::kind::{FilePath, Line, Optional, PositiveDuration, Switch, Text};
+use crate::config::settings;
+use crate::outcome::Failure;
 
-/// A token that lasts longer is no longer short-lived.
+/// Limits the harm that a leaked bootstrap token can do.
 const LONGEST_TOKEN_TTL: Duration = Duration::from_hours(24);
 
-pub(super) const FLAGS: &[Flag] = &[
-    Flag {
-        name: "bootstrap-template-file",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "The template of what machines boot with; without it they get a stub that joins nothing",
-    },
-    Flag {
-        name: "bootstrap-ttl",
-        kind: Kind::PositiveDuration,
-        default: Some("600s"),
-        help: "How long what a machine boots with may be used; a minted token lasts at least this long",
-    },
-    Flag {
-        name: "mint-bootstrap-tokens",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Create short-lived bootstrap tokens in kube-system for .Token",
-    },
-    Flag {
-        name: "bootstrap-token-groups",
-        kind: Kind::Required,
-        default: Some("system:bootstrappers:bigfleet"),
-        help: "The groups of minted tokens, separated by commas",
-    },
-    Flag {
-        name: "api-server-endpoint",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "How machines reach the API server (.APIServerEndpoint); by default the kubeconfig's, or in a pod the cluster's published one",
-    },
-    Flag {
-        name: "node-taints",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "The taints of new nodes (.Taints), separated by commas: KEY=VALUE:EFFECT, with @LABEL=VALUE for some machines only",
-    },
-];
+settings! {
+    pub(crate) struct JoiningFlags {
+        /// Go template of a machine's bootstrap data, such as cloud-init. Without it, machines get a stub and do not
+        /// join the cluster
+        "bootstrap-template-file" => template_file: Optional<FilePath> = "",
+        /// How long rendered bootstrap data stays valid; a token from --mint-bootstrap-tokens lasts at least this long
+        "bootstrap-ttl" => ttl: PositiveDuration = "600s",
+        /// Create short-lived bootstrap tokens in kube-system, for the template's .Token
+        "mint-bootstrap-tokens" => mint_tokens: Switch = "false",
+        /// Comma-separated groups of the tokens that --mint-bootstrap-tokens creates
+        "bootstrap-token-groups" => token_groups: Line = "system:bootstrappers:bigfleet",
+        /// API server endpoint for the template's .APIServerEndpoint; defaults to the kubeconfig's, or in a pod to the
+        /// one that the cluster publishes
+        "api-server-endpoint" => api_server_endpoint: Optional<Line> = "",
+        /// Comma-separated taints of new nodes, for the template's .Taints: KEY=VALUE:EFFECT. Append @LABEL=VALUE to
+        /// taint only machines with that label
+        "node-taints" => node_taints: Text = "",
+    }
+}
 
-/// The checked flags.
+/// The validated flags.
 pub(super) struct Joining {
     template: Option<(PathBuf, Template)>,
     ttl: Duration,
@@ -63,10 +45,10 @@ pub(super) struct Joining {
 }
 
 impl Joining {
-    pub(super) fn read(values: &Values) -> Result<Self, Failure> {
+    pub(super) fn read(flags: &JoiningFlags) -> Result<Self, Failure> {
         let usage = |flag: &str, problem: &str| Failure::Usage(format!("--{flag}: {problem}"));
-        let (path, ttl) = (values.path("bootstrap-template-file"), values.duration("bootstrap-ttl"));
-        let tokens = match values.switch("mint-bootstrap-tokens") {
+        let (path, ttl) = (flags.template_file.clone(), flags.ttl);
+        let tokens = match flags.mint_tokens {
             false => None,
             true if path.is_none() => {
                 return Err(usage(
@@ -78,16 +60,15 @@ impl Joining {
                 return Err(usage("bootstrap-ttl", "must be at most 24h with minted tokens"));
             }
             true => Some(
-                Minting::new(ttl, values.text("bootstrap-token-groups"))
+                Minting::new(ttl, &flags.token_groups)
                     .map_err(|problem| usage("bootstrap-token-groups", &problem))?,
             ),
         };
-        let taints =
-            values.text("node-taints").parse().map_err(|problem: String| usage("node-taints", &problem))?;
+        let taints = flags.node_taints.parse().map_err(|problem: String| usage("node-taints", &problem))?;
         let template = path.map(|path| Template::load(&path).map(|template| (path, template))).transpose();
         // The message already holds its cause.
         let template = template.map_err(|error| anyhow::anyhow!("{error}"))?;
-        let endpoint = Some(values.text("api-server-endpoint").to_owned()).filter(|text| !text.is_empty());
+        let endpoint = flags.api_server_endpoint.clone();
         Ok(Self { template, ttl, endpoint, taints, tokens })
     }
 

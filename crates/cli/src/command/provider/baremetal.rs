@@ -6,51 +6,55 @@ use bigfleet_provider_kit::baremetal::{BareMetal, PROVIDER};
 use bigfleet_provider_kit::pretend::Pretend;
 use bigfleet_provider_kit::{Backend, seeds};
 
-use super::{Common, Failure, Outcome, flags, given_label, label, serve_backend};
-use crate::config::{Flag, Kind, Program, Values};
-use crate::logging;
+use super::flags::CommonFlags;
+use super::server::Server;
+use crate::config::kind::{Count, FilePath, Listen, Optional};
+use crate::config::{Program, settings};
+use crate::outcome::{Failure, Outcome};
 
-const FLAGS: &[Flag] = &[
-    flags::addr(":9000"),
-    Flag {
-        name: "inventory",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "The machines and their hooks (YAML); read again once a minute",
-    },
-    flags::seed_count("32", "Machines to pretend to have, with --use-fake-backend"),
-];
+settings! {
+    pub(super) struct Flags {
+        /// Address of the gRPC server for shards
+        "addr" => addr: Listen = ":9000",
+        /// YAML or JSON file that lists the machines and their hooks. It is reloaded once a minute
+        "inventory" => inventory: Optional<FilePath> = "",
+        /// Number of simulated machines with --use-fake-backend
+        "seed-count" => seed_count: Count<u64> = "32",
+    }
+    include { common: CommonFlags }
+}
 
-pub(in crate::command) const BAREMETAL: Program = Program {
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "baremetal",
-    about: "Machines of an inventory, switched on and joined by local programs",
-    flags: &[FLAGS, flags::COMMON, crate::transport::FLAGS, logging::FLAGS],
-    later: &[],
+    about: "Run a provider for the machines of an inventory file, which local hook programs power on and join",
+    unsupported: &[],
+    run,
 };
 
-pub(in crate::command) fn run(values: &Values) -> Outcome {
-    let common = Common::read(values, "baremetal")?;
-    let backend: Arc<dyn Backend> = match (values.path("inventory"), values.switch("use-fake-backend")) {
+fn run(flags: &Flags) -> Outcome {
+    let common = &flags.common;
+    common.log.start();
+    let server = Server::new("baremetal", &flags.addr, common)?;
+    let backend: Arc<dyn Backend> = match (flags.inventory.clone(), common.use_fake_backend) {
         (Some(_), true) => {
             return Err(Failure::Usage(
-                "--inventory and --use-fake-backend exclude each other: real machines, or pretended ones"
-                    .into(),
+                "--inventory and --use-fake-backend exclude each other; give one of them".into(),
             ));
         }
         (None, false) => {
             return Err(Failure::Usage(
-                "--inventory: is missing; name the file that lists the machines, or pretend with --use-fake-backend"
+                "--inventory: is missing; name the file that lists the machines, or simulate them with --use-fake-backend"
                     .into(),
             ));
         }
         (Some(path), false) => {
-            let backend = BareMetal::open(path, given_label(values));
+            let backend = BareMetal::open(path, common.provider.clone());
             Arc::new(backend.map_err(|broken| Failure::Refused(broken.to_string()))?)
         }
         (None, true) => {
-            let machines = seeds::bare_metal("metal", common.seed_count);
-            Arc::new(Pretend::new(label(values, PROVIDER), machines, false))
+            let machines = seeds::bare_metal("metal", flags.seed_count);
+            Arc::new(Pretend::new(common.label(PROVIDER), machines, false))
         }
     };
-    serve_backend(&common, backend)
+    server.serve_backend(backend)
 }

@@ -4,43 +4,44 @@ use std::sync::Arc;
 
 use bigfleet_provider_kit::exec::{Exec, schema};
 
-use super::{Common, Failure, Outcome, command_line, flags, given_label, serve_backend};
-use crate::command::print;
-use crate::config::{Flag, Kind, Program, Values};
-use crate::logging;
+use super::flags::{CommandLine, CommonFlags};
+use super::server::Server;
+use crate::config::kind::{Count, Listen, Switch};
+use crate::config::{Program, settings};
+use crate::console::print;
+use crate::outcome::{Failure, Outcome};
 
-const FLAGS: &[Flag] = &[
-    flags::addr(":9000"),
-    Flag {
-        name: "command",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "The program that is the back end, with arguments; quotes keep blanks in one, as in a shell",
-    },
-    Flag {
-        name: "print-schema",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Print the JSON Schema of requests and answers and exit",
-    },
-    flags::seed_count("0", "Passed on to the program, for those that can pretend"),
-];
+settings! {
+    pub(super) struct Flags {
+        /// Address of the gRPC server for shards
+        "addr" => addr: Listen = ":9000",
+        /// Backend program and its arguments, quoted as in a shell. Required unless --print-schema is given
+        "command" => command: CommandLine = "",
+        /// Print the JSON Schema of the backend's requests and responses, and exit
+        "print-schema" => print_schema: Switch = "false",
+        /// Number of simulated machines; passed to the backend program for use with --use-fake-backend
+        "seed-count" => seed_count: Count<u64> = "0",
+    }
+    include { common: CommonFlags }
+}
 
-pub(in crate::command) const EXEC: Program = Program {
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "exec",
-    about: "Any program as a back end: one JSON request on standard input, one JSON answer",
-    flags: &[FLAGS, flags::COMMON, crate::transport::FLAGS, logging::FLAGS],
-    later: &[],
+    about: "Run a provider whose backend is an external program that reads a JSON request and writes a JSON response",
+    unsupported: &[],
+    run,
 };
 
-pub(in crate::command) fn run(values: &Values) -> Outcome {
-    if values.switch("print-schema") {
+fn run(flags: &Flags) -> Outcome {
+    let common = &flags.common;
+    common.log.start();
+    if flags.print_schema {
         return print(&format!("{:#}\n", schema()));
     }
-    let common = Common::read(values, "exec")?;
-    let command = command_line(values, "command")?.ok_or_else(|| {
-        Failure::Usage("--command: is missing; name the program that is the back end".into())
-    })?;
-    let fake = values.switch("use-fake-backend");
-    serve_backend(&common, Arc::new(Exec::new(command, given_label(values), common.seed_count, fake)))
+    let server = Server::new("exec", &flags.addr, common)?;
+    let missing =
+        || Failure::Usage("--command: is missing; give the backend program and its arguments".into());
+    let command = flags.command.clone().ok_or_else(missing)?;
+    let backend = Exec::new(command, common.provider.clone(), flags.seed_count, common.use_fake_backend);
+    server.serve_backend(Arc::new(backend))
 }

@@ -1,265 +1,159 @@
 //! `bigfleet provider fakecloud`.
 
+use bigfleet_input::Limits;
+use bigfleet_provider_kit::Kind;
 use bigfleet_provider_kit::fakecloud::{
     Class, Dwell, FakeCloud, Latency, Market, Options, Profile, Seeds, Shed, StockOuts,
 };
 
-use super::{Common, Failure, Outcome, command_line, flags, label, serve};
-use crate::config::{Flag, Kind, Program, Values};
-use crate::logging;
+use super::flags::{CommandLine, CommonFlags};
+use super::server::Server;
+use crate::config::kind::{
+    AnyDuration, Choice, Count, FilePath, Fraction, List, Listen, Number, OneOf, Optional, PositiveDuration,
+    Switch, Text,
+};
+use crate::config::{Program, settings};
+use crate::outcome::{Failure, Outcome};
 
-const FLAGS: &[Flag] = &[
-    flags::addr(":9000"),
-    flags::seed_count("0", "Slots seed-N, a quarter each of on-demand and spot in two zones"),
-    Flag {
-        name: "id",
-        kind: Kind::Text,
-        default: Some("fakecloud-0"),
-        help: "Its name; the number at its end decides which clusters --seed-cluster-stride gives it",
-    },
-    Flag {
-        name: "seed-profile",
-        kind: Kind::Choice(&["none", "dev", "demo"]),
-        default: Some("none"),
-        help: "Begin with a catalogue: none, dev or demo",
-    },
-    Flag {
-        name: "seed-machines",
-        kind: Kind::Count(0),
-        default: Some("0"),
-        help: "Idle bare-metal machines idle-N",
-    },
-    Flag {
-        name: "seed-speculative",
-        kind: Kind::Count(0),
-        default: Some("0"),
-        help: "On-demand slots spec-N at $1 an hour",
-    },
-    Flag {
-        name: "seed-spot",
-        kind: Kind::Count(0),
-        default: Some("0"),
-        help: "Spot slots spot-N at $0.30 an hour",
-    },
-    Flag {
-        name: "seed-configured-per-cluster",
-        kind: Kind::Count(0),
-        default: Some("0"),
-        help: "Machines that serve each of the clusters kwok-cluster-N from the beginning",
-    },
-    Flag {
-        name: "seed-cluster-total",
-        kind: Kind::Count(0),
-        default: Some("0"),
-        help: "How many such clusters there are",
-    },
-    Flag {
-        name: "seed-cluster-stride",
-        kind: Kind::Count(0),
-        default: Some("0"),
-        help: "Over how many providers they are spread; 0 is one",
-    },
-    Flag {
-        name: "seed-density-multiplier",
-        kind: Kind::Count(1),
-        default: Some("1"),
-        help: "Allocatable cpu, memory and ephemeral storage, times this",
-    },
-    Flag {
-        name: "archetypes",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "A YAML list of machine classes to begin with",
-    },
-    Flag {
-        name: "speculative-shed-at-seconds",
-        kind: Kind::Count(0),
-        default: Some("0"),
-        help: "When part of the Speculative slots vanishes; 0 is never",
-    },
-    Flag {
-        name: "speculative-shed-multiplier",
-        kind: Kind::Fraction,
-        default: Some("1"),
-        help: "The fraction of Speculative slots that is kept then",
-    },
-    Flag {
-        name: "failure-rate-per-sec",
-        kind: Kind::Rate,
-        default: Some("0"),
-        help: "Expected failures a second for each Configured machine",
-    },
-    Flag {
-        name: "instant",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Answer every call when its work is done, and take no time for it (tests)",
-    },
-    Flag {
-        name: "create-latency",
-        kind: Kind::Duration,
-        default: Some("40ms"),
-        help: "How long a Create takes; BIGFLEET_FAKE_CREATE_LATENCY wins",
-    },
-    Flag {
-        name: "configure-latency",
-        kind: Kind::Duration,
-        default: Some("40ms"),
-        help: "How long a Configure takes before the boot command",
-    },
-    Flag {
-        name: "drain-latency",
-        kind: Kind::Duration,
-        default: Some("40ms"),
-        help: "How long a Drain takes before the boot command",
-    },
-    Flag {
-        name: "delete-latency",
-        kind: Kind::Duration,
-        default: Some("40ms"),
-        help: "How long a Delete takes",
-    },
-    Flag {
-        name: "dwell",
-        kind: Kind::Choice(&["same", "uniform", "long-tail"]),
-        default: Some("same"),
-        help: "Which time of its range work takes: the same for each machine, any, or mostly short ones",
-    },
-    Flag {
-        name: "latency-spread",
-        kind: Kind::Rate,
-        default: Some("1"),
-        help: "How many times the latencies the longest work takes; at least 1",
-    },
-    Flag {
-        name: "spot-market-every",
-        kind: Kind::Duration,
-        default: Some("0"),
-        help: "How often spot prices move; dear spot hosts are taken away sooner. 0 is never",
-    },
-    Flag {
-        name: "spot-market-swing",
-        kind: Kind::Fraction,
-        default: Some("0.5"),
-        help: "How far spot prices move from where they began, as a part of it; below 1",
-    },
-    Flag {
-        name: "spot-market-speed",
-        kind: Kind::Rate,
-        default: Some("1"),
-        help: "How many times faster than in real time spot hosts are taken away",
-    },
-    Flag {
-        name: "stock-out-chance",
-        kind: Kind::Fraction,
-        default: Some("0"),
-        help: "The chance that a class of machines is out of stock for a period",
-    },
-    Flag {
-        name: "stock-out-period",
-        kind: Kind::PositiveDuration,
-        default: Some("1m"),
-        help: "How long such a period is",
-    },
-    Flag {
-        name: "async-stock-out",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "Comma-separated instance types whose Create is accepted and later ends in FAILED without a host",
-    },
-    Flag {
-        name: "throttle-per-sec",
-        kind: Kind::Rate,
-        default: Some("0"),
-        help: "Mutating calls a second that are let through; 0 is all",
-    },
-    Flag {
-        name: "list-lag",
-        kind: Kind::Duration,
-        default: Some("0"),
-        help: "How far List is behind; it then takes no cursor",
-    },
-    Flag {
-        name: "boot-command",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "A program run when a machine joins (blob on standard input) and leaves; quotes keep blanks in an argument",
-    },
-    Flag {
-        name: "ready-command",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "A program that exits with 0 once a joining node is Ready; also run for joins that a crash interrupted",
-    },
-    Flag { name: "random-seed", kind: Kind::Count(0), default: Some("1"), help: "Where chance begins" },
-];
+impl Choice for Profile {
+    const WORDS: &'static [(&'static str, Self)] =
+        &[("none", Self::None), ("dev", Self::Dev), ("demo", Self::Demo)];
+}
 
-pub(in crate::command) const FAKECLOUD: Program = Program {
+impl Choice for Dwell {
+    const WORDS: &'static [(&'static str, Self)] =
+        &[("same", Self::Same), ("uniform", Self::Uniform), ("long-tail", Self::LongTail)];
+}
+
+settings! {
+    pub(super) struct Flags {
+        /// Address of the gRPC server for shards
+        "addr" => addr: Listen = ":9000",
+        /// Number of initial Speculative slots seed-N, split evenly between on-demand and spot in two zones
+        "seed-count" => seed_count: Count<u64> = "0",
+        /// Name of this instance. Its trailing number selects its clusters under --seed-cluster-stride
+        "id" => id: Text = "fakecloud-0",
+        /// Built-in set of initial machines: dev has 8 GPU machines and 8 small ones, demo 48 machines and 72 slots
+        "seed-profile" => seed_profile: OneOf<Profile> = "none",
+        /// Number of initial Idle bare-metal machines, named idle-N
+        "seed-machines" => seed_machines: Count<u32> = "0",
+        /// Number of initial on-demand slots, named spec-N, at $1 an hour
+        "seed-speculative" => seed_speculative: Count<u32> = "0",
+        /// Number of initial spot slots, named spot-N, at $0.30 an hour
+        "seed-spot" => seed_spot: Count<u32> = "0",
+        /// Number of machines that are initially Configured in each cluster kwok-cluster-N
+        "seed-configured-per-cluster" => seed_configured_per_cluster: Count<u32> = "0",
+        /// Number of clusters for --seed-configured-per-cluster
+        "seed-cluster-total" => seed_cluster_total: Count<u32> = "0",
+        /// Number of fakecloud instances over which the --seed-cluster-total clusters are spread; 0 means 1
+        "seed-cluster-stride" => seed_cluster_stride: Count<u32> = "0",
+        /// Factor by which allocatable cpu, memory and ephemeral storage of the initial machines are multiplied
+        "seed-density-multiplier" => seed_density_multiplier: Count<u64, 1> = "1",
+        /// YAML file with a list of additional classes of initial machines
+        "archetypes" => archetypes: Optional<FilePath> = "",
+        /// Seconds after start at which some Speculative slots are removed, to simulate a loss of quota; 0 means never
+        "speculative-shed-at-seconds" => shed_at_seconds: Count<u64> = "0",
+        /// Fraction of the Speculative slots that remains after --speculative-shed-at-seconds
+        "speculative-shed-multiplier" => shed_multiplier: Fraction = "1",
+        /// Expected number of random failures per second for each Configured machine
+        "failure-rate-per-sec" => failure_rate_per_sec: Number = "0",
+        /// Complete every operation without latency, before responding to its call; for tests
+        "instant" => instant: Switch = "false",
+        /// Simulated duration of a Create; BIGFLEET_FAKE_CREATE_LATENCY overrides it
+        "create-latency" => create_latency: AnyDuration = "40ms",
+        /// Simulated duration of a Configure, before --boot-command runs
+        "configure-latency" => configure_latency: AnyDuration = "40ms",
+        /// Simulated duration of a Drain, before --boot-command runs
+        "drain-latency" => drain_latency: AnyDuration = "40ms",
+        /// Simulated duration of a Delete
+        "delete-latency" => delete_latency: AnyDuration = "40ms",
+        /// Latency distribution within --latency-spread: same is fixed for each machine, uniform is random, and
+        /// long-tail is mostly short
+        "dwell" => dwell: OneOf<Dwell> = "same",
+        /// Ratio of an operation's longest latency to its --*-latency value, from 1 to 10000
+        "latency-spread" => latency_spread: Number = "1",
+        /// Time between changes of spot prices; a higher price makes an interruption more likely. 0 keeps prices fixed
+        "spot-market-every" => spot_market_every: AnyDuration = "0",
+        /// Maximum change of a spot price, as a fraction of its initial price; less than 1
+        "spot-market-swing" => spot_market_swing: Fraction = "0.5",
+        /// Factor by which spot interruptions are more frequent than in real time
+        "spot-market-speed" => spot_market_speed: Number = "1",
+        /// Probability, from 0 to 1, that a machine class is out of stock during one --stock-out-period
+        "stock-out-chance" => stock_out_chance: Fraction = "0",
+        /// Length of each period for --stock-out-chance
+        "stock-out-period" => stock_out_period: PositiveDuration = "1m",
+        /// Instance types whose Create is accepted and later ends in Failed without a host
+        "async-stock-out" => async_stock_out: List = "",
+        /// Maximum rate of calls that change machines, per second; further calls get UNAVAILABLE. 0 means no limit
+        "throttle-per-sec" => throttle_per_sec: Number = "0",
+        /// Delay before a change appears in List responses; any delay disables incremental Lists
+        "list-lag" => list_lag: AnyDuration = "0",
+        /// Program to run when a machine joins a cluster (with the bootstrap data on standard input) or leaves it, quoted
+        /// as in a shell
+        "boot-command" => boot_command: CommandLine = "",
+        /// Program that exits with 0 once a joining node is Ready; also run for joins that a crash interrupted
+        "ready-command" => ready_command: CommandLine = "",
+        /// Seed of the random number generator, to reproduce a run
+        "random-seed" => random_seed: Count<u64> = "1",
+    }
+    include { common: CommonFlags }
+}
+
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "fakecloud",
-    about: "A cloud that is not there: simulated machines, prices and faults",
-    flags: &[FLAGS, flags::COMMON, crate::transport::FLAGS, logging::FLAGS],
-    later: &[],
+    about: "Run a simulated cloud provider with configurable machines, prices and faults",
+    unsupported: &[],
+    run,
 };
 
-fn options(values: &Values) -> Result<Options, Failure> {
-    let count = |name: &str| {
-        let too_many = || Failure::Usage(format!("--{name}: is larger than 4294967295"));
-        u32::try_from(values.count(name)).map_err(|_| too_many())
-    };
-    let id = values.text("id");
-    let ordinal = id.trim_start_matches(|c: char| !c.is_ascii_digit());
-    let number = |name| u64::try_from(values.count(name)).unwrap_or(u64::MAX);
+fn options(flags: &Flags) -> Result<Options, Failure> {
+    let ordinal =
+        flags.id.rsplit(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse().ok());
     let mut options = Options {
-        profile: Profile::named(values.text("seed-profile")),
+        profile: flags.seed_profile,
         seeds: Seeds {
-            idle: count("seed-machines")?,
-            speculative: count("seed-speculative")?,
-            spot: count("seed-spot")?,
-            configured_per_cluster: count("seed-configured-per-cluster")?,
-            cluster_total: count("seed-cluster-total")?,
-            cluster_stride: count("seed-cluster-stride")?,
-            ordinal: ordinal
-                .rsplit(|c: char| !c.is_ascii_digit())
-                .next()
-                .and_then(|n| n.parse().ok())
-                .unwrap_or(0),
+            idle: flags.seed_machines,
+            speculative: flags.seed_speculative,
+            spot: flags.seed_spot,
+            configured_per_cluster: flags.seed_configured_per_cluster,
+            cluster_total: flags.seed_cluster_total,
+            cluster_stride: flags.seed_cluster_stride,
+            ordinal: ordinal.unwrap_or(0),
         },
-        classes: values.path("archetypes").map(|path| archetypes(&path)).transpose()?.unwrap_or_default(),
-        slots: number("seed-count"),
-        label: label(values, "fakecloud"),
-        density_multiplier: number("seed-density-multiplier"),
-        instant: values.switch("instant"),
-        failures_per_second: values.number("failure-rate-per-sec"),
-        random_seed: number("random-seed"),
+        classes: flags.archetypes.as_deref().map(archetypes).transpose()?.unwrap_or_default(),
+        slots: flags.seed_count,
+        label: flags.common.label("fakecloud"),
+        density_multiplier: flags.seed_density_multiplier,
+        instant: flags.instant,
+        failures_per_second: flags.failure_rate_per_sec,
+        random_seed: flags.random_seed,
+        dwell: flags.dwell,
+        calls_per_second: flags.throttle_per_sec,
+        list_lag_ms: millis(flags.list_lag),
+        boot: flags.boot_command.clone(),
         ..Options::default()
     };
-    let spread = values.number("latency-spread");
+    let spread = flags.latency_spread;
     if !(1.0..=10_000.0).contains(&spread) {
         return Err(Failure::Usage(format!("--latency-spread: is {spread}, must be from 1 to 10000")));
     }
-    for kind in bigfleet_provider_kit::Kind::ALL {
-        let shortest = values.duration(&format!("{}-latency", kind.name().to_lowercase()));
+    for (kind, shortest) in [
+        (Kind::Create, flags.create_latency),
+        (Kind::Configure, flags.configure_latency),
+        (Kind::Drain, flags.drain_latency),
+        (Kind::Delete, flags.delete_latency),
+    ] {
         options
             .latency
             .set(kind, Latency { max_ms: millis(shortest.mul_f64(spread)), min_ms: millis(shortest) });
     }
-    options.dwell = match values.text("dwell") {
-        "uniform" => Dwell::Uniform,
-        "long-tail" => Dwell::LongTail,
-        _ => Dwell::Same,
-    };
-    let every_ms = millis(values.duration("spot-market-every"));
-    let (swing, speed) = (values.number("spot-market-swing"), values.number("spot-market-speed"));
+    let (every_ms, swing, speed) =
+        (millis(flags.spot_market_every), flags.spot_market_swing, flags.spot_market_speed);
     options.market = (every_ms > 0).then_some(Market { every_ms, swing, speed });
-    let chance = values.number("stock-out-chance");
-    let period_ms = millis(values.duration("stock-out-period")).max(1);
+    let (chance, period_ms) = (flags.stock_out_chance, millis(flags.stock_out_period).max(1));
     options.stock_outs = (chance > 0.0).then_some(StockOuts { chance, period_ms });
-    options.calls_per_second = values.number("throttle-per-sec");
-    options.list_lag_ms = millis(values.duration("list-lag"));
-    let at_seconds = number("speculative-shed-at-seconds");
-    options.shed =
-        (at_seconds > 0).then(|| Shed { at_seconds, keep: values.number("speculative-shed-multiplier") });
-    options.boot = command_line(values, "boot-command")?;
+    let (at_seconds, keep) = (flags.shed_at_seconds, flags.shed_multiplier);
+    options.shed = (at_seconds > 0).then_some(Shed { at_seconds, keep });
     Ok(options.take_environment(|name| std::env::var(name).ok()))
 }
 
@@ -270,25 +164,27 @@ fn millis(duration: std::time::Duration) -> u64 {
 fn archetypes(path: &std::path::Path) -> Result<Vec<Class>, Failure> {
     let refuse =
         |why: &dyn std::fmt::Display| Failure::Usage(format!("--archetypes {}: {why}", path.display()));
-    let text = std::fs::read_to_string(path).map_err(|error| refuse(&error))?;
-    serde_saphyr::from_str(&text).map_err(|error| refuse(&error))
+    let text = bigfleet_input::read_text(path, Limits::SETTINGS).map_err(|error| refuse(&error))?;
+    let classes: Option<Vec<Class>> =
+        bigfleet_input::parse(&text, Limits::SETTINGS, |root| root.deserialize())
+            .map_err(|error| refuse(&error))?;
+    classes.ok_or_else(|| refuse(&"the file is empty; list the machine classes, or write []"))
 }
 
-pub(in crate::command) fn run(values: &Values) -> Outcome {
-    let common = Common::read(values, "fakecloud")?;
-    let mut cloud = FakeCloud::new(options(values)?).map_err(|error| Failure::Usage(error.to_string()))?;
-    if let Some(command) = command_line(values, "ready-command")? {
-        cloud = cloud.ready_command(command);
+fn run(flags: &Flags) -> Outcome {
+    flags.common.log.start();
+    let server = Server::new("fakecloud", &flags.addr, &flags.common)?;
+    let mut cloud = FakeCloud::new(options(flags)?).map_err(|error| Failure::Usage(error.to_string()))?;
+    if let Some(command) = &flags.ready_command {
+        cloud = cloud.ready_command(command.clone());
     }
-    let stock_outs = values.text("async-stock-out").split(',').map(str::trim);
-    cloud = stock_outs.filter(|name| !name.is_empty()).fold(cloud, FakeCloud::async_stock_out);
-    if let Some(store) = common.store()? {
+    cloud = flags.async_stock_out.iter().map(String::as_str).fold(cloud, FakeCloud::async_stock_out);
+    if let Some(store) = server.store()? {
         cloud = cloud.store(store);
     }
-    if let Some(state) = &common.state {
+    if let Some(state) = &flags.common.state {
         cloud = cloud.receipts(state.join("receipts"));
     }
-    let addr = common.addr.clone();
-    let cloud = cloud.kit(|kit| common.apply(kit));
-    serve(addr, async |listener| Ok(cloud.start(listener).await?.into_kit()))
+    let cloud = cloud.kit(|kit| server.configure(kit));
+    server.serve(async |listener| Ok(cloud.start(listener).await?.into_kit()))
 }

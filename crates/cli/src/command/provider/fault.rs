@@ -4,25 +4,32 @@ use std::sync::Arc;
 
 use bigfleet_provider_kit::fault::Fault;
 
-use super::{Common, Outcome, flags, label, serve_backend};
-use crate::config::{Flag, Program, Values};
-use crate::logging;
+use super::flags::CommonFlags;
+use super::server::Server;
+use crate::config::kind::{Count, Listen};
+use crate::config::{Program, settings};
+use crate::outcome::Outcome;
 
-const FLAGS: &[Flag] = &[
-    flags::addr(":9400"),
-    flags::seed_count("64", "Slots without a fault, beside eight whose Create fails"),
-];
+settings! {
+    pub(super) struct Flags {
+        /// Address of the gRPC server for shards and the conformance suite
+        "addr" => addr: Listen = ":9400",
+        /// Number of healthy Speculative slots, in addition to eight whose Create fails
+        "seed-count" => seed_count: Count<u64> = "64",
+    }
+    include { common: CommonFlags }
+}
 
-pub(in crate::command) const FAULT: Program = Program {
+pub(super) const PROGRAM: Program<Flags> = Program {
     name: "fault",
-    about: "A provider whose work fails when the wire asks for it, to certify how failures are borne",
-    flags: &[FLAGS, flags::COMMON, crate::transport::FLAGS, logging::FLAGS],
-    later: &[],
+    about: "Run a fault-injection provider, whose operations fail on request, for conformance tests",
+    unsupported: &[],
+    run,
 };
 
-pub(in crate::command) fn run(values: &Values) -> Outcome {
-    let common = Common::read(values, "fault")?;
-    let timeout = common.timeouts().configure;
-    let fault = Fault::new(label(values, "fault"), common.seed_count, timeout);
-    serve_backend(&common, Arc::new(fault))
+fn run(flags: &Flags) -> Outcome {
+    flags.common.log.start();
+    let server = Server::new("fault", &flags.addr, &flags.common)?;
+    let fault = Fault::new(flags.common.label("fault"), flags.seed_count, flags.common.timeouts().configure);
+    server.serve_backend(Arc::new(fault))
 }

@@ -1,65 +1,59 @@
-//! Flags that all providers have.
+//! The flags that all providers share.
 
-use crate::config::{Flag, Kind};
+use bigfleet_provider_kit::Timeouts;
+use bigfleet_provider_kit::program::Program;
 
-/// Where shards connect.
-pub(super) const fn addr(default: &'static str) -> Flag {
-    Flag { name: "addr", kind: Kind::AddressOrOff, default: Some(default), help: "Where shards connect" }
+use crate::config::kind::{AnyDuration, FilePath, Kind, Line, ListenOrOff, Optional, Switch};
+use crate::config::settings;
+use crate::logging::LogFlags;
+use crate::transport::TlsFlags;
+
+settings! {
+    pub(super) struct CommonFlags {
+        /// Address of the HTTP server for metrics and health probes; 0 disables it
+        "metrics-addr" => metrics_addr: ListenOrOff = ":9090",
+        /// Directory in which machines, fencing epochs and operations are stored; without it they are lost on exit
+        "state" => state: Optional<FilePath> = "",
+        /// Provider name recorded in each machine's host reference; defaults to the provider's built-in name
+        "provider" => provider: Optional<Line> = "",
+        /// Simulate machines instead of managing real ones; fakecloud and fault always simulate
+        "use-fake-backend" => use_fake_backend: Switch = "false",
+        /// Time allowed for each Create, Configure, Drain or Delete. 0 means 5m (Drain 10m), or for bare metal 1h
+        /// (Create 6h). A Drain is always allowed more than its grace period
+        "transition-timeout" => transition_timeout: AnyDuration = "0",
+        /// Unix socket for `bigfleet provider repair`; defaults to admin.sock in the --state directory
+        "admin-socket" => admin_socket: Optional<FilePath> = "",
+        /// Reject a shard's call if that shard has used a newer epoch on any machine, not only on the same machine
+        "strict-epoch" => strict_epoch: Switch = "false",
+        /// Enable gRPC server reflection, for development tools such as grpcurl
+        "reflection" => reflection: Switch = "false",
+    }
+    include { tls: TlsFlags, log: LogFlags }
 }
 
-/// How many machines to begin with.
-pub(super) const fn seed_count(default: &'static str, help: &'static str) -> Flag {
-    Flag { name: "seed-count", kind: Kind::Count(0), default: Some(default), help }
+impl CommonFlags {
+    /// The provider name for host references: `--provider`, or else `default`.
+    pub(super) fn label(&self, default: &str) -> String {
+        self.provider.clone().unwrap_or_else(|| default.to_owned())
+    }
+
+    pub(super) fn timeouts(&self) -> Timeouts {
+        if self.transition_timeout.is_zero() {
+            Timeouts::default()
+        } else {
+            Timeouts::all(self.transition_timeout)
+        }
+    }
 }
 
-/// The same for every provider.
-pub(super) const COMMON: &[Flag] = &[
-    Flag {
-        name: "metrics-addr",
-        kind: Kind::AddressOrOff,
-        default: Some(":9090"),
-        help: "Metrics and probes; 0 switches them off",
-    },
-    Flag {
-        name: "state",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "Keep machines, fences and operations in this folder; without it they are gone at the end",
-    },
-    Flag {
-        name: "provider",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "What hosts call their provider; empty is the provider's own name",
-    },
-    Flag {
-        name: "use-fake-backend",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Only pretend to have machines; fakecloud and fault never do otherwise",
-    },
-    Flag {
-        name: "transition-timeout",
-        kind: Kind::Duration,
-        default: Some("0"),
-        help: "How long any transition may take; 0 is 5 min (Drain 10 min), for bare metal 1 h (Create 6 h); a Drain always gets more than its grace",
-    },
-    Flag {
-        name: "admin-socket",
-        kind: Kind::Path,
-        default: Some(""),
-        help: "Socket for `bigfleet provider repair`; with --state it is admin.sock in that folder",
-    },
-    Flag {
-        name: "strict-epoch",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Fence a shard by its newest epoch on any machine, not only on the same one",
-    },
-    Flag {
-        name: "reflection",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Tell the schema to whoever asks (development)",
-    },
-];
+/// A program and its arguments, split as a shell does; `None` for blank text.
+pub(super) struct CommandLine;
+
+impl Kind for CommandLine {
+    type Value = Option<Program>;
+    const PLACEHOLDER: &'static str = "COMMAND";
+
+    fn parse(text: &str) -> Result<Self::Value, String> {
+        Program::split(text).map_err(|error| error.to_string())
+    }
+}

@@ -1,12 +1,14 @@
-//! `bigfleet provider new`: a provider to begin with.
+//! `bigfleet provider new`: generates the crate of a new provider.
 
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
 use clap::{Arg, ArgMatches, Command};
 
-use crate::command::{Failure, Outcome, print};
+use crate::console::print;
+use crate::outcome::{Failure, Outcome};
 
-/// What is written, and where. `{{name}}`, `{{metrics}}` and `{{kit}}` stand for what was asked for.
+/// The path and template of each generated file. `{{name}}`, `{{metrics}}` and `{{kit}}` are substituted.
 const FILES: [(&str, &str); 5] = [
     ("Cargo.toml", include_str!("template/Cargo.toml.txt")),
     ("src/main.rs", include_str!("template/main.rs.txt")),
@@ -14,7 +16,7 @@ const FILES: [(&str, &str); 5] = [
     ("README.md", include_str!("template/README.md.txt")),
     (".gitignore", "/target\n"),
 ];
-/// Where in a checkout the kit is.
+/// The kit's manifest, relative to a checkout.
 const KIT: &str = "crates/provider-kit/Cargo.toml";
 /// A workspace with the kit and what it needs, by path. Empty in an executable that was installed from a registry.
 const KIT_SOURCES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/kit_sources.rs"));
@@ -23,34 +25,42 @@ const VENDORED: &str = "bigfleet";
 
 pub(super) fn command() -> Command {
     Command::new("new")
-        .about("Write a provider to begin with: a crate that compiles, serves and leads to what is left to write")
-        .arg(Arg::new("name").required(true).help("Its name: lower-case letters, digits and dashes"))
-        .arg(Arg::new("dir").required(true).help("The folder to write; must not exist or be empty"))
+        .about("Generate a Rust crate for a new provider, with a stub for each backend operation")
+        .arg(Arg::new("name").required(true).help("Name of the provider: lower-case letters, digits and dashes"))
+        .arg(Arg::new("dir").required(true).help("Directory to create the crate in; it must be empty or not exist"))
         .arg(
             Arg::new("kit")
                 .long("kit")
                 .value_name("DIR")
-                .help("A checkout of BigFleet; searched for upwards from here and from the new folder. Without one, the kit is copied into the new folder"),
+                .help("BigFleet checkout whose provider kit the crate uses; by default one is searched for above the current and the new directory. If there is none, the kit is copied into the crate"),
         )
 }
 
 pub(super) fn run(matches: &ArgMatches) -> Outcome {
     let text = |name| matches.get_one::<String>(name).map_or("", String::as_str);
     let (name, dir) = (text("name"), Path::new(text("dir")));
-    let sound = name.starts_with(|c: char| c.is_ascii_lowercase())
+    let is_valid = name.starts_with(|c: char| c.is_ascii_lowercase())
         && !name.ends_with('-')
         && name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
-    if !sound {
+    if !is_valid {
         return Err(Failure::Usage(format!(
-            "NAME {name:?}: begin with a lower-case letter and go on with letters, digits and dashes"
+            "NAME {name:?}: must start with a lower-case letter, contain only lower-case letters, digits and dashes, and not end with a dash"
         )));
     }
     let kit = kit(matches.get_one::<String>("kit").map(Path::new), dir)?;
-    if dir.exists() && std::fs::read_dir(dir)?.next().is_some() {
+    if dir.exists()
+        && std::fs::read_dir(dir)
+            .with_context(|| format!("DIR {}: cannot be listed", dir.display()))?
+            .next()
+            .is_some()
+    {
         return Err(Failure::Usage(format!("DIR {}: is not empty; nothing was written", dir.display())));
     }
     let write = |path: &Path, content: &[u8]| {
-        path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(path, content))
+        let created = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+        created
+            .and_then(|()| std::fs::write(path, content))
+            .with_context(|| format!("cannot write {}", path.display()))
     };
     let source = match kit {
         Some(kit) => {
@@ -81,11 +91,14 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
 fn kit(asked: Option<&Path>, dir: &Path) -> Result<Option<PathBuf>, Failure> {
     if let Some(asked) = asked {
         if !asked.join(KIT).is_file() {
-            return Err(Failure::Usage(format!("--kit {}: holds no {KIT}", asked.display())));
+            return Err(Failure::Usage(format!(
+                "--kit {}: is not a BigFleet checkout: it has no {KIT}",
+                asked.display()
+            )));
         }
         return Ok(Some(asked.canonicalize()?));
     }
-    let here = std::env::current_dir()?;
+    let here = std::env::current_dir().context("cannot determine the current directory")?;
     let starts = [here.clone(), here.join(dir)];
     let found = starts.iter().flat_map(|start| start.ancestors()).find(|folder| folder.join(KIT).is_file());
     Ok(found.map(Path::to_owned))

@@ -1,5 +1,5 @@
-//! `bigfleet provider repair`: the owner of a provider lists, repairs or releases its Failed machines. No call on the
-//! network does that.
+//! `bigfleet provider repair`: lists, repairs or releases a provider's Failed machines through its local admin
+//! socket. These operations are deliberately not available over the network.
 
 use std::path::{Path, PathBuf};
 
@@ -8,9 +8,10 @@ use bigfleet_provider_kit::server::cleanup::{self, Action, Report, Request};
 use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
 use comfy_table::{Table, presets};
 
-use crate::command::{Failure, Outcome, block_on, print, say};
 use crate::config::parse_duration;
+use crate::console::print;
 use crate::ctl::output::{or_dash, printable};
+use crate::outcome::{Failure, Outcome, block_on, say};
 
 pub(super) fn command() -> Command {
     let switch = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
@@ -20,14 +21,14 @@ pub(super) fn command() -> Command {
         u32::try_from(grace.as_secs()).map_err(|_| "is longer than 136 years".to_owned())
     };
     Command::new("repair")
-        .about("List, repair or release the Failed machines of a provider that runs on this machine")
+        .about("List, repair or release the Failed machines of a provider that runs on this host")
         .after_help(
-            "Without --list or --release, the machines become what the back end describes (Idle with a host, \
-             Speculative without) and their hosts are not touched. Ids, --cluster and --cause narrow each other.",
+            "Without --list or --release, each machine returns to the state that the backend reports (Idle with a host, \
+             Speculative without), and its host is not touched. A machine must match every given selector: the IDs, --cluster and --cause.",
         )
-        .arg(Arg::new("machine").num_args(1..).help("Ids of Failed machines"))
-        .arg(option("state", "FOLDER").help("The --state of the provider"))
-        .arg(option("admin-socket", "PATH").conflicts_with("state").help("The --admin-socket of the provider"))
+        .arg(Arg::new("machine").num_args(1..).help("IDs of the Failed machines to select"))
+        .arg(option("state", "FOLDER").help("The provider's --state directory"))
+        .arg(option("admin-socket", "PATH").conflicts_with("state").help("The provider's --admin-socket path"))
         .arg(
             switch("list")
                 .conflicts_with_all(["release", "dry-run"])
@@ -44,7 +45,7 @@ pub(super) fn command() -> Command {
                 .value_parser(seconds)
                 .requires("release")
                 .conflicts_with("skip-drain")
-                .help("The time that pods get when a released machine is drained [default: 10m]"),
+                .help("Grace period for pods when a released machine is drained [default: 10m]"),
         )
         .group(ArgGroup::new("selection").args(["machine", "all", "cluster", "cause", "list"]).multiple(true).required(true))
 }
@@ -123,7 +124,7 @@ async fn clean_up(socket: &Path, request: &Request) -> Outcome {
     } else if request.dry_run {
         say(&format!("dry run: {} would be {verb}; nothing was changed", done.len()));
     } else {
-        say(&format!("{} {verb}, {refused} not", done.len()));
+        say(&format!("{} {verb}, {refused} refused", done.len()));
     }
     if refused == 0 { Ok(()) } else { Err(Failure::Said(1)) }
 }

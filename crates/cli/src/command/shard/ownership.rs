@@ -3,61 +3,42 @@
 use bigfleet_shard::ownership::Settings;
 use bigfleet_types::ShardId;
 
-use crate::command::Failure;
-use crate::config::{Flag, Kind, Values};
+use crate::config::kind::{Address, List, Optional, PositiveDuration, Switch, Text};
+use crate::config::settings;
+use crate::outcome::Failure;
 
-pub(super) const FLAGS: &[Flag] = &[
-    Flag {
-        name: "coordinator-addr",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "The coordinator's replicas: host:port, separated by commas; empty for none",
-    },
-    Flag {
-        name: "coordinator-heartbeat-interval",
-        kind: Kind::PositiveDuration,
-        default: Some("10s"),
-        help: "The time between two reports to the coordinator",
-    },
-    Flag {
-        name: "advertise-addr",
-        kind: Kind::Address,
-        default: Some(""),
-        help: "The address that the coordinator lists for this shard; empty is the listen address",
-    },
-    Flag {
-        name: "require-assignment",
-        kind: Kind::Bool,
-        default: Some("false"),
-        help: "Use no free machine until the coordinator has assigned domains; set it on every shard that is added to a fleet",
-    },
-    Flag {
-        name: "adopt-machines-of",
-        kind: Kind::Text,
-        default: Some(""),
-        help: "Take over the machines that these shards (separated by commas) bound to clusters that now report here",
-    },
-    Flag {
-        name: "return-borrowed-after",
-        kind: Kind::PositiveDuration,
-        default: Some("60s"),
-        help: "How long a machine borrowed from another shard may be unused before it goes back",
-    },
-];
+settings! {
+    pub(crate) struct OwnershipFlags {
+        /// Comma-separated host:port addresses of the coordinator replicas; omit it to run without a coordinator
+        "coordinator-addr" => coordinator_addr: Optional<Text> = "",
+        /// Time between two reports to the coordinator
+        "coordinator-heartbeat-interval" => heartbeat_interval: PositiveDuration = "10s",
+        /// Address that the coordinator lists for this shard; defaults to the --listen address
+        "advertise-addr" => advertise_addr: Optional<Address> = "",
+        /// Use no unbound machine until the coordinator has assigned domains. Set it on every shard added to a fleet
+        "require-assignment" => require_assignment: Switch = "false",
+        /// IDs of shards whose machines this shard takes over, if they are bound to clusters that now report here
+        "adopt-machines-of" => adopt_machines_of: List = "",
+        /// How long a machine borrowed from another shard may stay unused before it is returned
+        "return-borrowed-after" => return_borrowed_after: PositiveDuration = "60s",
+    }
+}
 
-/// Reads the flags of [`FLAGS`] that concern the shard itself.
-pub(super) fn settings(values: &Values) -> Result<Settings, Failure> {
-    let mut settings = Settings::default();
-    settings.advertise_addr = values.text("advertise-addr").to_owned();
-    settings.require_assignment = values.switch("require-assignment");
-    if settings.require_assignment && values.text("coordinator-addr").is_empty() {
-        let message = "--require-assignment: only a coordinator assigns domains; set --coordinator-addr too";
-        return Err(Failure::Usage(message.to_owned()));
+impl OwnershipFlags {
+    pub(super) fn settings(&self) -> Result<Settings, Failure> {
+        if self.require_assignment && self.coordinator_addr.is_none() {
+            let message =
+                "--require-assignment: only a coordinator assigns domains; set --coordinator-addr too";
+            return Err(Failure::Usage(message.to_owned()));
+        }
+        let mut settings = Settings::default();
+        settings.advertise_addr = self.advertise_addr.clone().unwrap_or_default();
+        settings.require_assignment = self.require_assignment;
+        settings.return_borrowed_after = self.return_borrowed_after;
+        for id in &self.adopt_machines_of {
+            let usage = |error| Failure::Usage(format!("--adopt-machines-of: {id:?}: {error}"));
+            settings.adopt_machines_of.push(ShardId::parse(id).map_err(usage)?);
+        }
+        Ok(settings)
     }
-    settings.return_borrowed_after = values.duration("return-borrowed-after");
-    for id in values.text("adopt-machines-of").split(',').map(str::trim).filter(|id| !id.is_empty()) {
-        let usage = |error| Failure::Usage(format!("--adopt-machines-of: {id:?}: {error}"));
-        settings.adopt_machines_of.push(ShardId::parse(id).map_err(usage)?);
-    }
-    Ok(settings)
 }

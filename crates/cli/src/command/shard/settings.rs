@@ -1,71 +1,50 @@
-//! The flags behind [`Settings`], shared by `shard` and `all-in-one`.
+//! The shard's flags for reconciliation, failure handling and log rotation, which `shard` and `all-in-one` share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_shard::options::Settings;
-use bigfleet_types::{CapacityType, MachineState, duration};
+use bigfleet_types::{CapacityType, MachineState};
 
-use crate::command::Failure;
-use crate::config::{Flag, Kind, Values};
+use crate::config::kind::{AnyDuration, Count, PositiveDuration, Switch, Text};
+use crate::config::{parse_duration, settings};
+use crate::outcome::Failure;
 
 const STUCK_BY_TYPE: &str =
     "bare-metal.create=6h,bare-metal.configure=1h,bare-metal.drain=4h,bare-metal.delete=1h";
 
-/// The flags that [`settings`] reads.
-pub(crate) const SETTINGS: &[Flag] = &[
-    Flag {
-        name: "incremental-reconcile",
-        kind: Kind::Bool,
-        default: Some("true"),
-        help: "Ask a provider that returns a revision for its changes only",
-    },
-    Flag {
-        name: "full-reconcile-interval",
-        kind: Kind::PositiveDuration,
-        default: Some("5m"),
-        help: "The longest time between two full Lists when only changes are asked for",
-    },
-    Flag {
-        name: "preempt-silent-after",
-        kind: Kind::Duration,
-        default: Some("0"),
-        help: "Allow preemption from a cluster that has not been reporting for this long; 0 is never",
-    },
-    Flag {
-        name: "max-failed-hosts",
-        kind: Kind::Count(3),
-        default: Some("10"),
-        help: "Stop probing an offering whose repeated failures left this many hosts behind; a cluster stops at twice that",
-    },
-    Flag {
-        name: "stuck-after-by-type",
-        kind: Kind::Text,
-        default: Some(STUCK_BY_TYPE),
-        help: "Replaces --stuck-*-after for a capacity type: a list of TYPE.OPERATION=DURATION",
-    },
-    Flag {
-        name: "audit-log-max-mb",
-        kind: Kind::Count(0),
-        default: Some("256"),
-        help: "Rotate the audit log at this many MiB and keep 8 older files; 0 never rotates",
-    },
-];
+settings! {
+    pub(crate) struct TuningFlags {
+        /// Ask the provider only for changes since the last List, if it supports revisions
+        "incremental-reconcile" => incremental_reconcile: Switch = "true",
+        /// Maximum time between two full Lists with --incremental-reconcile
+        "full-reconcile-interval" => full_reconcile_interval: PositiveDuration = "5m",
+        /// Allow preemption from a cluster that has not reported for this long; 0 means never
+        "preempt-silent-after" => preempt_silent_after: AnyDuration = "0",
+        /// Stop retrying an offering once its repeated failures have left this many Failed hosts, and a cluster at
+        /// twice as many; at least 3
+        "max-failed-hosts" => max_failed_hosts: Count<usize, 3> = "10",
+        /// Overrides of the --stuck-*-after flags for a capacity type, as comma-separated TYPE.OPERATION=DURATION
+        "stuck-after-by-type" => stuck_after_by_type: Text = STUCK_BY_TYPE,
+        /// Size in MiB at which the audit log is rotated; 8 older files are kept. 0 disables rotation
+        "audit-log-max-mb" => audit_log_max_mb: Count<u64> = "256",
+    }
+}
 
-/// Reads the flags of [`SETTINGS`].
-pub(crate) fn settings(values: &Values) -> Result<Settings, Failure> {
-    let mut settings = Settings::default();
-    settings.audit.max_bytes = (values.count("audit-log-max-mb") as u64).saturating_mul(1 << 20);
-    let control = &mut settings.control;
-    control.incremental_reconcile = values.switch("incremental-reconcile");
-    control.full_reconcile_interval = values.duration("full-reconcile-interval");
-    control.silent_cluster_protection =
-        Some(values.duration("preempt-silent-after")).filter(|d| !d.is_zero());
-    control.max_failed_hosts = values.count("max-failed-hosts");
-    let by_type = values.text("stuck-after-by-type");
-    control.stuck_after_by_type = stuck_after_by_type(by_type)
-        .map_err(|problem| Failure::Usage(format!("--stuck-after-by-type: {problem}")))?;
-    Ok(settings)
+impl TuningFlags {
+    /// The shard's settings, except for TLS and ownership.
+    pub(crate) fn settings(&self) -> Result<Settings, Failure> {
+        let mut settings = Settings::default();
+        settings.audit.max_bytes = self.audit_log_max_mb.saturating_mul(1 << 20);
+        let control = &mut settings.control;
+        control.incremental_reconcile = self.incremental_reconcile;
+        control.full_reconcile_interval = self.full_reconcile_interval;
+        control.silent_cluster_protection = Some(self.preempt_silent_after).filter(|after| !after.is_zero());
+        control.max_failed_hosts = self.max_failed_hosts;
+        control.stuck_after_by_type = stuck_after_by_type(&self.stuck_after_by_type)
+            .map_err(|problem| Failure::Usage(format!("--stuck-after-by-type: {problem}")))?;
+        Ok(settings)
+    }
 }
 
 fn stuck_after_by_type(text: &str) -> Result<BTreeMap<(CapacityType, MachineState), Duration>, String> {
@@ -90,7 +69,7 @@ fn stuck_after_by_type(text: &str) -> Result<BTreeMap<(CapacityType, MachineStat
                 ));
             }
         };
-        match duration::parse(limit.trim()) {
+        match parse_duration(limit.trim()) {
             Ok(Duration::ZERO) => Err(format!("the duration in {entry:?} must be above zero")),
             Ok(limit) => Ok(((capacity, state), limit)),
             Err(error) => Err(format!("the duration in {entry:?}: {error}")),

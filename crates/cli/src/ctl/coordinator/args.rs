@@ -22,11 +22,11 @@ fn path(help: &'static str) -> Arg {
 }
 
 fn shard_filter() -> Arg {
-    name("shard", "ID", "Only this shard")
+    name("shard", "ID", "Show only the shard with this ID")
 }
 
 fn wide() -> Arg {
-    switch("wide", "Print more columns")
+    switch("wide", "Print additional columns")
 }
 
 pub(in crate::ctl) fn commands() -> Vec<Command> {
@@ -35,19 +35,19 @@ pub(in crate::ctl) fn commands() -> Vec<Command> {
 
 fn shards() -> Vec<Command> {
     vec![
-        Command::new("coordinator-status").about("Every coordinator replica's role, leader and progress"),
-        Command::new("list-shards").about("The shards that are registered with the coordinator").arg(wide()),
+        Command::new("coordinator-status").about("Show each coordinator replica's role, leader and applied log index"),
+        Command::new("list-shards").about("List the shards that are registered with the coordinator").arg(wide()),
         Command::new("list-shard-reports")
             .alias("list-reports")
-            .about("Each shard's latest report to the coordinator")
+            .about("Show each shard's latest report to the coordinator")
             .arg(shard_filter()),
         Command::new("remove-shard")
-            .about("Forget a stopped shard, with its domains, clusters and quotas")
+            .about("Remove a stopped shard and its domain assignments, cluster bindings and quotas")
             .args([
-                required("shard", "ID", "The shard to remove"),
+                required("shard", "ID", "ID of the shard to remove"),
                 switch(
                     "force",
-                    "Remove it although it may have reported in the last 10 minutes. Stop it first",
+                    "Remove the shard even if it may have reported in the last 10 minutes. Stop the shard first",
                 ),
             ]),
     ]
@@ -57,45 +57,54 @@ fn domains() -> Vec<Command> {
     let with_domains = |command: Command| {
         command
             .args([
-                name("key", "LABEL", "The topology label, such as topology.kubernetes.io/zone"),
-                name("value", "VALUE", "The label's value").requires("key"),
+                name("key", "LABEL", "Topology label of the domain, such as topology.kubernetes.io/zone"),
+                name("value", "VALUE", "Value of the --key label that identifies the domain").requires("key"),
                 option(
                     "file",
                     "FILE",
-                    "Domains, one KEY=VALUE a line, or with --key one VALUE; - is standard input",
+                    "File with one domain on each line: KEY=VALUE, or only VALUE with --key; - reads standard input",
                 )
                 .value_parser(value_parser!(PathBuf)),
             ])
             .group(ArgGroup::new("domains").args(["value", "file"]).required(true))
     };
     vec![
-        Command::new("list-domain-assignments").about("Which shard owns which topology domain").args([
-            shard_filter(),
-            switch("waiting", "Only domains that are being handed over, with the reason"),
-            wide(),
-        ]),
-        with_domains(Command::new("assign-domain").about("Give a shard the unbound machines of a domain"))
+        Command::new("list-domain-assignments")
+            .about("List topology domains and the shard that owns each")
             .args([
-                required("shard", "ID", "The new owner"),
-                switch(
-                    "force",
-                    "Do not wait for the previous owner to release the domain. Stop that shard first",
-                ),
+                shard_filter(),
+                switch("waiting", "Show only domains that are being handed over, with the reason"),
+                wide(),
             ]),
-        with_domains(Command::new("unassign-domain").about("Take a domain from its shard"))
-            .arg(switch("force", "Treat the domain as released at once. Stop its shard first")),
+        with_domains(
+            Command::new("assign-domain")
+                .about("Assign a topology domain, and so its unbound machines, to a shard"),
+        )
+        .args([
+            required("shard", "ID", "ID of the shard that gets the domain"),
+            switch(
+                "force",
+                "Do not wait for the previous owner to release the domain. Stop that shard first",
+            ),
+        ]),
+        with_domains(
+            Command::new("unassign-domain").about("Remove a topology domain's assignment to its shard"),
+        )
+        .arg(switch("force", "Treat the domain as released immediately. Stop its shard first")),
     ]
 }
 
 fn clusters() -> Vec<Command> {
-    let cluster = || required("cluster", "ID", "The cluster");
+    let cluster = || required("cluster", "ID", "ID of the cluster");
     vec![
-        Command::new("list-clusters").about("Which shard serves which cluster").arg(shard_filter()),
+        Command::new("list-clusters")
+            .about("List clusters and the shard that serves each")
+            .arg(shard_filter()),
         Command::new("bind-cluster")
             .about("Record a cluster's shard before the cluster first connects")
-            .args([cluster(), required("shard", "ID", "Its shard")]),
+            .args([cluster(), required("shard", "ID", "ID of the shard that serves the cluster")]),
         Command::new("unbind-cluster")
-            .about("Forget a cluster's shard, after the cluster has moved")
+            .about("Remove a cluster's binding to its shard, after the cluster has moved")
             .arg(cluster()),
     ]
 }
@@ -108,10 +117,14 @@ fn slice(text: &str) -> Result<(String, i32), &'static str> {
 }
 
 fn quotas() -> Vec<Command> {
-    let place =
-        || [required("provider", "NAME", "The provider's name"), required("region", "REGION", "The region")];
+    let place = || {
+        [
+            required("provider", "NAME", "Name of the provider that the quota applies to"),
+            required("region", "REGION", "Region that the quota applies to"),
+        ]
+    };
     vec![
-        Command::new("list-quotas").about("How many elastic machines each shard may hold").arg(wide()),
+        Command::new("list-quotas").about("List each shard's quota of elastic machines, by provider and region").arg(wide()),
         Command::new("set-quota")
             .about("Replace all quota slices of one provider and region")
             .args(place())
@@ -119,7 +132,7 @@ fn quotas() -> Vec<Command> {
                 option(
                     "slice",
                     "SHARD=MACHINES",
-                    "A shard's limit; repeat it or use commas. Other shards have no limit",
+                    "Maximum number of machines for one shard; repeat the flag or use commas. Unlisted shards have no limit",
                 )
                 .action(ArgAction::Append)
                 .value_delimiter(',')
@@ -128,81 +141,104 @@ fn quotas() -> Vec<Command> {
             ])
             .group(ArgGroup::new("slices").args(["slice", "clear"]).required(true)),
         Command::new("move-quota").about("Move unused quota from one shard to another").args(place()).args([
-            required("from", "ID", "The shard that gives"),
-            required("to", "ID", "The shard that receives"),
-            required("count", "MACHINES", "How much to move").value_parser(value_parser!(i32).range(1..)),
+            required("from", "ID", "ID of the shard whose quota is reduced"),
+            required("to", "ID", "ID of the shard whose quota is increased"),
+            required("count", "MACHINES", "Amount of quota to move, in machines").value_parser(value_parser!(i32).range(1..)),
         ]),
     ]
 }
 
 fn providers() -> Vec<Command> {
-    let provider = || required("name", "NAME", "The provider's name, such as aws-us-east-1");
+    let provider = || required("name", "NAME", "Name of the provider, such as aws-us-east-1");
     vec![
-        Command::new("list-providers").about("Registered providers, and those that shards report"),
+        Command::new("list-providers").about("List the registered providers and those that shards report"),
         Command::new("register-provider")
             .alias("set-provider")
-            .about("Add or replace a provider's entry")
+            .about("Register a provider, or replace its registration")
             .args([
                 provider(),
-                required("address", "HOST:PORT", "Its address, as in the shards' --provider-addr"),
-                option("region", "REGION", "Its region"),
+                required(
+                    "address",
+                    "HOST:PORT",
+                    "Address of the provider, as in the shards' --provider-addr",
+                ),
+                option("region", "REGION", "Region of the provider"),
             ]),
-        Command::new("remove-provider").about("Remove a provider's entry").arg(provider()),
+        Command::new("remove-provider").about("Remove a provider's registration").arg(provider()),
     ]
 }
 
 fn transfers() -> Vec<Command> {
     vec![
         Command::new("list-shortfalls")
-            .about("Demand that shards cannot meet, and what the rebalancer does about it")
+            .about("List demand that shards cannot meet, and what the rebalancer does about it")
             .arg(shard_filter()),
-        Command::new("transfers").about("Machines that shards have lent to each other"),
-        Command::new("transfer").about("Change a transfer").subcommand_required(true).subcommand(
+        Command::new("transfers").about("List transfers: machines that shards have lent to each other"),
+        Command::new("transfer").about("Manage a transfer of machines between shards").subcommand_required(true).subcommand(
             Command::new("abort")
                 .about("Return a transfer's unbound machines to the shard that lent them")
                 .args([
-                    Arg::new("id").value_name("TRANSFER").required(true).help("An id from `ctl transfers`"),
-                    switch("force", "Do not wait for the recipient to give them up. Stop that shard first"),
+                    Arg::new("id").value_name("TRANSFER").required(true).help("ID of the transfer, as shown by `ctl transfers`"),
+                    switch("force", "Do not wait for the borrowing shard to release the machines. Stop that shard first"),
                 ]),
         ),
     ]
 }
 
 fn recovery() -> Vec<Command> {
-    let backup =
-        || path("A saved snapshot, or a directory of --snapshot-export-dir").value_name("FILE_OR_DIR");
+    let backup = || {
+        path("File from `ctl snapshot save`, or a directory written by --snapshot-export-dir")
+            .value_name("FILE_OR_DIR")
+    };
     vec![
-        Command::new("raft").about("The coordinator's replicas").subcommand_required(true).subcommands([
-            Command::new("members").about("The replicas, as the leader sees them"),
-            Command::new("remove").about("Remove a replica from the group").args([
-                required("id", "ID", "The replica's --id"),
-                switch("force", "Remove it although too few of the others are reachable"),
+        Command::new("raft")
+            .about("Manage the coordinator's Raft group")
+            .subcommand_required(true)
+            .subcommands([
+                Command::new("members").about("List the replicas, as the leader sees them"),
+                Command::new("remove").about("Remove a replica from the Raft group").args([
+                    required("id", "ID", "The --id of the replica"),
+                    switch(
+                        "force",
+                        "Remove the replica even if too few of the others are reachable for a quorum",
+                    ),
+                ]),
             ]),
-        ]),
         Command::new("snapshot")
             .about("Back up and restore the coordinator")
             .subcommand_required(true)
             .subcommands([
-                Command::new("save").about("Save the leader's state to a file").arg(path("Where to save it")),
+                Command::new("save")
+                    .about("Save the leader's state to a file")
+                    .arg(path("File to write the snapshot to")),
                 Command::new("verify").about("Check a backup without restoring it").arg(backup()),
                 Command::new("restore")
                     .about("Rebuild a stopped replica's data directory from a backup")
                     .args([
                         backup(),
-                        required("data-dir", "DIR", "The replica's --data-dir")
+                        required("data-dir", "DIR", "The --data-dir of the replica")
                             .value_parser(value_parser!(PathBuf)),
-                        required("node-id", "ID", "The replica's --id"),
-                        required("raft-advertise", "HOST:PORT", "The replica's --raft-advertise"),
-                        switch("force", "Move aside what the directory holds"),
+                        required("node-id", "ID", "The --id of the replica"),
+                        required(
+                            "raft-advertise",
+                            "HOST:PORT",
+                            "The --raft-advertise address of the replica",
+                        ),
+                        switch(
+                            "force",
+                            "Move the directory's existing files aside instead of refusing to restore",
+                        ),
                     ]),
             ]),
         Command::new("list-assignment-drift")
-            .about("After a restore: how the shards' domains and quotas differ from the backup's"),
-        Command::new("accept-assignments").about("After a restore: settle those differences").args([
-            option("from", "SOURCE", "Whose domains and quotas win")
-                .value_parser(["coordinator", "shards"])
-                .default_value("coordinator"),
-            switch("force", "Do not wait for shards that have not reported. Stop them first"),
-        ]),
+            .about("After a restore, list how the shards' domains and quotas differ from the backup's"),
+        Command::new("accept-assignments")
+            .about("After a restore, resolve the differences that `list-assignment-drift` shows")
+            .args([
+                option("from", "SOURCE", "Whose domains and quotas to keep")
+                    .value_parser(["coordinator", "shards"])
+                    .default_value("coordinator"),
+                switch("force", "Do not wait for shards that have not reported. Stop them first"),
+            ]),
     ]
 }

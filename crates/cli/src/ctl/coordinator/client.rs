@@ -10,9 +10,9 @@ use serde::Serialize;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-use crate::command::{Failure, Outcome};
 use crate::ctl::output::{self, List};
 use crate::ctl::{Context, text};
+use crate::outcome::{Failure, Outcome};
 
 /// Exit statuses.
 pub(super) const OTHER: u8 = 1;
@@ -24,7 +24,7 @@ pub(super) const UNAVAILABLE: u8 = 5;
 /// Rows to ask for at once; the coordinator's maximum.
 pub(super) const PAGE_ROWS: u32 = 10_000;
 pub(super) const SEE_SHARDS: &str = "`bigfleet ctl list-shards` shows the registered shards";
-pub(super) const CHECK_REPLICAS: &str = "check --coordinator, and that most replicas are running";
+pub(super) const CHECK_REPLICAS: &str = "check --coordinator, and that a majority of the replicas is running";
 
 /// Prints the message and gives the failure that ends `ctl` with `status`.
 pub(super) fn fail(status: u8, message: &str) -> Failure {
@@ -77,7 +77,7 @@ impl<'a> Purpose<'a> {
                 _ => (OTHER, String::new()),
             },
             _ if self.is_write => {
-                (UNAVAILABLE, format!("{CHECK_REPLICAS}; the change may have been made all the same"))
+                (UNAVAILABLE, format!("{CHECK_REPLICAS}; the change may still have been applied"))
             }
             _ => (UNAVAILABLE, CHECK_REPLICAS.to_owned()),
         };

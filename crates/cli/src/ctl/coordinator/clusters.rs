@@ -6,9 +6,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{Coordinator, PAGE_ROWS, Purpose, SEE_SHARDS, admin};
-use crate::command::Outcome;
 use crate::ctl::output::{List, or_dash};
 use crate::ctl::text;
+use crate::outcome::Outcome;
 
 #[derive(Serialize)]
 struct Row {

@@ -1,47 +1,29 @@
 //! The `--file` of `assign-domain` and `unassign-domain`: one domain a line, with `#` comments.
 
 use std::collections::BTreeSet;
-use std::io::Read as _;
 use std::path::Path;
 
-use crate::command::Failure;
+use bigfleet_input::{Limits, read_text, read_text_from};
+
+use crate::outcome::Failure;
 
 /// Kubernetes' limits for a label, in bytes.
 const KEY_BYTES: usize = 317;
 const VALUE_BYTES: usize = 63;
-/// Room for the 500,000 domains that a coordinator holds, and an end to a file that has none.
-const FILE_BYTES: u64 = 256 << 20;
+/// Room for the 500,000 domains that a coordinator can hold.
+const FILE_BYTES: usize = 256 << 20;
 
-/// The keys and values in the file, each once. With a `key`, a line may be a value alone.
+/// The distinct keys and values in the file. With a `key`, a line may be a value alone.
 pub(super) fn read(path: &Path, key: Option<&str>) -> Result<BTreeSet<(String, String)>, Failure> {
-    let mut bytes = Vec::new();
-    let read = if path == Path::new("-") {
-        std::io::stdin().take(FILE_BYTES + 1).read_to_end(&mut bytes)
+    let limits = Limits::of_bytes(FILE_BYTES);
+    let text = if path == Path::new("-") {
+        read_text_from(std::io::stdin(), limits)
     } else {
-        std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES + 1).read_to_end(&mut bytes))
+        read_text(path, limits)
     };
-    let domains = match read {
-        Err(error) => Err(format!("cannot be read: {error}")),
-        Ok(length) if length as u64 > FILE_BYTES => Err("is larger than 256 MiB".to_owned()),
-        Ok(_) => parse(&decode(&bytes), key),
-    };
-    domains
+    text.map_err(|error| format!("cannot be read: {error}"))
+        .and_then(|text| parse(&text, key))
         .map_err(|problem| Failure::Usage(format!("--file {}: {problem}; nothing was sent", path.display())))
-}
-
-/// UTF-8, or UTF-16 with a byte order mark as Windows tools write it. Labels are ASCII, so an invalid byte matters
-/// only outside comments, where [`parse`] refuses its replacement.
-fn decode(bytes: &[u8]) -> String {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes.as_chunks();
-        String::from_utf16_lossy(&Vec::from_iter(pairs.iter().copied().map(unit)))
-            + &"\u{fffd}".repeat(rest.len())
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
-    }
 }
 
 fn parse(text: &str, key: Option<&str>) -> Result<BTreeSet<(String, String)>, String> {
@@ -84,7 +66,13 @@ mod tests {
     use super::*;
 
     fn domains(bytes: &[u8], key: Option<&str>) -> Result<String, String> {
-        let domains = parse(&decode(bytes), key)?.into_iter().map(|(key, value)| format!("{key}={value}"));
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, bytes).unwrap();
+        let domains = read(file.path(), key).map_err(|failure| match failure {
+            Failure::Usage(message) => message,
+            other => panic!("{other:?}"),
+        });
+        let domains = domains?.into_iter().map(|(key, value)| format!("{key}={value}"));
         Ok(Vec::from_iter(domains).join(" "))
     }
 
@@ -93,9 +81,10 @@ mod tests {
         let text = "\u{feff}# racks\r\n rack = r2 # new\r\n\r\nrack=r1\rrack=r2";
         let little = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
         let big = Vec::from_iter(text.encode_utf16().flat_map(u16::to_be_bytes));
-        for bytes in [text.as_bytes(), &little, &big, b"# caf\xe9\nrack=r1\nrack=r2\n"] {
+        for bytes in [text.as_bytes(), &little, &big] {
             assert_eq!(domains(bytes, None).unwrap(), "rack=r1 rack=r2");
         }
+        assert!(domains(b"# caf\xe9\nrack=r1\n", None).unwrap_err().contains("UTF-8"));
         assert_eq!(domains(b"r1\nrack=r2\n", Some("rack")).unwrap(), "rack=r1 rack=r2");
     }
 

@@ -12,9 +12,9 @@ use serde_json::json;
 
 use super::client::{Coordinator, PAGE_ROWS, Purpose, SEE_SHARDS, admin};
 use super::domain_file;
-use crate::command::{Failure, Outcome};
 use crate::ctl::output::{notice, or_dash};
 use crate::ctl::{names, text};
+use crate::outcome::{Failure, Outcome};
 
 /// The most domains in one call.
 const BATCH: usize = 1000;

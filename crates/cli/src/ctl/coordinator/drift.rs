@@ -9,9 +9,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{Coordinator, Purpose, admin};
-use crate::command::Outcome;
 use crate::ctl::output::or_dash;
 use crate::ctl::text;
+use crate::outcome::Outcome;
 
 /// The most items of a list that a table's cell shows.
 const SHOWN: usize = 5;

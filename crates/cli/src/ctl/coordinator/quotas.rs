@@ -8,9 +8,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{Coordinator, NOT_FOUND, Purpose, SEE_SHARDS, admin, fail};
-use crate::command::{Failure, Outcome};
 use crate::ctl::output::optional;
 use crate::ctl::text;
+use crate::outcome::{Failure, Outcome};
 
 const SEE_QUOTAS: &str = "see `bigfleet ctl list-quotas --wide`";
 

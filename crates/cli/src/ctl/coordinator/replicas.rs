@@ -8,9 +8,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{CHECK_REPLICAS, Coordinator, Purpose, UNAVAILABLE, admin, fail};
-use crate::command::Outcome;
 use crate::ctl::output::{notice, or_dash};
 use crate::ctl::text;
+use crate::outcome::Outcome;
 
 const SEE_MEMBERS: &str = "see `bigfleet ctl raft members`";
 

@@ -12,9 +12,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{CONFLICT, Coordinator, Purpose, SEE_SHARDS, admin, fail, seconds};
-use crate::command::Outcome;
 use crate::ctl::output::{optional, or_dash};
 use crate::ctl::{names, text, time};
+use crate::outcome::Outcome;
 
 /// A shard that has reported more recently may well be running, in seconds.
 const SILENCE_BEFORE_REMOVAL: u64 = 600;

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use tonic::Streaming;
 
 use super::client::{CONFLICT, Coordinator, NOT_FOUND, OTHER, Purpose, UNAVAILABLE, fail};
-use crate::command::{Failure, Outcome};
 use crate::ctl::output::{document, field};
-use crate::ctl::{Context, client, text, time};
+use crate::ctl::{Context, call_error, text, time};
+use crate::outcome::{Failure, Outcome};
 
 /// How long the leader may take to build the snapshot, or to send its next frame.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -72,17 +72,18 @@ pub(super) async fn save(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
 async fn receive(mut frames: Streaming<SnapshotSaveChunk>) -> Result<(Vec<u8>, Vec<u8>), String> {
     let (mut meta, mut state) = (None, Vec::new());
     loop {
-        let frame =
-            tokio::time::timeout(STALL_TIMEOUT, frames.message()).await.map_err(|_| "the stream stalled")?;
-        let Some(frame) = frame.map_err(|status| client::plain(status).to_string())? else {
-            return Ok((meta.ok_or("the stream is empty")?, state));
+        let frame = tokio::time::timeout(STALL_TIMEOUT, frames.message())
+            .await
+            .map_err(|_| "the leader sent no data for 2 minutes")?;
+        let Some(frame) = frame.map_err(|status| call_error::plain(status).to_string())? else {
+            return Ok((meta.ok_or("the leader sent an empty response")?, state));
         };
         match (frame.payload, &meta) {
             (Some(Payload::MetaJson(json)), None) => meta = Some(json.to_vec()),
             (Some(Payload::Data(data)), Some(_)) if state.len() < STATE_BYTES => {
                 state.extend_from_slice(&data)
             }
-            _ => return Err("the stream is not metadata followed by at most 1 GiB of state".to_owned()),
+            _ => return Err("the leader's response is malformed or larger than 1 GiB".to_owned()),
         }
     }
 }

@@ -11,9 +11,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{Coordinator, Purpose, admin, seconds};
-use crate::command::Outcome;
 use crate::ctl::output::or_dash;
 use crate::ctl::{text, time};
+use crate::outcome::Outcome;
 
 #[derive(Serialize)]
 struct Shortfall {

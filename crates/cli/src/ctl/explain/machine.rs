@@ -6,11 +6,11 @@ use bigfleet_shard::audit::Line;
 use serde::Serialize;
 
 use super::{SHOWN, action};
-use crate::command::{Failure, Outcome};
 use crate::ctl::client::{self, Shard};
 use crate::ctl::machines::{self, Row};
 use crate::ctl::output::{self, field, fields};
 use crate::ctl::{Context, actions, time};
+use crate::outcome::{Failure, Outcome};
 
 #[derive(Serialize)]
 struct Report {
@@ -31,7 +31,7 @@ pub(super) async fn run(context: &Context, id: &str) -> Outcome {
     let mut page =
         shard.ask("a machine", "", async |client| client.list_machines(request.clone()).await).await?;
     let now = client::computed(page.freshness)?;
-    let machine = page.machines.pop().ok_or_else(|| anyhow!("machine {id} has just left the shard"))?;
+    let machine = page.machines.pop().ok_or_else(|| anyhow!("machine {id} was removed from the shard during the query; `bigfleet ctl machines` lists the current ones"))?;
     let filter = ActionFilter { machine_id: id.to_owned(), ..ActionFilter::default() };
     let (actions, _) = actions::newest(&shard, &filter, SHOWN).await?;
     let report = Report { machine: machines::shard_row(machine, now), actions };

@@ -1,5 +1,5 @@
-//! `critical`: what matters most is bought on demand while that can be had; once the cloud is out of stock, batch of
-//! another cluster gives way to it, with a grace and no more than is needed, and production does not notice.
+//! `critical`: high-priority demand buys on-demand machines. Once the cloud is out of stock, it preempts only as many
+//! batch machines of another cluster as it needs, with a grace period, and production is not disturbed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -100,7 +100,7 @@ async fn set_the_stage(
     director.rest().await?;
     director.insist_on_owned_machines()?;
     if batch.level(Tier::Production) + critical.level(Tier::Production) > 0 {
-        anyhow::bail!("scenario critical: production runs outside {PRODUCTION}; go back to the first demand");
+        anyhow::bail!("scenario critical: production runs outside {PRODUCTION}; press 0 to reset demand");
     }
     // What ran as batch there is replaced on the same machines.
     become_one_tier(director, production, Tier::Production).await?;
@@ -139,7 +139,7 @@ fn disrupted(cluster: &Cluster) -> u64 {
     disruptions.evicted + disruptions.deleted + disruptions.node_lost
 }
 
-/// What an interruption costs made the dearer offer the cheaper one.
+/// What an interruption costs made the higher-priced offer cheaper overall.
 fn bought_on_demand(offered: &[Machine], now: &[Machine]) -> anyhow::Result<Claim> {
     let mut bought: BTreeMap<CapacityType, u32> = BTreeMap::new();
     let exists = |m: &&Machine| is_bought(m) && state(m) != Some(MachineState::Speculative);

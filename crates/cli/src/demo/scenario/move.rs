@@ -1,4 +1,4 @@
-//! `move`: one cluster needs less, another more; machines travel between them and nothing is bought.
+//! `move`: demand falls in one cluster and rises in another. Machines move between them, and nothing is bought.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::demo::world::state;
 
 /// How many machines have to travel.
 const TRAVELLERS: u32 = 6;
-/// How many levels fewer the giving cluster wants: more than have to travel, so that the rail is what limits.
+/// How many levels fewer the giving cluster wants: more than have to travel, so that the reclaim cap is the limit.
 const FALL: u32 = 8;
 const FROM: &str = "cluster-a";
 const TO: &str = "cluster-b";
@@ -32,7 +32,9 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     }
     let full = from.level(Tier::Production) + u32::try_from(idle)?;
     if full < FALL {
-        anyhow::bail!("scenario move: {FROM} runs {full} levels of production, and {FALL} have to fall away");
+        anyhow::bail!(
+            "scenario move: {FROM} runs {full} levels of production, and {FALL} must be removed; give larger sizes"
+        );
     }
     director.say(format!("{FROM} takes the {idle} Idle machines: production {full}"));
     from.set_level(Tier::Production, full)?;

@@ -1,4 +1,4 @@
-//! The lists under the tables, and what is simulated.
+//! The panels below the tables: actions, unmet Needs, messages, and the note on what is simulated.
 
 use ratatui::Frame;
 use ratatui::layout::Rect;
@@ -32,7 +32,7 @@ fn unmet_line(line: &UnmetLine) -> Line<'_> {
     Line::from(vec![Span::styled(whose, Style::new().fg(Color::Yellow)), Span::raw(line.why.as_str())])
 }
 
-/// All panels in a few lines: the first shortfall or else the last action, the end of the story, and what is simulated.
+/// All panels in a few lines: the first shortfall or else the last action, the end of the scenario, and what is simulated.
 pub(super) fn latest(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     let event = picture.unmet.first().map(unmet_line).or_else(|| picture.actions.last().map(action_line));
     let room = usize::from(area.height.saturating_sub(2));

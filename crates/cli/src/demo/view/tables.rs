@@ -1,4 +1,4 @@
-//! The two tables: what clusters want, and what the machines do.
+//! The two tables: the clusters' demand, and machines by class and state.
 
 use bigfleet_types::MachineState;
 use ratatui::layout::Constraint;
