@@ -1,6 +1,7 @@
 //! Case files: Kubernetes manifests under a header of comments that says what to do and what to expect.
 
 use anyhow::{Context, Result, bail};
+use bigfleet_input::Limits;
 use serde_json::Value;
 
 use crate::settings::Settings;
@@ -40,7 +41,8 @@ impl Case {
             settings,
             steps: header("# step: ").map(str::to_owned).collect(),
             expect: header("# expect: ").next().context("the case has no `# expect:` line")?.to_owned(),
-            manifests: serde_saphyr::from_multiple(text).context("the manifests are not valid YAML")?,
+            manifests: bigfleet_input::manifests(text, Limits::SETTINGS)
+                .context("the manifests cannot be read")?,
         })
     }
 

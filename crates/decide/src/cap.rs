@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use bigfleet_engine::ActionKind;
-use bigfleet_types::{ClusterId, MachineState};
-
-use crate::input::Input;
-use crate::report::Action;
+use bigfleet_types::ClusterId;
 
 const MILLION: u64 = 1_000_000;
 
@@ -68,27 +65,12 @@ impl Allowance {
     }
 }
 
-/// Splits actions in emission order into those that get through and the Reclaims that do not.
-pub(crate) fn apply(input: &Input, actions: Vec<Action>) -> (Vec<Action>, Vec<Action>) {
-    let mut allowance = Allowance::new(input.reclaim_cap, || {
-        let mut configured: BTreeMap<ClusterId, u64> = BTreeMap::new();
-        for (machine, _) in &input.fleet {
-            if let (MachineState::Configured, Some(cluster)) = (machine.state, &machine.cluster) {
-                *configured.entry(cluster.clone()).or_default() += 1;
-            }
-        }
-        configured
-    });
-    actions.into_iter().partition(|action| allowance.lets(action.kind, action.cluster.as_ref()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// decide-format 3.7 and example 53.
     #[test]
-    fn ex53_the_cap_is_a_floor_in_parts_per_million_and_at_least_one() {
+    fn the_cap_is_a_floor_in_parts_per_million_and_at_least_one() {
         let allowed =
             |fraction, configured| ReclaimCap::of_fraction(fraction).map(|cap| cap.allows(configured));
         assert_eq!(allowed(0.05, 100), Some(5));

@@ -14,10 +14,9 @@ use bigfleet_engine::{Decisions, Explanation, Packing, Question};
 use bigfleet_types::ClusterId;
 
 use self::page::Page;
-use crate::input::Input;
+use crate::model::{Input, Placement};
 use crate::report::Report;
 use crate::run;
-use crate::state::Placement;
 
 /// How many names a refusal lists.
 const NAMES: usize = 10;

@@ -1,59 +1,43 @@
-//! The file `bigfleet.decide/v1`, and what it says.
+//! Reads `bigfleet.decide/v1`.
 
 use std::collections::BTreeSet;
 
-use bigfleet_engine::{Facts, Policy};
-use bigfleet_types::{ClusterId, Machine, Need, UnixNanos};
+use bigfleet_input::{Ids, Limits, Node, Refused, shown};
+use bigfleet_types::{ClusterId, UnixNanos};
 
-use crate::cap::ReclaimCap;
-use crate::json::{Ids, Node, Refused, shown};
-use crate::state::{Placement, State};
+use crate::model::{Input, Placement};
 
 mod demand;
 mod machine;
 mod placement;
 mod policy;
+mod values;
 
 pub use demand::{Rollup, rollup};
 pub use machine::record;
 pub use policy::PolicyFile;
+pub use values::cluster_id;
 
 const FORMAT: &str = "bigfleet.decide/v1";
 
-/// Everything that a decision depends on. Ids are distinct.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Input {
-    /// The time of the decision.
-    pub now: UnixNanos,
-    /// The machines and what the shard knows of them, in the order of the file.
-    pub fleet: Vec<(Machine, Facts)>,
-    /// The rows of every cluster that sent a roll-up, in the order of the file; an unknown arrival is 0.
-    pub demand: Vec<(ClusterId, Vec<Need>)>,
-    /// The clusters whose machines may be reclaimed.
-    pub ready: BTreeSet<ClusterId>,
-    /// Holds, graces, delays, and how victims are weighed.
-    pub policy: Policy,
-    /// How many Reclaims get through; `None`: all.
-    pub reclaim_cap: Option<ReclaimCap>,
-}
-
-/// Reads a file with plain rows only; [`State::read`] reads any.
+/// Reads a file with plain rows only; [`crate::State::read`] reads any.
 ///
 /// # Errors
-/// The first field that is unknown, repeated or breaks a rule of the format; the file means nothing then. Or the file has
-/// units or node reports.
+/// The first field that is unknown, repeated or breaks a rule of the format, or the file has units or node
+/// reports.
 pub fn read(bytes: &[u8]) -> Result<Input, Refused> {
-    let State { input, placement } = read_state(bytes)?;
+    let (input, placement) = read_all(bytes)?;
     if placement != Placement::default() {
         return Err(Refused::at("demand", "has units or node reports; read the file with State::read"));
     }
     Ok(input)
 }
 
-pub(crate) fn read_state(bytes: &[u8]) -> Result<State, Refused> {
-    let text =
-        std::str::from_utf8(bytes).map_err(|error| Refused::here(format_args!("is not JSON: {error}")))?;
-    let root = Node::parse(text)?;
+pub(crate) fn read_all(bytes: &[u8]) -> Result<(Input, Placement), Refused> {
+    Ok(bigfleet_input::parse(&bigfleet_input::decode(bytes)?, Limits::FLEET, file)?)
+}
+
+fn file(root: Node<'_>) -> Result<(Input, Placement), Refused> {
     of_format(root, FORMAT)?;
 
     let mut object = root.object()?;
@@ -82,11 +66,11 @@ pub(crate) fn read_state(bytes: &[u8]) -> Result<State, Refused> {
         policy: policy.engine,
         reclaim_cap: policy.reclaim_cap,
     };
-    Ok(State { input, placement })
+    Ok((input, placement))
 }
 
-/// Checks the member `format` of a whole file. A file of another format says nothing about its members: this comes
-/// before all else.
+/// Checks the member `format` of a whole file. Call this first: in a file of another format, errors about
+/// other members would mislead.
 ///
 /// # Errors
 /// The file is no object, or its format is missing or another.
@@ -95,7 +79,7 @@ pub fn of_format(root: Node<'_>, name: &str) -> Result<(), Refused> {
     let mut object = root.object()?;
     match object.take("format", Node::text) {
         Some(format) if format == name => Ok(()),
-        Some(format) => wrong(format!("{} is not read here; write {name:?}", shown(&format))),
+        Some(format) => wrong(format!("{} is the wrong format; write {name:?}", shown(&format))),
         None => {
             object.so_far()?;
             wrong(format!("is missing; write {name:?}"))
@@ -106,7 +90,7 @@ pub fn of_format(root: Node<'_>, name: &str) -> Result<(), Refused> {
 fn ready_clusters(node: Node<'_>) -> Result<BTreeSet<ClusterId>, Refused> {
     let mut ids = Ids::default();
     let clusters = node.each(|_, node| {
-        let text = node.text()?;
+        let text = cluster_id(node)?;
         ids.take(&text)?;
         Ok(ClusterId::trusted(text))
     })?;

@@ -1,10 +1,12 @@
 //! What was decided, as it is printed: numbered, capped and sorted.
 
-use bigfleet_engine::{Decisions, Shared, Shortfall, Verdicts};
-use bigfleet_types::MachineId;
+use std::collections::BTreeMap;
 
-use crate::cap;
-use crate::input::Input;
+use bigfleet_engine::{Decisions, Shared, Shortfall, Verdicts};
+use bigfleet_types::{ClusterId, MachineId, MachineState};
+
+use crate::cap::Allowance;
+use crate::model::Input;
 
 /// A thing to do with its place in the order of emission.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +48,7 @@ impl Report {
             .zip(decisions.actions.iter().cloned())
             .map(|(seq, decided)| Action { seq, decided })
             .collect();
-        let (mut actions, mut deferred) = cap::apply(input, numbered);
+        let (mut actions, mut deferred) = apply_cap(input, numbered);
         for list in [&mut actions, &mut deferred] {
             list.sort_by(|a, b| (a.kind.name(), &a.machine).cmp(&(b.kind.name(), &b.machine)));
         }
@@ -58,4 +60,18 @@ impl Report {
             claimed_machine_ids: claimed,
         }
     }
+}
+
+/// Splits actions in emission order into those that get through and the Reclaims that do not.
+fn apply_cap(input: &Input, actions: Vec<Action>) -> (Vec<Action>, Vec<Action>) {
+    let mut allowance = Allowance::new(input.reclaim_cap, || {
+        let mut configured: BTreeMap<ClusterId, u64> = BTreeMap::new();
+        for (machine, _) in &input.fleet {
+            if let (MachineState::Configured, Some(cluster)) = (machine.state, &machine.cluster) {
+                *configured.entry(cluster.clone()).or_default() += 1;
+            }
+        }
+        configured
+    });
+    actions.into_iter().partition(|action| allowance.lets(action.kind, action.cluster.as_ref()))
 }

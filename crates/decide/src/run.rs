@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use bigfleet_engine::{Engine, Event, Packing};
 
-use crate::input::Input;
+use crate::model::{Input, Placement};
 use crate::report::Report;
-use crate::state::Placement;
 
 /// Runs the engine on the content of a file, once.
 #[must_use]

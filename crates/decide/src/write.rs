@@ -20,8 +20,7 @@ mod views;
 
 use views::{DemandView, EntryView, HoldsView, PolicyView, WeightsView};
 
-use crate::input::Input;
-use crate::state::Placement;
+use crate::model::{Input, Placement};
 
 /// What a file does not say of the input that it was written from. With nothing in it, the file says all.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -132,7 +131,8 @@ impl Input {
             let seconds = i64::try_from(duration.as_secs()).unwrap_or(i64::MAX);
             if std::time::Duration::from_secs(seconds.unsigned_abs()) != duration {
                 beside.other.push(format!(
-                    "policy.{name} is {duration:?}, which is not a number of seconds that fits"
+                    "policy.{name} is {} seconds, but the file holds only whole seconds below 2^63",
+                    duration.as_secs_f64()
                 ));
             }
             seconds
@@ -241,7 +241,7 @@ fn entry<'a>(
     }
     let stamps = if state.is_bound() { metadata::encode(&machine.attribution) } else { BTreeMap::new() };
     if state.is_bound() && metadata::decode(&stamps).0 != machine.attribution {
-        notes.push(format!("its stamps are {:?}", machine.attribution));
+        notes.push("its shardMetadata cannot express the Need that it is assigned to exactly".to_owned());
     }
     let withheld = facts.eligibility == Eligibility::WITHHELD && state != MachineState::Configured;
     let Eligibility { acquirable, creditable, preemptible, releasable } = facts.eligibility;
@@ -276,4 +276,9 @@ fn entry<'a>(
         withheld,
         eligibility: written,
     })
+}
+
+/// The name of a penalty bucket on the wire.
+fn bucket(bucket: PenaltyBucket) -> &'static str {
+    wire::PenaltyBucket::try_from(i32::from(bucket.number())).unwrap_or_default().as_str_name()
 }

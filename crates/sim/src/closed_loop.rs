@@ -87,14 +87,14 @@ impl ClosedLoop {
             self.shard.settle(ahead, &mut self.provider);
             self.roll_up()?;
             let audit = self.knobs.audit_every;
-            let expected =
-                (audit > 0 && self.cycle.is_multiple_of(audit)).then(|| self.shard.decide_anew(self.now));
+            let expected = (audit > 0 && self.cycle.is_multiple_of(audit))
+                .then(|| self.shard.decide_from_scratch(self.now));
             self.shard.settle(self.now, &mut self.provider);
             if expected
                 .is_some_and(|expected| self.published().is_none_or(|found| found.decisions != expected))
             {
                 return Err(format!(
-                    "cycle {}: an engine that was told everything anew decides otherwise",
+                    "cycle {}: the incremental decision differs from that of a freshly loaded engine",
                     self.cycle
                 ));
             }

@@ -13,7 +13,6 @@ mod template;
 mod trace;
 mod transition;
 mod world;
-mod yaml;
 
 use std::sync::Arc;
 
@@ -24,7 +23,7 @@ use expect::Expectation;
 use steps::Step;
 use transition::Dwell;
 
-pub use bigfleet_decide::json::Refused;
+pub use bigfleet_input::Refused;
 pub use read::read;
 
 /// A scenario that can be played. Whatever it refers to is there, and it comes to an end.

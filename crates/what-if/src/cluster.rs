@@ -9,14 +9,10 @@ use std::sync::Arc;
 
 use bigfleet_engine::{Engine, matches};
 use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse, Unit, UnitDemand};
-use bigfleet_types::{
-    ClusterId, Fingerprint, Group, Machine, MachineId, Need, Profile, Resources, UnixNanos,
-};
+use bigfleet_types::{ClusterId, Group, Machine, MachineId, Need, Profile, Resources, UnixNanos};
 
 use crate::manifest::Workload;
-use crate::node::{Node, is_same_shape};
-
-pub(crate) type RowKey = (Fingerprint, Group);
+use crate::node::{Node, RowKey, is_same_shape};
 
 /// The most running pods that a row is divided into.
 const MAX_PODS_OF_ROW: i64 = 1_000_000;

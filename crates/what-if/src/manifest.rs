@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_input::Limits;
 use bigfleet_kubernetes::crd::{CapacityRequest, convert};
 use bigfleet_kubernetes::pods::facts::Facts;
 use bigfleet_kubernetes::pods::penalties::Defaults;
@@ -11,7 +12,6 @@ use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
-const MAX_BYTES: usize = 1 << 20;
 /// The most pods of all workloads together: Kubernetes' documented limit for one cluster.
 const MAX_PODS: u64 = 150_000;
 const SYSTEM_CLASSES: [(&str, i32); 2] =
@@ -32,11 +32,11 @@ type Classes<'a> = BTreeMap<&'a str, i32>;
 
 /// `notes` gets what is left out or approximated.
 pub(crate) fn read(text: &str, notes: &mut Vec<String>) -> Result<Vec<Workload>, String> {
-    if text.len() > MAX_BYTES {
+    if text.len() > Limits::MANIFEST.file_bytes {
         return Err(format!("the manifest has {} bytes; keep only its workloads, at most 1 MiB", text.len()));
     }
-    let documents: Vec<Value> = serde_saphyr::from_multiple(text.trim_start_matches('\u{feff}'))
-        .map_err(|error| format!("the manifest is neither YAML nor JSON: {error}"))?;
+    let documents = bigfleet_input::manifests(text, Limits::MANIFEST)
+        .map_err(|error| format!("in the manifest, {error}"))?;
     let objects: Vec<&Value> = documents.iter().flat_map(items).collect();
     let classes = priority_classes(&objects)?;
     let mut workloads = Vec::new();

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse, Unit};
-use bigfleet_types::{Machine, Profile, Resources};
+use bigfleet_types::{Fingerprint, Group, Machine, Profile, Resources};
 
-use crate::cluster::RowKey;
+/// Identifies a row of one cluster's demand.
+pub(crate) type RowKey = (Fingerprint, Group);
 
 /// The kubelet's default limit.
 const DEFAULT_PODS: i64 = 110;

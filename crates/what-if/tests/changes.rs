@@ -79,7 +79,7 @@ fn a_manifest_is_read_as_kubectl_reads_it() {
 fn a_manifest_that_cannot_be_used_is_refused_with_the_reason() {
     let with_class = WEB.replace("      containers:", "      priorityClassName: gold\n      containers:");
     for (manifest, reason) in [
-        ("a: [", "neither YAML nor JSON"),
+        ("a: [", "neither JSON nor YAML: a bracket is not closed"),
         ("just text", "has no kind"),
         ("", "no pod with resource requests"),
         (&WEB.replace("resources", "resouces"), "no pod with resource requests"),

@@ -9,7 +9,7 @@ use anyhow::Result;
 use crate::workspace::{self, cargo};
 
 /// The tests that take their size from the environment.
-const TESTS: [&str; 3] = ["c_generated::c16_generated", "c_soak::c_soak", "c_scale::c08_cardinality_of_5k"];
+const TESTS: [&str; 3] = ["loop_generated::random_fleets_", "loop_soak::", "loop_scale::"];
 
 /// How much to run.
 #[derive(Debug, clap::Args)]
@@ -17,7 +17,7 @@ const TESTS: [&str; 3] = ["c_generated::c16_generated", "c_soak::c_soak", "c_sca
 pub(crate) struct Options {
     #[command(subcommand)]
     other: Option<Other>,
-    /// Worlds that C16 generates.
+    /// How many random fleets to generate.
     #[arg(long, default_value_t = 10_000)]
     seeds: u64,
     /// The first of their seeds; a failure names the one to begin with.
@@ -26,7 +26,7 @@ pub(crate) struct Options {
     /// Cycles of the soak; above 10000 with 50 clusters instead of 30.
     #[arg(long, default_value_t = 10_000)]
     soak: u32,
-    /// Cycles of C8.
+    /// Cycles of the 5,000-machine run.
     #[arg(long, default_value_t = 300)]
     cycles: u32,
 }

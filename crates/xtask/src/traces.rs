@@ -5,8 +5,13 @@ use anyhow::Result;
 use crate::workspace::{self, cargo};
 
 /// The tests that compare traces with files, and rewrite the files when they are told to.
-const TESTS: [&str; 5] =
-    ["scenario_traces::", "core_traces::", "c_base::", "c_gangs::c09_", "c_supply::c14_"];
+const TESTS: [&str; 5] = [
+    "scenario_traces::",
+    "core_traces::",
+    "loop_base::",
+    "loop_gangs::gang_dwell",
+    "loop_supply::idle_release",
+];
 
 /// Rewrites every trace, then compares all of them with what was written.
 pub(crate) fn run() -> Result<()> {

@@ -1,20 +1,20 @@
 //! `bigfleet decide FILE`.
 
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use bigfleet_decide as decide;
+use bigfleet_input::Limits;
 use clap::{Arg, ArgMatches, Command};
 
 use super::{Failure, Outcome, print};
 
 pub(super) fn command() -> Command {
     Command::new("decide")
-        .about("Decide once on a saved fleet and its demand, and print what is decided")
-        .arg(file_arg("A file of format bigfleet.decide/v1; - reads standard input"))
+        .about("Run one decision cycle on a saved fleet and its demand, and print the decisions")
+        .arg(file_arg("A file of format bigfleet.decide/v1 in YAML or JSON; - reads standard input"))
         .arg(
             Arg::new("explain").long("explain").value_name("CLUSTER[/FINGERPRINT]").help(
-                "Print why instead, as text: for all Needs and machines of a cluster, or only for its Needs whose fingerprint begins with these digits",
+                "Print the reasons as text instead: for all Needs and machines of a cluster, or only for its Needs whose fingerprint starts with these digits",
             ),
         )
 }
@@ -44,18 +44,16 @@ pub(super) fn file(matches: &ArgMatches, command: &str) -> Result<(String, Vec<u
         return Err(Failure::Usage(format!("{command}: FILE is missing")));
     };
     let name = file.display().to_string();
-    match content(file) {
-        Ok(bytes) => Ok((name, bytes)),
+    match content(file, Limits::FLEET) {
+        Ok(text) => Ok((name, text.into_bytes())),
         Err(error) => Err(Failure::Refused(format!("{name}: cannot be read: {error}"))),
     }
 }
 
-/// The bytes of a file; `-` is standard input.
-pub(super) fn content(file: &Path) -> std::io::Result<Vec<u8>> {
-    if file != Path::new("-") {
-        return std::fs::read(file);
+/// The text of a file; `-` is standard input.
+pub(super) fn content(file: &Path, limits: Limits) -> std::io::Result<String> {
+    if file == Path::new("-") {
+        return bigfleet_input::read_text_from(std::io::stdin().lock(), limits);
     }
-    let mut bytes = Vec::new();
-    std::io::stdin().lock().read_to_end(&mut bytes)?;
-    Ok(bytes)
+    bigfleet_input::read_text(file, limits)
 }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use bigfleet_decide::State;
+use bigfleet_input::Limits;
 use bigfleet_inspect::describe::vector;
 use bigfleet_what_if::{Change, Demand, Error, Machines, Prediction, Totals};
 use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
@@ -16,13 +17,13 @@ type Parse = fn(&str) -> Result<Change, String>;
 /// Each change's flag, value, help and parser.
 const CHANGES: [(&str, &str, &str, Parse); 5] = [
     ("add", "CLUSTER=MANIFEST", "Add the workloads of a Kubernetes manifest file to a cluster", add),
-    ("lose-zone", "ZONE", "All machines and slots of this zone disappear", |zone| {
+    ("lose-zone", "ZONE", "Remove all machines and Speculative slots of this zone", |zone| {
         Ok(Change::LoseZone { zone: zone.to_owned() })
     }),
     (
         "lose-spot",
         "TYPE",
-        "Spot machines and slots disappear: all, or with =TYPE those of one instance type",
+        "Remove all spot machines and slots, or with =TYPE those of one instance type",
         |name| Ok(Change::LoseSpot { instance_type: (!name.is_empty()).then(|| name.to_owned()) }),
     ),
     (
@@ -34,16 +35,15 @@ const CHANGES: [(&str, &str, &str, Parse); 5] = [
     (
         "priority",
         "CLUSTER:FROM=TO",
-        "Give a cluster's pods of one priority another, such as east:100=2000",
+        "Change the priority of a cluster's pods from one value to another, such as east:100=2000",
         priority,
     ),
 ];
 
 fn add(text: &str) -> Result<Change, String> {
     let (cluster, path) = text.split_once('=').ok_or("write CLUSTER=MANIFEST, such as east=web.yaml")?;
-    let bytes = content(Path::new(path)).map_err(|error| format!("{path} cannot be read: {error}"))?;
-    let manifest =
-        String::from_utf8(bytes).map_err(|_| format!("{path} is not UTF-8; save it in that encoding"))?;
+    let manifest = content(Path::new(path), Limits::MANIFEST)
+        .map_err(|error| format!("{path} cannot be read: {error}"))?;
     Ok(Change::AddManifest { cluster: cluster.to_owned(), manifest })
 }
 
@@ -73,9 +73,9 @@ pub(super) fn command() -> Command {
         Arg::new(name).long(name).value_name(value).help(help).action(ArgAction::Append)
     };
     Command::new("what-if")
-        .about("Apply changes to a saved fleet, run the engine to rest, and print the difference")
+        .about("Apply changes to a saved fleet, run the engine until it settles, and print the difference")
         .after_help("Changes may be repeated and combined. Nothing is sent to a fleet.")
-        .arg(file_arg("A file of `bigfleet ctl export`; - reads standard input"))
+        .arg(file_arg("A file written by `bigfleet ctl export`; - reads standard input"))
         .args(CHANGES.map(flag))
         .mut_arg("lose-spot", |flag| flag.num_args(0..=1).require_equals(true).default_missing_value(""))
         .group(ArgGroup::new("change").args(CHANGES.map(|(name, ..)| name)).multiple(true).required(true))
@@ -84,7 +84,8 @@ pub(super) fn command() -> Command {
                 .long("output")
                 .value_name("FORMAT")
                 .value_parser(["table", "json", "yaml"])
-                .default_value("table"),
+                .default_value("table")
+                .help("Output format"),
         )
 }
 

@@ -99,7 +99,7 @@ fn a_refused_file_exits_2_with_one_line_that_names_the_field() {
     // Standard input is empty here.
     let empty = run(&["decide", "-"]);
     assert_eq!((empty.status.code(), stdout(&empty)), (Some(2), String::new()));
-    assert!(stderr(&empty).starts_with("-: $: is not JSON: "), "{}", stderr(&empty));
+    assert!(stderr(&empty).starts_with("-: $: is empty"), "{}", stderr(&empty));
 
     let missing = run(&["decide", folder.path().join("none").to_str().unwrap()]);
     assert_eq!((missing.status.code(), stdout(&missing)), (Some(2), String::new()));

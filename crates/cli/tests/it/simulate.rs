@@ -50,7 +50,10 @@ fn a_refused_scenario_exits_2_with_one_line_that_names_the_field() {
     let name = file.to_str().unwrap();
     let refused = run(&["simulate", name]);
     assert_eq!((refused.status.code(), stdout(&refused)), (Some(2), String::new()));
-    assert_eq!(stderr(&refused), format!("{name}: $.steps[1].cycles: \"many\" is not a number\n"));
+    assert_eq!(
+        stderr(&refused),
+        format!("{name}: $.steps[1].cycles: \"many\" is not a number (line 4, column 3)\n")
+    );
     let missing = run(&["simulate", folder.path().join("none").to_str().unwrap()]);
     assert_eq!((missing.status.code(), stdout(&missing)), (Some(2), String::new()));
     assert_eq!(run(&["simulate"]).status.code(), Some(2));

@@ -55,8 +55,8 @@ fn main() -> Result<ExitCode> {
         }
         Command::Mixes { directory, count } => write_mixes(&directory, count).map(|()| true)?,
         Command::Play { file, seed } => {
-            let text =
-                std::fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
+            let text = bigfleet_input::read_text(&file, bigfleet_input::Limits::SETTINGS)
+                .with_context(|| format!("cannot read {}", file.display()))?;
             Case::parse(&text)?.play(seed).inspect_err(|error| println!("{error:#}")).is_ok()
         }
     };

@@ -1,11 +1,12 @@
 //! A demand entry: one cluster's roll-up and when each of its rows was first seen.
 //!
-//! Looser than the boundary of a session: what follows the rules of the engine is accepted, whoever wrote it.
+//! The rules are looser than those of a shard's session: every row that the engine can take is accepted.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
+use bigfleet_input::{Ids, Node, Refused};
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::placement::{Unit, UnitDemand};
 use bigfleet_types::{
@@ -13,16 +14,15 @@ use bigfleet_types::{
     SpreadTerm, UnixNanos, WhenUnsatisfiable,
 };
 
-use super::machine::{amounts, unknown};
 use super::placement;
-use crate::json::{Ids, Node, Refused};
-use crate::state::Placement;
+use super::values::{amounts, bucket, cluster_id, enum_number, unknown};
+use crate::model::Placement;
 
 /// A `ClusterCapacityNeeds`.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Rollup {
-    /// Whose.
+    /// The cluster that sent it.
     pub cluster: ClusterId,
     /// Its rows as written: those with equal keys are kept apart, and their arrival is 0.
     pub needs: Vec<Need>,
@@ -74,7 +74,7 @@ impl Rollup {
     pub fn read(node: Node<'_>, clusters: &mut Ids) -> Result<Self, Refused> {
         let mut object = node.object()?;
         let cluster = object.take("clusterId", |node| {
-            let text = node.text()?;
+            let text = cluster_id(node)?;
             clusters.take(&text)?;
             Ok(text)
         });
@@ -169,7 +169,11 @@ fn requirement(node: Node<'_>, has_same: &mut bool) -> Result<Requirement, Refus
 }
 
 fn operator(node: Node<'_>) -> Result<Operator, Refused> {
-    match node.enumeration(wire::node_selector_requirement::Operator::from_str_name)? {
+    match enum_number(
+        node,
+        wire::node_selector_requirement::Operator::from_str_name,
+        wire::node_selector_requirement::Operator::as_str_name,
+    )? {
         0 => Err(Refused::here("must be specified")),
         number => Operator::from_number(number).ok_or_else(|| unknown(number)),
     }
@@ -180,7 +184,11 @@ fn spread_term(node: Node<'_>) -> Result<SpreadTerm, Refused> {
     let topology_key = object.take("topologyKey", Node::text).unwrap_or_default();
     let max_skew = object.take("maxSkew", Node::int32).unwrap_or_default();
     let when = object.take("whenUnsatisfiable", |node| {
-        let number = node.enumeration(wire::topology_spread::WhenUnsatisfiable::from_str_name)?;
+        let number = enum_number(
+            node,
+            wire::topology_spread::WhenUnsatisfiable::from_str_name,
+            wire::topology_spread::WhenUnsatisfiable::as_str_name,
+        )?;
         WhenUnsatisfiable::from_number(number).ok_or_else(|| unknown(number))
     });
     object.finish()?;
@@ -189,9 +197,4 @@ fn spread_term(node: Node<'_>) -> Result<SpreadTerm, Refused> {
     }
     let when_unsatisfiable = when.unwrap_or(WhenUnsatisfiable::Unspecified);
     Ok(SpreadTerm { topology_key: topology_key.into(), max_skew, when_unsatisfiable })
-}
-
-pub(super) fn bucket(node: Node<'_>) -> Result<PenaltyBucket, Refused> {
-    let number = node.enumeration(wire::PenaltyBucket::from_str_name)?;
-    PenaltyBucket::from_wire(number).map_err(|_| unknown(number))
 }

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use bigfleet_engine::{Eligibility, Facts, PreemptedFor, Purpose};
+use bigfleet_input::{Ids, Node, Object, Refused};
 use bigfleet_proto::gate::metadata;
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::{
-    CapacityType, ClusterId, Fingerprint, Group, Machine, MachineId, MachineState, NanoDollars, NeedKey,
-    Probability, Quantity, ResourceName, Resources, Rounding, UnixNanos,
+    CapacityType, ClusterId, Fingerprint, Group, Machine, MachineId, MachineState, NeedKey, Probability,
+    Resources, Rounding, UnixNanos,
 };
 
-use crate::json::{Ids, Node, Refused, shown};
+use super::values::{amounts, cluster_id, enum_number, price, unknown};
 
 /// Reads `{"machine": ..., facts}`.
 pub(super) fn read(node: Node<'_>, ids: &mut Ids) -> Result<(Machine, Facts), Refused> {
@@ -49,7 +50,10 @@ pub(super) fn read(node: Node<'_>, ids: &mut Ids) -> Result<(Machine, Facts), Re
     }
     let preempted_for = match (preempted_for, unknown) {
         (Some(_), true) => {
-            return Err(Refused::at("preemptedForUnknown", "is true although preemptedFor says for whom"));
+            return Err(Refused::at(
+                "preemptedForUnknown",
+                "is true although preemptedFor is given; remove one",
+            ));
         }
         (Some(known), false) => Purpose::Preemption(known),
         (None, true) => Purpose::Unknown,
@@ -76,16 +80,16 @@ fn eligibility(node: Node<'_>) -> Result<Eligibility, Refused> {
 }
 
 fn cannot_have(fact: &str, state: MachineState) -> Refused {
-    Refused::at(fact, format_args!("is nothing that a machine in state {state} can have"))
+    Refused::at(fact, format_args!("is not allowed on a machine in state {state}; remove it"))
 }
 
-/// `{cluster, fingerprint, group}` and what `more` takes beside.
+/// `{cluster, fingerprint, group}` and the members that `more` reads.
 fn need_key<T>(
     node: Node<'_>,
-    more: impl FnOnce(&mut crate::json::Object<'_>) -> Result<T, Refused>,
+    more: impl FnOnce(&mut Object<'_>) -> Result<T, Refused>,
 ) -> Result<(NeedKey, T), Refused> {
     let mut object = node.object()?;
-    let cluster = object.take("cluster", Node::text).unwrap_or_default();
+    let cluster = object.take("cluster", cluster_id).unwrap_or_default();
     let fingerprint = object.take("fingerprint", Node::text).unwrap_or_default();
     let group = object.take("group", Node::text).unwrap_or_default();
     let more = more(&mut object)?;
@@ -93,7 +97,7 @@ fn need_key<T>(
     if cluster.is_empty() {
         return Err(Refused::at("cluster", "must not be empty"));
     }
-    // What another implementation calls its profiles names none of ours, whatever it says exactly.
+    // Another implementation's fingerprint matches none of our profiles.
     let fingerprint = Fingerprint::parse(&fingerprint).unwrap_or(Fingerprint([0; 16]));
     Ok((NeedKey { cluster: ClusterId::trusted(cluster), fingerprint, group: Group::new(&group) }, more))
 }
@@ -120,7 +124,7 @@ pub fn record(node: Node<'_>, ids: &mut Ids) -> Result<Machine, Refused> {
     let labels = object.take("labels", Node::text_map).unwrap_or_default();
     object.take("lastError", Node::text);
     let allocatable = object.take("allocatable", vector).unwrap_or_default();
-    let cluster = object.take("cluster", Node::text).unwrap_or_default();
+    let cluster = object.take("cluster", cluster_id).unwrap_or_default();
     let stamps = object.take("shardMetadata", Node::text_map).unwrap_or_default();
     object.finish()?;
 
@@ -149,41 +153,30 @@ pub fn record(node: Node<'_>, ids: &mut Ids) -> Result<Machine, Refused> {
         resources,
         allocatable,
         labels: labels.into_iter().map(|(key, value)| (text(key), text(value))).collect(),
-        // Of a machine without a cluster the stamps are of an earlier life; a malformed one is as good as none.
+        // An unbound machine's attribution is left from an earlier binding. Malformed keys are ignored.
         attribution: if must_have { metadata::decode(&stamps).0 } else { Default::default() },
         ..Machine::new(MachineId::trusted(id), state)
     })
 }
 
 fn state(node: Node<'_>) -> Result<MachineState, Refused> {
-    match node.enumeration(wire::MachineState::from_str_name)? {
+    match enum_number(node, wire::MachineState::from_str_name, wire::MachineState::as_str_name)? {
         0 => Err(Refused::here("must be specified")),
         number => MachineState::from_number(number).ok_or_else(|| unknown(number)),
     }
 }
 
 fn capacity_type(node: Node<'_>) -> Result<CapacityType, Refused> {
-    let number = node.enumeration(wire::CapacityType::from_str_name)?;
+    let number = enum_number(node, wire::CapacityType::from_str_name, wire::CapacityType::as_str_name)?;
     CapacityType::from_number(number).ok_or_else(|| unknown(number))
 }
 
-/// An enum number that the protocol does not have.
-pub(super) fn unknown(number: i32) -> Refused {
-    Refused::here(format_args!("{number} is not a known number"))
-}
-
-/// Not used, but not anything either.
+/// Checked, although the engine does not use it.
 fn host(node: Node<'_>) -> Result<(), Refused> {
     let mut object = node.object()?;
     object.take("provider", Node::text);
     object.take("ref", Node::text);
     object.finish()
-}
-
-pub(super) fn price(node: Node<'_>) -> Result<NanoDollars, Refused> {
-    let dollars = node.double()?;
-    let wrong = || Refused::here(format_args!("{dollars} is not a finite price of 0 or more"));
-    NanoDollars::from_dollars(dollars).ok_or_else(wrong)
 }
 
 fn probability(node: Node<'_>) -> Result<Probability, Refused> {
@@ -197,18 +190,4 @@ fn vector(node: Node<'_>) -> Result<Resources, Refused> {
     let resources = object.take("resources", |node| amounts(node, Rounding::Down));
     object.finish()?;
     Ok(resources.unwrap_or_default())
-}
-
-/// A map of quantity strings, each rounded by itself. Negative ones are refused.
-pub(super) fn amounts(node: Node<'_>, rounding: Rounding) -> Result<Resources, Refused> {
-    let mut amounts = Vec::new();
-    for (name, text) in node.text_map()? {
-        let wrong = |reason: String| Refused::here(reason).within(&name);
-        let quantity = Quantity::parse(&text).map_err(|error| wrong(format!("{} {error}", shown(&text))))?;
-        if quantity.is_negative() {
-            return Err(wrong(format!("{} is negative", shown(&text))));
-        }
-        amounts.push((ResourceName::new(&name), Resources::amount(&name, quantity, rounding)));
-    }
-    Ok(Resources::from_amounts(amounts))
 }

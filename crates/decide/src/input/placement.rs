@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_input::{Ids, Node, Object, Refused};
 use bigfleet_proto::gate::rollup::{MAX_NODES, MAX_PODS, MAX_TYPES};
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::placement::{
@@ -9,9 +10,7 @@ use bigfleet_types::placement::{
 };
 use bigfleet_types::{MachineId, PenaltyBucket, Rounding};
 
-use super::demand::bucket;
-use super::machine::{amounts, price, unknown};
-use crate::json::{Ids, Node, Object, Refused};
+use super::values::{amounts, bucket, enum_number, price, unknown};
 
 /// Takes the extension members of a need. `None`: it is a plain one.
 pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, Refused> {
@@ -118,7 +117,7 @@ fn usage(node: Node<'_>, machines: &mut Ids) -> Result<(MachineId, NodeUsage), R
 
 fn node_use(node: Node<'_>) -> Result<NodeUse, Refused> {
     use wire::node_usage::Use;
-    let number = node.enumeration(Use::from_str_name)?;
+    let number = enum_number(node, Use::from_str_name, Use::as_str_name)?;
     match Use::try_from(number).map_err(|_| unknown(number))? {
         Use::Unspecified => Err(Refused::here("must be specified")),
         Use::Empty => Ok(NodeUse::Empty),

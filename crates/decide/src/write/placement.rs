@@ -6,7 +6,7 @@ use bigfleet_types::NanoDollars;
 use bigfleet_types::placement::{NodeReport, Unit, UnitDemand};
 use serde::Serialize;
 
-use super::views::bucket;
+use super::bucket;
 
 type Amounts = BTreeMap<String, String>;
 

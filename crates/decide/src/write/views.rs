@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::placement::{ReportView, UnitDemandView};
-use super::{Machine, Need, NeedKey, PenaltyBucket, wire};
+use super::{Machine, Need, NeedKey, bucket, wire};
 
 fn is_false(value: &bool) -> bool {
     !*value
@@ -91,10 +91,6 @@ struct SpreadView<'a> {
     topology_key: &'a str,
     max_skew: i32,
     when_unsatisfiable: &'static str,
-}
-
-pub(super) fn bucket(bucket: PenaltyBucket) -> &'static str {
-    wire::PenaltyBucket::try_from(i32::from(bucket.number())).unwrap_or_default().as_str_name()
 }
 
 pub(super) fn need(need: &Need, units: Option<UnitDemandView>) -> NeedView<'_> {

@@ -12,6 +12,7 @@ mod refused;
 mod total;
 mod units;
 mod written;
+mod yaml;
 
 /// A file around a fleet and a demand, both as JSON arrays.
 fn file(fleet: &str, demand: &str) -> String {

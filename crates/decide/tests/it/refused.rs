@@ -23,23 +23,20 @@ const NEED: &str = "$.demand[0].rollup.needs[0]";
 const MACHINE: &str = "$.fleet[0].machine";
 
 #[test]
-fn text_that_is_not_json() {
-    for text in [
-        "",
-        "{",
-        "{} {}",
-        "nonsense",
-        "{'a': 1}",
-        r#"{"format": "bigfleet.decide/v1",}"#,
-        r#"{"format": "bigfleet.decide/v1", "nowUnixNanos": NaN}"#,
-        r#"{"format": "bigfleet.decide/v1", "nowUnixNanos": 01}"#,
-        r#"{"format": "bigfleet.decide/v1"} // done"#,
-        "\u{feff}{}",
-    ] {
-        let refused = refused(text);
-        assert_eq!(refused.path, "$", "{text:?}");
-        assert!(refused.reason.starts_with("is not JSON: "), "{refused}");
-    }
+fn text_that_is_neither_json_nor_yaml() {
+    check(&[
+        (String::new(), "$", "is empty"),
+        ("{".to_owned(), "$", "is neither JSON nor YAML: "),
+        ("{} {}".to_owned(), "$", "is neither JSON nor YAML: "),
+        ("nonsense".to_owned(), "$", "must be an object, not a string"),
+        (
+            r#"{"format": "bigfleet.decide/v1", "nowUnixNanos": NaN}"#.to_owned(),
+            "$.nowUnixNanos",
+            "is not a number",
+        ),
+        (r#"{"format": "bigfleet.decide/v1"} // done"#.to_owned(), "$", "is not JSON: "),
+        (r#"{"format": "bigfleet.decide/v1", "fleet": ["#.to_owned(), "$", "is not JSON: it ends early"),
+    ]);
     let bytes = b"{\"format\": \"bigfleet.decide/v1\", \"policy\": \"\xff\"}";
     assert_eq!(bigfleet_decide::read(bytes).unwrap_err().path, "$");
     check(&[(with_machine(r#""id": "\ud800""#), "$.fleet[0].machine.id", "is not JSON: ")]);
@@ -171,7 +168,7 @@ fn enums() {
         (
             with_machine(r#""id": "m", "state": "IDLE""#),
             "$.fleet[0].machine.state",
-            "\"IDLE\" is not a known name",
+            "\"IDLE\" is not a known name; use one of: MACHINE_STATE_SPECULATIVE, MACHINE_STATE_CREATING, ",
         ),
         (with_machine(r#""id": "m", "state": "3""#), "$.fleet[0].machine.state", "is not a known name"),
         (with_machine(r#""id": "m", "state": true"#), "$.fleet[0].machine.state", "not a boolean"),
@@ -284,6 +281,18 @@ fn demand_entries() {
 }
 
 #[test]
+fn a_cluster_id_with_whitespace() {
+    let reason = "is not a cluster id; remove the whitespace";
+    let created_for = r#", "createdFor": {"cluster": "c\t"}"#;
+    check(&[
+        (with_machine(r#""id": "m", "state": 5, "cluster": " c ""#), "$.fleet[0].machine.cluster", reason),
+        (entry("CREATING", created_for), "$.fleet[0].createdFor.cluster", reason),
+        (file("[]", r#"[{"rollup": {"clusterId": "c d"}}]"#), "$.demand[0].rollup.clusterId", reason),
+        ("format: bigfleet.decide/v1\nreadyClusters:\n- |\n  c\n".to_owned(), "$.readyClusters[0]", reason),
+    ]);
+}
+
+#[test]
 fn machines() {
     let entries = |second: &str| file(&format!(r#"[{{"machine": {{{IDLE}}}}}, {second}]"#), "[]");
     let machine = |rest: &str| with_machine(&format!("{IDLE}, {rest}"));
@@ -359,7 +368,7 @@ fn side_facts_on_states_that_cannot_have_them() {
             if allowed.contains(&state) {
                 crate::read(&text);
             } else {
-                check(&[(text, &format!("$.fleet[0].{fact}"), "is nothing that a machine in state")]);
+                check(&[(text, &format!("$.fleet[0].{fact}"), "is not allowed on a machine in state")]);
             }
             crate::read(&entry(state, &format!(r#", "{fact}": null"#)));
         }
@@ -407,7 +416,7 @@ fn values_of_the_wrong_type() {
             with_need(r#""requirements": [{"key": "k", "operator": 1, "values": ["v", null]}]"#),
             format!("{NEED}.requirements[0].values[1]"),
         ),
-        (with_need(r#""aggregateResources": {"cpu": 1}"#), format!("{NEED}.aggregateResources.cpu")),
+        (with_need(r#""aggregateResources": {"cpu": true}"#), format!("{NEED}.aggregateResources.cpu")),
         (with_need(r#""aggregateResources": {"cpu": null}"#), format!("{NEED}.aggregateResources.cpu")),
         (with_need(r#""group": 1"#), format!("{NEED}.group")),
     ];

@@ -66,7 +66,7 @@ impl Shard {
     }
 
     /// What an engine decides that knows nothing but what is true now.
-    pub(super) fn decide_anew(&mut self, now: UnixNanos) -> Decisions {
+    pub(super) fn decide_from_scratch(&mut self, now: UnixNanos) -> Decisions {
         let mut engine = Engine::new(self.core.config().policy.clone());
         let mut events = self.core.told(now);
         shuffle(&mut events, &mut self.order);

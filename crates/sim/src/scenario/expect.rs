@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use bigfleet_decide::json::{Node, Refused, shown};
 use bigfleet_engine::ActionKind;
+use bigfleet_input::{Node, Refused, shown};
 use bigfleet_types::MachineState;
 
 use super::transition::count;
@@ -40,7 +40,10 @@ impl Expectation {
         let by_state = object.take("byState", |node| {
             let entry = |(name, node): (String, Node<'_>)| {
                 let state = MachineState::ALL.into_iter().find(|state| state.name() == name);
-                let state = state.ok_or_else(|| Refused::at(&name, "is not a state of machines"))?;
+                let state = state.ok_or_else(|| {
+                    let known = MachineState::ALL.map(MachineState::name).join(", ");
+                    Refused::at(&name, format_args!("is not a machine state; use one of: {known}"))
+                })?;
                 Ok((state, count(node).map_err(|refused| refused.within(&name))?))
             };
             node.entries()?.into_iter().map(entry).collect()
@@ -57,14 +60,14 @@ impl Expectation {
 
         let span = from.is_some() || to.is_some() || kinds.is_some();
         if number.is_none() && span {
-            return Err(Refused::at("actions", "is missing: how many of them?"));
+            return Err(Refused::at("actions", "is missing; write the expected number of actions"));
         }
         let from = from.unwrap_or(1);
         if to.is_some_and(|to| to < from) {
             return Err(Refused::at("to", format_args!("is before from, {from}")));
         }
         if number.is_none() && by_state.is_none() && configured.is_none() && shortfalls.is_none() {
-            return Err(Refused::here("expects nothing"));
+            return Err(Refused::here("expects nothing; add actions, byState, configured or shortfalls"));
         }
         let kinds: BTreeSet<_> = kinds.unwrap_or_else(|| ActionKind::ALL.to_vec()).into_iter().collect();
         Ok(Self {
@@ -112,7 +115,10 @@ impl Expectation {
 fn kind(node: Node<'_>) -> Result<ActionKind, Refused> {
     let name = node.text()?;
     let known = ActionKind::ALL.into_iter().find(|kind| kind.name() == name);
-    known.ok_or_else(|| Refused::here(format_args!("{} is not a kind of action", shown(&name))))
+    known.ok_or_else(|| {
+        let known = ActionKind::ALL.map(ActionKind::name).join(", ");
+        Refused::here(format_args!("{} is not a kind of action; use one of: {known}", shown(&name)))
+    })
 }
 
 /// How many actions of each kind there were up to the end of each cycle.

@@ -1,6 +1,6 @@
 //! Bounds on what a file may ask for, so that a few bytes cannot keep a machine busy or fill it for ever.
 
-use bigfleet_decide::json::Refused;
+use bigfleet_input::Refused;
 
 use super::Scenario;
 use super::steps::{Fault, Step, Target};

@@ -3,35 +3,26 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_decide::json::{Ids, Node, Refused, shown};
-use bigfleet_decide::{PolicyFile, of_format, record};
+use bigfleet_decide::{PolicyFile, cluster_id, of_format, record};
+use bigfleet_input::{Ids, Limits, Node, Refused, shown};
 use bigfleet_types::{Attribution, Machine};
 
 use super::expect::Expectation;
 use super::steps::{self, Step};
 use super::template::Template;
 use super::transition::{Dwell, count};
-use super::{Scenario, limits, yaml};
+use super::{Scenario, limits};
 
 const FORMAT: &str = "bigfleet.scenario/v1";
 
-/// Reads a file, YAML 1.2 or JSON.
+/// Reads a file, YAML or JSON.
 ///
 /// # Errors
 /// The first field that is unknown, repeated or breaks a rule of the format, a reference to what is not there, and a
-/// scenario that is too large to be played; the file means nothing then.
+/// scenario that is too large to be played.
 pub fn read(bytes: &[u8]) -> Result<Scenario, Refused> {
-    let text = std::str::from_utf8(bytes)
-        .map_err(|error| Refused::here(format_args!("is neither JSON nor YAML: {error}")))?;
-    let scenario = match Node::parse(text) {
-        Ok(root) => file(root),
-        Err(_) => {
-            let json = yaml::to_json(text)?;
-            file(Node::parse(&json)?)
-        }
-    }?;
-    limits::check(&scenario)?;
-    Ok(scenario)
+    let read = |root: Node<'_>| file(root).and_then(|scenario| limits::check(&scenario).map(|()| scenario));
+    Ok(bigfleet_input::parse(&bigfleet_input::decode(bytes)?, Limits::FLEET, read)?)
 }
 
 fn file(root: Node<'_>) -> Result<Scenario, Refused> {
@@ -117,14 +108,16 @@ fn group(node: Node<'_>, ids: &mut Ids, size: &mut Size) -> Result<Group, Refuse
     let last = last.ok_or_else(|| Refused::at("from", "lets the numbers of the machines exceed 64 bits"))?;
     let machine = |i| {
         let text = template.fill(i);
-        Node::parse(&text).and_then(|node| record(node, ids)).map_err(|refused| refused.within("machine"))
+        let filled =
+            Node::parse(&text).map(|filled| if node.is_lenient() { filled.lenient() } else { filled });
+        filled.and_then(|filled| record(filled, ids)).map_err(|refused| refused.within("machine"))
     };
     let machines = (from..last).map(machine).collect::<Result<Vec<_>, _>>()?;
     if assigned.is_some()
         && let Some(machine) = machines.iter().find(|machine| !machine.state.is_bound())
     {
         let state = machine.state;
-        let reason = format_args!("is nothing that a machine in state {state} can have").to_string();
+        let reason = format_args!("is not allowed on a machine in state {state}; remove it").to_string();
         return Err(Refused::at("assigned", reason));
     }
     Ok(Group { machines, assigned })
@@ -132,7 +125,7 @@ fn group(node: Node<'_>, ids: &mut Ids, size: &mut Size) -> Result<Group, Refuse
 
 fn assigned(node: Node<'_>) -> Result<(String, usize), Refused> {
     let mut object = node.object()?;
-    let cluster = object.take("cluster", Node::text);
+    let cluster = object.take("cluster", cluster_id);
     let row = object.take("row", |node| usize::try_from(count(node)?).map_err(Refused::here));
     object.finish()?;
     let cluster = cluster.ok_or_else(|| Refused::at("cluster", "is missing"))?;
@@ -147,7 +140,13 @@ impl Group {
         let rows = Step::first_rollup(steps, &cluster)
             .ok_or_else(|| refuse("cluster", format!("{} sends no roll-up in the steps", shown(&cluster))))?;
         let need = rows.get(row).ok_or_else(|| {
-            refuse("row", format!("{row} is none of the {} rows of the cluster's first roll-up", rows.len()))
+            refuse(
+                "row",
+                format!(
+                    "{row} is out of range; the cluster's first roll-up has {} rows, numbered from 0",
+                    rows.len()
+                ),
+            )
         })?;
         let stamps = Attribution::of(need);
         for machine in &mut self.machines {

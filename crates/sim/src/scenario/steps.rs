@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_decide::Rollup;
-use bigfleet_decide::json::{Ids, Node, Refused, shown};
+use bigfleet_decide::{Rollup, cluster_id};
+use bigfleet_input::{Ids, Node, Refused, shown};
 use bigfleet_types::{ClusterId, MachineId, Need};
 
 use super::transition::{Transition, count};
@@ -26,7 +26,7 @@ pub(super) enum Step {
 
 #[derive(Debug, Clone)]
 pub(super) enum Fault {
-    /// The shard process starts anew.
+    /// The shard process restarts.
     Restart,
     /// The next such transition of the machine ends in Failed.
     Ends(Transition, MachineId),
@@ -103,17 +103,19 @@ fn fault(node: Node<'_>) -> Result<Fault, Refused> {
         if known {
             Ok(kind)
         } else {
-            Err(Refused::here(format_args!("{} is not a known fault", shown(&kind))))
+            let kinds = "restart, fail, remove, create-fails, configure-fails, drain-fails, delete-fails";
+            Err(Refused::here(format_args!("{} is not a known fault; use one of: {kinds}", shown(&kind))))
         }
     });
     let machine = object.take("machine", name).map(MachineId::trusted);
-    let cluster = object.take("cluster", name).map(ClusterId::trusted);
+    let cluster =
+        object.take("cluster", |node| cluster_id(node).and_then(|_| name(node))).map(ClusterId::trusted);
     let machines = object.take("count", count);
     object.finish()?;
     let kind = kind.ok_or_else(|| Refused::at("kind", "is missing"))?;
 
     let none = |member: &str, given: bool| {
-        let wrong = || Refused::at(member, format_args!("is nothing that the fault {kind} can have"));
+        let wrong = || Refused::at(member, format_args!("is not allowed on the fault {kind}"));
         if given { Err(wrong()) } else { Ok(()) }
     };
     let missing = |member: &str| Refused::at(member, "is missing");

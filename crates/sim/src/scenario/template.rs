@@ -1,6 +1,6 @@
 //! Machine records with a number in them: `{i}`, `{i%N}` and `{i/N}` in any text.
 
-use bigfleet_decide::json::{Node, Refused, shown};
+use bigfleet_input::{Node, Refused, shown};
 
 /// Nothing in a machine record nests this deep; what does is refused by whoever reads the record.
 const DEPTH: u8 = 8;
@@ -138,7 +138,7 @@ fn divisor(text: &str) -> Result<(i64, usize), Refused> {
     match digits.parse::<i64>() {
         Ok(n) if plain && n > 0 && end < text.len() => Ok((n, end + 1)),
         _ => Err(Refused::here(format_args!(
-            "{} begins a number to fill in; write {{i%N}} or {{i/N}} with an N of 1 or more",
+            "{} is not a valid placeholder; write {{i%N}} or {{i/N}} with an N of 1 or more",
             shown(text)
         ))),
     }
@@ -166,7 +166,10 @@ mod tests {
             let refused = fill(&format!(r#"{{"a": ["x{broken}"]}}"#), 1).unwrap_err();
             assert!(refused.starts_with("$.a[0]: \"{i"), "{refused}");
         }
-        assert_eq!(fill(r#"{"a": {"b": 1, "b": 1}}"#, 1), Err("$.a.b: is given twice".to_owned()));
+        assert_eq!(
+            fill(r#"{"a": {"b": 1, "b": 1}}"#, 1),
+            Err("$.a.b: is given twice; remove one".to_owned())
+        );
     }
 
     #[test]

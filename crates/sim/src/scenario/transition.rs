@@ -1,6 +1,6 @@
 //! The four ways a machine changes state, and how long each takes.
 
-use bigfleet_decide::json::{Node, Refused};
+use bigfleet_input::{Node, Refused};
 use bigfleet_types::{MachineId, MachineState};
 use sha2::{Digest as _, Sha256};
 

@@ -101,7 +101,7 @@ impl World {
         counts.map(|(cluster, machines)| (cluster.0.clone(), *machines)).collect()
     }
 
-    /// A process starts anew: what only it knew is gone, and it has not seen a machine yet.
+    /// Restarts the shard: its in-memory state is lost, and it has not listed the machines yet.
     pub(super) fn forget(&mut self) {
         for (id, unit) in &mut self.units {
             let draining = unit.machine.state == MachineState::Draining;

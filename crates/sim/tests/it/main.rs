@@ -1,14 +1,14 @@
 //! The closed loop from outside.
 #![allow(clippy::unwrap_used, reason = "helpers of tests, too, may fail a test")]
 
-mod c_base;
-mod c_gangs;
-mod c_generated;
-mod c_golden;
-mod c_order;
-mod c_scale;
-mod c_soak;
-mod c_supply;
+mod golden;
+mod loop_base;
+mod loop_gangs;
+mod loop_generated;
+mod loop_order;
+mod loop_scale;
+mod loop_soak;
+mod loop_supply;
 mod scenario_example;
 mod scenario_refused;
 mod scenario_rules;
@@ -17,7 +17,7 @@ mod scenario_traces;
 mod scenario_units;
 
 /// A number from the environment: how much more than usual the long runs do.
-fn c_knob(name: &str, usual: u64) -> u64 {
+fn env_number(name: &str, usual: u64) -> u64 {
     std::env::var(name)
         .map_or(usual, |text| text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")))
 }

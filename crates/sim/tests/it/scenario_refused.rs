@@ -28,7 +28,7 @@ fn the_whole_file() {
         ("[", "$: is neither JSON nor YAML: "),
         ("- a", "$: must be an object, not an array"),
         ("name: x", "$.format: is missing"),
-        ("format: bigfleet.decide/v1", "$.format: \"bigfleet.decide/v1\" is not read here"),
+        ("format: bigfleet.decide/v1", "$.format: \"bigfleet.decide/v1\" is the wrong format"),
         ("format: bigfleet.scenario/v1\nformat: bigfleet.scenario/v1", "$.format: is given twice"),
         (
             "format: bigfleet.scenario/v1\n---\nformat: bigfleet.scenario/v1",
@@ -42,16 +42,16 @@ fn the_whole_file() {
         assert!(refused.starts_with(reason), "{refused} of {text}");
     }
     let not_text = scenario::read(b"name: \xff").unwrap_err().to_string();
-    assert!(not_text.starts_with("$: is neither JSON nor YAML: "), "{not_text}");
+    assert!(not_text.starts_with("$: is not UTF-8 "), "{not_text}");
 }
 
 #[test]
 fn settings() {
     check(&[
         ("nonsense: 1", "$.nonsense: is not a known member"),
-        ("name: 1", "$.name: must be a string, not a number"),
+        ("name: [1]", "$.name: must be a string, not an array"),
         ("seed: 1.5", "$.seed: 1.5 is not a whole number"),
-        ("seed: .inf", "$.seed: .inf is not a number that JSON has"),
+        ("seed: .inf", "$.seed: \".inf\" is not a number"),
         ("cycleSeconds: 0", "$.cycleSeconds: 0 is not a whole number from 1 to"),
         ("policy: {reclaimCapFraction: 2}", "$.policy.reclaimCapFraction: 2 is not a fraction"),
         ("policy: {idleHoldSeconds: {spot: -1}}", "$.policy.idleHoldSeconds.spot: -1 is not a whole number"),
@@ -79,14 +79,14 @@ fn the_fleet() {
         (&machine("id: a, state: 5"), "$.fleet[0].machine.cluster: must not be empty in state Configured"),
         (&machine("id: a, state: 3, cluster: x"), "$.fleet[0].machine.cluster: must be empty in state Idle"),
         (
-            &machine("id: a, state: 3, labels: {x: 1}"),
-            "$.fleet[0].machine.labels.x: must be a string, not a number",
+            &machine("id: a, state: 3, labels: {x: {}}"),
+            "$.fleet[0].machine.labels.x: must be a string, not an object",
         ),
         (
             &machine("id: a, state: 3, resources: {resources: {cpu: '4x'}}"),
             "$.fleet[0].machine.resources.resources.cpu: \"4x\" ",
         ),
-        (&machine("id: 'a{i%0}', state: 3"), "$.fleet[0].machine.id: \"{i%0}\" begins a number to fill in"),
+        (&machine("id: 'a{i%0}', state: 3"), "$.fleet[0].machine.id: \"{i%0}\" is not a valid placeholder"),
         ("fleet: [{count: 2, machine: {id: a, state: 3}}]", "$.fleet[0].machine.id: \"a\" is there already"),
         (
             "fleet: [{machine: {id: a1, state: 3}}, {from: 1, machine: {id: 'a{i}', state: 3}}]",
@@ -106,11 +106,11 @@ fn the_fleet() {
     let bound = "state: 5, cluster: c";
     check(&[
         (&assigned("{cluster: x, row: 0}", bound), "$.fleet[0].assigned.cluster: \"x\" sends no roll-up"),
-        (&assigned("{cluster: c, row: 1}", bound), "$.fleet[0].assigned.row: 1 is none of the 1 rows"),
+        (&assigned("{cluster: c, row: 1}", bound), "$.fleet[0].assigned.row: 1 is out of range"),
         (&assigned("{row: 0}", bound), "$.fleet[0].assigned.cluster: is missing"),
         (
             &assigned("{cluster: c, row: 0}", IDLE),
-            "$.fleet[0].assigned: is nothing that a machine in state Idle can have",
+            "$.fleet[0].assigned: is not allowed on a machine in state Idle",
         ),
     ]);
 }
@@ -140,18 +140,22 @@ fn steps_and_faults() {
         (&fault("kind: explode"), "$.steps[1].fault.kind: \"explode\" is not a known fault"),
         (
             &fault("kind: restart, machine: m"),
-            "$.steps[1].fault.machine: is nothing that the fault restart can have",
+            "$.steps[1].fault.machine: is not allowed on the fault restart",
         ),
         (&fault("kind: fail"), "$.steps[1].fault: must have machine, or cluster and count"),
+        (
+            &fault("kind: fail, cluster: 'a ', count: 1"),
+            "$.steps[1].fault.cluster: \"a \" is not a cluster id",
+        ),
         (&fault("kind: fail, cluster: a"), "$.steps[1].fault.count: is missing"),
         (
             &fault("kind: remove, machine: m, count: 1"),
-            "$.steps[1].fault.count: is nothing that the fault remove can have",
+            "$.steps[1].fault.count: is not allowed on the fault remove",
         ),
         (&fault("kind: drain-fails"), "$.steps[1].fault.machine: is missing"),
         (
             &fault("kind: drain-fails, machine: m, cluster: c"),
-            "$.steps[1].fault.cluster: is nothing that the fault",
+            "$.steps[1].fault.cluster: is not allowed on the fault",
         ),
         (&fault("kind: drain-fails, machine: x"), "$.steps[1].fault.machine: \"x\" is not in the fleet"),
         (
@@ -173,7 +177,7 @@ fn expectations() {
             "$.expect[0].kinds[0]: \"preempt\" is not a kind of action",
         ),
         ("expect: [{kinds: [], actions: 1}]", "$.expect[0].kinds: must name a kind"),
-        ("expect: [{byState: {Busy: 1}}]", "$.expect[0].byState.Busy: is not a state of machines"),
+        ("expect: [{byState: {Busy: 1}}]", "$.expect[0].byState.Busy: is not a machine state"),
         ("expect: [{byState: {Idle: x}}]", "$.expect[0].byState.Idle: \"x\" is not a number"),
         ("expect: [{configured: {a: 1, a: 2}}]", "$.expect[0].configured.a: is given twice"),
         ("expect: [{shortfalls: -1}]", "$.expect[0].shortfalls: -1 is not a whole number"),

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::c_golden::compare;
+use crate::golden::compare;
 use crate::run;
 
 fn folder(path: &str) -> PathBuf {

@@ -1,4 +1,4 @@
-//! C16: random fleets, random demand, random faults.
+//! Random fleets, random demand, random faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -152,7 +152,7 @@ impl Draw {
     }
 }
 
-/// One machine has at most one action in a cycle, and a gang's acquisitions and victims share its rack (I1, I9).
+/// One machine has at most one action in a cycle, and a gang's acquisitions and victims share its rack.
 fn check(world: &ClosedLoop, seed: u64) {
     let Some(published) = world.published() else { return };
     let decisions = &published.decisions;
@@ -174,7 +174,7 @@ fn check(world: &ClosedLoop, seed: u64) {
     }
 }
 
-/// A random world comes to rest when nothing happens any more (I13).
+/// A random world comes to rest when nothing happens any more.
 fn comes_to_rest(seed: u64) {
     let mut draw = Draw(Seeded::new(seed));
     let mut world = draw.world(seed);
@@ -207,7 +207,7 @@ fn comes_to_rest(seed: u64) {
     assert_eq!(world.shard().machines().count(), world.machines().count(), "seed {seed}");
 }
 
-/// One workload on exactly its machines: as many machines are acquired as get lost (I14).
+/// One workload on exactly its machines: as many machines are acquired as get lost.
 fn one_for_one(seed: u64) {
     let mut draw = Draw(Seeded::new(!seed));
     let knobs = draw.knobs(seed);
@@ -243,9 +243,9 @@ fn one_for_one(seed: u64) {
 }
 
 #[test]
-fn c16_generated() {
-    let seeds = crate::c_knob("BIGFLEET_SIM_SEEDS", 64);
-    let first = crate::c_knob("BIGFLEET_SIM_FIRST", 0);
+fn random_fleets_keep_the_invariants() {
+    let seeds = crate::env_number("BIGFLEET_SIM_SEEDS", 64);
+    let first = crate::env_number("BIGFLEET_SIM_FIRST", 0);
     let half = first + seeds / 2;
     std::thread::scope(|scope| {
         let run = |seeds: std::ops::Range<u64>| {
@@ -262,12 +262,12 @@ fn c16_generated() {
 /// A lagging List still showed machines of which a Get had said that they are gone: the ghosts were credited beside
 /// their replacements, which were reclaimed as excess and bought again.
 #[test]
-fn c16_a_lagging_list_brings_no_ghosts_back() {
+fn a_lagging_list_brings_no_ghosts_back() {
     [733, 5252].into_iter().for_each(one_for_one);
 }
 
 /// A gang that its siblings' machines served followed the smaller rack, which its own coming and going changed.
 #[test]
-fn c16_a_gang_at_its_siblings_machines_comes_to_rest() {
+fn a_gang_at_its_siblings_machines_comes_to_rest() {
     [2324, 4689, 5843, 6678, 7951, 8248].into_iter().for_each(comes_to_rest);
 }

@@ -101,8 +101,8 @@ fn soak(cycles: u32, clusters: usize, knobs: Knobs) -> (usize, usize) {
 }
 
 #[test]
-fn c_soak() {
-    let cycles = u32::try_from(crate::c_knob("BIGFLEET_SIM_SOAK", 500)).unwrap();
+fn long_churn_leaks_no_memory() {
+    let cycles = u32::try_from(crate::env_number("BIGFLEET_SIM_SOAK", 500)).unwrap();
     let clusters = if cycles > 10_000 { 50 } else { 30 };
     let hard = Knobs { drawn_out: 2, list_lag: 2, lost_rollups: 10, doubled_rollups: 10, ..Knobs::default() };
     let audited = Knobs { audit_every: 100, drawn_arrivals: true, ..Knobs::default() };

@@ -1,11 +1,11 @@
-//! C1-C7 on the base fleet: two clusters with small pods, services and gangs.
+//! The base fleet: two clusters with small pods, services and gangs.
 
 use bigfleet_sim::closed_loop::fleet::{Base, Pool, gang};
 use bigfleet_sim::closed_loop::history::{churn, count, lacks_the_same};
 use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Requests, Through, Workload};
 use bigfleet_types::MachineState;
 
-use crate::c_golden::golden;
+use crate::golden::golden;
 
 /// Runs a fleet without events.
 fn run(base: &Base, knobs: Knobs, cycles: u32) -> ClosedLoop {
@@ -28,7 +28,7 @@ pub(crate) fn rests(world: &ClosedLoop, window: usize) {
 }
 
 #[test]
-fn c01_steady() {
+fn steady() {
     let hard = Knobs { drawn_out: 2, list_lag: 2, lost_rollups: 20, doubled_rollups: 20, ..Knobs::default() };
     let knobs = [
         Knobs::default(),
@@ -54,7 +54,7 @@ fn c01_steady() {
 }
 
 #[test]
-fn c02_bare_pods_churn_detector() {
+fn bare_pods_churn_detector() {
     let base = Base { gangs: Vec::new(), serving: [23, 5], ..Base::default() };
     let bare = run(&base, Knobs { managed: false, ..Knobs::default() }, 80);
     let last = bare.history().0.last().unwrap();
@@ -72,7 +72,7 @@ fn c02_bare_pods_churn_detector() {
 }
 
 #[test]
-fn c03_pending_only_churn_detector() {
+fn pending_only_churn_detector() {
     let pending = run(&Base::default(), Knobs { requests: Requests::PendingOnly, ..Knobs::default() }, 120);
     let window = pending.history().last(60);
     assert!(count(window, "Reclaim") >= 100 && count(window, "Bootstrap") >= 100, "{}", churn(window));
@@ -83,7 +83,7 @@ fn c03_pending_only_churn_detector() {
 }
 
 #[test]
-fn c04_scattered_racks() {
+fn scattered_racks() {
     for stamped in [true, false] {
         for dwell in [0, 3] {
             let base = Base { block: 0, scattered: 12, stamped, ..Base::default() };
@@ -100,7 +100,7 @@ fn c04_scattered_racks() {
 }
 
 #[test]
-fn c05_a_gang_larger_than_any_rack() {
+fn a_gang_larger_than_any_rack() {
     for dwell in [0, 2, 5] {
         let gangs = vec![gang("big", 8), gang("one", 4), gang("two", 4)];
         let world = run(&Base { gangs, ..Base::default() }, Knobs::default().dwelling(dwell), 300);
@@ -121,7 +121,7 @@ fn c05_a_gang_larger_than_any_rack() {
 }
 
 #[test]
-fn c06_gangs_smaller_than_a_machine() {
+fn gangs_smaller_than_a_machine() {
     let request = [("cpu", "2"), ("memory", "16Gi")];
     let small = |n: usize| {
         Workload::new(&format!("small-{n:02}"), "r6i.2xlarge", &request, 5000, 4)
@@ -149,7 +149,7 @@ fn c06_gangs_smaller_than_a_machine() {
 }
 
 #[test]
-fn c07_supply_exhaustion() {
+fn supply_exhaustion() {
     for dwell in [0, 4] {
         let base = Base::default();
         let (machines, clusters) = base.build().unwrap();

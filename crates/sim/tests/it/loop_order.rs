@@ -40,7 +40,7 @@ fn hard() -> Knobs {
 }
 
 #[test]
-fn c_two_runs_are_equal() {
+fn two_runs_are_equal() {
     let first = story(hard());
     assert!(first.0.iter().filter(|cycle| !cycle.actions.is_empty()).count() > 30, "much happens");
     assert_eq!(first, story(hard()));
@@ -48,7 +48,7 @@ fn c_two_runs_are_equal() {
 }
 
 #[test]
-fn c_order_of_arrival_changes_nothing() {
+fn order_of_arrival_changes_nothing() {
     let first = story(hard());
     for order in 1..6 {
         assert_eq!(first, story(Knobs { order, ..hard() }), "order {order}");
@@ -56,12 +56,12 @@ fn c_order_of_arrival_changes_nothing() {
 }
 
 #[test]
-fn c_rows_are_the_operators_whichever_way() {
+fn rows_are_the_operators_whichever_way() {
     assert_eq!(story(hard()), story(Knobs { through: Through::Multiplied, ..hard() }));
 }
 
 #[test]
-fn c_an_engine_that_was_told_everything_anew_decides_the_same() {
+fn a_freshly_loaded_engine_decides_the_same() {
     story(Knobs { audit_every: 1, drawn_arrivals: true, ..hard() });
     story(Knobs { audit_every: 1, drawn_arrivals: true, ..Knobs::default() });
 }

@@ -1,4 +1,4 @@
-//! C14 and C15: machines that are paid for by the hour.
+//! Machines that are paid for by the hour.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use bigfleet_sim::closed_loop::history::{churn, count};
 use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Workload};
 use bigfleet_types::{CapacityType, MachineId, MachineState};
 
-use crate::c_golden::golden;
+use crate::golden::golden;
 
 const POD: &[(&str, &str)] = &[("cpu", "8")];
 
@@ -23,7 +23,7 @@ fn times(world: &ClosedLoop, kind: &str) -> BTreeMap<MachineId, Vec<u32>> {
 }
 
 #[test]
-fn c14_idle_release() {
+fn idle_release() {
     for dwell in [0, 2] {
         // Machines that nobody ever wants are released once, when their hold is over.
         for (capacity, hold) in [(CapacityType::OnDemand, 60), (CapacityType::Spot, 6)] {
@@ -74,7 +74,7 @@ fn c14_idle_release() {
 }
 
 #[test]
-fn c15_cost_routing() {
+fn cost_routing() {
     for dwell in [0, 2] {
         let workload =
             |name: &str, penalty: &str| Workload::new(name, "c7", POD, 100, 20).penalties(penalty, "0");

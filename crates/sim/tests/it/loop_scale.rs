@@ -1,9 +1,9 @@
-//! C8: twenty clusters with as many gangs as a fleet of five thousand machines has.
+//! Twenty clusters with as many gangs as a fleet of five thousand machines has.
 
 use bigfleet_sim::closed_loop::fleet::Pool;
 use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Through, Workload};
 
-use crate::c_base::rests;
+use crate::loop_base::rests;
 
 fn plain(name: &str, kind: &str, cpu: &str, memory: &str, priority: i32, pods: usize) -> Workload {
     Workload::new(name, kind, &[("cpu", cpu), ("memory", memory)], priority, pods).penalties("32", "64")
@@ -20,9 +20,9 @@ fn gpus(n: usize) -> Workload {
 }
 
 #[test]
-fn c08_cardinality_of_5k() {
-    let clusters = crate::c_knob("BIGFLEET_SIM_CLUSTERS", 20);
-    let cycles = crate::c_knob("BIGFLEET_SIM_CYCLES", 60);
+fn the_gangs_of_5k_machines_settle() {
+    let clusters = crate::env_number("BIGFLEET_SIM_CLUSTERS", 20);
+    let cycles = crate::env_number("BIGFLEET_SIM_CYCLES", 60);
     let tiny = plain("tiny", "m6i.large", "400m", "500Mi", 100, 17_500);
     let service = plain("service", "m6i.xlarge", "2200m", "8500Mi", 1000, 3000);
     let mut pools = [

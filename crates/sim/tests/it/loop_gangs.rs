@@ -1,4 +1,4 @@
-//! C9-C13: gangs whose machines take their time, get lost, or have neighbours.
+//! Gangs whose machines take their time, get lost, or have neighbours.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use bigfleet_sim::closed_loop::history::{acquired, churn, count};
 use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Workload, rack_of};
 use bigfleet_types::{MachineId, MachineState};
 
-use crate::c_golden::golden;
+use crate::golden::golden;
 
 fn whole(n: usize) -> Workload {
     let request = [("cpu", "64"), ("memory", "256Gi"), ("nvidia.com/gpu", "8")];
@@ -15,7 +15,7 @@ fn whole(n: usize) -> Workload {
 }
 
 #[test]
-fn c09_gang_dwell() {
+fn gang_dwell() {
     let clusters = || {
         let cluster = |name| Cluster::new(name, (0..4).map(whole)).unwrap();
         [cluster("cluster-00"), cluster("cluster-01")]
@@ -74,7 +74,7 @@ fn lose_one(world: &mut ClosedLoop) -> bool {
 }
 
 #[test]
-fn c10_one_loss_one_replacement_for_every_dwell() {
+fn one_loss_one_replacement_for_every_dwell() {
     for dwell in [0, 1, 2, 3, 5] {
         for (configuring, list_lag) in [(0, 0), (dwell, 0), (2, 2)] {
             let knobs = Knobs { creating: dwell, configuring, list_lag, ..Knobs::default() };
@@ -97,7 +97,7 @@ fn c10_one_loss_one_replacement_for_every_dwell() {
 }
 
 #[test]
-fn c11_repeated_losses_one_replacement_each() {
+fn repeated_losses_one_replacement_each() {
     for (dwell, period) in [(0, 1), (2, 1), (4, 1), (4, 2), (4, 3)] {
         let mut world = runway(Knobs { creating: dwell, ..Knobs::default() }, 400, 407);
         let mut losses = 0;
@@ -118,7 +118,7 @@ fn c11_repeated_losses_one_replacement_each() {
 }
 
 #[test]
-fn c12_a_burst_of_losses() {
+fn a_burst_of_losses() {
     for dwell in [0, 2, 4, 6] {
         let mut world = runway(Knobs { creating: dwell, ..Knobs::default() }, 400, 407);
         world
@@ -136,7 +136,7 @@ fn c12_a_burst_of_losses() {
 }
 
 #[test]
-fn c13_a_gang_stays_beside_its_siblings() {
+fn a_gang_stays_beside_its_siblings() {
     for (dwell, drawn_arrivals, order) in [(0, false, 0), (0, true, 1), (3, true, 2), (3, false, 3)] {
         for seed in 0..4 {
             let gangs = [gang("a", 3), gang("b", 3), gang("c", 3)];

@@ -1,0 +1,73 @@
+//! Scalar values that several parts of the format share.
+
+use bigfleet_input::{Node, Refused, shown};
+use bigfleet_proto::v1alpha1 as wire;
+use bigfleet_types::{NanoDollars, PenaltyBucket, Quantity, ResourceName, Resources, Rounding};
+
+/// Reads a cluster id, which may be empty.
+///
+/// # Errors
+/// The value is not a string, or contains whitespace. No shard accepts such an id, so it is a typing error that would
+/// otherwise count as another cluster.
+pub fn cluster_id(node: Node<'_>) -> Result<String, Refused> {
+    let id = node.text()?;
+    if id.contains(char::is_whitespace) {
+        return Err(Refused::here(format_args!("{} is not a cluster id; remove the whitespace", shown(&id))));
+    }
+    Ok(id)
+}
+
+pub(super) fn price(node: Node<'_>) -> Result<NanoDollars, Refused> {
+    let dollars = node.double()?;
+    let wrong = || Refused::here(format_args!("{dollars} is not a finite price of 0 or more"));
+    NanoDollars::from_dollars(dollars).ok_or_else(wrong)
+}
+
+/// A map of quantities, as strings or numbers, each rounded separately. Negative ones are refused.
+pub(super) fn amounts(node: Node<'_>, rounding: Rounding) -> Result<Resources, Refused> {
+    let mut amounts = Vec::new();
+    for (name, text) in node.lenient().text_map()? {
+        let wrong = |reason: String| Refused::here(reason).within(&name);
+        let quantity = Quantity::parse(&text).map_err(|error| wrong(format!("{} {error}", shown(&text))))?;
+        if quantity.is_negative() {
+            return Err(wrong(format!("{} is negative", shown(&text))));
+        }
+        amounts.push((ResourceName::new(&name), Resources::amount(&name, quantity, rounding)));
+    }
+    Ok(Resources::from_amounts(amounts))
+}
+
+pub(super) fn bucket(node: Node<'_>) -> Result<PenaltyBucket, Refused> {
+    let number = enum_number(node, wire::PenaltyBucket::from_str_name, wire::PenaltyBucket::as_str_name)?;
+    PenaltyBucket::from_wire(number).map_err(|_| unknown(number))
+}
+
+/// The error for an enum number that the protocol does not have.
+pub(super) fn unknown(number: i32) -> Refused {
+    Refused::here(format_args!("{number} is not a known number; write the value's name"))
+}
+
+/// Reads a protobuf enum by name or number. YAML may also use the short names that `ctl` and Kubernetes print, such as
+/// `Idle`, `on-demand` and `NotIn`.
+pub(super) fn enum_number<E: Into<i32> + TryFrom<i32>>(
+    node: Node<'_>,
+    from_name: fn(&str) -> Option<E>,
+    name_of: fn(&E) -> &'static str,
+) -> Result<i32, Refused> {
+    node.enumeration(from_name).or_else(|refused| {
+        let Ok(given) = node.text() else { return Err(refused) };
+        // The protocol's enums are numbered without gaps from `PREFIX_UNSPECIFIED = 0`.
+        let names =
+            Vec::from_iter((0..).map_while(|number| E::try_from(number).ok().map(|value| name_of(&value))));
+        let Some((unspecified, names)) = names.split_first() else { return Err(refused) };
+        let prefix = unspecified.trim_end_matches("UNSPECIFIED");
+        let letters = |name: &str| name.replace(['_', '-'], "").to_ascii_lowercase();
+        // Digits are no short name: "8" could be PENALTY_BUCKET_8 or the bucket with the number 8.
+        let may_be_short = node.is_lenient() && given.starts_with(char::is_alphabetic);
+        let found = (1..)
+            .zip(names)
+            .find(|(_, name)| may_be_short && letters(name.trim_start_matches(prefix)) == letters(&given));
+        let unknown = || Refused::here(format_args!("{}; use one of: {}", refused.reason, names.join(", ")));
+        found.map(|(number, _)| number).ok_or_else(unknown)
+    })
+}

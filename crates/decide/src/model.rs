@@ -1,0 +1,66 @@
+//! The content of a `bigfleet.decide/v1` file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_engine::{Content, Engine, Event, Facts, Policy};
+use bigfleet_types::placement::{NodeReport, UnitDemand};
+use bigfleet_types::{ClusterId, Machine, Need, NeedKey, UnixNanos};
+
+use crate::cap::ReclaimCap;
+
+/// Everything that a decision depends on. Ids are distinct.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Input {
+    /// The time of the decision.
+    pub now: UnixNanos,
+    /// The machines and what the shard knows of them, in the order of the file.
+    pub fleet: Vec<(Machine, Facts)>,
+    /// The rows of every cluster that sent a roll-up, in the order of the file; an unknown arrival is 0.
+    pub demand: Vec<(ClusterId, Vec<Need>)>,
+    /// The clusters whose machines may be reclaimed.
+    pub ready: BTreeSet<ClusterId>,
+    /// Holds, graces, delays, and how victims are weighed.
+    pub policy: Policy,
+    /// How many Reclaims get through; `None`: all.
+    pub reclaim_cap: Option<ReclaimCap>,
+}
+
+/// The units and node reports of a file. Empty for a file with plain rows only.
+#[derive(Debug, Clone, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Placement {
+    /// Those of the rows that are served by units.
+    pub units: BTreeMap<NeedKey, Arc<UnitDemand>>,
+    /// Those of the clusters that have one.
+    pub reports: BTreeMap<ClusterId, Arc<NodeReport>>,
+}
+
+impl Placement {
+    /// Those that an engine was given.
+    #[must_use]
+    pub fn of(content: &Content) -> Self {
+        Self { units: content.units().clone(), reports: content.reports().clone() }
+    }
+
+    /// Replaces the demand of a cluster in an engine by these rows, each with its units. Rows with equal keys are merged.
+    pub fn apply_demand(&self, engine: &mut Engine, cluster: &ClusterId, rows: &[Need], at: UnixNanos) {
+        // This removes the rows that are gone and settles the arrivals, which the rows with units then keep.
+        engine.apply(Event::Demand { cluster: cluster.clone(), rows: rows.to_vec(), at });
+        if self.units.is_empty() {
+            return;
+        }
+        let mut merged: BTreeMap<NeedKey, Need> = BTreeMap::new();
+        for (key, row) in
+            rows.iter().map(|row| (row.key(cluster), row)).filter(|(key, _)| self.units.contains_key(key))
+        {
+            let add = |sum: &mut Need| {
+                sum.aggregate = sum.aggregate.add(&row.aggregate);
+                sum.min_unit = sum.min_unit.max(&row.min_unit);
+            };
+            merged.entry(key).and_modify(add).or_insert_with(|| Need { arrival: None, ..row.clone() });
+        }
+        let changed = merged.into_iter().map(|(key, need)| (Arc::new(need), self.units.get(&key).cloned()));
+        engine.apply_rows(cluster.clone(), changed.collect(), &[], at);
+    }
+}
