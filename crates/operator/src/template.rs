@@ -14,12 +14,14 @@ mod lex;
 mod parse;
 mod printf;
 mod taints;
-mod text;
 mod untrusted;
 mod value;
 
 use std::fmt;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+
+use bigfleet_input::Limits;
 
 pub use taints::NodeTaints;
 pub use value::Value;
@@ -46,7 +48,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// The source is no template. Nothing can be rendered; correct it at the position named.
+/// A syntax error in a template.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{at}: {problem}")]
 pub struct ParseError {
@@ -92,7 +94,7 @@ pub enum LoadError {
         /// What the system said.
         source: std::io::Error,
     },
-    /// It is no text, or too much of it.
+    /// It is empty, too large or not text.
     #[error("the bootstrap template {} cannot be used: {problem}", path.display())]
     Content {
         /// The file.
@@ -100,7 +102,7 @@ pub enum LoadError {
         /// What is wrong with it.
         problem: String,
     },
-    /// It is no template.
+    /// It has a syntax error.
     #[error("the bootstrap template {} is wrong: {source}", path.display())]
     Parse {
         /// The file.
@@ -125,23 +127,33 @@ impl Template {
         Ok(Self { nodes: parse::parse(lex::lex(source)?)? })
     }
 
-    /// Reads and parses a file of at most [`SOURCE_BYTES`].
+    /// Reads and parses a file of at most [`SOURCE_BYTES`]. A byte-order mark is removed, and a script or cloud-config
+    /// gets Unix line ends.
     ///
     /// # Errors
-    /// When the file cannot be read or is no template; the message names the file.
+    /// When the file cannot be read, is empty or has a syntax error; the message names the file.
     pub fn load(path: &Path) -> Result<Self, LoadError> {
         let content = |problem: String| LoadError::Content { path: path.to_owned(), problem };
-        let bytes =
-            std::fs::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
-        if bytes.len() > SOURCE_BYTES {
-            return Err(content(format!("it has {} bytes, at most {SOURCE_BYTES} are read", bytes.len())));
+        let mut text =
+            bigfleet_input::read_text(path, Limits::of_bytes(SOURCE_BYTES)).map_err(|source| match source
+                .kind()
+            {
+                ErrorKind::FileTooLarge => {
+                    content(format!("it is too large; at most {SOURCE_BYTES} bytes are read"))
+                }
+                ErrorKind::InvalidData => content(source.to_string()),
+                _ => LoadError::Read { path: path.to_owned(), source },
+            })?;
+        if text.trim().is_empty() {
+            return Err(content(
+                "it is empty; write the script or cloud-config that joins a machine".to_owned(),
+            ));
         }
-        let text = String::from_utf8(bytes)
-            .map_err(|e| content(format!("it is not UTF-8 (byte {})", e.utf8_error().valid_up_to())))?;
-        // Saved on Windows, a script or a cloud-config would not be recognised or would not run on the machine.
-        let body = text.trim_start_matches('\u{feff}');
-        let is_for_unix = body.starts_with("#!") || body.starts_with("#cloud-config");
-        let text = if is_for_unix { body.replace("\r\n", "\n") } else { text };
+        // With CRLF, the machine would look for the interpreter "/bin/sh\r".
+        if (text.starts_with("#!") || text.starts_with("#cloud-config")) && text.contains("\r\n") {
+            tracing::warn!(path = %path.display(), "the bootstrap template has Windows line ends (CRLF); they are converted to LF");
+            text = text.replace("\r\n", "\n");
+        }
         Self::parse(&text).map_err(|source| LoadError::Parse { path: path.to_owned(), source })
     }
 

@@ -44,18 +44,32 @@ pub struct BareMetal {
     path: PathBuf,
     label: Option<String>,
     known: Mutex<Arc<Inventory>>,
+    /// The warnings of the last reading, so that each is logged once.
+    warnings: Mutex<Vec<String>>,
 }
 
 impl BareMetal {
-    /// The machines of an inventory. It is read again at every look: machines come and go with it. `label` is what hosts
-    /// call their provider, if the inventory is not to say.
+    /// The machines of an inventory. The file is read again at every reconciliation, so machines can be added and
+    /// removed. `label` overrides the provider name that the inventory gives its hosts.
     ///
     /// # Errors
     /// When the file cannot be read or breaks a rule; the text names file, line and field.
     pub fn open(path: impl Into<PathBuf>, label: Option<String>) -> Result<Self, Broken> {
         let path = path.into();
-        let known = Mutex::new(Arc::new(Inventory::read(&path)?));
-        Ok(Self { path, label, known })
+        let inventory = Inventory::read(&path)?;
+        let warnings = inventory.warnings();
+        let backend =
+            Self { path, label, known: Mutex::new(Arc::new(inventory)), warnings: Mutex::default() };
+        backend.log_new(warnings);
+        Ok(backend)
+    }
+
+    fn log_new(&self, warnings: Vec<String>) {
+        let mut logged = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        for warning in warnings.iter().filter(|warning| !logged.contains(warning)) {
+            tracing::warn!(inventory = %self.path.display(), "{warning}");
+        }
+        *logged = warnings;
     }
 
     fn known(&self) -> Arc<Inventory> {
@@ -109,9 +123,14 @@ impl BareMetal {
 impl Backend for BareMetal {
     async fn describe(&self) -> Result<Vec<Instance>, Error> {
         let path = self.path.clone();
-        let read = tokio::task::spawn_blocking(move || Inventory::read(&path)).await;
+        let read = tokio::task::spawn_blocking(move || {
+            Inventory::read(&path).map(|inventory| (inventory.warnings(), inventory))
+        })
+        .await;
         let read = read.map_err(|e| Error::new(format!("cannot read the inventory: {e}")))?;
-        let inventory = Arc::new(read.map_err(|e| Error::new(e.to_string()))?);
+        let (warnings, inventory) = read.map_err(|e| Error::new(e.to_string()))?;
+        self.log_new(warnings);
+        let inventory = Arc::new(inventory);
         *self.known.lock().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&inventory);
         let label = self.label(&inventory);
         Ok(inventory.instances(&label).collect())

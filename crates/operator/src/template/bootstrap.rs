@@ -113,7 +113,16 @@ impl Bootstrap {
                 || [NO_TOKEN, NO_ENDPOINT, NO_BUNDLE, NO_HASH].contains(&problem)
         };
         for (sample, is_typical) in [(bare, false), (full, true)] {
-            let Err(BootstrapError::Render(error)) = trial.blob(&sample) else { continue };
+            let error = match trial.blob(&sample) {
+                Err(BootstrapError::Render(error)) => error,
+                Ok(rendered) if is_typical && has_crlf_script(&rendered.user_data) => {
+                    tracing::warn!(
+                        "the bootstrap template produces a script with Windows line ends (CRLF), which will not run; save the template with LF"
+                    );
+                    continue;
+                }
+                _ => continue,
+            };
             if matches!(&error, RenderError::Failed { problem, .. } if is_certain(problem)) {
                 return Err(error);
             }
@@ -231,6 +240,11 @@ impl Render for Bootstrap {
     fn render(&self, request: &BootstrapRequest) -> Result<Rendered, String> {
         self.blob(request).map_err(|error| error.to_string())
     }
+}
+
+/// Whether a `#!` line ends in CRLF. Loading converts only a template that begins with that line.
+fn has_crlf_script(blob: &[u8]) -> bool {
+    blob.split(|byte| *byte == b'\n').any(|line| line.starts_with(b"#!") && line.ends_with(b"\r"))
 }
 
 /// The text form that node selectors use, and `Same` beside it.

@@ -1,8 +1,10 @@
 //! The functions of templates.
 
+mod text;
+
 use base64::Engine as _;
 
-use super::{Value, printf, text};
+use super::{Value, printf};
 
 /// A known function.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -51,7 +51,7 @@ fn rendered(bootstrap: &Bootstrap, request: &BootstrapRequest) -> Result<String,
 }
 
 #[test]
-fn ex48_cluster_and_requirements_reach_the_blob() {
+fn cluster_and_requirements_reach_the_blob() {
     let source = "cluster: {{ .ClusterID }}\n{{ range .Requirements }}{{ .Key }} {{ .Operator }} {{ .Values }}\n{{ end }}";
     let text = rendered(&bootstrap(Some(source), Statics::default()), &request()).unwrap();
     assert!(text.contains("cluster: prod-eu-1"), "{text}");

@@ -142,7 +142,7 @@ fn mistakes_are_found_when_parsing_with_their_position() {
 }
 
 #[test]
-fn ex49_an_action_that_is_not_closed_is_found_at_the_start() {
+fn an_action_that_is_not_closed_is_found_at_the_start() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("bootstrap.tmpl");
     std::fs::write(&path, "cluster: {{ .Unclosed ").expect("a file");
@@ -219,9 +219,11 @@ fn work_and_output_are_bounded() {
 fn a_script_saved_on_windows_is_loaded_with_unix_line_ends() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("join.tmpl");
-    for (saved, rendered) in
-        [("\u{feff}#!/bin/sh\r\ntrue\r\n", "#!/bin/sh\ntrue\n"), ("#ps1\r\n", "#ps1\r\n")]
-    {
+    for (saved, rendered) in [
+        ("\u{feff}#!/bin/sh\r\ntrue\r\n", "#!/bin/sh\ntrue\n"),
+        ("#ps1\r\n", "#ps1\r\n"),
+        ("\u{feff}{}", "{}"),
+    ] {
         std::fs::write(&path, saved).unwrap();
         assert_eq!(Template::load(&path).unwrap().render(&data()).unwrap(), rendered);
     }
@@ -237,6 +239,8 @@ fn files_are_loaded_with_errors_that_name_them() {
     assert!(shown(&path).contains("bootstrap.tmpl"));
     std::fs::write(&path, "a\n{{ .Unclosed ").unwrap();
     assert!(shown(&path).contains("bootstrap.tmpl is wrong: line 2, column 1: "), "{}", shown(&path));
+    std::fs::write(&path, "\u{feff}\n").unwrap();
+    assert!(shown(&path).contains("it is empty"), "{}", shown(&path));
     std::fs::write(&path, [b'a', 0xff]).unwrap();
     assert!(shown(&path).contains("not UTF-8 (byte 1)"), "{}", shown(&path));
     std::fs::write(&path, vec![b'a'; 1024 * 1024 + 1]).unwrap();

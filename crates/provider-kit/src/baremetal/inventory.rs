@@ -1,12 +1,15 @@
-//! The inventory's file, and the rules that it must keep.
+//! The inventory file and its rules.
+
+mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use bigfleet_input::{Limits, Node, Refused, shown};
 use bigfleet_types::{CapacityType, MachineId, duration};
 use serde::Deserialize;
-use serde_saphyr::Spanned;
+use serde_json::Value;
 
 use crate::instance::{Host, Instance, Invalid};
 use crate::program::Program;
@@ -41,14 +44,16 @@ pub enum Broken {
 struct File {
     #[serde(default)]
     provider: String,
-    hooks: BTreeMap<String, Spanned<HookEntry>>,
-    machines: Vec<Spanned<Entry>>,
+    hooks: BTreeMap<String, HookEntry>,
+    /// Optional only to refuse `machines:` without a list: a truncated file must not remove every machine.
+    machines: Option<Vec<Entry>>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct HookEntry {
-    command: Vec<String>,
+    /// A list of words, or one command line.
+    command: Value,
     timeout: Option<String>,
 }
 
@@ -102,73 +107,44 @@ impl Inventory {
     /// # Errors
     /// The first rule that is broken, with its line and field.
     pub fn read(path: &Path) -> Result<Self, Broken> {
-        let text = std::fs::read_to_string(path)
+        let text = bigfleet_input::read_text(path, Limits::INVENTORY)
             .map_err(|error| Broken::Unreadable { path: path.to_owned(), problem: error.to_string() })?;
-        Self::parse(path, &text)
+        bigfleet_input::parse(&text, Limits::INVENTORY, Self::from_root).map_err(|error| {
+            let field = error.refused.path.trim_start_matches(['$', '.']);
+            Broken::Rule {
+                path: path.to_owned(),
+                line: error.position.and_then(|position| position.line.try_into().ok()).unwrap_or(1),
+                field: if field.is_empty() { "the file" } else { field }.to_owned(),
+                problem: error.refused.reason,
+            }
+        })
     }
 
-    fn parse(path: &Path, text: &str) -> Result<Self, Broken> {
-        let rule = |line: u64, field: &str, problem: String| Broken::Rule {
-            path: path.to_owned(),
-            line,
-            field: field.to_owned(),
-            problem,
-        };
-        let file: File = serde_saphyr::from_str(text).map_err(|error| {
-            let line = error.location().map_or(1, |at| at.line());
-            let shown = error.to_string();
-            let problem = shown.lines().next().unwrap_or_default();
-            // The place is said before it.
-            let place = format!("line {line} column ");
-            let problem = problem
-                .split_once(&place)
-                .and_then(|(_, rest)| rest.split_once(": "))
-                .map_or(problem, |(_, rest)| rest);
-            let missing = problem.strip_prefix("missing field `").and_then(|rest| rest.split('`').next());
-            rule(line, &missing.map_or_else(|| field_at(text, line), str::to_owned), problem.to_owned())
-        })?;
-        let mut hooks = BTreeMap::new();
-        for (name, entry) in file.hooks {
-            let line = entry.defined.line();
-            let field = format!("hooks.{name}");
-            if !HOOKS.iter().any(|(known, _)| *known == name) {
-                let known = HOOKS.map(|(known, _)| known).join(", ");
-                return Err(rule(line_with(text, &name), &field, format!("is no hook; there are {known}")));
-            }
-            let HookEntry { command, timeout } = entry.value;
-            let program = Program::of(command).ok_or_else(|| {
-                let at = line_of(text, line, "command");
-                rule(at, &format!("{field}.command"), "is empty; name a program".into())
-            })?;
-            let timeout = timeout.map(|limit| {
-                duration::parse(&limit).ok().filter(|limit| !limit.is_zero()).ok_or_else(|| {
-                    let at = line_of(text, line, "timeout");
-                    rule(at, &format!("{field}.timeout"), format!("{limit:?} is no time above 0, such as 5m"))
-                })
-            });
-            hooks.insert(name, Hook { program, timeout: timeout.transpose()? });
-        }
-        if let Some((missing, _)) = HOOKS.iter().find(|(name, must)| *must && !hooks.contains_key(*name)) {
-            let at = line_with(text, "hooks");
-            return Err(rule(at, &format!("hooks.{missing}"), "is missing; every inventory needs it".into()));
-        }
+    /// Probable mistakes that break no rule: a shared address, more allocatable than installed, and a hook whose
+    /// program is not there. Each is a sentence that begins with its field.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let hooks =
+            self.hooks.iter().filter_map(|(name, hook)| warnings::missing_program(name, &hook.program));
+        hooks
+            .chain(warnings::shared_address(&self.machines, &self.addresses))
+            .chain(warnings::excess_allocatable(&self.machines))
+            .collect()
+    }
+
+    fn from_root(root: Node<'_>) -> Result<Self, Refused> {
+        let file: File = root.deserialize()?;
+        let hooks = hooks(file.hooks).map_err(|refused| refused.within("hooks"))?;
+        let machines = file
+            .machines
+            .ok_or_else(|| Refused::at("machines", "is missing or empty; list the machines, or write []"))?;
         let mut inventory = Self { provider: file.provider, hooks, ..Self::default() };
-        let mut ids = BTreeSet::new();
-        for (at, entry) in file.machines.into_iter().enumerate() {
-            let line = entry.defined.line();
-            let instance = inventory.take(entry.value);
-            let checked = instance.validate(false);
-            let twice = |id| {
-                if ids.insert(instance.id.clone()) {
-                    Ok(id)
-                } else {
-                    Err(Invalid::Duplicate { id: instance.id.clone() })
-                }
-            };
-            if let Err(invalid) = checked.and_then(twice) {
-                let field = invalid.field();
-                let (at_line, shown) = (line_of(text, line, field), format!("machines[{at}].{field}"));
-                return Err(rule(at_line, &shown, invalid.to_string()));
+        for (index, entry) in machines.into_iter().enumerate() {
+            let is_repeated = inventory.addresses.contains_key(&entry.id);
+            let instance = inventory.take(entry);
+            let repeated = is_repeated.then(|| Invalid::Duplicate { id: instance.id.clone() });
+            if let Some(invalid) = instance.validate(false).err().or(repeated) {
+                return Err(Refused::at(invalid.field(), &invalid).within_element(index).within("machines"));
             }
             inventory.machines.push(instance);
         }
@@ -237,34 +213,36 @@ impl Inventory {
     }
 }
 
-/// The key on a line of YAML, without the dash of a list.
-fn key(line: &str) -> Option<&str> {
-    let (key, _) = line.trim_start_matches([' ', '-']).split_once(':')?;
-    (!key.is_empty() && !key.starts_with('#')).then_some(key.trim())
+fn hooks(entries: BTreeMap<String, HookEntry>) -> Result<BTreeMap<String, Hook>, Refused> {
+    let mut hooks = BTreeMap::new();
+    for (name, entry) in entries {
+        if !HOOKS.iter().any(|(known, _)| *known == name) {
+            let known = HOOKS.map(|(known, _)| known).join(", ");
+            return Err(Refused::at(&name, format_args!("is not a hook; use one of: {known}")));
+        }
+        let hook = hook(entry).map_err(|refused| refused.within(&name))?;
+        hooks.insert(name, hook);
+    }
+    match HOOKS.iter().find(|(name, is_required)| *is_required && !hooks.contains_key(*name)) {
+        Some((missing, _)) => Err(Refused::at(missing, "is missing; every inventory needs it")),
+        None => Ok(hooks),
+    }
 }
 
-/// The key on line `number`, or the nearest above it.
-fn field_at(text: &str, number: u64) -> String {
-    let count = usize::try_from(number).unwrap_or(usize::MAX);
-    let lines: Vec<&str> = text.lines().take(count).collect();
-    lines.iter().rev().find_map(|line| key(line)).unwrap_or("the file").to_owned()
-}
-
-/// The first line of the file with this key; 1 without one.
-fn line_with(text: &str, name: &str) -> u64 {
-    let at = text.lines().position(|line| key(line) == Some(name)).unwrap_or(0);
-    u64::try_from(at + 1).unwrap_or(1)
-}
-
-/// The line on which the entry that begins on line `from` has `field`; `from` itself when it has none. A key of deeper
-/// maps (`resources[...]`) is that of its map.
-fn line_of(text: &str, from: u64, field: &str) -> u64 {
-    let start = usize::try_from(from.saturating_sub(1)).unwrap_or(usize::MAX);
-    let mut lines = text.lines().enumerate().skip(start);
-    let begins = |line: &str| line.trim_start().starts_with('-');
-    let found = lines
-        .by_ref()
-        .take_while(|(at, line)| *at == start || !begins(line))
-        .find(|(_, line)| key(line) == Some(field));
-    found.and_then(|(at, _)| u64::try_from(at + 1).ok()).unwrap_or(from)
+fn hook(HookEntry { command, timeout }: HookEntry) -> Result<Hook, Refused> {
+    let wrong = |problem: &dyn std::fmt::Display| Refused::at("command", problem);
+    let program = match command {
+        Value::Null => None,
+        Value::String(line) => Program::split(&line).map_err(|unbalanced| wrong(&unbalanced))?,
+        words => Program::of(Vec::<String>::deserialize(words).map_err(|_| {
+            wrong(&"must be a command line or a list of words; quote a word that contains \": \" or brackets")
+        })?),
+    };
+    let program = program.ok_or_else(|| wrong(&"is empty; name a program"))?;
+    let timeout = timeout.map(|text| {
+        let wrong =
+            || Refused::at("timeout", format_args!("{} is not a duration above 0, such as 5m", shown(&text)));
+        duration::parse(&text).ok().filter(|limit| !limit.is_zero()).ok_or_else(wrong)
+    });
+    Ok(Hook { program, timeout: timeout.transpose()? })
 }

@@ -47,11 +47,11 @@ fn a_broken_inventory_is_refused_with_file_line_and_field() {
         ("  - id: b\n", "  - id: a\n", 14, "machines[1].id", "described twice"),
         ("  - id: b\n", "  - id: \"\"\n", 14, "machines[1].id", "id \"\""),
         ("price_per_hour: 0.5", "price_per_hour: -1", 16, "machines[1].price_per_hour", "at least 0"),
-        ("price_per_hour: 0.5", "price_per_hour: dear", 16, "price_per_hour", ""),
-        ("price_per_hour: 0.5", "prize_per_hour: 0.5", 16, "prize_per_hour", "unknown"),
+        ("price_per_hour: 0.5", "price_per_hour: cheap", 16, "machines[1].price_per_hour", "not a number"),
+        ("price_per_hour: 0.5", "prize_per_hour: 0.5", 16, "machines[1].prize_per_hour", "unknown"),
         ("cpu: 32", "cpu: lots", 17, "machines[1].resources", "not a quantity"),
-        ("timeout: 5m", "timeout: soon", 6, "hooks.boot.timeout", "no time above 0"),
-        ("  release:\n", "  releases:\n", 7, "hooks.releases", "is no hook"),
+        ("timeout: 5m", "timeout: soon", 6, "hooks.boot.timeout", "not a duration above 0"),
+        ("  release:\n", "  releases:\n", 7, "hooks.releases", "is not a hook"),
         (
             "    command: [sh, -c, 'true']\n    timeout",
             "    command: []\n    timeout",
@@ -59,7 +59,17 @@ fn a_broken_inventory_is_refused_with_file_line_and_field() {
             "hooks.boot.command",
             "empty",
         ),
-        ("    instance_type: r740\n    price", "    price", 17, "instance_type", "missing field"),
+        ("    instance_type: r740\n    price", "    price", 14, "machines[1].instance_type", "is missing"),
+        ("    powered: true\n", "    powered: true\n    id: c\n", 19, "machines[1].id", "is given twice"),
+        ("[sh, -c, 'true']\n    timeout", "sh -c 'true\n    timeout", 5, "hooks.boot.command", "character 7"),
+        (
+            "[sh, -c, 'true']\n    timeout",
+            "[echo, a: b]\n    timeout",
+            5,
+            "hooks.boot.command",
+            "quote a word",
+        ),
+        (&GOOD[GOOD.find("  - id: a").unwrap()..], "", 9, "machines", "is missing or empty"),
     ] {
         let text = GOOD.replace(from, to);
         assert_ne!(text, GOOD, "{from}");

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use sha2::{Digest as _, Sha256};
 
-use super::func::Function;
-use super::{OUTPUT_BYTES, Value};
+use super::Function;
+use crate::template::{OUTPUT_BYTES, Value};
 
 /// Refuses a result before it is built.
 fn check_size(bytes: usize) -> Result<(), String> {
