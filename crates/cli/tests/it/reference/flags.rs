@@ -11,6 +11,9 @@ the flags of its parent.
 
 ";
 
+/// Marks the footer that every program's help repeats and that the introduction replaces.
+const IN_COMMON_FOOTER: &str = "BIGFLEET_SOME_NAME";
+
 /// clap indents the name of an entry by at most this much, and its continuation lines by more.
 const ENTRY_INDENT: usize = 6;
 
@@ -41,7 +44,8 @@ fn write_command(page: &mut String, path: &[&str], inherited: &[Entry]) {
     let help = parse(&stdout(&output));
     let name = [&["bigfleet"], path].concat().join(" ");
     *page += &format!("{} {name}\n\n", if path.len() < 2 { "##" } else { "###" });
-    page.extend(help.paragraphs.iter().map(|text| paragraph(text)));
+    let specific = help.paragraphs.iter().filter(|text| !text.contains(IN_COMMON_FOOTER));
+    page.extend(specific.map(|text| paragraph(text)));
     *page += &format!("```text\n{}\n```\n\n", help.usage);
 
     let subcommands: Vec<&Entry> = help.subcommands.iter().filter(|entry| entry.name != "help").collect();
