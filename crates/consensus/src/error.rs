@@ -97,8 +97,8 @@ pub enum Fatal {
     },
     /// The replica's peers have moved to another group, as they do after a restore.
     #[error(
-        "this replica's data is from cluster {ours}, which cluster {theirs} of replica {peer:?} has replaced; \
-         move the data directory aside and start this replica again, and it joins"
+        "this replica's data is from Raft cluster {ours}, which was replaced by cluster {theirs} of \
+         replica {peer:?}; move the data directory aside and restart this replica so that it rejoins"
     )]
     Superseded {
         /// This replica's cluster id.

@@ -1,4 +1,4 @@
-//! Forming the group and keeping it together.
+//! Forms the Raft group and manages its membership.
 
 pub(crate) mod discovery;
 pub(crate) mod membership;

@@ -1,4 +1,4 @@
-//! The fatal-error signal and the figures that the parts of a replica report.
+//! A replica's fatal-error signal and shared statistics.
 
 use std::path::Path;
 use std::sync::atomic::AtomicU64;

@@ -1,4 +1,4 @@
-//! The state that a group replicates, as its user defines it.
+//! The trait for the state that a group replicates.
 
 /// Any error of a [`StateMachine`]. Only its message is used.
 pub type MachineError = Box<dyn std::error::Error + Send + Sync>;

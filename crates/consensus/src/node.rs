@@ -1,4 +1,4 @@
-//! A running Raft node: who leads, what it reports, and writes.
+//! A running Raft node: leadership, status and writes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -235,7 +235,7 @@ impl Node {
             if self.raft.wait(Some(self.timers.call())).metrics(replaced, "transfer").await.is_err() {
                 tracing::warn!(
                     successor = successor.name,
-                    "leadership transfer timed out; the peers will elect"
+                    "leadership transfer timed out; the other replicas will hold an election"
                 );
             }
         }

@@ -1,4 +1,4 @@
-//! Where the other replicas are now, and the channels to them.
+//! The current addresses of the other replicas, and channels to them.
 
 use std::collections::HashMap;
 use std::future::Future;

@@ -66,7 +66,9 @@ impl<M: StateMachine> Replica<M> {
         let node = &self.runner.node;
         let output = tokio::time::timeout(timeout, Box::pin(node.propose(command))).await;
         let output = output.map_err(|_| Error::Timeout)??.and_then(|output| output.downcast().ok());
-        output.map(|output| *output).ok_or_else(|| Error::Unavailable("the command gave no output".into()))
+        output
+            .map(|output| *output)
+            .ok_or_else(|| Error::Unavailable("the command was applied but returned no result".into()))
     }
 
     /// Reads this replica's state, which is current only if [`Self::check_leader`] succeeds. Commands wait meanwhile.

@@ -67,7 +67,7 @@ impl Runner {
         };
         let stop = stop.drop_guard();
         std::thread::Builder::new().name("raft".into()).spawn(thread).map_err(internal)?;
-        let node = result.await.map_err(|_| internal("its thread ended during start-up"))??;
+        let node = result.await.map_err(|_| internal("the Raft thread ended during start-up"))??;
         Ok(Self { node, stop, released })
     }
 

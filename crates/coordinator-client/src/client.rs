@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::backoff::Backoff;
+use bigfleet_net::describe;
 use bigfleet_net::tls::{Expect, Tls};
 use bigfleet_net::{channel, limits};
 use bigfleet_proto::v1alpha1::coordinator_client::CoordinatorClient;
@@ -17,7 +18,7 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-use crate::error::{CallError, describe};
+use crate::error::CallError;
 
 /// The trailer in which a replica that is not the leader names the leader's id.
 pub const LEADER_ID_TRAILER: &str = "bigfleet-leader-id";
@@ -141,7 +142,7 @@ impl Client {
                     attempts.extend(replicas.into_iter().map(Target::Replica).map(start));
                     continue;
                 }
-                Ok(Attempt::Answered(answer)) => answer.map_err(|status| describe(&status)),
+                Ok(Attempt::Answered(answer)) => answer.map_err(|status| describe::status(&status)),
                 Ok(Attempt::Failed { problem, .. }) => Err(problem),
                 Err(_) => Err(NO_ANSWER.to_owned()),
             };
@@ -202,7 +203,7 @@ impl Client {
                 }
                 // One wrong address in the list must not hide the replicas after it.
                 Attempt::Answered(Err(status)) if status.code() == Code::Unimplemented => {
-                    problems.insert(address.clone(), describe(&status));
+                    problems.insert(address.clone(), describe::status(&status));
                     unimplemented = Some(CallError::Refused { address, status: Box::new(status) });
                 }
                 Attempt::Answered(answer) => {
@@ -262,14 +263,14 @@ fn redirect<T>(status: &Status) -> Attempt<T> {
     let trailer = |name| status.metadata().get(name)?.to_str().ok().filter(|value| !value.is_empty());
     let leader = trailer(LEADER_ADDR_TRAILER);
     let problem = match (status.code(), leader) {
-        (Code::FailedPrecondition, None) => "not the leader, and names none".to_owned(),
+        (Code::FailedPrecondition, None) => "not the leader, and knows of no leader".to_owned(),
         (Code::FailedPrecondition, Some(address)) => {
             format!(
-                "not the leader, names {} at {address}",
+                "not the leader; the leader is {} at {address}",
                 trailer(LEADER_ID_TRAILER).unwrap_or("a replica")
             )
         }
-        _ => describe(status),
+        _ => describe::status(status),
     };
     Attempt::Failed { problem, leader: leader.map(Target::new) }
 }

@@ -1,9 +1,9 @@
-//! Why a call failed, in words that name the replica.
+//! Errors of calls to the coordinator.
 
 use std::collections::BTreeMap;
-use std::error::Error as _;
 use std::time::Duration;
 
+use bigfleet_net::describe;
 use tonic::Status;
 
 /// A call that the leader refused or that no leader answered.
@@ -11,7 +11,7 @@ use tonic::Status;
 #[non_exhaustive]
 pub enum CallError {
     /// A replica gave a final answer, so asking another would not help.
-    #[error("coordinator {address} refused: {}", describe(status))]
+    #[error("coordinator {address} refused: {}", describe::status(status))]
     Refused {
         /// The replica that answered.
         address: String,
@@ -19,7 +19,7 @@ pub enum CallError {
         status: Box<Status>,
     },
     /// No leader answered in time. A write may have been committed all the same.
-    #[error("no coordinator leader answered within {timeout:?} ({})", list(problems))]
+    #[error("no coordinator leader answered within {} ({})", describe::duration(*timeout), list(problems))]
     Unavailable {
         /// The call's deadline.
         timeout: Duration,
@@ -31,13 +31,4 @@ pub enum CallError {
 fn list(problems: &BTreeMap<String, String>) -> String {
     let items: Vec<_> = problems.iter().map(|(address, problem)| format!("{address}: {problem}")).collect();
     items.join("; ")
-}
-
-/// A status without tonic's dump of its fields.
-pub(crate) fn describe(status: &Status) -> String {
-    match std::iter::successors(status.source(), |error| (*error).source()).last() {
-        Some(cause) => cause.to_string(),
-        None if status.message().is_empty() => status.code().description().to_lowercase(),
-        None => status.message().to_owned(),
-    }
 }

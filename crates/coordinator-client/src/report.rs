@@ -1,5 +1,5 @@
-//! A shard's report loop. It only carries messages: the shard numbers its reports, repeats acknowledgements until a
-//! report is answered, and checks the leader epoch of an answer.
+//! A shard's report loop. It only transports messages: the shard numbers its reports, repeats acknowledgements
+//! until a report is answered, and checks the leader epoch of each answer.
 
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
@@ -48,15 +48,15 @@ impl ReportMetrics {
     /// Adds the metrics to `registry`, under names that begin with `bigfleet_shard_coordinator_`.
     pub fn register(&self, registry: &mut Registry) {
         let registry = registry.sub_registry_with_prefix("bigfleet_shard_coordinator");
-        registry.register("reports", "Reports that the coordinator accepted", self.accepted.clone());
+        registry.register("reports", "Shard reports that the coordinator accepted", self.accepted.clone());
         registry.register(
             "report_failures",
-            "Reports that were refused or that no coordinator leader answered",
+            "Shard reports that the coordinator refused or that no coordinator leader answered",
             self.failures.clone(),
         );
         registry.register(
             "last_report_timestamp_seconds",
-            "When the coordinator last accepted a report; 0 before the first",
+            "Time at which the coordinator last accepted a report, in Unix seconds; 0 before the first",
             self.last_success.clone(),
         );
     }

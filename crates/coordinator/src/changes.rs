@@ -1,4 +1,4 @@
-//! The log line of each committed change, so that the leader's log shows what happened to the fleet.
+//! Logs each committed change to the fleet's state.
 
 use bigfleet_proto::v1alpha1::TopologyDomain;
 use tracing::{debug, info};
@@ -47,7 +47,9 @@ pub(crate) fn log(command: &Command, applied: &Applied) {
         Command::ReconcileDomains(domains) => {
             info!(shard = %domains.shard, count, "restored domains corrected")
         }
-        Command::AcceptAssignments(_) => info!("assignments accepted; shards get assignment sets again"),
+        Command::AcceptAssignments(_) => {
+            info!("restored assignments accepted; sending assignment sets to shards again")
+        }
         Command::BeginLeadership(_) => {}
     }
 }

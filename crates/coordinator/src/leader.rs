@@ -1,7 +1,7 @@
-//! What only the leader keeps: the shards' latest reports, and the moves of capacity that follow from them.
+//! Leader-only state: the shards' latest reports, and the capacity moves planned from them.
 //!
-//! A [`Leader`] is made for one leader epoch and dropped with it; a successor rebuilds everything from reports. It
-//! reads the replicated state and returns the commands to commit. A lost command is returned again.
+//! A [`Leader`] lives for one leader epoch; its successor rebuilds everything from reports. It reads the replicated
+//! state and returns commands to commit. A command that was not committed is returned again.
 //!
 //! The states passed to one [`Leader`] must never go back in time.
 

@@ -1,4 +1,4 @@
-//! What a replica does while it leads: it commits its epoch, then rebalances and exports on timers.
+//! The leader's tasks: commit the leader epoch, then rebalance and export snapshots periodically.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ pub(crate) async fn run(node: &Arc<Node>, options: &Options, serving: &watch::Se
         }
         node.stop_leading();
         if serving.send_replace(false) {
-            info!(term, "no longer leading; dropped the shards' reports");
+            info!(term, "no longer the leader; discarded the cached shard reports");
         }
         if changes.has_changed().is_err() {
             return;
@@ -80,7 +80,7 @@ async fn commit_epoch(node: &Node, term: u64) -> Result<i64, Status> {
         status.members.iter().find(|member| member.name == status.name).map_or(0, |member| member.node_id);
     match node.commit(Command::BeginLeadership(BeginLeadership { node: id, raft_term: term })).await? {
         Applied::Epoch(epoch) => Ok(epoch),
-        _ => Err(Status::internal("the command gave no epoch")),
+        _ => Err(Status::internal("committing the leader epoch returned no result")),
     }
 }
 

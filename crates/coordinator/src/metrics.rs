@@ -1,4 +1,4 @@
-//! What a replica counts as it works. Label values never come from a request.
+//! A replica's counters and histograms. Label values never come from a request.
 
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;

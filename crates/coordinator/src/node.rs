@@ -1,4 +1,4 @@
-//! What the services and background tasks of one replica share: the log, the state and the leader's memory.
+//! State that a replica's services and background tasks share: the log, the state machine and the leader.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -125,7 +125,10 @@ impl Node {
         tokio::spawn(ended.run_until_cancelled_owned(async move {
             for command in commands {
                 if let Err(error) = node.commit(command).await {
-                    tracing::warn!(error = error.message(), "a background change was not committed");
+                    tracing::warn!(
+                        error = error.message(),
+                        "cannot commit a background update of the coordinator's state"
+                    );
                 }
             }
         }));

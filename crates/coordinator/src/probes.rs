@@ -43,7 +43,9 @@ impl Probes {
         loop {
             let reason = match (&*leadership.borrow_and_update(), *serving.borrow_and_update()) {
                 (Leadership::Unknown, _) => Some(NO_LEADER),
-                (Leadership::Leading { .. }, false) => Some("elected, and committing the leader epoch"),
+                (Leadership::Leading { .. }, false) => {
+                    Some("elected leader, but the leader epoch is not committed yet")
+                }
                 _ => None,
             };
             self.set(reason).await;

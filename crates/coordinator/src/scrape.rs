@@ -27,14 +27,22 @@ impl Collector for Scrape {
         page.replica(&node)?;
         page.counters(&node.metrics)?;
         let figures = node.lead(|leader, state, now| leader.figures(state, now));
-        page.gauge("is_leader", "1 while this replica serves as the leader", u8::from(figures.is_ok()))?;
+        page.gauge(
+            "is_leader",
+            "1 while this replica serves as the leader, otherwise 0",
+            u8::from(figures.is_ok()),
+        )?;
         let Ok(figures) = figures else { return Ok(()) };
         page.leader(&figures)?;
         match node.metrics.exported_at.load(Ordering::Relaxed) {
             0 => Ok(()),
             at => {
                 let age = node.now().since(UnixNanos(at)).as_secs();
-                page.gauge("snapshot_export_age_seconds", "Time since the export was last up to date", age)
+                page.gauge(
+                    "snapshot_export_age_seconds",
+                    "Seconds since the exported snapshot was last up to date",
+                    age,
+                )
             }
         }
     }
@@ -45,77 +53,129 @@ struct Page<'a>(DescriptorEncoder<'a>);
 impl Page<'_> {
     fn replica(&mut self, node: &Node) -> fmt::Result {
         let raft = node.replica.status();
-        self.gauge("raft_term", "The Raft term", raft.term)?;
+        self.gauge("raft_term", "The current Raft term", raft.term)?;
         self.gauge(
             "voters",
-            "Voters of the group",
+            "Voting members of the Raft group",
             raft.members.iter().filter(|member| member.voter).count(),
         )?;
-        self.gauge("log_last_index", "The last index in the log", raft.last_log_index)?;
-        self.gauge("snapshot_last_index", "The last index in the newest snapshot", raft.snapshot_index)?;
+        self.gauge("log_last_index", "Index of the last entry in the Raft log", raft.last_log_index)?;
+        self.gauge(
+            "snapshot_last_index",
+            "Index of the last log entry in the newest Raft snapshot",
+            raft.snapshot_index,
+        )?;
         self.metric(
             "leader_changes",
-            "Leaders that this replica has seen",
+            "Leader changes that this replica has observed",
             &ConstCounter::new(raft.leader_changes),
         )?;
         let rejected = ConstCounter::new(raft.rejected_calls);
-        self.metric("raft_rejected_calls", "Raft calls meant for another group or replica", &rejected)?;
-        self.timing("storage_fsync_seconds", "Durable writes of the log", raft.fsyncs)?;
-        self.timing("snapshot_duration_seconds", "Snapshots encoded and written", raft.snapshots)?;
+        self.metric(
+            "raft_rejected_calls",
+            "Raft calls rejected because they were addressed to another group or replica",
+            &rejected,
+        )?;
+        self.timing("storage_fsync_seconds", "Time to write and sync the Raft log, in seconds", raft.fsyncs)?;
+        self.timing(
+            "snapshot_duration_seconds",
+            "Time to encode and write a Raft snapshot, in seconds",
+            raft.snapshots,
+        )?;
         let (epoch, counts, held) =
             node.replica.read(|machine| (machine.0.epoch(), machine.0.counts(), machine.0.is_held()));
-        self.gauge("leader_epoch", "The epoch of the latest leader", epoch)?;
-        self.gauge("clusters", "Bound clusters", counts.clusters)?;
-        self.gauge("domains", "Assigned domains", counts.domains)?;
+        self.gauge("leader_epoch", "The leader epoch, which increases with each new leader", epoch)?;
+        self.gauge("clusters", "Clusters that are bound to a shard", counts.clusters)?;
+        self.gauge("domains", "Topology domains that are assigned to a shard", counts.domains)?;
         self.gauge(
             "withheld_domains",
-            "Assigned domains that wait for another shard",
+            "Assigned domains that are withheld until another shard releases them",
             counts.withheld_domains,
         )?;
-        self.gauge("assignments_held", "1 from a restore until the assignments are accepted", u8::from(held))
+        self.gauge(
+            "assignments_held",
+            "1 from a restore until accept-assignments is run, otherwise 0",
+            u8::from(held),
+        )
     }
 
     fn counters(&mut self, metrics: &Metrics) -> fmt::Result {
-        self.metric("apply", "Commands proposed by this replica", &metrics.applies)?;
-        self.metric("apply_duration_seconds", "Time to commit a command", &metrics.apply_seconds)?;
-        self.metric("reports", "Shard reports", &metrics.reports)?;
-        self.metric("report_duration_seconds", "Time to answer a report", &metrics.report_seconds)?;
+        self.metric("apply", "Commands that this replica proposed to the Raft log", &metrics.applies)?;
+        self.metric(
+            "apply_duration_seconds",
+            "Time to commit a command, in seconds",
+            &metrics.apply_seconds,
+        )?;
+        self.metric("reports", "Reports received from shards", &metrics.reports)?;
+        self.metric(
+            "report_duration_seconds",
+            "Time to answer a shard report, in seconds",
+            &metrics.report_seconds,
+        )?;
         self.metric(
             "stale_shard_reports",
-            "Reports that were not the newest of their shard",
+            "Shard reports that were older than the shard's latest report",
             &metrics.stale_reports,
         )?;
-        self.metric("report_entries_dropped", "Entries of reports over a limit", &metrics.truncated_entries)?;
+        self.metric(
+            "report_entries_dropped",
+            "Entries of shard reports that were ignored because they exceeded a size limit",
+            &metrics.truncated_entries,
+        )?;
         self.metric("instructions", "Instructions that shards acknowledged", &metrics.instructions)?;
-        self.metric("rebalance_moves", "Moves of capacity that the rebalancer began", &metrics.moves)?;
-        self.metric("rebalance_skipped", "Shortfalls for which a pass made no move", &metrics.skipped)?;
-        self.metric("snapshot_export_failures", "Exports that failed", &metrics.export_failures)
+        self.metric(
+            "rebalance_moves",
+            "Moves of capacity between shards that the rebalancer started",
+            &metrics.moves,
+        )?;
+        self.metric(
+            "rebalance_skipped",
+            "Shortfalls for which a rebalancer pass moved no capacity",
+            &metrics.skipped,
+        )?;
+        self.metric(
+            "snapshot_export_failures",
+            "Periodic snapshot exports that failed",
+            &metrics.export_failures,
+        )
     }
 
     fn leader(&mut self, figures: &Figures) -> fmt::Result {
         let shards = figures.shards.iter().map(|(state, count)| ([("state", *state)], *count));
-        self.gauges("shards", "Registered shards by liveness", shards)?;
+        self.gauges("shards", "Registered shards, by liveness", shards)?;
         let pending =
             figures.pending_instructions.iter().map(|(id, count)| ([("shard", id.as_str())], *count));
-        self.gauges("pending_instructions", "Instructions that have not had their effect", pending)?;
+        self.gauges(
+            "pending_instructions",
+            "Instructions that a shard has not carried out yet, by shard",
+            pending,
+        )?;
         let shortfalls = figures.shortfalls.iter().map(|(&(band, constrained), count)| {
             ([("band", band), ("constrained", if constrained { "true" } else { "false" })], *count)
         });
-        self.gauges("fleet_shortfalls", "Shortfalls older than five cycles", shortfalls)?;
+        self.gauges(
+            "fleet_shortfalls",
+            "Shortfalls older than five cycles, by priority band and whether they need co-location",
+            shortfalls,
+        )?;
         self.gauge(
             "cluster_binding_conflicts",
-            "Clusters reported by another shard",
+            "Clusters that are reported by a shard other than the one they are bound to",
             figures.binding_conflicts,
         )?;
-        self.gauge("open_transfers", "Transfers under way", figures.open_transfers)?;
+        self.gauge(
+            "open_transfers",
+            "Transfers of machines between shards that are in progress",
+            figures.open_transfers,
+        )?;
         self.gauge(
             "open_transfer_oldest_seconds",
-            "The age of the oldest",
+            "Age of the oldest transfer in progress, in seconds",
             figures.oldest_open_transfer.as_secs(),
         )?;
         self.gauge(
             "assignment_drift",
-            "Differences between shards and a restored state",
+            "Differences between the shards' assignments and the restored state",
             figures.assignment_drift,
         )
     }

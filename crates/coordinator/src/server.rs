@@ -41,7 +41,7 @@ pub enum StartError {
     #[error(transparent)]
     Raft(bigfleet_consensus::StartError),
     /// The built-in schema is invalid.
-    #[error("cannot serve reflection: {0}")]
+    #[error("cannot start the gRPC reflection service: {0}")]
     Reflection(#[from] tonic_reflection::server::Error),
 }
 

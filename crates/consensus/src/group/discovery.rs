@@ -121,7 +121,9 @@ impl Discovery {
         let leader =
             leader.ok_or_else(|| format!("no leader is elected; {} other replicas answer", peers.len()))?;
         let joined = node.peers.join(leader, &node.record).await;
-        joined.map_err(|status| format!("cannot join through {leader}: {}", status.message()))
+        joined.map_err(|status| {
+            format!("cannot join through {leader}: {}", bigfleet_net::describe::status(&status))
+        })
     }
 
     /// Creates the group once all expected replicas answer. A replica that lost its disk therefore never creates a

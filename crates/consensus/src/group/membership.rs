@@ -57,7 +57,10 @@ async fn identify(node: &Node, name: &str, addr: &str) -> Result<Peer, Error> {
         return Ok(node.describe());
     }
     let peer = node.peers.describe(addr).await.map_err(|status| {
-        Error::Unavailable(format!("replica {name} does not answer at {addr}: {}", status.message()))
+        Error::Unavailable(format!(
+            "replica {name} does not answer at {addr}: {}",
+            bigfleet_net::describe::status(&status)
+        ))
     })?;
     if peer.node.name != name {
         return Err(Error::Conflict(format!("the replica at {addr} is {}, not {name}", peer.node.name)));
@@ -100,7 +103,11 @@ async fn admit(node: &Node, peer: Peer) -> Result<(), Error> {
     if !learners.is_empty() {
         change(node, ChangeMembers::RemoveNodes(learners)).await?;
     }
-    tracing::info!(replica = name, replaced = !predecessors.is_empty(), "a replica joined as a voter");
+    tracing::info!(
+        replica = name,
+        replaced = !predecessors.is_empty(),
+        "replica joined the Raft group as a voter"
+    );
     Ok(())
 }
 
@@ -136,7 +143,7 @@ pub(crate) async fn remove(node: &Arc<Node>, name: &str, force: bool) -> Result<
         let learners = removed.iter().filter(|m| !m.voter).map(|m| m.node_id).collect();
         let steps = vec![ChangeMembers::RemoveNodes(learners), ChangeMembers::ReplaceAllVoters(voters)];
         change(&node, ChangeMembers::Batch(steps)).await?;
-        tracing::info!(replica = name, "a replica was removed");
+        tracing::info!(replica = name, "replica removed from the Raft group");
         Ok(())
     })
     .await

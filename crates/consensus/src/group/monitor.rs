@@ -48,7 +48,7 @@ pub(crate) async fn publish_leadership(node: &Node) -> Fatal {
                             term,
                             leader_known,
                             unlogged_changes,
-                            "the leader's lease has lapsed or returned"
+                            "the Raft leader's lease expired or was regained"
                         );
                     }
                 }
@@ -57,7 +57,7 @@ pub(crate) async fn publish_leadership(node: &Node) -> Fatal {
         }
         // A lease runs out without any change to the metrics.
         if let Ok(Err(_)) = tokio::time::timeout(node.timers.heartbeat() / 2, metrics.changed()).await {
-            return Fatal::Internal("its task ended".into());
+            return Fatal::Internal("the Raft task ended unexpectedly".into());
         }
     }
 }

@@ -124,9 +124,11 @@ pub(crate) fn read(path: &Path) -> Result<Contents, StartError> {
     let bytes = std::fs::read(path).map_err(io_error(path))?;
     // redb can panic on damage to the parts of a file that have no checksum.
     let loaded = catch_unwind(AssertUnwindSafe(|| load(path, bytes)));
-    loaded.unwrap_or_else(|_| Err("redb cannot read it".into())).map_err(|error| match error.downcast() {
-        Ok(error) => *error,
-        Err(error) => corrupt(path, error),
+    loaded.unwrap_or_else(|_| Err("it is not a valid database file".into())).map_err(|error| {
+        match error.downcast() {
+            Ok(error) => *error,
+            Err(error) => corrupt(path, error),
+        }
     })
 }
 
@@ -144,7 +146,7 @@ fn load(path: &Path, bytes: Vec<u8>) -> Result<Contents, Box<dyn Error>> {
         .create_with_backend(copy)?;
     let transaction = database.begin_read()?;
     let meta = transaction.open_table(META)?;
-    let identity: pb::Identity = get(&meta, IDENTITY)?.ok_or("it names no replica")?;
+    let identity: pb::Identity = get(&meta, IDENTITY)?.ok_or("it contains no replica id")?;
     files::check_format(path, identity.format)?;
     let mut contents = Contents {
         cluster: get::<pb::ClusterId>(&meta, CLUSTER)?.map(Into::into),

@@ -67,7 +67,7 @@ impl pb::raft_server::Raft for RaftService {
         let request = request.into_inner();
         self.check(request.header)?;
         if !request.leadership_transfer && tokio::time::Instant::now() < self.0.votes_from {
-            return Err(Status::unavailable("this replica has just restarted and does not vote yet"));
+            return Err(Status::unavailable("this replica has just restarted and cannot vote yet"));
         }
         let rpc = VoteRequest {
             vote: required_vote(request.vote)?,
@@ -97,7 +97,7 @@ impl pb::raft_server::Raft for RaftService {
             state.extend_from_slice(&chunk.data);
             if state.len() as u64 > first.size.min(MAX_SNAPSHOT_BYTES) {
                 return Err(Status::resource_exhausted(
-                    "the snapshot is larger than announced, or than 1 GiB",
+                    "the snapshot exceeds its announced size or the 1 GiB limit",
                 ));
             }
         }

@@ -113,9 +113,12 @@ async fn without_a_leader_the_call_backs_off_and_ends_with_every_address_and_its
         tokio::time::pause();
     };
     let error = tokio::join!(client.call(TIMEOUT, epoch), deadline_passes).0.unwrap_err().to_string();
-    assert!(error.starts_with("no coordinator leader answered within 120s ("), "{error}");
+    assert!(error.starts_with("no coordinator leader answered within 2m ("), "{error}");
     assert!(error.contains(&format!("{down}: Connection refused")), "{error}");
-    assert!(error.contains(&format!("{}: not the leader, and names none", follower.address)), "{error}");
+    assert!(
+        error.contains(&format!("{}: not the leader, and knows of no leader", follower.address)),
+        "{error}"
+    );
     // Pauses of at least 0.1 s for 3 s, five that grow, then at least 2.5 s each.
     assert!(follower.requests() <= 1 + 30 + 5 + 48, "{}", follower.requests());
 }

@@ -56,7 +56,9 @@ impl Export {
         backup.files.write_into(partial.path())?;
         // Two groups can reach the same index and epoch in the same second. The next attempt has another name.
         if Backup::read(path).is_ok_and(|other| other.meta().cluster_id != backup.meta().cluster_id) {
-            return Err(io::Error::other("another group's export has this name, and is kept"));
+            return Err(io::Error::other(
+                "an export of another Raft group already has this name and was not overwritten",
+            ));
         }
         if path.exists() {
             fs::remove_dir_all(path)?;

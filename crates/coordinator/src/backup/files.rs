@@ -15,7 +15,7 @@ const STATE: &str = "state";
 pub(super) const LATEST: &str = "latest";
 
 /// Above the size of a state at all its limits. It keeps a wrong file from filling the memory.
-const MOST_BYTES: u64 = 1 << 30;
+const MAX_FILE_BYTES: u64 = 1 << 30;
 const FILE_MODE: u32 = 0o600;
 
 #[derive(Debug)]
@@ -109,7 +109,7 @@ pub(super) fn read_file(path: &Path) -> Result<Bytes, Error> {
 
 fn read_bounded(reader: impl Read) -> io::Result<Bytes> {
     let mut content = Vec::new();
-    reader.take(MOST_BYTES).read_to_end(&mut content)?;
+    reader.take(MAX_FILE_BYTES).read_to_end(&mut content)?;
     Ok(content.into())
 }
 

@@ -20,7 +20,7 @@ use crate::state::{Command, QuotaKey, Refusal, RefusalKind, Shard, State, limits
 /// A shortfall of more cycles than this is more than the shard can meet by itself.
 pub(super) const LASTING_CYCLES: i32 = 5;
 /// Answers in a row that may ask for another report at once without any progress.
-const MAX_URGED: u8 = 2;
+const MAX_IMMEDIATE_REPORTS: u8 = 2;
 
 /// How a report relates to the latest one of its shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -265,5 +265,5 @@ fn complete(ack: &mut ReportAck, state: &State, id: &ShardId, peer: &mut Peer, i
         ack.more |= is_behind || ack.want_assignment;
     }
     peer.urged = if ack.more { peer.urged.saturating_add(1) } else { 0 };
-    ack.more &= peer.urged <= MAX_URGED;
+    ack.more &= peer.urged <= MAX_IMMEDIATE_REPORTS;
 }

@@ -1,4 +1,4 @@
-//! What the leader has to say, for logs and counters.
+//! Events that the leader emits for logs and metrics.
 
 use std::fmt;
 
@@ -100,19 +100,16 @@ impl fmt::Display for Event {
             ),
             Self::HigherEpoch { shard, seen } => write!(
                 f,
-                "shard {shard} has seen leader epoch {seen} and ignores this leader; if the coordinator lost its \
-                 data, restore a backup"
+                "shard {shard} has seen leader epoch {seen} and ignores this leader; if the coordinator \
+                 lost its data, restore a backup with `bigfleet ctl snapshot restore`"
             ),
             Self::Truncated { shard, count } => {
-                write!(
-                    f,
-                    "the report of shard {shard} has {count} entries over the limits; they are left out"
-                )
+                write!(f, "the report of shard {shard} exceeds the size limits; {count} entries were ignored")
             }
             Self::BindingConflict { shard, cluster, owner } => write!(
                 f,
-                "shard {shard} reports cluster {cluster}, which is bound to shard {owner}; if it has moved, run \
-                 unbind-cluster"
+                "shard {shard} reports cluster {cluster}, which is bound to shard {owner}; if it has \
+                 moved, run `bigfleet ctl unbind-cluster`"
             ),
             Self::Acknowledged { shard, id, outcome, reason, .. } => {
                 let colon = if reason.is_empty() { "" } else { ": " };
@@ -121,16 +118,18 @@ impl fmt::Display for Event {
             Self::Escalated { shard, priority, constrained } => {
                 let note =
                     if *constrained { "; it needs co-location, so no other shard can help" } else { "" };
-                write!(f, "shard {shard} has a lasting shortfall at priority {priority}{note}")
+                write!(f, "shard {shard} has a persistent shortfall at priority {priority}{note}")
             }
             Self::Moved { tier, from, to, count } => {
                 write!(f, "asking shard {from} to give shard {to} {}: {count}", tier.goods())
             }
-            Self::Skipped { reason, count } => write!(f, "no move for {count} shortfalls: {reason}"),
+            Self::Skipped { reason, count } => {
+                write!(f, "the rebalancer moved no capacity for {count} shortfalls: {reason}")
+            }
             Self::Drift { shard, differences } => write!(
                 f,
-                "the assignments of shard {shard} differ from the restored state in {differences} places; check the \
-                 drift, then run accept-assignments"
+                "the assignments of shard {shard} differ from the restored state in {differences} places; \
+                 check `bigfleet ctl list-assignment-drift`, then run `bigfleet ctl accept-assignments`"
             ),
         }
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_net::backoff::exponential;
 use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
 use bigfleet_proto::v1alpha1::instruct_ack::Outcome as AckOutcome;
 use bigfleet_proto::v1alpha1::open_transfer::Role;
@@ -56,7 +57,7 @@ impl Leader {
             let (times, until) = shortfall.refusals.entry((offer.tier, donor.clone())).or_default();
             // The pause doubles, so that a pass reaches the other donors and tiers before this one is asked again.
             let pause = self.config.cooldown.max(self.config.rebalance_interval.saturating_mul(4));
-            *until = now.after(pause.saturating_mul(1 << (*times).min(4)));
+            *until = now.after(exponential(pause, pause.saturating_mul(16), *times));
             *times += 1;
         }
     }

@@ -1,4 +1,4 @@
-//! The leader's memory: the latest report of each shard, and the moves that it has planned.
+//! The leader's in-memory state: the latest report of each shard, and the planned moves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -43,17 +43,20 @@ impl Outcome {
             Self::Held => ("held", "nothing moves after a restore until accept-assignments has been run"),
             Self::Grace => ("grace", "the leader is new and waits for all shards to report"),
             Self::Constrained => ("constrained", "it needs co-located machines, which never span shards"),
-            Self::ShardNotLive => ("shard_not_live", "the shard has not reported to this leader lately"),
+            Self::ShardNotLive => ("shard_not_live", "the shard has not reported to this leader recently"),
             Self::ShardUnable => (
                 "shard_unable",
                 "the shard cannot borrow: it needs assigned domains, a shared provider and support for transfers",
             ),
-            Self::TooYoung => ("too_young", "the shard may still meet it by itself"),
+            Self::TooYoung => {
+                ("too_young", "the shortfall is recent, and the shard may still resolve it locally")
+            }
             Self::InProgress => ("in_progress", "capacity is on its way to the shard"),
             Self::IsDonor => ("is_donor", "the shard gave capacity to a more urgent shortfall in this pass"),
-            Self::PassLimit => {
-                ("pass_limit", "the pass reached its limit of machines; the next one continues")
-            }
+            Self::PassLimit => (
+                "pass_limit",
+                "the rebalancer reached its limit of machines per pass; the next pass continues",
+            ),
             Self::Cooldown => ("cooldown", "matching capacity moved recently and may not move again yet"),
             Self::DonorBusy => ("donor_busy", "the shards with matching capacity are busy with other moves"),
             Self::TooYoungToDrain => (

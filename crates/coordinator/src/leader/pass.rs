@@ -9,14 +9,14 @@ use super::demand::{Pool, digest};
 use super::event::Tier;
 use super::outcome::Outcome;
 use super::plan::{Goods, Plan, Request, Route, Search};
-use super::supply::{Headroom, Lot, Market, Stock};
+use super::supply::{DonorSupply, Headroom, SupplyIndex, SupplyKind};
 
 /// How many donors in a row a shortfall looks at in vain before it waits. It keeps a pass linear in the shards.
 const MAX_SKIPPED: usize = 16;
 
 pub(super) struct Pass<'a> {
     pub(super) now: UnixNanos,
-    pub(super) markets: BTreeMap<&'a str, Market<'a>>,
+    pub(super) markets: BTreeMap<&'a str, SupplyIndex<'a>>,
     pub(super) headroom: Headroom<'a>,
     pub(super) plan: Plan<'a>,
 }
@@ -36,9 +36,9 @@ impl<'a> Pass<'a> {
         };
         // One tier a pass: the next pass sees what really arrived.
         let moved = self
-            .borrow(&mut search, Stock::Idle)
+            .borrow(&mut search, SupplyKind::Idle)
             .or_else(|| self.quota_for_own_slots(&mut search))
-            .or_else(|| self.borrow(&mut search, Stock::Slots))
+            .or_else(|| self.borrow(&mut search, SupplyKind::Slots))
             .or_else(|| self.quota_for_lender(&mut search));
         if let Some(outcome) = moved.map(Outcome::Moved).or(search.obstacle) {
             return outcome;
@@ -46,16 +46,16 @@ impl<'a> Pass<'a> {
         if !request.old_enough_to_drain {
             return Outcome::TooYoungToDrain;
         }
-        let mut moved = self.borrow(&mut search, Stock::Margin);
+        let mut moved = self.borrow(&mut search, SupplyKind::Margin);
         // Without `min_unit` the donor could not tell whether a drained machine is of use.
         if moved.is_none() && search.obstacle.is_none() && !demand.min_unit.is_empty() {
-            moved = self.borrow(&mut search, Stock::Victims);
+            moved = self.borrow(&mut search, SupplyKind::Victims);
         }
         let nothing = if search.refused { Outcome::Refused } else { Outcome::NoSupply };
         moved.map(Outcome::Moved).or(search.obstacle).unwrap_or(nothing)
     }
 
-    fn borrow(&mut self, search: &mut Search<'a>, stock: Stock) -> Option<Tier> {
+    fn borrow(&mut self, search: &mut Search<'a>, stock: SupplyKind) -> Option<Tier> {
         let Request { shard, provider, shortfall, .. } = search.request;
         let (demand, tier, before) = (&shortfall.demand, stock.tier(), self.plan.moves.len());
         let market = self.markets.get_mut(provider)?;
@@ -65,7 +65,7 @@ impl<'a> Pass<'a> {
             let lots = market.lots(kind, stock);
             let (moves, mut skipped) = (self.plan.moves.len(), 0);
             for lot in lots.iter_mut() {
-                let is_victim = stock == Stock::Victims;
+                let is_victim = stock == SupplyKind::Victims;
                 let is_too_important = is_victim && lot.pool.lowest_priority >= demand.priority;
                 if is_too_important || demand.machines_for(&search.missing, lot.pool) == 0 {
                     break;
@@ -83,8 +83,11 @@ impl<'a> Pass<'a> {
                     && !shortfall.refusals.contains_key(&(tier, lot.donor.clone()));
                 asked.extend((!exact).then_some(lot.donor));
                 let pools = candidate_pools(search, lot, exact);
-                let quota =
-                    if stock == Stock::Slots { self.headroom.room(lot.donor, lot.pool) } else { i32::MAX };
+                let quota = if stock == SupplyKind::Slots {
+                    self.headroom.room(lot.donor, lot.pool)
+                } else {
+                    i32::MAX
+                };
                 let mut count = lot.left.min(quota);
                 for pool in &pools {
                     let allowed =
@@ -95,7 +98,7 @@ impl<'a> Pass<'a> {
                     continue;
                 }
                 (lot.left, skipped) = (lot.left - count, 0);
-                if stock == Stock::Slots {
+                if stock == SupplyKind::Slots {
                     self.headroom.spend(lot.donor, count, |key| lot.pool.is_under_quota_of(&key.1));
                 }
                 // Counted as the largest machines that the donor may choose, so that no move exceeds the deficit.
@@ -131,8 +134,8 @@ impl<'a> Pass<'a> {
     /// slots in a later pass.
     fn quota_for_lender(&mut self, search: &mut Search<'a>) -> Option<Tier> {
         let Request { shard, provider, shortfall, .. } = search.request;
-        for kind in self.markets.get_mut(provider)?.kinds(&shortfall.demand, Stock::Starved) {
-            let lots = self.markets.get_mut(provider)?.lots(kind, Stock::Starved);
+        for kind in self.markets.get_mut(provider)?.kinds(&shortfall.demand, SupplyKind::Starved) {
+            let lots = self.markets.get_mut(provider)?.lots(kind, SupplyKind::Starved);
             for lot in lots.iter().take(MAX_SKIPPED).copied().collect::<Vec<_>>() {
                 let has_source = |(key, _)| self.headroom.donors.get(key).is_some_and(|all| !all.is_empty());
                 if !self.headroom.of(lot.donor, lot.pool).any(has_source) {
@@ -188,7 +191,7 @@ impl<'a> Pass<'a> {
 }
 
 /// The pools from which the donor of `lot` may take the machines.
-fn candidate_pools<'a>(search: &Search<'_>, lot: &Lot<'a>, exact: bool) -> Vec<&'a Pool> {
+fn candidate_pools<'a>(search: &Search<'_>, lot: &DonorSupply<'a>, exact: bool) -> Vec<&'a Pool> {
     if exact {
         return vec![lot.pool];
     }

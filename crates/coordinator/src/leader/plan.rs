@@ -9,7 +9,7 @@ use super::demand::Pool;
 use super::event::Tier;
 use super::memory::{Peer, Shortfall};
 use super::outcome::Outcome;
-use super::supply::Lot;
+use super::supply::DonorSupply;
 use crate::state::QuotaKey;
 
 const MAX_PER_PAIR: i32 = 100;
@@ -79,7 +79,7 @@ pub(super) struct Route<'a> {
     pub(super) pool: u64,
 }
 
-impl<'a> Lot<'a> {
+impl<'a> DonorSupply<'a> {
     pub(super) fn route(&self, to: &'a ShardId) -> Route<'a> {
         Route { donor: self.donor, peer: self.peer, to, pool: self.pool.id }
     }

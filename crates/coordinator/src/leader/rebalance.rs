@@ -12,7 +12,7 @@ use super::outcome::Outcome;
 use super::pass::Pass;
 use super::plan::{Goods, Move, Plan, Request};
 use super::report::TRANSFERS;
-use super::supply::{Headroom, Market};
+use super::supply::{Headroom, SupplyIndex};
 use crate::state::command::MoveQuota;
 use crate::state::{Command, Shard, State};
 
@@ -62,7 +62,7 @@ impl Leader {
     }
 
     /// Why a shard is neither donor nor recipient.
-    fn unfit(&self, state: &State, id: &ShardId, shard: &Shard, now: UnixNanos) -> Option<Outcome> {
+    fn why_ineligible(&self, state: &State, id: &ShardId, shard: &Shard, now: UnixNanos) -> Option<Outcome> {
         let peer = self.live_peer(id.as_str(), now);
         // An empty address stands for a built-in provider, whose machines no other shard can reach.
         let is_able =
@@ -111,8 +111,8 @@ impl Leader {
             .collect();
         for (id, shard) in state.shards() {
             let Some(peer) = self.peers.get(id) else { continue };
-            let unfit = self.unfit(state, id, shard, now);
-            fit.extend(unfit.is_none().then_some((id, shard, peer)));
+            let why_ineligible = self.why_ineligible(state, id, shard, now);
+            fit.extend(why_ineligible.is_none().then_some((id, shard, peer)));
             // A set that the shard has not applied yet may bring it domains or quota.
             let is_behind = peer.revision != shard.revision || awaiting_quota.contains(id);
             pass.plan.unsettled.extend((is_behind || !shard.outgoing.is_empty()).then_some(id));
@@ -120,7 +120,7 @@ impl Leader {
             for (key, shortfall) in &peer.shortfalls {
                 let constrained = shortfall.demand.is_constrained().then_some(Outcome::Constrained);
                 if let Some(why) =
-                    constrained.or(unfit).or_else(|| self.ineligible(shortfall, is_awaiting, now))
+                    constrained.or(why_ineligible).or_else(|| self.ineligible(shortfall, is_awaiting, now))
                 {
                     outcomes.push((id.clone(), *key, why));
                     continue;
@@ -136,7 +136,7 @@ impl Leader {
             pass.markets.entry(&shard.provider_address).or_default().add(id, peer, &pass.headroom);
         }
         pass.headroom.sort();
-        pass.markets.values_mut().for_each(Market::sort);
+        pass.markets.values_mut().for_each(SupplyIndex::sort);
         requests.sort_by_key(|(_, request)| {
             Reverse((request.shortfall.demand.priority, request.shortfall.demand.age_cycles))
         });

@@ -70,7 +70,7 @@ impl Leader {
             return Ok(Vec::new());
         }
         let holders = self.holders(state);
-        if let Some(problem) = self.doubt(state, source, &holders).filter(|_| !force) {
+        if let Some(problem) = self.why_holders_unknown(state, source, &holders).filter(|_| !force) {
             let message = format!(
                 "{problem}; wait until every shard has reported, or use --force if all others are stopped"
             );
@@ -105,7 +105,7 @@ impl Leader {
     }
 
     /// A reason to think that some shard holds machines which this leader does not know about.
-    fn doubt(&self, state: &State, source: Source, holders: &Holders<'_>) -> Option<String> {
+    fn why_holders_unknown(&self, state: &State, source: Source, holders: &Holders<'_>) -> Option<String> {
         let is_known = |peer: &Peer| peer.held.is_some() || !peer.can(TAKES_SETS);
         if let Some((id, _)) =
             state.shards().find(|(id, _)| !self.peer(state, id.as_str()).is_some_and(is_known))

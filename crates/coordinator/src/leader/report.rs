@@ -1,4 +1,4 @@
-//! Checks a shard's report before anything is done with it.
+//! Validates a shard's report.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! What the live shards could give in one pass, indexed so that a shortfall costs no scan of the shards.
+//! The capacity that live shards can lend in one pass, indexed so that a shortfall needs no scan of the shards.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use crate::state::QuotaKey;
 
 /// Where a loan comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stock {
+pub(super) enum SupplyKind {
     /// Idle machines above the donor's margin.
     Idle,
     Slots,
@@ -25,7 +25,7 @@ pub(super) enum Stock {
     Victims,
 }
 
-impl Stock {
+impl SupplyKind {
     pub(super) fn tier(self) -> Tier {
         match self {
             Self::Idle | Self::Margin => Tier::Idle,
@@ -37,7 +37,7 @@ impl Stock {
 
 /// What one donor has of one pool.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Lot<'a> {
+pub(super) struct DonorSupply<'a> {
     pub(super) donor: &'a ShardId,
     pub(super) peer: &'a Peer,
     pub(super) pool: &'a Pool,
@@ -48,12 +48,12 @@ pub(super) struct Lot<'a> {
 struct Kind<'a> {
     sample: &'a Pool,
     /// The best lot first, once sorted.
-    lots: BTreeMap<Stock, Vec<Lot<'a>>>,
+    lots: BTreeMap<SupplyKind, Vec<DonorSupply<'a>>>,
 }
 
 /// The supply of the shards that share one provider address.
 #[derive(Default)]
-pub(super) struct Market<'a> {
+pub(super) struct SupplyIndex<'a> {
     kinds: Vec<Kind<'a>>,
     by_id: BTreeMap<u64, usize>,
     by_type: BTreeMap<&'a str, Vec<usize>>,
@@ -121,7 +121,7 @@ impl Peer {
     }
 }
 
-impl<'a> Market<'a> {
+impl<'a> SupplyIndex<'a> {
     pub(super) fn add(&mut self, donor: &'a ShardId, peer: &'a Peer, headroom: &Headroom<'_>) {
         for pool in &peer.pools {
             let is_free = pool.idle.max(pool.speculative) > 0 && !peer.lacks(pool, i32::MIN);
@@ -130,11 +130,11 @@ impl<'a> Market<'a> {
             let margin = idle / 10 + i32::from(idle % 10 > 0);
             let room = headroom.room(donor, pool);
             let stocks = [
-                (Stock::Idle, idle - margin),
-                (Stock::Slots, slots.min(room)),
-                (Stock::Starved, if room > 0 { 0 } else { slots }),
-                (Stock::Margin, margin),
-                (Stock::Victims, pool.preemptible),
+                (SupplyKind::Idle, idle - margin),
+                (SupplyKind::Slots, slots.min(room)),
+                (SupplyKind::Starved, if room > 0 { 0 } else { slots }),
+                (SupplyKind::Margin, margin),
+                (SupplyKind::Victims, pool.preemptible),
             ];
             for (stock, left) in stocks.into_iter().filter(|(_, left)| *left > 0) {
                 let index = *self.by_id.entry(digest(&(pool.id, &pool.allocatable))).or_insert_with(|| {
@@ -142,7 +142,12 @@ impl<'a> Market<'a> {
                     self.kinds.push(Kind { sample: pool, lots: BTreeMap::new() });
                     self.kinds.len() - 1
                 });
-                self.kinds[index].lots.entry(stock).or_default().push(Lot { donor, peer, pool, left });
+                self.kinds[index].lots.entry(stock).or_default().push(DonorSupply {
+                    donor,
+                    peer,
+                    pool,
+                    left,
+                });
             }
         }
     }
@@ -154,7 +159,7 @@ impl<'a> Market<'a> {
     }
 
     /// The kinds that have some of `stock` for a demand, the one with the best lot first.
-    pub(super) fn kinds(&mut self, demand: &Demand, stock: Stock) -> Vec<usize> {
+    pub(super) fn kinds(&mut self, demand: &Demand, stock: SupplyKind) -> Vec<usize> {
         let accepted = self.accepted.entry(demand.shape).or_insert_with(|| {
             let candidates: BTreeSet<usize> = match demand.instance_types() {
                 Some(types) => types
@@ -173,12 +178,12 @@ impl<'a> Market<'a> {
         ranked.into_iter().map(|(_, index)| index).collect()
     }
 
-    pub(super) fn lots(&mut self, kind: usize, stock: Stock) -> &mut Vec<Lot<'a>> {
+    pub(super) fn lots(&mut self, kind: usize, stock: SupplyKind) -> &mut Vec<DonorSupply<'a>> {
         self.kinds[kind].lots.entry(stock).or_default()
     }
 }
 
 /// The least important victims first; otherwise the largest lot.
-fn rank(stock: Stock, lot: &Lot<'_>) -> (i32, Reverse<i32>) {
-    (if stock == Stock::Victims { lot.pool.lowest_priority } else { 0 }, Reverse(lot.left))
+fn rank(stock: SupplyKind, lot: &DonorSupply<'_>) -> (i32, Reverse<i32>) {
+    (if stock == SupplyKind::Victims { lot.pool.lowest_priority } else { 0 }, Reverse(lot.left))
 }

@@ -1,4 +1,4 @@
-//! What the leader shows to people and to metrics, and the abort of a transfer.
+//! Read-only views of the leader for the admin API and metrics, and the abort of a transfer.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

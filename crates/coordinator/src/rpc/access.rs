@@ -1,4 +1,4 @@
-//! Who may call what under TLS.
+//! The roles that may call each method under TLS.
 
 use bigfleet_consensus::PeerService;
 use bigfleet_net::tls::Role;

@@ -97,6 +97,6 @@ impl State {
             shard.outgoing.values_mut().for_each(|outgoing| outgoing.revision = revision);
         }
         let tenures = self.domains.values_mut().flat_map(|values| values.values_mut());
-        tenures.filter_map(|tenure| tenure.releasing.as_mut()).for_each(|(_, since)| *since = revision);
+        tenures.filter_map(|ownership| ownership.releasing.as_mut()).for_each(|(_, since)| *since = revision);
     }
 }

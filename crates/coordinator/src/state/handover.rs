@@ -15,7 +15,7 @@ use super::command::{AssignDomains, ReconcileDomains, UnassignDomains};
 use super::domain::{Domain, specificity};
 use super::limits;
 use super::refusal::{Refusal, RefusalKind, check_room};
-use super::store::{Shard, State, Tenure};
+use super::store::{Ownership, Shard, State};
 
 /// Why a domain is withheld.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +42,8 @@ impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Acceptance => f.write_str(
-                "assignments are held after a restore; check the drift, then run accept-assignments",
+                "assignments are held after a restore; check list-assignment-drift, then run \
+                 accept-assignments",
             ),
             Self::Release(id) => write!(
                 f,
@@ -82,16 +83,16 @@ impl<'a> Waits<'a> {
     }
 
     /// What a domain that is not granted waits for.
-    pub(super) fn of(&mut self, key: &Arc<str>, tenure: &Tenure) -> Option<Wait> {
+    pub(super) fn of(&mut self, key: &Arc<str>, ownership: &Ownership) -> Option<Wait> {
         if self.state.held_since.is_some() {
             return Some(Wait::Acceptance);
         }
-        let previous = tenure.releasing.as_ref().map(|(id, _)| id);
-        if let Some(previous) = previous.filter(|id| Some(*id) != tenure.owner.as_ref()) {
+        let previous = ownership.releasing.as_ref().map(|(id, _)| id);
+        if let Some(previous) = previous.filter(|id| Some(*id) != ownership.owner.as_ref()) {
             let unverified = self.state.first_unverified().cloned();
             return Some(unverified.map_or_else(|| Wait::Release(previous.clone()), Wait::Unverified));
         }
-        let owner = tenure.owner.as_ref()?;
+        let owner = ownership.owner.as_ref()?;
         self.of_owner(owner).or_else(|| {
             let state = self.state;
             let slowest = self.by_key.entry(key.clone()).or_insert_with(|| {
@@ -101,7 +102,8 @@ impl<'a> Waits<'a> {
                 wider.truncate(2);
                 wider
             });
-            let late = slowest.iter().find(|(confirmed, id)| *id != owner && *confirmed < tenure.assigned_at);
+            let late =
+                slowest.iter().find(|(confirmed, id)| *id != owner && *confirmed < ownership.assigned_at);
             late.map(|(_, id)| Wait::Exclusion((*id).clone()))
         })
     }
@@ -130,7 +132,7 @@ impl State {
         let id = self.registered(&assign.shard)?;
         let mut domains = distinct(&assign.domains);
         for domain in &domains {
-            let owner = self.tenure(domain).and_then(|tenure| tenure.owner.as_ref());
+            let owner = self.ownership(domain).and_then(|ownership| ownership.owner.as_ref());
             if let Some(owner) = owner.filter(|owner| **owner != id) {
                 let message = format!("domain {domain} is assigned to shard {owner}; unassign it first");
                 return Err(RefusalKind::AlreadyExists.because(message));
@@ -138,13 +140,14 @@ impl State {
         }
         self.check_domain_room(&domains)?;
         domains.retain(|domain| {
-            self.tenure(domain).is_none_or(|t| t.owner.is_none() || (assign.force && t.releasing.is_some()))
+            self.ownership(domain)
+                .is_none_or(|t| t.owner.is_none() || (assign.force && t.releasing.is_some()))
         });
         let revision = self.revision;
         for domain in &domains {
-            self.edit_tenure(domain, |tenure| {
-                tenure.owner = Some(id.clone());
-                tenure.assigned_at = revision;
+            self.edit_ownership(domain, |ownership| {
+                ownership.owner = Some(id.clone());
+                ownership.assigned_at = revision;
             });
         }
         self.restrict(&id);
@@ -159,14 +162,14 @@ impl State {
 
     pub(super) fn unassign_domains(&mut self, unassign: &UnassignDomains) -> usize {
         let mut domains = distinct(&unassign.domains);
-        domains.retain(|domain| self.tenure(domain).is_some_and(|t| t.owner.is_some() || unassign.force));
+        domains.retain(|domain| self.ownership(domain).is_some_and(|t| t.owner.is_some() || unassign.force));
         let (revision, mut losers) = (self.revision, BTreeSet::new());
         for domain in &domains {
-            self.edit_tenure(domain, |tenure| {
-                let Tenure { owner, granted, releasing, .. } = std::mem::take(tenure);
+            self.edit_ownership(domain, |ownership| {
+                let Ownership { owner, granted, releasing, .. } = std::mem::take(ownership);
                 let loser = owner.filter(|_| granted);
                 losers.extend(loser.clone());
-                tenure.releasing = loser.map(|id| (id, revision)).or(releasing);
+                ownership.releasing = loser.map(|id| (id, revision)).or(releasing);
             });
         }
         losers.iter().for_each(|id| self.revise(id));
@@ -179,7 +182,7 @@ impl State {
 
     /// Ends releases without their shards. Machines that those have lent must still be given up by the borrowers.
     fn force_releases(&mut self, domains: &[Domain]) {
-        let previous = domains.iter().filter_map(|domain| Some(self.tenure(domain)?.releasing.clone()?.0));
+        let previous = domains.iter().filter_map(|domain| Some(self.ownership(domain)?.releasing.clone()?.0));
         for id in previous.collect::<BTreeSet<_>>() {
             self.revise(&id);
             let shard = self.shards.entry(id).or_default();
@@ -200,10 +203,10 @@ impl State {
         self.check_domain_room(&domains)?;
         // No set has been sent since the restore, so no revision needs to change.
         for domain in &domains {
-            self.edit_tenure(domain, |tenure| {
-                tenure.owner = Some(id.clone());
-                tenure.granted = reconcile.granted;
-                tenure.releasing.take_if(|_| reconcile.granted);
+            self.edit_ownership(domain, |ownership| {
+                ownership.owner = Some(id.clone());
+                ownership.granted = reconcile.granted;
+                ownership.releasing.take_if(|_| reconcile.granted);
             });
         }
         self.restrict(&id);
@@ -240,7 +243,7 @@ impl State {
             return Vec::new();
         }
         let confirmed = |shard: &Shard, domain: &Domain| {
-            let releasing = self.tenure(domain).and_then(|tenure| tenure.releasing.as_ref());
+            let releasing = self.ownership(domain).and_then(|ownership| ownership.releasing.as_ref());
             releasing.is_some_and(|(_, since)| *since <= shard.confirmed)
         };
         let of_shard =
@@ -254,7 +257,7 @@ impl State {
 
     fn end_releases(&mut self, domains: &[Domain]) {
         for domain in domains {
-            self.edit_tenure(domain, |tenure| tenure.releasing = None);
+            self.edit_ownership(domain, |ownership| ownership.releasing = None);
         }
         self.revise_exclusions(domains);
     }
@@ -262,15 +265,15 @@ impl State {
     fn grant(&mut self, candidates: &[Domain]) {
         let mut waits = Waits::new(self);
         let mut owner_if_ready = |domain: &Domain| {
-            let tenure = self.tenure(domain).filter(|tenure| !tenure.granted)?;
-            tenure.owner.clone().filter(|_| waits.of(&domain.key, tenure).is_none())
+            let ownership = self.ownership(domain).filter(|ownership| !ownership.granted)?;
+            ownership.owner.clone().filter(|_| waits.of(&domain.key, ownership).is_none())
         };
         let ready: Vec<_> =
             candidates.iter().filter_map(|domain| Some((domain, owner_if_ready(domain)?))).collect();
         for (domain, owner) in ready {
-            self.edit_tenure(domain, |tenure| {
-                tenure.granted = true;
-                tenure.releasing = None;
+            self.edit_ownership(domain, |ownership| {
+                ownership.granted = true;
+                ownership.releasing = None;
             });
             self.revise(&owner);
         }
@@ -303,7 +306,7 @@ impl State {
     }
 
     fn check_domain_room(&self, domains: &[Domain]) -> Result<(), Refusal> {
-        let added = domains.iter().filter(|domain| self.tenure(domain).is_none()).count();
+        let added = domains.iter().filter(|domain| self.ownership(domain).is_none()).count();
         check_room("domains", self.domain_count() + added, limits::DOMAINS)
     }
 }

@@ -6,7 +6,7 @@ use super::command::ObserveShard;
 use super::domain::Domain;
 use super::limits;
 use super::refusal::{Refusal, check_room};
-use super::store::{Shard, State, Tenure};
+use super::store::{Ownership, Shard, State};
 
 impl Shard {
     /// The revision that an observation confirms; 0 for none.
@@ -106,11 +106,11 @@ impl State {
         let domains: Vec<Domain> =
             [shard.granted, shard.withheld, shard.releasing].into_iter().flatten().collect();
         for domain in &domains {
-            self.edit_tenure(domain, |tenure| {
-                if tenure.owner.as_ref() == Some(&id) {
-                    *tenure = Tenure { releasing: tenure.releasing.take(), ..Tenure::default() };
+            self.edit_ownership(domain, |ownership| {
+                if ownership.owner.as_ref() == Some(&id) {
+                    *ownership = Ownership { releasing: ownership.releasing.take(), ..Ownership::default() };
                 }
-                tenure.releasing.take_if(|(previous, _)| *previous == id);
+                ownership.releasing.take_if(|(previous, _)| *previous == id);
             });
         }
         self.revise_exclusions(&domains);

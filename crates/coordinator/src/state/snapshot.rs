@@ -9,7 +9,7 @@ use super::command::{BindClusters, check_allocation, check_provider};
 use super::domain::Domain;
 use super::limits;
 use super::refusal::{Refusal, RefusalKind, Unreadable, check_id, check_optional, shown};
-use super::store::{Shard, State, Tenure};
+use super::store::{Ownership, Shard, State};
 
 const MAGIC: &[u8] = b"bigfleet-coordinator-state\n";
 const VERSION: u32 = 1;
@@ -157,13 +157,13 @@ impl State {
             clusters: shard.clusters.iter().map(ToString::to_string).collect(),
         });
         let keys = self.domains.iter().map(|(key, values)| {
-            let domains = values.iter().map(|(value, tenure)| StoredDomain {
+            let domains = values.iter().map(|(value, ownership)| StoredDomain {
                 value: value.to_string(),
-                owner: tenure.owner.as_ref().map(|id| id.as_str().to_owned()),
-                assigned_at: tenure.assigned_at,
-                granted: tenure.granted,
-                previous_owner: tenure.releasing.as_ref().map(|(id, _)| id.to_string()),
-                released_at: tenure.releasing.as_ref().map_or(0, |(_, since)| *since),
+                owner: ownership.owner.as_ref().map(|id| id.as_str().to_owned()),
+                assigned_at: ownership.assigned_at,
+                granted: ownership.granted,
+                previous_owner: ownership.releasing.as_ref().map(|(id, _)| id.to_string()),
+                released_at: ownership.releasing.as_ref().map_or(0, |(_, since)| *since),
             });
             StoredKey { key: key.to_string(), domains: domains.collect() }
         });
@@ -259,8 +259,8 @@ impl State {
             && previous.as_ref().is_none_or(|id| stored.released_at <= self.shards[id].revision);
         require(consistent, || format!("the record of domain {domain} contradicts itself or its shards"))?;
         let releasing = previous.map(|id| (id, stored.released_at));
-        let loaded = Tenure { owner, assigned_at: stored.assigned_at, granted: stored.granted, releasing };
-        self.edit_tenure(&domain, |tenure| *tenure = loaded);
+        let loaded = Ownership { owner, assigned_at: stored.assigned_at, granted: stored.granted, releasing };
+        self.edit_ownership(&domain, |ownership| *ownership = loaded);
         Ok(())
     }
 

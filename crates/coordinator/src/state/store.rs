@@ -24,7 +24,7 @@ pub struct State {
     pub(super) shards: BTreeMap<ShardId, Shard>,
     pub(super) clusters: BTreeMap<ClusterId, ShardId>,
     /// By key, then value. No inner map is empty.
-    pub(super) domains: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Tenure>>,
+    pub(super) domains: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Ownership>>,
     /// No inner map is empty.
     pub(super) quotas: BTreeMap<QuotaKey, BTreeMap<ShardId, i32>>,
     pub(super) providers: BTreeMap<String, ProviderEntry>,
@@ -74,7 +74,7 @@ pub(crate) struct Outgoing {
 
 /// Who has a domain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Tenure {
+pub(super) struct Ownership {
     pub(super) owner: Option<ShardId>,
     pub(super) assigned_at: u64,
     /// It is in the owner's set. Implies an owner, and no `releasing`.
@@ -126,7 +126,7 @@ impl State {
         }
     }
 
-    pub(super) fn tenure(&self, domain: &Domain) -> Option<&Tenure> {
+    pub(super) fn ownership(&self, domain: &Domain) -> Option<&Ownership> {
         self.domains.get(&domain.key)?.get(&domain.value)
     }
 
@@ -135,19 +135,20 @@ impl State {
     }
 
     /// Changes who has a domain. A domain that nobody owns or releases is deleted.
-    pub(super) fn edit_tenure(&mut self, domain: &Domain, edit: impl FnOnce(&mut Tenure)) {
+    pub(super) fn edit_ownership(&mut self, domain: &Domain, edit: impl FnOnce(&mut Ownership)) {
         // All domains of a key share one copy of its text.
         let key = self.domains.get_key_value(&domain.key).map_or(&domain.key, |(key, _)| key).clone();
         let values = self.domains.entry(key.clone()).or_default();
-        let (value, mut tenure) =
-            values.remove_entry(&domain.value).unwrap_or_else(|| (domain.value.clone(), Tenure::default()));
+        let (value, mut ownership) = values
+            .remove_entry(&domain.value)
+            .unwrap_or_else(|| (domain.value.clone(), Ownership::default()));
         let domain = Domain { key, value };
-        visit_indexes(&mut self.shards, &tenure, |index| index.remove(&domain));
-        edit(&mut tenure);
-        debug_assert!(!tenure.granted || (tenure.owner.is_some() && tenure.releasing.is_none()));
-        visit_indexes(&mut self.shards, &tenure, |index| index.insert(domain.clone()));
-        if tenure.owner.is_some() || tenure.releasing.is_some() {
-            values.insert(domain.value, tenure);
+        visit_indexes(&mut self.shards, &ownership, |index| index.remove(&domain));
+        edit(&mut ownership);
+        debug_assert!(!ownership.granted || (ownership.owner.is_some() && ownership.releasing.is_none()));
+        visit_indexes(&mut self.shards, &ownership, |index| index.insert(domain.clone()));
+        if ownership.owner.is_some() || ownership.releasing.is_some() {
+            values.insert(domain.value, ownership);
         } else if values.is_empty() {
             self.domains.remove(&domain.key);
         }
@@ -157,13 +158,13 @@ impl State {
 /// Calls `visit` with each index that lists a domain of this tenure.
 fn visit_indexes(
     shards: &mut BTreeMap<ShardId, Shard>,
-    tenure: &Tenure,
+    ownership: &Ownership,
     mut visit: impl FnMut(&mut BTreeSet<Domain>) -> bool,
 ) {
-    if let Some(owner) = tenure.owner.as_ref().and_then(|id| shards.get_mut(id)) {
-        visit(owner.assigned(tenure.granted));
+    if let Some(owner) = ownership.owner.as_ref().and_then(|id| shards.get_mut(id)) {
+        visit(owner.assigned(ownership.granted));
     }
-    if let Some(previous) = tenure.releasing.as_ref().and_then(|(id, _)| shards.get_mut(id)) {
+    if let Some(previous) = ownership.releasing.as_ref().and_then(|(id, _)| shards.get_mut(id)) {
         visit(&mut previous.releasing);
     }
 }

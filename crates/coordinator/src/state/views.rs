@@ -13,7 +13,7 @@ use bigfleet_types::{ClusterId, ShardId};
 
 use super::domain::{Domain, specificity, widest_key};
 use super::handover::Waits;
-use super::store::{Shard, State, Tenure};
+use super::store::{Ownership, Shard, State};
 
 /// The size of the state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,9 +96,11 @@ impl State {
         let keys = self.domains.range::<str, _>((Bound::Included(first_key), Bound::Unbounded));
         let tenures = keys.flat_map(move |(key, values)| {
             let start = if **key == *first_key { Bound::Excluded(first_value) } else { Bound::Unbounded };
-            values.range::<str, _>((start, Bound::Unbounded)).map(move |(value, tenure)| (key, value, tenure))
+            values
+                .range::<str, _>((start, Bound::Unbounded))
+                .map(move |(value, ownership)| (key, value, ownership))
         });
-        tenures.map(move |(key, value, tenure)| status(&mut waits, key, value, tenure))
+        tenures.map(move |(key, value, ownership)| status(&mut waits, key, value, ownership))
     }
 
     /// One domain, if it is assigned or being released.
@@ -110,15 +112,20 @@ impl State {
 
     /// The shard to which a domain is assigned, and whether that happened since the pending restore.
     pub(crate) fn owner(&self, domain: &Domain) -> Option<(&ShardId, bool)> {
-        let tenure = self.tenure(domain)?;
-        Some((tenure.owner.as_ref()?, self.held_since.is_some_and(|restore| tenure.assigned_at > restore)))
+        let ownership = self.ownership(domain)?;
+        Some((
+            ownership.owner.as_ref()?,
+            self.held_since.is_some_and(|restore| ownership.assigned_at > restore),
+        ))
     }
 
     /// The revision that assigned a domain to `id`, or that took it away.
     pub(crate) fn changed_at(&self, domain: &Domain, id: &ShardId) -> Option<u64> {
-        match self.tenure(domain)? {
-            Tenure { releasing: Some((previous, since)), .. } if previous == id => Some(*since),
-            tenure => (tenure.granted && tenure.owner.as_ref() == Some(id)).then_some(tenure.assigned_at),
+        match self.ownership(domain)? {
+            Ownership { releasing: Some((previous, since)), .. } if previous == id => Some(*since),
+            ownership => {
+                (ownership.granted && ownership.owner.as_ref() == Some(id)).then_some(ownership.assigned_at)
+            }
         }
     }
 
@@ -166,8 +173,12 @@ impl State {
         let is_other = |other: &ShardId| other.as_str() != id;
         let mut excluded_domains = Vec::new();
         for (key, values) in self.domains.iter().filter(|(key, _)| Some(specificity(key)) < widest) {
-            let of_others = values.iter().filter(|(_, tenure)| {
-                tenure.owner.iter().chain(tenure.releasing.iter().map(|(previous, _)| previous)).any(is_other)
+            let of_others = values.iter().filter(|(_, ownership)| {
+                ownership
+                    .owner
+                    .iter()
+                    .chain(ownership.releasing.iter().map(|(previous, _)| previous))
+                    .any(is_other)
             });
             excluded_domains.extend(of_others.map(|(value, _)| AssignDomain {
                 topology_key: key.to_string(),
@@ -188,17 +199,17 @@ impl State {
     }
 }
 
-fn status(waits: &mut Waits<'_>, key: &Arc<str>, value: &str, tenure: &Tenure) -> DomainStatusEntry {
-    let wait = if tenure.granted { None } else { waits.of(key, tenure) };
-    let state = match tenure.owner {
-        Some(_) if tenure.granted => DomainState::Active,
+fn status(waits: &mut Waits<'_>, key: &Arc<str>, value: &str, ownership: &Ownership) -> DomainStatusEntry {
+    let wait = if ownership.granted { None } else { waits.of(key, ownership) };
+    let state = match ownership.owner {
+        Some(_) if ownership.granted => DomainState::Active,
         Some(_) => DomainState::Withheld,
         None => DomainState::Releasing,
     };
     DomainStatusEntry {
         key: key.to_string(),
         value: value.to_owned(),
-        shard_id: tenure.owner.as_ref().map(ToString::to_string).unwrap_or_default(),
+        shard_id: ownership.owner.as_ref().map(ToString::to_string).unwrap_or_default(),
         state: state.into(),
         waiting_for: wait.iter().filter_map(|wait| wait.shard()).map(ToString::to_string).collect(),
         reason: wait.as_ref().map(ToString::to_string).unwrap_or_default(),
