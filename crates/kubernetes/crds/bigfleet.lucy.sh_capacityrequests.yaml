@@ -35,26 +35,24 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          One pod's demand on the fleet. It counts for as long as the object exists;
-          deleting it withdraws the demand.
+          One pod's demand for capacity. The demand counts as long as the object exists;
+          deleting the object withdraws it.
         properties:
           spec:
-            description: What one pod asks of the fleet.
+            description: The pod's resource requests and scheduling constraints.
             properties:
               coLocation:
-                description: >-
-                  Which pods must share one domain with this one. Absent means that it stands
-                  alone.
+                description: "Makes the pod part of a gang: a group of pods that must run in one topology domain."
                 properties:
                   labelSelector:
-                    description: Who belongs together.
+                    description: Selects the pods of the gang.
                     properties:
                       matchExpressions:
-                        description: Further conditions; all must hold.
+                        description: Label requirements. A pod must meet all of them.
                         items:
                           properties:
                             key:
-                              description: The label's key.
+                              description: The label key.
                               maxLength: 317
                               minLength: 1
                               type: string
@@ -63,7 +61,7 @@ spec:
                               maxLength: 63
                               type: string
                             values:
-                              description: "For In and NotIn: the values."
+                              description: The values for In and NotIn. Empty for the other operators.
                               items:
                                 maxLength: 63
                                 type: string
@@ -81,13 +79,13 @@ spec:
                         additionalProperties:
                           maxLength: 63
                           type: string
-                        description: Exact labels.
+                        description: Labels that a pod must have, with exactly these values.
                         maxProperties: 128
                         type: object
                     type: object
                     x-kubernetes-map-type: atomic
                   topologyKey:
-                    description: The label whose value they share.
+                    description: The node label that must have the same value on all of the gang's nodes.
                     maxLength: 317
                     minLength: 1
                     type: string
@@ -95,7 +93,7 @@ spec:
                 - topologyKey
                 type: object
               interruptionPenalty:
-                description: Dollars that one interruption of the workload costs. Absent means 0.
+                description: The cost of one interruption of the workload, in dollars. Defaults to 0.
                 maxLength: 64
                 minimum: 0
                 pattern: >-
@@ -103,30 +101,32 @@ spec:
                 x-kubernetes-int-or-string: true
               priority:
                 default: 0
-                description: The value of the pod's PriorityClass; higher goes first.
+                description: The pod's priority. Higher priorities are served first.
                 format: int32
                 type: integer
               reclamationPenalty:
                 description: >-
-                  Dollars that giving up this very machine costs, such as for warm caches. Absent
-                  means 0.
+                  The cost of reclaiming the pod's machine, for example by losing warm caches, in
+                  dollars. Defaults to 0.
                 maxLength: 64
                 minimum: 0
                 pattern: >-
                   ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
               requirements:
-                description: Conditions on node labels; all must hold. None means any machine.
+                description: >-
+                  Requirements on node labels. A machine must meet all of them; without any,
+                  every machine matches.
                 items:
-                  description: A condition on one node label.
+                  description: A requirement on one node label.
                   properties:
                     key:
-                      description: The label's key.
+                      description: The label key.
                       maxLength: 317
                       minLength: 1
                       type: string
                     operator:
-                      description: How the label compares.
+                      description: In, NotIn, Exists or DoesNotExist.
                       enum:
                       - In
                       - NotIn
@@ -134,7 +134,7 @@ spec:
                       - DoesNotExist
                       type: string
                     values:
-                      description: "For In and NotIn: the values."
+                      description: The values for In and NotIn. Empty for the other operators.
                       items:
                         maxLength: 63
                         type: string
@@ -158,28 +158,28 @@ spec:
                   pattern: >-
                     ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                   x-kubernetes-int-or-string: true
-                description: "What the pod requests, quantities by resource name, indivisible. Fractions are quoted: \"0.5\" or 500m."
+                description: >-
+                  The pod's resource requests, which must fit on one machine. Write a fraction as
+                  "0.5" or 500m.
                 maxProperties: 64
                 type: object
               topologySpread:
-                description: >-
-                  How pods of this shape are spread over domains. Only DoNotSchedule has an
-                  effect.
+                description: Topology spread constraints. Only DoNotSchedule has an effect.
                 items:
-                  description: How pods are spread over the domains of one label.
+                  description: Spreads pods over the topology domains of one node label.
                   properties:
                     maxSkew:
-                      description: By how many pods two domains may differ.
+                      description: The largest allowed difference between the pod counts of two domains.
                       format: int32
                       minimum: 1
                       type: integer
                     topologyKey:
-                      description: The label whose values are the domains.
+                      description: The node label whose values are the topology domains.
                       maxLength: 317
                       minLength: 1
                       type: string
                     whenUnsatisfiable:
-                      description: What to do when that cannot be kept.
+                      description: DoNotSchedule enforces the constraint; ScheduleAnyway ignores it.
                       enum:
                       - DoNotSchedule
                       - ScheduleAnyway
@@ -198,16 +198,16 @@ spec:
           status:
             default:
               phase: Pending
-            description: Whether the fleet has heard of the demand.
+            description: Whether the shard has received the request.
             properties:
               acknowledgedAt:
-                description: When it was acknowledged.
+                description: When the request was acknowledged.
                 format: date-time
                 type: string
               phase:
                 description: >-
-                  Pending until the demand is in the shard's table, then Acknowledged for good.
-                  It does not say that a machine is on its way.
+                  Pending until the shard has accepted the demand, then permanently Acknowledged.
+                  Acknowledged does not mean that a machine is being provisioned.
                 enum:
                 - Pending
                 - Acknowledged

@@ -38,11 +38,11 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          A machine that is being brought up for, or is bound to, this cluster. Written
-          by the operator alone; it vanishes when the machine has left.
+          A machine that is joining, bound to or leaving this cluster. The operator
+          writes it, and deletes it when the machine has left.
         properties:
           spec:
-            description: What the machine will be as a node.
+            description: The node that the machine will register as.
             properties:
               labels:
                 additionalProperties:
@@ -52,7 +52,7 @@ spec:
                 maxProperties: 128
                 type: object
               machineID:
-                description: The fleet's id of the machine, as it is.
+                description: The machine's id in BigFleet.
                 maxLength: 1024
                 minLength: 1
                 type: string
@@ -63,7 +63,7 @@ spec:
                   pattern: >-
                     ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                   x-kubernetes-int-or-string: true
-                description: What the machine offers pods (its allocatable), quantities by resource name.
+                description: The machine's allocatable resources, as quantities by resource name.
                 maxProperties: 64
                 type: object
               taints:
@@ -71,7 +71,7 @@ spec:
                 items:
                   properties:
                     effect:
-                      description: What happens to pods that do not tolerate it.
+                      description: The taint's effect on pods that do not tolerate it.
                       enum:
                       - NoSchedule
                       - PreferNoSchedule
@@ -83,7 +83,7 @@ spec:
                       minLength: 1
                       type: string
                     timeAdded:
-                      description: When it was added.
+                      description: When the taint was added.
                       format: date-time
                       type: string
                     value:
@@ -101,14 +101,14 @@ spec:
             - resources
             type: object
           status:
-            description: How far the machine is.
+            description: The machine's progress in joining or leaving the cluster.
             properties:
               lastError:
-                description: Why it failed, while it is Failed.
+                description: The reason for the failure, while the phase is Failed.
                 maxLength: 1024
                 type: string
               nodeRef:
-                description: The node, once it is known.
+                description: The machine's Node, once it has registered.
                 properties:
                   apiVersion:
                     type: string
@@ -127,7 +127,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               phase:
-                description: How far the machine is on its way into, or out of, the cluster.
+                description: The machine's lifecycle phase in this cluster.
                 enum:
                 - Provisioning
                 - Launched
@@ -138,10 +138,10 @@ spec:
                 - Failed
                 type: string
               providerID:
-                description: The provider's own name of the host, for looking it up there.
+                description: The provider's id for the host.
                 type: string
               provisioningStartTime:
-                description: When the operator first heard of the machine.
+                description: When the shard first reported the machine to the operator.
                 format: date-time
                 type: string
             required:

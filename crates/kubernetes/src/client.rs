@@ -1,9 +1,9 @@
-//! A budget and a time-out for every call to the API server.
+//! Rate limits and timeouts for requests to the API server.
 //!
-//! [`limited`] wraps a client: writes and lists take tokens from one bucket, in which the less important never use up
-//! the last part ([`Class`]), and every call but a watch ends in time. Watches cost nothing and are timed out only
-//! until they begin. A throttled page of a list is requested again; every other throttled call fails with the server's
-//! `Retry-After` in its status.
+//! [`limited`] wraps a client. Writes and lists take tokens from one bucket, part of which is reserved for more
+//! urgent requests ([`Class`]). Every request has a timeout; for a watch, which takes no token, it covers only the
+//! start. A throttled list page is retried. Any other throttled request fails with the server's `Retry-After` in
+//! its status.
 
 mod bucket;
 mod target;
@@ -52,7 +52,7 @@ impl Default for Limits {
 /// Registers the counter of calls under `PREFIX_api_requests_total`.
 pub fn calls(registry: &mut Registry, prefix: &str) -> Calls {
     let name = format!("{prefix}_api_requests");
-    counters(registry, &name, "Calls to the API server, by verb, resource and status code")
+    counters(registry, &name, "Requests to the Kubernetes API server, by verb, resource and status code")
 }
 
 /// A client that does what `inner` does within `limits`, and counts it. Must run on a tokio runtime.

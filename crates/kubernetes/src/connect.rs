@@ -1,4 +1,4 @@
-//! From a kubeconfig, or from inside a pod, to an API server.
+//! Builds a Kubernetes client from a kubeconfig or the in-cluster configuration.
 
 mod renew;
 
@@ -8,6 +8,8 @@ use std::time::Duration;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
+
+use crate::api_error;
 
 /// How long a connection may take.
 const CONNECT: Duration = Duration::from_secs(10);
@@ -27,7 +29,7 @@ pub enum Error {
     #[error("no API server: {0}; give --kubeconfig, set KUBECONFIG, or run in a pod with a service account")]
     Nowhere(kube::config::InferConfigError),
     /// The configuration cannot be turned into a client.
-    #[error("cannot make a client for {url}: {source}")]
+    #[error("cannot create a Kubernetes client for {url}: {}", api_error::describe(source))]
     Client {
         /// The API server.
         url: String,

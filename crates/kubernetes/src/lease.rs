@@ -1,10 +1,10 @@
-//! Leader election over a Lease of `coordination.k8s.io/v1`.
+//! Leader election with a `coordination.k8s.io/v1` Lease.
 //!
-//! * [`record`]: the rules as a plain value, without clock or network.
-//! * [`Elector`]: runs them against an API server; [`Leadership`] is what it wins.
+//! * [`record`]: the election rules, without I/O.
+//! * [`Elector`]: runs them against an API server and returns a [`Leadership`].
 //!
-//! A lease has expired when this process has seen no change of it for the lease's duration by its own clock; the
-//! time stamps in it are for people. A leader gives up before anybody else may take over.
+//! A lease has expired when this process has seen no change to it for the lease duration, measured on its own
+//! clock; the timestamps in the Lease are informational. A leader steps down before another replica may take over.
 
 mod elector;
 pub mod record;

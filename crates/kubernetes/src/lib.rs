@@ -1,7 +1,9 @@
-//! BigFleet on a real Kubernetes: the custom resources, the shell around the operator core, the pod controller.
+//! BigFleet's Kubernetes integration: the custom resources, the I/O layer of the operator, and the pod controller.
 
+mod api_error;
 pub mod client;
 pub mod connect;
+mod convert;
 pub mod crd;
 mod events;
 pub mod lease;
@@ -9,3 +11,4 @@ pub mod observe;
 pub mod operator;
 pub mod pods;
 pub mod shell;
+mod watch;

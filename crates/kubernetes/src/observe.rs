@@ -37,7 +37,7 @@ pub fn node(object: &Node) -> Option<Observation> {
         .find(|condition| condition.type_ == "Ready")
         .map(|ready| ready.last_transition_time.as_ref().map_or(observed.created, unix_nanos));
     observed.deleting = meta.deletion_timestamp.is_some();
-    Some(Observation::Node(Arc::new(crate::shell::convert::node(object)), observed))
+    Some(Observation::Node(Arc::new(crate::convert::node(object)), observed))
 }
 
 /// A CapacityRequest, with the uid of the pod that owns it.

@@ -1,4 +1,4 @@
-//! `bigfleet operator` as a running thing: election, watches, the operator core, metrics and probes.
+//! The `bigfleet operator` process: leader election, watches, the operator core, metrics and probes.
 
 mod endpoint;
 mod metrics;
@@ -76,7 +76,10 @@ pub enum Error {
     #[error(transparent)]
     Start(#[from] service::StartError),
     /// Another process may lead by now.
-    #[error("the lease {namespace}/{name} was lost; all writing has stopped, start again")]
+    #[error(
+        "the leader lease {namespace}/{name} was lost; the operator has stopped writing and must be \
+         restarted"
+    )]
     LeaseLost {
         /// Where the lease is.
         namespace: String,
@@ -84,7 +87,7 @@ pub enum Error {
         name: String,
     },
     /// A watch ended.
-    #[error("a watch of the cluster ended for good; this is a defect, start again")]
+    #[error("a watch of the API server ended unexpectedly; restart the operator and report this as a bug")]
     WatchEnded,
 }
 
@@ -144,7 +147,7 @@ pub async fn run_with(
     let rendering = histogram(
         &mut registry,
         "bigfleet_operator_bootstrap_duration_seconds",
-        "How long it took to render what a machine boots with",
+        "Time to render a machine's bootstrap data, in seconds",
         Buckets::A,
     );
     let halt = CancellationToken::new();
@@ -192,7 +195,7 @@ pub async fn run_with(
     if let Some(admin) = admin
         && timeout(ADMIN_END, admin.join()).await.is_err()
     {
-        tracing::warn!("the metrics listener did not end in time");
+        tracing::warn!("shutdown timed out waiting for the metrics listener");
     }
     result
 }
@@ -255,7 +258,7 @@ impl Leader {
         if let Some(handle) = self.running.take()
             && timeout(SESSION_END, handle.stop()).await.is_err()
         {
-            tracing::warn!("the session did not end in time");
+            tracing::warn!("shutdown timed out waiting for the session with the shard");
         }
         match leadership {
             // What is lost is not given back.

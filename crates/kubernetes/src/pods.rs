@@ -1,11 +1,11 @@
-//! The pod controller: one CapacityRequest for every pod that the fleet has to provide for.
+//! The pod controller: keeps one CapacityRequest for each pod that needs capacity from the fleet.
 //!
-//! It counts all such pods, not only those that wait: what runs is demand as well, and without it a shard would give
-//! machines back under running pods.
+//! Running pods count as well as pending ones; otherwise a shard would reclaim their machines.
 //!
-//! * [`facts`] keeps of a pod what matters; [`requirements`], [`request`], [`co_location`] and [`penalties`] read it.
-//! * [`core`] decides what a pod's CapacityRequest should be; [`table`] decides whose turn it is. Both are plain values.
-//! * [`service`] watches, writes and tells people.
+//! * [`facts`] holds the relevant fields of a pod; [`requirements`], [`request`], [`co_location`] and [`penalties`]
+//!   derive the request's fields from them.
+//! * [`core`] computes a pod's desired CapacityRequest, and [`table`] schedules reconciliations. Neither does I/O.
+//! * [`service`] runs the watches, writes and Events.
 
 pub mod co_location;
 pub mod core;

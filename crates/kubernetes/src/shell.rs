@@ -1,16 +1,14 @@
-//! A real Kubernetes as the operator uses it: watches become inputs, writes become API calls.
+//! The operator's I/O layer for Kubernetes: watches become inputs, and writes become API calls.
 //!
-//! * [`KubernetesShell::new`], then [`KubernetesShell::prime`], which reads nodes and read-backs, then
-//!   `bigfleet_operator::service::start` or `start_with_placement`. Placement saves its state in the client's default
-//!   namespace.
-//! * A watch that breaks is taken up where it was, or begins with a list that replaces what is known at its end, never
-//!   in between. A list that is refused (403, 404) is not an empty one.
-//! * An object that cannot be read costs one Event, one count and a log line a minute, and changes nothing else.
+//! * Call [`KubernetesShell::new`], then [`KubernetesShell::prime`], which lists Nodes, UpcomingNodes and
+//!   AvailableCapacities, then `bigfleet_operator::service::start` or `start_with_placement`. Placement saves its
+//!   state in the client's default namespace.
+//! * A broken watch resumes from its last version, or relists; the cache is replaced only when the list is
+//!   complete. A refused list (403, 404) is never treated as empty.
+//! * An unreadable object is reported and ignored.
 
-pub(crate) mod convert;
 mod daemon_sets;
 mod events;
-pub(crate) mod follow;
 mod metrics;
 mod placement;
 mod pods;
@@ -47,6 +45,8 @@ use metrics::Metrics;
 use sink::Sink;
 use synced::Synced;
 use unreadable::Unreadable;
+
+use crate::api_error;
 
 /// How many watch events may wait for the operator.
 const INPUTS: usize = 4096;
@@ -112,7 +112,7 @@ struct Inner {
 impl Inner {
     fn check_leading(&self) -> Result<(), WriteError> {
         if self.halt.is_cancelled() {
-            return Err(WriteError::Other("this process leads no longer".to_owned()));
+            return Err(WriteError::Other("this replica is no longer the leader".to_owned()));
         }
         Ok(())
     }
@@ -239,7 +239,10 @@ async fn ask_version(inner: &Inner) -> Option<String> {
     match inner.client.apiserver_version().await {
         Ok(info) => Some(info.git_version),
         Err(error) => {
-            tracing::warn!(%error, "the API server does not say its version; asking again");
+            tracing::warn!(
+                error = api_error::describe(&error),
+                "cannot get the API server's version; retrying"
+            );
             None
         }
     }
@@ -300,7 +303,7 @@ impl ClusterShell for KubernetesShell {
 
     async fn write(&self, write: Write) -> Result<(), WriteError> {
         self.inner.check_leading()?;
-        write::carry_out(&self.inner, write).await
+        write::execute(&self.inner, write).await
     }
 
     fn note(&self, note: Note) {

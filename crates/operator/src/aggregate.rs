@@ -1,12 +1,12 @@
-//! The cluster's demand, kept current request by request.
+//! The cluster's demand, updated incrementally as CapacityRequests change.
 //!
-//! A request contributes its resources to the row of its profile and group. A row keeps how often each shape occurs:
-//! the sum follows from that, and so does the largest amount, which could not be taken back otherwise. Building the
-//! rows costs what the distinct shapes cost, however many requests there are.
+//! A request adds its resources to the row of its profile and group. A row counts how often each shape occurs, so
+//! that both the sum and the maximum can be recomputed when a request is removed. Building the rows takes time
+//! proportional to the number of distinct shapes, not requests.
 
 mod canonical;
-mod forms;
 mod shape;
+mod spec_cache;
 mod split;
 
 use std::cmp::Reverse;
@@ -21,8 +21,8 @@ use crate::io::{CapacityRequest, Uid};
 
 pub(crate) use canonical::requirements;
 pub use canonical::{Skip, SkipReason, gang_group, kinds_group};
-use forms::Forms;
 use shape::{Shape, Total};
+use spec_cache::SpecCache;
 use split::Split;
 pub(crate) use split::pods_group;
 
@@ -65,7 +65,7 @@ pub struct Aggregate {
     rows: ShapesByRow,
     /// The part of `rows` that pods own. Empty without placement.
     owned: ShapesByRow,
-    forms: Forms,
+    spec_cache: SpecCache,
 }
 
 /// How often each shape occurs in each row.
@@ -137,8 +137,8 @@ impl Aggregate {
         if request.deleting {
             return Err(Skip { reason: SkipReason::Deleted, detail: "it is being deleted".to_owned() });
         }
-        let (shape, saturated) = self.forms.shape(&request.resources)?;
-        let row = self.forms.row(request, &shape, &self.rows)?;
+        let (shape, saturated) = self.spec_cache.shape(&request.resources)?;
+        let row = self.spec_cache.row(request, &shape, &self.rows)?;
         Ok((Contribution { row, shape, owned }, saturated))
     }
 
@@ -147,7 +147,7 @@ impl Aggregate {
             *rows.entry_ref(&new.row).or_default().entry_ref(&new.shape).or_default() += 1;
         }
         self.requests.insert(uid, new);
-        self.forms.sweep(&self.rows);
+        self.spec_cache.sweep(&self.rows);
     }
 
     /// Takes over what a request contributes to `before`, if anything.

@@ -1,10 +1,10 @@
-//! The operator's core: a plain value. Inputs and time go in, outputs come out; it reads no clock and does no I/O.
+//! The operator's core: a state machine that takes inputs and time and produces outputs. It reads no clock and does
+//! no I/O.
 //!
-//! A shell calls [`Core::handle`] for what happens, [`Core::poll`] when [`Core::next_wake`] says so (and after a batch
-//! of inputs), and carries out [`Core::drain_outputs`] in order.
+//! The I/O layer calls [`Core::handle`] for each input, calls [`Core::poll`] after a batch of inputs and at
+//! [`Core::next_wake`], and executes [`Core::drain_outputs`] in order.
 
 mod acks;
-mod annotations;
 mod answers;
 pub mod bootstrap;
 mod cadence;
@@ -32,8 +32,6 @@ use bigfleet_proto::v1alpha1::{Acknowledgement, ShardMessage};
 use bigfleet_types::chance::Seeded;
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
-pub use annotations::Order;
-pub(crate) use annotations::{ours as is_our_cordon, parse_time, print_time};
 pub use counters::Counters;
 use counters::bump;
 use demand::{Demand, Session};
@@ -41,12 +39,12 @@ use drain::Drain;
 use hints::Hint;
 use machines::Machine;
 use nodes::Nodes;
-pub(crate) use nodes::is_protected as is_control_plane;
 use overhead::Overhead;
 use reclaim::PendingAck;
 use writes::Writes;
 
 use crate::io::{Input, Output, Render, Uid, Write, WriteId};
+pub use crate::node_annotations::Order;
 
 /// How often old objects are looked for.
 const HOUSEKEEPING: Duration = Duration::from_secs(30);
@@ -126,7 +124,7 @@ pub struct Core {
     drains: BTreeMap<String, Drain>,
     drain_writes: HashMap<WriteId, String>,
     pending_acks: Vec<PendingAck>,
-    turns: bootstrap::Turns,
+    turns: bootstrap::RateLimiter,
     /// Nodes whose cordon has been taken back and that have not shown it yet.
     uncordoned: BTreeSet<String>,
     /// Machines whose drain is off and whose node may still show our cordon.
@@ -185,7 +183,7 @@ impl Core {
             drains: BTreeMap::new(),
             drain_writes: HashMap::new(),
             pending_acks: Vec::new(),
-            turns: bootstrap::Turns::default(),
+            turns: bootstrap::RateLimiter::default(),
             uncordoned: BTreeSet::new(),
             called_off: BTreeSet::new(),
             large_sweep: None,
@@ -204,7 +202,10 @@ impl Core {
             Input::Listing => self.on_listing(),
             Input::Synced => self.on_synced(now),
             Input::Unsynced => {
-                tracing::error!("the CapacityRequests cannot be read; no roll-up is sent until they can");
+                tracing::error!(
+                    "cannot list CapacityRequests, so no roll-up is sent; check the operator's RBAC \
+                     permissions and that the CRDs are installed"
+                );
                 self.demand.synced = false;
             }
             Input::UpcomingNode(object) => self.on_upcoming(now, *object),
@@ -378,7 +379,11 @@ impl Core {
     fn on_ack(&mut self, now: UnixNanos, ack: &Acknowledgement) {
         match ack.echo.as_str() {
             "hello" => {
-                tracing::debug!(term = ack.coordinator_term, epoch = ack.shard_epoch, "the shard answered");
+                tracing::debug!(
+                    term = ack.coordinator_term,
+                    epoch = ack.shard_epoch,
+                    "received an acknowledgement from the shard"
+                );
                 if let Some(session) = &mut self.session {
                     session.epoch = ack.shard_epoch;
                     session.placement = ack.placement;
@@ -392,7 +397,7 @@ impl Core {
                 if let Some(session) = &mut self.session {
                     session.resynced = true;
                 }
-                self.call_off_superseded();
+                self.cancel_superseded_drains();
                 self.sweep_after_resync(now);
             }
             _ => bump(&mut self.counters.frames_ignored, "unknown_echo"),

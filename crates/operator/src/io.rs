@@ -1,5 +1,5 @@
-//! What goes into the operator core and what comes out of it. The core decides; a shell (the in-memory cluster, or
-//! Kubernetes) watches and writes.
+//! The inputs and outputs of the operator core. The I/O layer (Kubernetes, or the in-memory cluster) produces the
+//! former and executes the latter.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

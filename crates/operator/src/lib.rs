@@ -1,14 +1,17 @@
-//! The cluster side of BigFleet: it states what the cluster wants and carries out what the shard decides.
+//! The cluster side of BigFleet: reports the cluster's demand to its shard and carries out the shard's
+//! instructions.
 //!
-//! * [`aggregate`] sums up demand; [`core`] decides; [`io`] is its boundary: a plain value without I/O that any shell can drive.
+//! * [`core`] is the state machine, without I/O; [`io`] defines its inputs and outputs, and [`aggregate`] sums the
+//!   demand.
 //! * [`placement`] models pods and nodes: which pods need another machine, and which nodes may be removed.
-//! * [`session`] keeps the stream to the shard, [`template`] makes bootstrap blobs.
-//! * [`service`] drives a core over a cluster; [`memory`] is a cluster that lives in this process.
+//! * [`session`] maintains the stream to the shard, and [`template`] renders bootstrap blobs.
+//! * [`service`] runs the core against a cluster; [`memory`] is an in-process cluster for tests and the demo.
 
 pub mod aggregate;
 pub mod core;
 pub mod io;
 pub mod memory;
+mod node_annotations;
 mod node_labels;
 pub mod placement;
 pub mod service;

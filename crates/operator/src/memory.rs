@@ -1,13 +1,12 @@
-//! A cluster in memory: the first shell of the operator core, for the demo and for tests.
+//! An in-memory cluster for the demo and for tests.
 //!
-//! * [`Store`]: the tables and their controllers, a plain value that is stepped with the time.
-//! * [`MemoryCluster`]: the store behind a clock, as a [`crate::service::ClusterShell`].
+//! * [`Store`]: the objects and their controllers, advanced by explicit time steps.
+//! * [`MemoryCluster`]: runs the store on a clock, as a [`crate::service::ClusterShell`].
 //! * [`blob`]: the bootstrap blob that its nodes join with.
 //!
-//! It keeps what decides anything: deployments that recreate pods, disruption budgets, nodes, one CapacityRequest a
-//! pod, a bin-packing binder, eviction. Like the real thing it is asynchronous, slow and rude: watch events come late
-//! and out of order across objects, writes can conflict, and a broken watch swallows events until it is listed anew.
-//! No container runs and no kernel boots.
+//! It models deployments, disruption budgets, nodes, one CapacityRequest per pod, a bin-packing scheduler and
+//! eviction. As in Kubernetes, watch events arrive late and out of order across objects, writes can conflict, and a
+//! broken watch loses events until the next list. It runs no containers.
 
 mod bind;
 pub mod blob;

@@ -1,7 +1,9 @@
 //! The labels of a new node: which are valid, and which a kubelet may set itself.
 
-use crate::core::names::{is_label_value, is_subdomain};
+use crate::io::Node;
 
+/// Bytes of a DNS-1123 subdomain.
+const MAX_NAME: usize = 253;
 /// The reserved keys that a kubelet may set, beside those under [`KUBELET_DOMAINS`].
 const KUBELET_KEYS: [&str; 11] = [
     "kubernetes.io/hostname",
@@ -46,6 +48,33 @@ pub(crate) fn is_set_by_kubelet(key: &str, value: &str) -> bool {
 /// Whether the operator adds this label of a machine once its Node exists.
 pub(crate) fn is_set_by_operator(key: &str, value: &str) -> bool {
     is_valid(key, value) && !is_set_by_kubelet(key, value) && !CONTROL_PLANE_KEYS.contains(&key)
+}
+
+/// Whether the text is a legal label value.
+#[must_use]
+pub fn is_label_value(text: &str) -> bool {
+    let edges = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
+    let bytes = text.as_bytes();
+    text.len() <= 63
+        && edges(bytes.first())
+        && edges(bytes.last())
+        && bytes.iter().all(|b| b.is_ascii_alphanumeric() || b"-_.".contains(b))
+}
+
+pub(crate) fn is_subdomain(text: &str) -> bool {
+    let legal = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
+    text.len() <= MAX_NAME
+        && text.split('.').all(|part| {
+            let bytes = part.as_bytes();
+            bytes.first().is_some_and(|b| legal(*b))
+                && bytes.last().is_some_and(|b| legal(*b))
+                && bytes.iter().all(|b| legal(*b) || *b == b'-')
+        })
+}
+
+/// Whether the node belongs to the control plane. Such a node is never drained.
+pub(crate) fn is_control_plane(node: &Node) -> bool {
+    node.labels.contains_key("node-role.kubernetes.io/control-plane")
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! The operator as a running thing: one task owns the core and connects it with a session and a cluster.
+//! Runs the operator: one task owns the core and connects it to a session and a cluster.
 //!
-//! * [`ClusterShell`]: what a cluster has to offer; the in-memory one does, Kubernetes is another.
-//! * [`start`]: runs an operator over a shell; [`Handle`] looks at it and stops it.
+//! * [`ClusterShell`]: the I/O interface of a cluster, implemented for Kubernetes and in memory.
+//! * [`start`]: starts an operator; its [`Handle`] inspects and stops it.
 
 mod run;
 
@@ -109,7 +109,7 @@ impl Options {
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The shard's address is none.
-    #[error("the shard's address is wrong: {0}")]
+    #[error("invalid shard address: {0}")]
     Address(#[from] bigfleet_net::channel::Error),
 }
 
@@ -147,7 +147,7 @@ impl Handle {
         self.stop.cancel();
         for task in std::mem::take(&mut self.tasks) {
             if let Err(error) = task.await {
-                tracing::error!(%error, "a task of the operator did not end well");
+                tracing::error!(%error, "an operator task failed");
             }
         }
     }
@@ -209,7 +209,7 @@ fn launch<S: ClusterShell, I: Into<Observation> + Send + 'static>(
     let (publish, counters) = watch::channel(Counters::default());
     let ack_concurrency = options.core.ack_concurrency;
     let (stats, placement) = watch::channel(placement::Stats::default());
-    let outlets = run::Outlets { counters: publish, stats, effects };
+    let outlets = run::Publishers { counters: publish, stats, effects };
     let runner = run::Runner::new(core, session.clone(), shell, clock, outlets)
         .with_concurrency(ack_concurrency, options.write_concurrency);
     let task = tokio::spawn(runner.run(watch_cluster, events, stop.clone()));

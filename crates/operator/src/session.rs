@@ -1,10 +1,9 @@
-//! The operator's end of the session with its shard: dial, say hello, carry frames both ways, come back after a loss.
+//! The operator's session with its shard: connects, sends Hello, exchanges frames and reconnects.
 //!
-//! * [`start`]: spawns the task that keeps a session up, and gives a [`Handle`] and its [`Event`]s.
-//! * [`Handle`]: puts a roll-up into the one-slot queue or a frame into the outbox, without ever waiting.
+//! * [`start`]: spawns the task that maintains the session, and returns a [`Handle`] and its [`Event`]s.
+//! * [`Handle`]: queues a roll-up (only the newest is kept) or another frame, without blocking.
 //!
-//! A session is a number, counted from 1. Everything queued belongs to one session and is dropped with it: a queue
-//! call for a session that is over does nothing.
+//! Sessions are numbered from 1. Queued frames belong to one session and are dropped when it ends.
 
 mod connection;
 pub mod delay;
@@ -76,13 +75,13 @@ pub struct Event {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QueueError {
     /// The session is over.
-    #[error("session {0} is over; nothing was queued")]
+    #[error("session {0} with the shard has ended; the message was not queued")]
     Over(u64),
     /// The outbox is full: the shard does not take what waits.
-    #[error("the outbox already holds {0} frames; this one was dropped")]
+    #[error("the send queue to the shard is full ({0} messages); dropped a message")]
     Full(usize),
     /// The shard would refuse it and end the session, again and again.
-    #[error("the roll-up has {bytes} bytes, at most {limit} are sent; the shard keeps the demand it has")]
+    #[error("the roll-up has {bytes} bytes and the limit is {limit}; the shard keeps the previous demand")]
     TooLarge {
         /// Its encoded size.
         bytes: usize,
@@ -90,7 +89,7 @@ pub enum QueueError {
         limit: usize,
     },
     /// More rows than a shard takes.
-    #[error("the roll-up has {needs} needs, at most {limit} are sent; the shard keeps the demand it has")]
+    #[error("the roll-up has {needs} Needs and the limit is {limit}; the shard keeps the previous demand")]
     TooMany {
         /// Its rows.
         needs: usize,
@@ -115,7 +114,7 @@ struct Counters {
 }
 
 impl Counters {
-    fn came_up(&self, at: Option<Instant>) {
+    fn set_connected_since(&self, at: Option<Instant>) {
         *self.since.lock().unwrap_or_else(PoisonError::into_inner) = at;
     }
 }
@@ -174,7 +173,7 @@ impl Handle {
             return Err(error);
         }
         if bytes >= limit / 4 {
-            tracing::warn!(bytes, limit, "the roll-up has passed a quarter of the largest one that is sent");
+            tracing::warn!(bytes, limit, "the roll-up exceeds 25% of the size limit");
         }
         self.queues.put_rollup(session, frame)
     }
@@ -248,7 +247,7 @@ async fn keep(options: Options, handle: Handle, events: mpsc::Sender<Event>, sto
         };
         handle.queues.close(session);
         let was_connected = handle.counters.connected.swap(false, Ordering::Relaxed);
-        handle.counters.came_up(None);
+        handle.counters.set_connected_since(None);
         if was_connected && events.send(Event { session, input: Input::Disconnected }).await.is_err() {
             return;
         }
@@ -276,22 +275,23 @@ async fn keep(options: Options, handle: Handle, events: mpsc::Sender<Event>, sto
 fn report(options: &Options, handle: &Handle, outcome: &connection::Outcome, wait: Duration) {
     let (cluster, shard) = (&options.cluster_id, &options.shard_addr);
     let end = &outcome.end;
+    let retry_in = bigfleet_net::describe::duration(wait);
     match end {
         End::Refused(_) => {
-            tracing::error!(%cluster, shard, ?wait, "the shard refuses this cluster: {end}");
+            tracing::error!(%cluster, shard, %retry_in, "the shard refused this cluster's session: {end}");
         }
         End::Replaced(_) => {
-            tracing::error!(%cluster, shard, ?wait, "another operator speaks for this cluster: {end}");
+            tracing::error!(%cluster, shard, %retry_in, "another operator connected with this cluster id; run only one per id: {end}");
         }
         End::TooLarge(_) => {
             let bytes = handle.stats().rollup_bytes;
-            tracing::error!(%cluster, shard, ?wait, rollup_bytes = bytes, "the shard is out of room: {end}");
+            tracing::error!(%cluster, shard, %retry_in, rollup_bytes = bytes, "the session exceeded one of the shard's limits: {end}");
         }
         End::Lost(_) if outcome.was_up => {
-            tracing::warn!(%cluster, shard, ?wait, "the session ended: {end}");
+            tracing::warn!(%cluster, shard, %retry_in, "lost the session with the shard: {end}");
         }
         End::Lost(_) | End::Stopped => {
-            tracing::info!(%cluster, shard, ?wait, "no session yet: {end}");
+            tracing::info!(%cluster, shard, %retry_in, "cannot connect to the shard: {end}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A token bucket in which each class leaves a part to those above it.
+//! A token bucket that reserves part of its capacity for higher-priority classes.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What a call is about, read from its method and path.
+//! Derives a request's verb and resource from its method and path.
 
 use http::{Method, Request};
 

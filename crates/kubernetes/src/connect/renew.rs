@@ -10,6 +10,8 @@ use kube::{Client, Config};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use crate::api_error;
+
 /// How long before its expiry a certificate is renewed.
 const EARLY: SignedDuration = SignedDuration::from_secs(30);
 /// The least time between two runs of the plugin, which may return its cached certificate until that has expired.
@@ -32,15 +34,20 @@ pub(super) fn renewing(first: Client, config: Config) -> Client {
                 if is_due && tried.is_none_or(|at| at.elapsed() >= MIN_GAP) {
                     *tried = Some(Instant::now());
                     match tokio::task::spawn_blocking(move || {
-                        Client::try_from(config).map_err(|error| error.to_string())
+                        Client::try_from(config).map_err(|error| api_error::describe(&error))
                     })
                     .await
                     {
                         Ok(Ok(renewed)) => *client = renewed,
                         Ok(Err(error)) => {
-                            tracing::warn!(error, "the kubeconfig's exec plugin gave no new certificate")
+                            tracing::warn!(
+                                error,
+                                "cannot renew the client certificate through the kubeconfig's exec plugin"
+                            )
                         }
-                        Err(error) => tracing::warn!(%error, "the kubeconfig's exec plugin was not run"),
+                        Err(error) => {
+                            tracing::warn!(%error, "cannot run the kubeconfig's exec plugin to renew the client certificate")
+                        }
                     }
                 }
                 client.clone()

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::Requirement;
 use super::schema;
 
-/// What could come.
+/// The profile, and the capacity that is available for it.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
 #[kube(
     group = "bigfleet.lucy.sh",
@@ -23,7 +23,8 @@ use super::schema;
     derive = "PartialEq",
     shortname = "avc",
     category = "fleet",
-    doc = "What the fleet could provide for one profile that this cluster demands. A hint, never a reservation.",
+    doc = "An estimate of the machines that the fleet can provide for one profile that this cluster \
+         requests. It reserves nothing.",
     printcolumn(name = "Availability", type_ = "string", json_path = ".spec.availability"),
     printcolumn(name = "Available", type_ = "integer", json_path = ".spec.availableCount"),
     printcolumn(name = "Cost", type_ = "string", json_path = ".spec.cost"),
@@ -31,40 +32,40 @@ use super::schema;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct AvailableCapacitySpec {
-    /// The profile's conditions on node labels.
+    /// The profile's requirements on node labels.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 128), extend("x-kubernetes-list-type" = "atomic"))]
     pub requirements: Vec<Requirement>,
-    /// What one machine offers, when all that match are alike; empty otherwise.
+    /// The resources of one machine, if all matching machines have the same; otherwise empty.
     #[schemars(schema_with = "schema::resources")]
     pub resources: BTreeMap<String, Quantity>,
-    /// How many machines match: idle ones, and ones that could be made.
+    /// The number of matching machines that are idle or can be created.
     #[schemars(range(min = 0))]
     pub available_count: i32,
-    /// High: one is idle. Medium: one could be made. None: neither. Low is reserved.
+    /// High: a matching machine is idle. Medium: one can be created. None: neither. Low is reserved.
     #[schemars(schema_with = "schema::availability")]
     pub availability: Availability,
-    /// Dollars for one machine and hour, of the cheapest that matches.
+    /// The price of the cheapest matching machine, in dollars per hour.
     #[schemars(schema_with = "schema::quantity")]
     pub cost: Quantity,
 }
 
-/// Nothing in this version.
+/// Empty in this API version.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Default, PartialEq, Eq)]
 pub struct AvailableCapacityStatus {}
 
-/// How near capacity is.
+/// How quickly capacity can be provided.
 #[derive(Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Availability {
     /// Nothing matches.
     None,
     /// Reserved.
     Low,
-    /// One could be made.
+    /// One can be created.
     Medium,
     /// One is idle.
     High,
-    /// A word of a newer version. Read only, never written.
+    /// A value from a newer API version. It is never written.
     #[serde(other)]
     Unknown,
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::schema;
 
-/// What one pod asks of the fleet.
+/// The pod's resource requests and scheduling constraints.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Debug, Clone, Default, PartialEq)]
 #[kube(
     group = "bigfleet.lucy.sh",
@@ -26,7 +26,8 @@ use super::schema;
     shortname = "crs",
     category = "fleet",
     selectable = ".status.phase",
-    doc = "One pod's demand on the fleet. It counts for as long as the object exists; deleting it withdraws the demand.",
+    doc = "One pod's demand for capacity. The demand counts as long as the object exists; deleting the \
+         object withdraws it.",
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
     printcolumn(name = "Priority", type_ = "integer", json_path = ".spec.priority"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
@@ -39,34 +40,34 @@ use super::schema;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct CapacityRequestSpec {
-    /// Conditions on node labels; all must hold. None means any machine.
+    /// Requirements on node labels. A machine must meet all of them; without any, every machine matches.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 128), extend("x-kubernetes-list-type" = "atomic"))]
     pub requirements: Vec<Requirement>,
-    /// What the pod requests, quantities by resource name, indivisible. Fractions are quoted: "0.5" or 500m.
+    /// The pod's resource requests, which must fit on one machine. Write a fraction as "0.5" or 500m.
     #[schemars(schema_with = "schema::resources")]
     pub resources: BTreeMap<String, Quantity>,
-    /// The value of the pod's PriorityClass; higher goes first.
+    /// The pod's priority. Higher priorities are served first.
     #[serde(default)]
     pub priority: i32,
-    /// How pods of this shape are spread over domains. Only DoNotSchedule has an effect.
+    /// Topology spread constraints. Only DoNotSchedule has an effect.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "atomic"))]
     pub topology_spread: Vec<TopologySpread>,
-    /// Which pods must share one domain with this one. Absent means that it stands alone.
+    /// Makes the pod part of a gang: a group of pods that must run in one topology domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub co_location: Option<CoLocation>,
-    /// Dollars that one interruption of the workload costs. Absent means 0.
+    /// The cost of one interruption of the workload, in dollars. Defaults to 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::quantity")]
     pub interruption_penalty: Option<Quantity>,
-    /// Dollars that giving up this very machine costs, such as for warm caches. Absent means 0.
+    /// The cost of reclaiming the pod's machine, for example by losing warm caches, in dollars. Defaults to 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::quantity")]
     pub reclamation_penalty: Option<Quantity>,
 }
 
-/// A condition on one node label.
+/// A requirement on one node label.
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[x_kube(
     validation = Rule::new("self.operator in ['In', 'NotIn'] ? has(self.values) && size(self.values) > 0 : !has(self.values) || size(self.values) == 0")
@@ -74,29 +75,29 @@ pub struct CapacityRequestSpec {
 )]
 #[serde(rename_all = "camelCase")]
 pub struct Requirement {
-    /// The label's key.
+    /// The label key.
     #[schemars(length(min = 1, max = 317))]
     pub key: String,
-    /// How the label compares.
+    /// In, NotIn, Exists or DoesNotExist.
     #[schemars(schema_with = "schema::operator")]
     pub operator: String,
-    /// For In and NotIn: the values.
+    /// The values for In and NotIn. Empty for the other operators.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::values")]
     pub values: Vec<String>,
 }
 
-/// How pods are spread over the domains of one label.
+/// Spreads pods over the topology domains of one node label.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct TopologySpread {
-    /// The label whose values are the domains.
+    /// The node label whose values are the topology domains.
     #[schemars(length(min = 1, max = 317))]
     pub topology_key: String,
-    /// By how many pods two domains may differ.
+    /// The largest allowed difference between the pod counts of two domains.
     #[schemars(range(min = 1))]
     pub max_skew: i32,
-    /// What to do when that cannot be kept.
+    /// DoNotSchedule enforces the constraint; ScheduleAnyway ignores it.
     #[schemars(schema_with = "schema::when_unsatisfiable")]
     pub when_unsatisfiable: String,
 }
@@ -105,40 +106,40 @@ pub struct TopologySpread {
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct CoLocation {
-    /// Who belongs together.
+    /// Selects the pods of the gang.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::label_selector")]
     pub label_selector: Option<LabelSelector>,
-    /// The label whose value they share.
+    /// The node label that must have the same value on all of the gang's nodes.
     #[schemars(length(min = 1, max = 317))]
     pub topology_key: String,
 }
 
-/// Whether the fleet has heard of the demand.
+/// Whether the shard has received the request.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("required" = ["phase"]))]
 pub struct CapacityRequestStatus {
-    /// Pending until the demand is in the shard's table, then Acknowledged for good. It does not say that a machine is
-    /// on its way.
+    /// Pending until the shard has accepted the demand, then permanently Acknowledged. Acknowledged does not mean that a
+    /// machine is being provisioned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::request_phase")]
     pub phase: Option<CapacityRequestPhase>,
-    /// When it was acknowledged.
+    /// When the request was acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::time")]
     pub acknowledged_at: Option<Time>,
 }
 
-/// Whether the fleet has heard of the demand.
+/// Whether the shard has received the request.
 #[derive(Serialize, Deserialize, Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum CapacityRequestPhase {
-    /// Not yet.
+    /// The shard has not accepted the demand yet.
     #[default]
     Pending,
     /// The demand is in the shard's table.
     Acknowledged,
-    /// A word of a newer version. Read only, never written.
+    /// A value from a newer API version. It is never written.
     #[serde(other)]
     Unknown,
 }

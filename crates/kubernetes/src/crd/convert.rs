@@ -1,4 +1,4 @@
-//! Between the custom resources and what the operator core speaks of.
+//! Conversions between the custom resources and the operator core's types.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ const LAST_ERROR: usize = 1024;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// It has no uid: it never was in a cluster.
-    #[error("{kind} {name:?}: metadata.uid is missing; the object is left out")]
+    #[error("{kind} {name:?}: metadata.uid is missing; the object is ignored")]
     NoUid {
         /// Its kind.
         kind: &'static str,
@@ -30,7 +30,7 @@ pub enum Error {
         name: String,
     },
     /// An UpcomingNode without a machine id that can be read.
-    #[error("UpcomingNode {name:?}: spec.machineID {id:?} {problem}; the object is left alone")]
+    #[error("UpcomingNode {name:?}: spec.machineID {id:?} {problem}; the object is ignored")]
     Machine {
         /// Its name.
         name: String,
@@ -41,7 +41,8 @@ pub enum Error {
     },
     /// An AvailableCapacity that does not say which key it stands for.
     #[error(
-        "AvailableCapacity {name:?}: annotation bigfleet.lucy.sh/supersedes-key {problem}; the object is left alone"
+        "AvailableCapacity {name:?}: annotation bigfleet.lucy.sh/supersedes-key {problem}; the object is \
+         ignored"
     )]
     Key {
         /// Its name.
@@ -223,7 +224,7 @@ pub fn read_available_capacity(object: &AvailableCapacity) -> Result<io::Availab
     let key = match key {
         None => return Err(Error::Key { name, problem: "is missing" }),
         Some(key) if names::available_capacity(&key) != name => {
-            return Err(Error::Key { name, problem: "does not belong to the object's name" });
+            return Err(Error::Key { name, problem: "does not match the object's name" });
         }
         Some(key) => key,
     };

@@ -1,6 +1,6 @@
-//! Bringing the definitions into a cluster, and up to date there.
+//! Installs and upgrades the CustomResourceDefinitions.
 //!
-//! Always by server-side apply: deleting a definition would delete every object of its kind with it.
+//! It always uses server-side apply, because deleting a definition would delete every object of its kind.
 
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use kube::{Client, ResourceExt as _};
 use serde_json::Value;
 
 use super::manifest::{self, Definition};
+use crate::api_error;
 
 /// The field manager that owns the definitions.
 const MANAGER: &str = "bigfleet-crds";
@@ -43,7 +44,7 @@ pub enum Error {
     /// The API server refused, or was not reached.
     #[error(
         "cannot {verb} CustomResourceDefinition {name}: {}; nothing was changed by this step",
-        reason(source)
+        api_error::describe(source)
     )]
     Api {
         /// What was tried.
@@ -54,7 +55,7 @@ pub enum Error {
         source: Box<kube::Error>,
     },
     /// The API server does not say what it is.
-    #[error("cannot ask the API server for its version: {}", reason(.0))]
+    #[error("cannot ask the API server for its version: {}", api_error::describe(.0))]
     Unreachable(Box<kube::Error>),
     /// The API server lacks what the definitions use.
     #[error(
@@ -63,12 +64,15 @@ pub enum Error {
     TooOld(String),
     /// There is nothing to upgrade.
     #[error(
-        "CustomResourceDefinition {0} is not in the cluster; `bigfleet crds install` brings it; nothing was changed"
+        "CustomResourceDefinition {0} is not in the cluster; install it with `bigfleet crds install`; \
+         nothing was changed"
     )]
     NotInstalled(String),
     /// Objects may be stored in a version that this build does not have.
     #[error(
-        "CustomResourceDefinition {name} has stored versions {} that this build lacks: applying it would make their objects unreadable; use the build that brought them, or migrate the objects first; nothing was changed", versions.join(", ")
+        "CustomResourceDefinition {name} has stored versions {} that this build lacks, and applying it \
+         would make their objects unreadable; use the BigFleet version that installed them, or migrate \
+         the objects first; nothing was changed", versions.join(", ")
     )]
     StoredVersion {
         /// Which definition.
@@ -91,24 +95,6 @@ pub enum Error {
     /// A mistake in this build.
     #[error(transparent)]
     Manifest(#[from] manifest::Error),
-}
-
-fn reason(error: &kube::Error) -> String {
-    match error {
-        kube::Error::Api(status) => status.message.clone(),
-        other => {
-            let mut text = other.to_string();
-            let mut source = std::error::Error::source(other);
-            while let Some(below) = source {
-                let more = below.to_string();
-                if !text.contains(&more) {
-                    text = format!("{text}: {more}");
-                }
-                source = below.source();
-            }
-            text
-        }
-    }
 }
 
 /// Applies the three definitions and waits until each is Established, at most `patience` for one. All are checked
@@ -196,7 +182,7 @@ async fn established(
                 format!("{}={} ({})", one.type_, one.status, one.message.clone().unwrap_or_default())
             };
             let conditions = match conditions.is_empty() {
-                true => "the API server says nothing of it yet".to_owned(),
+                true => "it has no status conditions yet".to_owned(),
                 false => conditions.iter().map(say).collect::<Vec<_>>().join("; "),
             };
             return Err(Error::NotEstablished {

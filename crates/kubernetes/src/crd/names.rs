@@ -1,6 +1,4 @@
-//! Names of our objects, and the metadata keys that we use on them and on others'.
-
-use std::fmt::Write as _;
+//! Object names, label keys and annotation keys that BigFleet uses.
 
 use sha2::{Digest, Sha256};
 
@@ -39,9 +37,5 @@ pub fn capacity_request(pod_name: &str, pod_uid: &str) -> String {
 
 /// The first `bytes` bytes of the SHA-256 of `data`, in hex.
 pub(crate) fn hex(data: &[u8], bytes: usize) -> String {
-    Sha256::digest(data).iter().take(bytes).fold(String::new(), |mut hex, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    })
+    hex::encode(&Sha256::digest(data)[..bytes])
 }

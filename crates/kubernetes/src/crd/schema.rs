@@ -95,14 +95,14 @@ pub(super) fn label_selector(_: &mut SchemaGenerator) -> Schema {
             "matchLabels": {
                 "type": "object",
                 "maxProperties": 128,
-                "description": "Exact labels.",
+                "description": "Labels that a pod must have, with exactly these values.",
                 "additionalProperties": { "type": "string", "maxLength": LABEL_VALUE },
             },
             "matchExpressions": {
                 "type": "array",
                 "maxItems": 128,
                 "x-kubernetes-list-type": "atomic",
-                "description": "Further conditions; all must hold.",
+                "description": "Label requirements. A pod must meet all of them.",
                 "items": {
                     "type": "object",
                     "required": ["key", "operator"],
@@ -111,7 +111,7 @@ pub(super) fn label_selector(_: &mut SchemaGenerator) -> Schema {
                             "type": "string",
                             "minLength": 1,
                             "maxLength": LABEL_KEY,
-                            "description": "The label's key.",
+                            "description": "The label key.",
                         },
                         "operator": {
                             "type": "string",
@@ -122,7 +122,7 @@ pub(super) fn label_selector(_: &mut SchemaGenerator) -> Schema {
                             "type": "array",
                             "maxItems": 256,
                             "x-kubernetes-list-type": "atomic",
-                            "description": "For In and NotIn: the values.",
+                            "description": "The values for In and NotIn. Empty for the other operators.",
                             "items": { "type": "string", "maxLength": LABEL_VALUE },
                         },
                     },
@@ -147,12 +147,12 @@ pub(super) fn taints(_: &mut SchemaGenerator) -> Schema {
                 "effect": {
                     "type": "string",
                     "enum": ["NoSchedule", "PreferNoSchedule", "NoExecute"],
-                    "description": "What happens to pods that do not tolerate it.",
+                    "description": "The taint's effect on pods that do not tolerate it.",
                 },
                 "timeAdded": {
                     "type": "string",
                     "format": "date-time",
-                    "description": "When it was added.",
+                    "description": "When the taint was added.",
                 },
             },
         },

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::schema;
 
-/// What the machine will be as a node.
+/// The node that the machine will register as.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Debug, Clone, Default, PartialEq)]
 #[kube(
     group = "bigfleet.lucy.sh",
@@ -25,7 +25,8 @@ use super::schema;
     shortname = "upn",
     category = "fleet",
     selectable = ".status.phase",
-    doc = "A machine that is being brought up for, or is bound to, this cluster. Written by the operator alone; it vanishes when the machine has left.",
+    doc = "A machine that is joining, bound to or leaving this cluster. The operator writes it, and deletes \
+         it when the machine has left.",
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
     printcolumn(name = "Node", type_ = "string", json_path = ".status.nodeRef.name"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
@@ -43,51 +44,51 @@ pub struct UpcomingNodeSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::labels")]
     pub labels: BTreeMap<String, String>,
-    /// What the machine offers pods (its allocatable), quantities by resource name.
+    /// The machine's allocatable resources, as quantities by resource name.
     #[schemars(schema_with = "schema::resources")]
     pub resources: BTreeMap<String, Quantity>,
     /// Taints that the node registers with.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::taints")]
     pub taints: Vec<Taint>,
-    /// The fleet's id of the machine, as it is.
+    /// The machine's id in BigFleet.
     #[serde(default, rename = "machineID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub machine_id: Option<String>,
 }
 
-/// How far the machine is.
+/// The machine's progress in joining or leaving the cluster.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("required" = ["phase"]))]
 pub struct UpcomingNodeStatus {
-    /// How far the machine is on its way into, or out of, the cluster.
+    /// The machine's lifecycle phase in this cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::node_phase")]
     pub phase: Option<UpcomingNodePhase>,
-    /// The node, once it is known.
+    /// The machine's Node, once it has registered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::object_reference")]
     pub node_ref: Option<ObjectReference>,
-    /// The provider's own name of the host, for looking it up there.
+    /// The provider's id for the host.
     #[serde(default, rename = "providerID", skip_serializing_if = "Option::is_none")]
     pub provider_id: Option<String>,
-    /// When the operator first heard of the machine.
+    /// When the shard first reported the machine to the operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::time")]
     pub provisioning_start_time: Option<Time>,
-    /// Why it failed, while it is Failed.
+    /// The reason for the failure, while the phase is Failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub last_error: Option<String>,
 }
 
-/// How far a machine is.
+/// A machine's lifecycle phase in a cluster.
 #[derive(Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UpcomingNodePhase {
-    /// Being made.
+    /// The host is being created.
     Provisioning,
-    /// Made, not bound.
+    /// The host exists and is not bound to the cluster yet.
     Launched,
     /// Joining.
     Registered,
@@ -99,7 +100,7 @@ pub enum UpcomingNodePhase {
     Drained,
     /// Broken, or its drain ran out of time.
     Failed,
-    /// A word of a newer version. Read only, never written.
+    /// A value from a newer API version. It is never written.
     #[serde(other)]
     Unknown,
 }

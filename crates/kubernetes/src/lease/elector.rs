@@ -14,6 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::Options;
 use super::record::{Election, Record, Step};
+use crate::api_error;
 
 /// Takes part in an election.
 #[derive(Clone)]
@@ -48,7 +49,7 @@ impl Elector {
         mut standing_by: impl FnMut(),
     ) -> Option<Leadership> {
         let mut election = Election::new(&self.options);
-        let mut told = String::new();
+        let mut logged_holder = String::new();
         loop {
             let tried = tokio::time::timeout(self.options.renew_deadline, self.attempt(&mut election));
             let outcome = tokio::select! {
@@ -60,15 +61,26 @@ impl Elector {
                 Ok(Ok(false)) => {
                     standing_by();
                     let holder = election.observed().map_or("", |record| record.holder.as_str());
-                    if told != holder {
-                        told = holder.to_owned();
-                        tracing::info!(lease = self.options.name, holder, "another process leads; waiting");
+                    if logged_holder != holder {
+                        logged_holder = holder.to_owned();
+                        tracing::info!(
+                            lease = self.options.name,
+                            holder,
+                            "another replica holds the leader lease; waiting"
+                        );
                     }
                 }
                 Ok(Err(error)) => {
-                    tracing::warn!(lease = self.options.name, %error, "the lease cannot be had yet");
+                    tracing::warn!(
+                        lease = self.options.name,
+                        error = api_error::describe(&error),
+                        "cannot acquire the leader lease; retrying"
+                    );
                 }
-                Err(_) => tracing::warn!(lease = self.options.name, "the API server does not answer"),
+                Err(_) => tracing::warn!(
+                    lease = self.options.name,
+                    "cannot acquire the leader lease: the API server did not answer in time; retrying"
+                ),
             }
             tokio::select! {
                 () = tokio::time::sleep(self.options.retry) => {}
@@ -80,12 +92,17 @@ impl Elector {
     fn lead(&self, mut election: Election) -> Leadership {
         let (lost, stop) = (CancellationToken::new(), CancellationToken::new());
         let transitions = election.transitions();
-        tracing::info!(lease = self.options.name, identity = self.options.identity, transitions, "leading");
+        tracing::info!(
+            lease = self.options.name,
+            identity = self.options.identity,
+            transitions,
+            "acquired the leader lease; leading"
+        );
         let (elector, ended, end) = (self.clone(), lost.clone(), stop.clone());
         let renewal = tokio::spawn(async move {
-            let given_back = elector.keep(&mut election, &end).await;
-            if !given_back {
-                tracing::error!(lease = elector.options.name, "the lease is lost");
+            let released = elector.keep(&mut election, &end).await;
+            if !released {
+                tracing::error!(lease = elector.options.name, "lost the leader lease");
             }
             ended.cancel();
         });
@@ -99,7 +116,7 @@ impl Elector {
             tokio::select! {
                 () = tokio::time::sleep(self.options.retry.min(left)) => {}
                 () = stop.cancelled() => {
-                    self.give_back(election).await;
+                    self.release(election).await;
                     return true;
                 }
             }
@@ -109,8 +126,15 @@ impl Elector {
                 Ok(Ok(true)) => {}
                 // It is another's: there is nothing to wait for.
                 Ok(Ok(false)) => return false,
-                Ok(Err(error)) => tracing::warn!(lease = self.options.name, %error, "not renewed"),
-                Err(_) => tracing::warn!(lease = self.options.name, "not renewed: no answer in time"),
+                Ok(Err(error)) => tracing::warn!(
+                    lease = self.options.name,
+                    error = api_error::describe(&error),
+                    "cannot renew the leader lease"
+                ),
+                Err(_) => tracing::warn!(
+                    lease = self.options.name,
+                    "cannot renew the leader lease: the API server did not answer in time"
+                ),
             }
             if !election.leads(self.clock.now()) {
                 return false;
@@ -122,19 +146,19 @@ impl Elector {
     async fn attempt(&self, election: &mut Election) -> kube::Result<bool> {
         let name = &self.options.name;
         let began = self.clock.now();
-        let found = self.in_time(self.api.get_opt(name)).await?;
+        let found = self.with_timeout(self.api.get_opt(name)).await?;
         let step = election.read(self.clock.now(), found.as_ref().map(record));
         let written = match (step, found) {
             (Step::Wait, _) => return Ok(false),
             (Step::Create, _) | (_, None) => {
                 let metadata = ObjectMeta { name: Some(name.clone()), ..ObjectMeta::default() };
                 let lease = Lease { metadata, spec: Some(self.spec(began, None, true)) };
-                self.in_time(self.api.create(&PostParams::default(), &lease)).await
+                self.with_timeout(self.api.create(&PostParams::default(), &lease)).await
             }
             (Step::Renew | Step::Take, Some(mut lease)) => {
                 lease.spec = Some(self.spec(began, lease.spec.as_ref(), step == Step::Take));
                 // The resource version that was read goes along: whoever was quicker wins.
-                self.in_time(self.api.replace(name, &PostParams::default(), &lease)).await
+                self.with_timeout(self.api.replace(name, &PostParams::default(), &lease)).await
             }
         };
         match written {
@@ -149,14 +173,17 @@ impl Elector {
     }
 
     /// Limits one request to half the renew deadline, so that a hung request leaves time for another attempt.
-    async fn in_time<T>(&self, request: impl Future<Output = kube::Result<T>>) -> kube::Result<T> {
+    async fn with_timeout<T>(&self, request: impl Future<Output = kube::Result<T>>) -> kube::Result<T> {
         let limit = self.options.renew_deadline / 2;
         tokio::time::timeout(limit, request).await.unwrap_or_else(|_| {
-            Err(kube::Error::Service(format!("the API server has not answered within {limit:?}").into()))
+            Err(kube::Error::Service(
+                format!("the API server has not answered within {}", bigfleet_net::describe::duration(limit))
+                    .into(),
+            ))
         })
     }
 
-    async fn give_back(&self, election: &mut Election) {
+    async fn release(&self, election: &mut Election) {
         election.resign();
         let given = async {
             let Some(mut lease) = self.api.get_opt(&self.options.name).await? else {
@@ -172,11 +199,18 @@ impl Elector {
             self.api.replace(&self.options.name, &PostParams::default(), &lease).await.map(drop)
         };
         match tokio::time::timeout(self.options.retry.max(Duration::from_secs(1)), given).await {
-            Ok(Ok(())) => tracing::info!(lease = self.options.name, "the lease is given back"),
+            Ok(Ok(())) => tracing::info!(lease = self.options.name, "released the leader lease"),
             Ok(Err(error)) => {
-                tracing::warn!(lease = self.options.name, %error, "not given back: it will expire");
+                tracing::warn!(
+                    lease = self.options.name,
+                    error = api_error::describe(&error),
+                    "cannot release the leader lease; another replica takes over when it expires"
+                );
             }
-            Err(_) => tracing::warn!(lease = self.options.name, "not given back in time: it will expire"),
+            Err(_) => tracing::warn!(
+                lease = self.options.name,
+                "releasing the leader lease timed out; another replica takes over when it expires"
+            ),
         }
     }
 

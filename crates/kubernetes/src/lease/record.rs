@@ -1,4 +1,4 @@
-//! Who may hold a lease, decided from what was read and when.
+//! Decides who may hold a lease from the observed records and their times.
 
 use std::time::Duration;
 

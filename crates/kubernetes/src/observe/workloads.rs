@@ -11,9 +11,9 @@ use k8s_openapi::api::core::v1;
 use kube::api::ObjectMeta;
 
 use super::{annotation, constraints, non_empty, unix_nanos};
+use crate::convert::is_mirror;
 use crate::crd::names;
 use crate::pods::{penalties, request};
-use crate::shell::convert::is_mirror;
 
 /// The only field that `matchFields` can name.
 const NODE_NAME: &str = "metadata.name";

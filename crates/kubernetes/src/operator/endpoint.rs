@@ -25,7 +25,11 @@ pub async fn external_endpoint(client: &Client, config: &Config) -> Option<Strin
     }
     match &found {
         Some(endpoint) => {
-            tracing::info!(endpoint, "machines join through this address; --api-server-endpoint replaces it")
+            tracing::info!(
+                endpoint,
+                "new machines will join through this API server address; override it with \
+                 --api-server-endpoint"
+            )
         }
         None => tracing::warn!(
             "neither the ConfigMap kube-public/cluster-info nor the EndpointSlice default/kubernetes can be read, so \

@@ -1,4 +1,4 @@
-//! What the core and the session count, read when somebody asks.
+//! Exports the counters of the operator core and its session at each scrape.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,7 +31,8 @@ impl fmt::Debug for Running {
 
 impl Running {
     pub(super) fn register(registry: &mut Registry, clock: Arc<dyn Clock>) -> Self {
-        let leader = gauge(registry, "bigfleet_operator_leader", "Whether this process leads");
+        let leader =
+            gauge(registry, "bigfleet_operator_leader", "1 if this replica is the leader, otherwise 0");
         let running = Self { handle: Arc::default(), leader, clock };
         registry.register_collector(Box::new(running.clone()));
         running
@@ -62,66 +63,121 @@ impl Collector for Running {
         };
         let mut out = Out(encoder);
         out.placement(&placement)?;
-        out.gauge("session_up", "Whether a session with the shard is up", u64::from(stats.connected))?;
-        out.seconds("session_age_seconds", "How long the session has been up", stats.age.as_secs_f64())?;
+        out.gauge(
+            "session_up",
+            "1 if the operator has a session with the shard, otherwise 0",
+            u64::from(stats.connected),
+        )?;
+        out.seconds(
+            "session_age_seconds",
+            "Age of the current session with the shard, in seconds",
+            stats.age.as_secs_f64(),
+        )?;
         let by = &stats.reconnects_by.into();
-        out.family("session_reconnects", "Sessions lost or not to be had", "reason", by)?;
+        out.family(
+            "session_reconnects",
+            "Sessions with the shard that were lost or could not be opened, by reason",
+            "reason",
+            by,
+        )?;
         out.counter(
             "sessions_dropped",
-            "Sessions ended because the shard fell silent",
+            "Sessions that the operator closed because the shard stopped answering",
             counters.sessions_dropped,
         )?;
-        out.counter("outbox_dropped", "Frames that a full outbox dropped", stats.outbox_dropped)?;
-        out.counter("rollup_sent", "Roll-ups that left", stats.rollups_sent)?;
+        out.counter(
+            "outbox_dropped",
+            "Messages to the shard that were dropped because the send queue was full",
+            stats.outbox_dropped,
+        )?;
+        out.counter("rollup_sent", "Roll-ups sent to the shard", stats.rollups_sent)?;
         let refused = stats.rollups_refused.saturating_add(counters.rollups_too_large);
-        out.counter("rollup_too_large", "Roll-ups that were too large to send", refused)?;
-        out.counter("rollup_rejected", "Roll-ups that the shard refused", counters.rollups_rejected)?;
-        out.gauge("rollup_bytes", "Encoded bytes of the last roll-up", counters.rollup_bytes)?;
+        out.counter(
+            "rollup_too_large",
+            "Roll-ups that were not sent because they exceeded a size limit",
+            refused,
+        )?;
+        out.counter("rollup_rejected", "Roll-ups that the shard rejected", counters.rollups_rejected)?;
+        out.gauge("rollup_bytes", "Encoded size of the last roll-up, in bytes", counters.rollup_bytes)?;
         out.gauge("rollup_needs", "Needs in the last roll-up", counters.rollup_needs)?;
         if counters.rollup_confirmed_unix_nanos > 0 {
             let confirmed = bigfleet_types::UnixNanos(counters.rollup_confirmed_unix_nanos);
             let age = self.clock.now().since(confirmed).as_secs_f64();
-            out.seconds("rollup_age_seconds", "Since the shard last confirmed a roll-up", age)?;
+            out.seconds("rollup_age_seconds", "Seconds since the shard last acknowledged a roll-up", age)?;
         }
         let pending = counters.requests_pending;
         let phases = [("Pending", pending), ("Acknowledged", counters.requests.saturating_sub(pending))];
-        out.gauges("crs", "CapacityRequests that contribute to the demand", "phase", &phases)?;
+        out.gauges("crs", "CapacityRequests that count towards the demand, by phase", "phase", &phases)?;
         let by = &counters.requests_skipped;
-        out.family("crs_skipped", "CapacityRequests that contribute nothing", "reason", by)?;
+        out.family(
+            "crs_skipped",
+            "CapacityRequests that were excluded from the demand, by reason",
+            "reason",
+            by,
+        )?;
         let shares: Vec<_> =
             counters.daemonset_overhead.iter().map(|(name, share)| (*name, *share)).collect();
-        let help = "Percents that DaemonSets take of the fleet's nodes, by which the demand is raised";
+        let help = "Percentage of the managed nodes' capacity that DaemonSets use and that is added to the \
+             demand, by resource";
         out.gauges("daemonset_overhead_percent", help, "resource", &shares)?;
-        out.gauge("ack_queue_depth", "CapacityRequests that wait to be acknowledged", counters.ack_queue)?;
-        out.counter("acknowledged", "CapacityRequests acknowledged", counters.acknowledged)?;
+        out.gauge(
+            "ack_queue_depth",
+            "CapacityRequests waiting for their status to be set to Acknowledged",
+            counters.ack_queue,
+        )?;
+        out.counter(
+            "acknowledged",
+            "CapacityRequests whose status was set to Acknowledged",
+            counters.acknowledged,
+        )?;
         out.counter(
             "amounts_saturated",
-            "Amounts cut to the largest that can be stated",
+            "Resource amounts that were capped at the protocol's maximum",
             counters.amounts_saturated,
         )?;
-        out.family("bootstrap", "Bootstrap requests", "result", &counters.bootstrap)?;
+        out.family(
+            "bootstrap",
+            "Bootstrap requests from the shard, by result",
+            "result",
+            &counters.bootstrap,
+        )?;
         let by = &counters.reclaim_unresolved;
-        out.family("reclaim_unresolved", "Entries of reclaim instructions not acted on", "reason", by)?;
-        out.gauge("drain_active", "Drains under way", counters.drains_active)?;
-        out.family("drain_result", "Drains that ended", "result", &counters.drain_results)?;
-        out.family("eviction", "Evictions asked for, by answer", "code", &counters.evictions)?;
+        out.family(
+            "reclaim_unresolved",
+            "Machines in reclaim instructions that were not drained, by reason",
+            "reason",
+            by,
+        )?;
+        out.gauge("drain_active", "Node drains in progress", counters.drains_active)?;
+        out.family("drain_result", "Finished node drains, by result", "result", &counters.drain_results)?;
+        out.family(
+            "eviction",
+            "Pod eviction requests, by the API server's response",
+            "code",
+            &counters.evictions,
+        )?;
         let conflicts = counters.identity_conflicts;
         out.counter(
             "node_identity_conflicts",
-            "Nodes or machines with more than one counterpart",
+            "Times that several nodes matched one machine, or several machines one node",
             conflicts,
         )?;
         let by = &counters.read_back_writes;
-        out.family("read_back_writes", "UpcomingNodes and AvailableCapacities written", "outcome", by)?;
+        out.family(
+            "read_back_writes",
+            "Writes of UpcomingNode and AvailableCapacity objects, by outcome",
+            "outcome",
+            by,
+        )?;
         out.family(
             "frames_ignored",
-            "Frames of the shard that were ignored",
+            "Messages from the shard that were ignored, by reason",
             "reason",
             &counters.frames_ignored,
         )?;
         out.counter(
             "quantities_dropped",
-            "Quantities in frames that could not be read",
+            "Invalid resource quantities in messages from the shard that were ignored",
             counters.quantities_dropped,
         )
     }
@@ -132,12 +188,17 @@ struct Out<'a>(DescriptorEncoder<'a>);
 impl Out<'_> {
     fn placement(&mut self, stats: &placement::Stats) -> fmt::Result {
         let pairs = |values: &BTreeMap<&'static str, u64>| Vec::from_iter(values.clone());
-        let help = "Whether roll-ups list pods and report on nodes; 0 means plain roll-ups";
+        let help = "1 if roll-ups list pending pods and report node usage, 0 if they contain only totals";
         self.gauge("placement_active", help, u64::from(stats.active))?;
         let help = "Unbound pods that have a CapacityRequest, by state";
         self.gauges("pending_pods", help, "state", &pairs(&stats.pending_pods))?;
-        self.gauges("nodes", "The cluster's machines, by use", "use", &pairs(&stats.nodes))?;
-        let help = "Whether so many nodes are unready that none is replaced";
+        self.gauges(
+            "nodes",
+            "The cluster's machines, by how their nodes are used",
+            "use",
+            &pairs(&stats.nodes),
+        )?;
+        let help = "1 if so many nodes are unready that replacing failed nodes is suspended, otherwise 0";
         self.gauge("mass_node_failure", help, u64::from(stats.mass_failure))?;
         self.family(
             "reclaim_proposals",

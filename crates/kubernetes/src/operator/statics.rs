@@ -1,6 +1,4 @@
-//! What a bootstrap template may know of the API server.
-
-use std::fmt::Write as _;
+//! The API server's address and CA bundle, for bootstrap templates.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -29,11 +27,7 @@ pub fn statics(config: &Config, endpoint: Option<&str>) -> Statics {
 fn ca_hash(bundle: &str) -> Option<String> {
     let (_, first) = x509_parser::pem::parse_x509_pem(bundle.as_bytes()).ok()?;
     let digest = Sha256::digest(first.parse_x509().ok()?.public_key().raw);
-    Some(digest.iter().fold("sha256:".to_owned(), |mut hash, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(hash, "{byte:02x}");
-        hash
-    }))
+    Some(format!("sha256:{}", hex::encode(digest)))
 }
 
 fn ca_bundle(config: &Config) -> Option<String> {
@@ -44,7 +38,7 @@ fn ca_bundle(config: &Config) -> Option<String> {
     match std::fs::read_to_string(path) {
         Ok(text) => Some(text),
         Err(error) => {
-            tracing::warn!(path = %path.display(), %error, "the CA bundle cannot be read; templates go without");
+            tracing::warn!(path = %path.display(), %error, "cannot read the CA bundle; bootstrap templates are rendered without it");
             None
         }
     }

@@ -13,6 +13,8 @@ use kube::{Api, Client};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
+use crate::api_error;
+
 /// The only namespace in which the API server looks for bootstrap tokens.
 const NAMESPACE: &str = "kube-system";
 const ALPHABET: &[u8; 36] = b"abcdefghijklmnopqrstuvwxyz0123456789";
@@ -167,7 +169,6 @@ fn explain(error: &kube::Error) -> String {
             "{}; the operator needs create and delete on Secrets in {NAMESPACE}: set bootstrap.mintTokens in its chart",
             status.message
         ),
-        kube::Error::Api(status) => status.message.clone(),
-        other => other.to_string(),
+        other => api_error::describe(other),
     }
 }

@@ -1,5 +1,5 @@
-//! What a pod's CapacityRequest should be. A pure function of the pod, of the CapacityRequest that the cluster holds
-//! and of the rules: asked again, it says the same, and says nothing once the cluster agrees.
+//! Computes a pod's desired CapacityRequest from the pod, the existing request and the rules. It is a pure
+//! function, and returns no action once the cluster matches.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -157,12 +157,12 @@ pub fn decide(
     let name = pod.request_name();
     // A CapacityRequest that speaks for another pod is not ours to touch; names make that a stranger's doing.
     let foreign = current.is_some_and(|current| current.pod.as_ref().is_some_and(|uid| *uid != pod.uid));
-    let demand = match standing(pod, rules, unmanaged, now) {
-        Standing::Counts { until } => {
+    let demand = match eligibility(pod, rules, unmanaged, now) {
+        Eligibility::Counts { until } => {
             decision.again = until;
             pod.demand.as_ref()
         }
-        Standing::Out(outcome) => {
+        Eligibility::Out(outcome) => {
             decision.outcome = outcome;
             decision.action = withdraw(&name, current.filter(|_| !foreign));
             return decision;
@@ -187,7 +187,7 @@ pub fn decide(
             warning: true,
             reason: "CapacityRequestTaken",
             message: format!(
-                "CapacityRequest {name} stands for another pod; delete it, so that this pod gets its own"
+                "CapacityRequest {name} belongs to another pod; delete it so that this pod gets its own"
             ),
         });
         return decision;
@@ -213,7 +213,8 @@ pub fn decide(
                     warning: false,
                     reason: "CapacityAcknowledged",
                     message: format!(
-                        "the fleet has CapacityRequest {name}; upcoming nodes: kubectl get upcomingnodes"
+                        "CapacityRequest {name} was acknowledged by the fleet; list joining nodes with: \
+                         kubectl get upcomingnodes"
                     ),
                 });
             }
@@ -239,18 +240,18 @@ pub fn decide(
     decision
 }
 
-enum Standing {
+enum Eligibility {
     /// It counts, until then at most.
     Counts { until: Option<UnixNanos> },
     /// It does not.
     Out(Outcome),
 }
 
-fn standing(pod: &Facts, rules: &Rules, unmanaged: &dyn Fn(&str) -> bool, now: UnixNanos) -> Standing {
+fn eligibility(pod: &Facts, rules: &Rules, unmanaged: &dyn Fn(&str) -> bool, now: UnixNanos) -> Eligibility {
     if pod.finished {
-        return Standing::Out(Outcome::PodTerminal);
+        return Eligibility::Out(Outcome::PodTerminal);
     }
-    let out = Standing::Out(Outcome::PodExcluded);
+    let out = Eligibility::Out(Outcome::PodExcluded);
     if pod.exempt.is_some() || rules.excluded_namespaces.contains(&pod.namespace) {
         return out;
     }
@@ -261,7 +262,7 @@ fn standing(pod: &Facts, rules: &Rules, unmanaged: &dyn Fn(&str) -> bool, now: U
     }
     match pod.deletion.map(|deletion| deletion.after(rules.terminating_grace)) {
         Some(end) if now >= end => out,
-        until => Standing::Counts { until },
+        until => Eligibility::Counts { until },
     }
 }
 

@@ -1,4 +1,4 @@
-//! What is kept of a pod. A cluster may have 100,000 of them, so nothing else is.
+//! The cached fields of a pod. A cluster can have 100,000 pods, so all other fields are dropped.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Watches as events of the [`Table`](super::table::Table), and what they could not read.
+//! Converts watch events into events of the [`Table`](super::table::Table), and reports unreadable objects.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::core::Current;
 use super::facts::Facts;
 use super::table::{Event, Held, Kind, Seen, key};
 use crate::crd::{CapacityRequest, names};
-use crate::shell::follow::{Change, Follower};
+use crate::watch::{Change, Watch};
 
 /// Objects of one page of a list.
 const PAGE: u32 = 500;
@@ -109,8 +109,8 @@ where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
     let api: Api<DeserializeGuard<K>> = Api::all(client.clone());
-    let follower = Follower::new(kind, api, config.page_size(PAGE));
-    let next = |mut follower: Follower<K>| async move {
+    let follower = Watch::new(kind, api, config.page_size(PAGE));
+    let next = |mut follower: Watch<K>| async move {
         let change = follower.next().await;
         Some((change, follower))
     };

@@ -40,32 +40,41 @@ impl Metrics {
     pub(super) fn new(registry: &mut Registry) -> Self {
         let name = |suffix: &str| format!("{PREFIX}_{suffix}");
         let metrics = Self {
-            reconciles: counters(registry, &name("reconciles"), "Looks at a pod, by how they ended"),
+            reconciles: counters(registry, &name("reconciles"), "Pod reconciliations, by outcome"),
             approximated: counters(
                 registry,
                 &name("approximated"),
-                "CapacityRequests written that say less than their pod, by what was left out",
+                "CapacityRequests that express only part of their pod's constraints, by the constraint \
+                 omitted",
             ),
-            notices: counters(registry, &name("notices"), "What people were told of pods, by reason"),
+            notices: counters(
+                registry,
+                &name("notices"),
+                "Events reported about pods and CapacityRequests, by reason",
+            ),
             invalid_objects: counters(
                 registry,
                 &name("invalid_objects"),
-                "Objects that could not be read, by kind",
+                "Kubernetes objects that could not be parsed, by kind",
             ),
             orphans_deleted: counters(
                 registry,
                 &name("orphans_deleted"),
-                "CapacityRequests deleted because their pod is gone or has another, by how that ended",
+                "Deletions of CapacityRequests whose pod is gone or has another request, by outcome",
             ),
             cache_synced: gauges(
                 registry,
                 &name("cache_synced"),
-                "1 when all objects of the kind are known and can still be read",
+                "1 if the cache of this kind is complete and its watch is permitted, otherwise 0",
             ),
-            pods: gauge(registry, &name("pods"), "Pods that are known"),
-            requests: gauge(registry, &name("capacity_requests"), "CapacityRequests that are known"),
-            waiting: gauge(registry, &name("queue_depth"), "Pods that wait for a look at them"),
-            leader: gauge(registry, &name("leader"), "1 while this process is the one that acts"),
+            pods: gauge(registry, &name("pods"), "Pods in the controller's cache"),
+            requests: gauge(
+                registry,
+                &name("capacity_requests"),
+                "CapacityRequests in the controller's cache",
+            ),
+            waiting: gauge(registry, &name("queue_depth"), "Pods waiting to be reconciled"),
+            leader: gauge(registry, &name("leader"), "1 if this replica is the leader, otherwise 0"),
         };
         // Series that alerts ask for are there from the start.
         for outcome in OUTCOMES {

@@ -1,5 +1,4 @@
-//! Telling people: an Event and a count once for each object and reason, a log line at most once a minute for each
-//! object.
+//! Reports problems: one Event and one count per object and reason, and at most one log line a minute per object.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,6 +12,7 @@ use prometheus_client::metrics::family::Family;
 use tokio::sync::mpsc;
 
 use super::core::Notice;
+use crate::api_error;
 use crate::client::{Bucket, Class};
 use crate::crd::POD_CONTROLLER;
 use crate::events::{self, Reporter};
@@ -27,8 +27,8 @@ const OBJECTS: usize = 10_000;
 
 /// What has been said of one object.
 #[derive(Debug, Default)]
-struct Said {
-    /// Its place in [`Memory::ages`].
+struct Reported {
+    /// Its place in [`History::ages`].
     age: u64,
     reasons: BTreeSet<&'static str>,
     logged: Option<UnixNanos>,
@@ -36,19 +36,19 @@ struct Said {
 
 /// What has been said, by the object's uid: of the newest [`OBJECTS`] that are not known to be gone.
 #[derive(Debug, Default)]
-struct Memory {
-    said: BTreeMap<String, Said>,
+struct History {
+    said: BTreeMap<String, Reported>,
     /// Uids by when something was said first.
     ages: BTreeMap<u64, String>,
     next: u64,
 }
 
-impl Memory {
-    fn of(&mut self, uid: &str) -> &mut Said {
+impl History {
+    fn of(&mut self, uid: &str) -> &mut Reported {
         if !self.said.contains_key(uid) {
             self.next += 1;
             self.ages.insert(self.next, uid.to_owned());
-            self.said.insert(uid.to_owned(), Said { age: self.next, ..Said::default() });
+            self.said.insert(uid.to_owned(), Reported { age: self.next, ..Reported::default() });
             if self.said.len() > OBJECTS
                 && let Some((_, oldest)) = self.ages.pop_first()
             {
@@ -68,7 +68,7 @@ impl Memory {
 /// Remembers what has been said.
 #[derive(Debug)]
 pub(super) struct Notices {
-    memory: Memory,
+    memory: History,
     queue: mpsc::Sender<(Notice, ObjectReference)>,
     budget: Bucket,
     counts: Family<Labels<1>, Counter>,
@@ -79,11 +79,11 @@ impl Notices {
     pub(super) fn start(client: Client, counts: Family<Labels<1>, Counter>) -> Self {
         let (queue, waiting) = mpsc::channel(WAITING);
         tokio::spawn(publish(client, waiting));
-        Self { memory: Memory::default(), queue, budget: Bucket::new(RATE.0, RATE.1), counts }
+        Self { memory: History::default(), queue, budget: Bucket::new(RATE.0, RATE.1), counts }
     }
 
-    /// Says something about an object. Whether it was new.
-    pub(super) fn tell(&mut self, about: &ObjectReference, notice: &Notice, now: UnixNanos) -> bool {
+    /// Reports a notice about an object. Returns whether it was new.
+    pub(super) fn report(&mut self, about: &ObjectReference, notice: &Notice, now: UnixNanos) -> bool {
         let said = self.memory.of(about.uid.as_deref().unwrap_or_default());
         let due = said.logged.is_none_or(|at| now.since(at) >= LOG_EVERY);
         if notice.warning && due {
@@ -114,7 +114,11 @@ async fn publish(client: Client, mut waiting: mpsc::Receiver<(Notice, ObjectRefe
         let mut event = reporter.event(about, notice.warning, notice.reason, &notice.message);
         event.action = Some("Reconcile".to_owned());
         if let Err(error) = events::create(&client, &event, Class::Event).await {
-            tracing::debug!(%error, reason = notice.reason, "an Event was not recorded");
+            tracing::debug!(
+                error = api_error::describe(&error),
+                reason = notice.reason,
+                "cannot record an Event"
+            );
         }
     }
 }
@@ -125,7 +129,7 @@ mod tests {
 
     #[test]
     fn what_was_said_is_remembered_of_so_many_objects_and_no_more() {
-        let mut memory = Memory::default();
+        let mut memory = History::default();
         let uid = |n: usize| format!("u-{n}");
         for n in 0..OBJECTS {
             memory.of(&uid(n)).reasons.insert("a");

@@ -1,5 +1,5 @@
-//! What an interruption, or giving up the machine, costs: from the pod's annotation, else from its PriorityClass, else
-//! nothing. Each of the two on its own.
+//! A pod's interruption and reclamation penalties. Each comes from the pod's annotation or, failing that, from the
+//! defaults of its PriorityClass.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use bigfleet_types::Quantity;
 use serde_json::Value;
 
 /// Most characters of a penalty.
-const LONGEST: usize = 64;
+const MAX_LENGTH: usize = 64;
 
 /// Penalties in dollars, as quantity strings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -26,7 +26,7 @@ pub struct Defaults(BTreeMap<String, Penalties>);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// It is no YAML of the right shape.
-    #[error("is no mapping of class names to penalties: {0}")]
+    #[error("is not a mapping of PriorityClass names to penalties: {0}")]
     Malformed(String),
     /// One value cannot be used.
     #[error("class {class:?}, field {field:?}: {problem}")]
@@ -62,7 +62,7 @@ impl Defaults {
                     "interruptionPenalty" => &mut penalties.interruption,
                     "reclamationPenalty" => &mut penalties.reclamation,
                     _ => {
-                        let known = "is not known; known are interruptionPenalty and reclamationPenalty";
+                        let known = "is not known; use interruptionPenalty or reclamationPenalty";
                         return Err(wrong(known.to_owned()));
                     }
                 };
@@ -117,7 +117,7 @@ pub(crate) fn parse(text: &str) -> Result<Quantity, String> {
     match Quantity::parse(text) {
         Err(error) => Err(error.to_string()),
         Ok(quantity) if quantity.is_negative() => Err("is negative".to_owned()),
-        Ok(_) if text.len() > LONGEST => Err(format!("is longer than {LONGEST} characters")),
+        Ok(_) if text.len() > MAX_LENGTH => Err(format!("is longer than {MAX_LENGTH} characters")),
         Ok(quantity) => Ok(quantity),
     }
 }

@@ -2,8 +2,10 @@
 //! pods can number hundreds of thousands after an installation.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
-use super::table::Key;
+/// A pod's namespace and name.
+pub type Key = Arc<(String, String)>;
 
 /// Hands out each key to one worker at a time. A key that is pushed while it is being worked on comes out again.
 #[derive(Debug, Default)]

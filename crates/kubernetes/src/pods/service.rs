@@ -36,7 +36,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(3600);
 /// Orphans are deleted one in this time: 100 a second.
 const ORPHAN_EVERY: Duration = Duration::from_millis(10);
 const RELOAD_EVERY: Duration = Duration::from_secs(10);
-const SAY_EVERY: Duration = Duration::from_secs(30);
+const LOG_WAITING_EVERY: Duration = Duration::from_secs(30);
 
 /// What a pod controller needs to know.
 #[derive(Debug, Clone)]
@@ -75,7 +75,7 @@ pub enum Error {
         source: penalties::Error,
     },
     /// Another process may act now.
-    #[error("the lease {0} was lost; another replica acts now")]
+    #[error("the leader lease {0} was lost; another replica has taken over")]
     LeaseLost(&'static str),
     /// A defect of ours.
     #[error("the pod controller's task failed: {0}")]
@@ -215,7 +215,7 @@ impl Controller {
     /// Acts until dropped.
     async fn act(self) {
         self.readiness.set_unready("pods and CapacityRequests are being listed");
-        let mut acting = Acting::new(self);
+        let mut acting = ActiveController::new(self);
         let mut items = acting.watches();
         let start = Instant::now();
         let tick = |every| {
@@ -224,7 +224,7 @@ impl Controller {
             ticks
         };
         let (mut sweeps, mut reloads) = (tick(SWEEP_EVERY), tick(RELOAD_EVERY));
-        let (mut says, mut orphans) = (tick(SAY_EVERY), tick(ORPHAN_EVERY));
+        let (mut says, mut orphans) = (tick(LOG_WAITING_EVERY), tick(ORPHAN_EVERY));
         loop {
             acting.dispatch();
             let wake = acting.wake();
@@ -236,14 +236,14 @@ impl Controller {
                 _ = orphans.tick(), if acting.table.has_orphans() && acting.writes.len() < WORKERS => acting.delete_orphan(),
                 _ = sweeps.tick() => acting.table.sweep(),
                 _ = reloads.tick() => acting.reload().await,
-                _ = says.tick() => acting.say(),
+                _ = says.tick() => acting.log_waiting(),
             }
         }
     }
 }
 
 /// What a controller has while it acts.
-struct Acting {
+struct ActiveController {
     controller: Controller,
     table: Table,
     notices: Notices,
@@ -251,7 +251,7 @@ struct Acting {
     synced: bool,
 }
 
-impl Acting {
+impl ActiveController {
     fn new(controller: Controller) -> Self {
         let watches_nodes = !controller.options.unmanaged_node_selector.is_empty();
         Self {
@@ -296,7 +296,11 @@ impl Acting {
                     self.controller.readiness.set_ready();
                     self.table.sweep();
                     let (pods, requests) = self.table.sizes();
-                    tracing::info!(pods, requests, "everything is listed");
+                    tracing::info!(
+                        pods,
+                        requests,
+                        "listed all pods and CapacityRequests; starting to reconcile"
+                    );
                 }
             }
             Item::Unreadable { kind, meta, error } => {
@@ -312,10 +316,10 @@ impl Acting {
                     uid: meta.uid.clone(),
                     ..ObjectReference::default()
                 };
-                let message = format!("the object cannot be read: {error}; nothing is changed for it");
+                let message = format!("the object cannot be read and is ignored: {error}");
                 let notice = Notice { warning: true, reason: "Unreadable", message };
                 let now = self.now();
-                if self.notices.tell(&about, &notice, now) {
+                if self.notices.report(&about, &notice, now) {
                     self.controller.metrics.invalid_objects.get_or_create(&[("kind", label)]).inc();
                 }
             }
@@ -337,7 +341,7 @@ impl Acting {
             }
             let client = self.controller.client.clone();
             self.writes.spawn(async move {
-                let result = writes::carry_out(&client, &job.key.0, &job.decision.action).await;
+                let result = writes::execute(&client, &job.key.0, &job.decision.action).await;
                 Written::Job(Box::new(job), result)
             });
         }
@@ -355,7 +359,10 @@ impl Acting {
                 let outcome = if result.is_ok() { "deleted" } else { "error" };
                 self.controller.metrics.orphans_deleted.get_or_create(&[("outcome", outcome)]).inc();
                 if let Err(Failure { message: Some(message), .. }) = result {
-                    tracing::warn!(message, "an orphaned CapacityRequest stays until the next sweep");
+                    tracing::warn!(
+                        error = message,
+                        "cannot delete an orphaned CapacityRequest; retrying at the next sweep"
+                    );
                 }
             }
             // Its key stays at work for ever, which would be silent: rather end the process with a message.
@@ -373,7 +380,7 @@ impl Acting {
                 let notice = message.map(|message| Notice {
                     warning: true,
                     reason: if refused { "CapacityRequestRefused" } else { "CapacityRequestFailed" },
-                    message: format!("the API server does not take the pod's CapacityRequest: {message}"),
+                    message: format!("the API server rejected the pod's CapacityRequest: {message}"),
                 });
                 let outcome = if ended == Ended::Moot { Outcome::PodGone } else { Outcome::Error };
                 (ended, outcome, notice.into_iter().collect())
@@ -389,7 +396,7 @@ impl Acting {
                 ..ObjectReference::default()
             };
             for notice in &notices {
-                self.notices.tell(&about, notice, now);
+                self.notices.report(&about, notice, now);
             }
             if matches!(outcome, Outcome::Created | Outcome::Updated) {
                 for reason in &pod.approximated {
@@ -416,7 +423,7 @@ impl Acting {
         let instant = due.and_then(|at| self.controller.clock.instant(at)).map(Instant::from_std);
         // While all workers are busy their end is what wakes.
         let full = self.writes.len() >= WORKERS || !self.synced;
-        instant.filter(|_| !full).unwrap_or_else(|| Instant::now() + SAY_EVERY)
+        instant.filter(|_| !full).unwrap_or_else(|| Instant::now() + LOG_WAITING_EVERY)
     }
 
     async fn reload(&mut self) {
@@ -429,11 +436,11 @@ impl Acting {
         {
             Ok((path, Ok(text))) => (path, text),
             Ok((_, Err(error))) => {
-                tracing::warn!(%error, "the penalty defaults stay as they are");
+                tracing::warn!(%error, "cannot reload --priority-class-defaults; the previous defaults stay in use");
                 return;
             }
             Err(error) => {
-                tracing::warn!(%error, "the penalty defaults stay as they are");
+                tracing::warn!(%error, "cannot reload --priority-class-defaults; the previous defaults stay in use");
                 return;
             }
         };
@@ -442,21 +449,24 @@ impl Acting {
         }
         match parse(&at, &text) {
             Ok(defaults) => {
-                tracing::info!("the penalty defaults have changed; every pod is looked at again");
+                tracing::info!("reloaded --priority-class-defaults; reconciling all pods");
                 self.table.set_rules(Rules { defaults, ..self.table.rules().clone() });
             }
-            Err(error) => tracing::warn!(%error, "the penalty defaults stay as they are"),
+            Err(error) => {
+                tracing::warn!(%error, "cannot reload --priority-class-defaults; the previous defaults stay in use")
+            }
         }
         // Text that cannot be used is told once.
         self.controller.defaults_text = text;
     }
 
-    fn say(&self) {
+    fn log_waiting(&self) {
         let missing: Vec<&str> = self.table.missing().into_iter().map(kind_label).collect();
         if !missing.is_empty() {
             tracing::info!(
-                ?missing,
-                "still listing; no CapacityRequest is written before everything is known"
+                missing = missing.join(", "),
+                "waiting for the initial lists from the API server; no CapacityRequest is written until \
+                 they are complete"
             );
         }
     }

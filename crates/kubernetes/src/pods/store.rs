@@ -1,4 +1,4 @@
-//! What is known of one kind of object. A list is gathered beside it and replaces it at its end.
+//! The cache of one kind of object. A relist is collected separately and replaces the cache when it is complete.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,7 @@
-//! Whose turn it is: everything that is known, the keys that something happened to, and what waits for its time.
+//! The pod controller's caches, work queue and retry timers. Events and time go in and jobs come out, without I/O.
 //!
-//! A plain value: events and time in, jobs out. A key is at work once at a time; what happens to it meanwhile brings it
-//! back. Nothing is decided before everything has been listed once, and a list replaces what was known at its end, not
-//! at its beginning.
+//! A key is reconciled by one worker at a time, and is requeued if it changes meanwhile. Nothing is reconciled
+//! before every kind has been listed once.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,6 +12,7 @@ use bigfleet_types::UnixNanos;
 
 use super::core::{Action, Current, Decision, Outcome, Rules, decide};
 use super::facts::Facts;
+pub use super::queue::Key;
 use super::queue::Queue;
 use super::store::Store;
 
@@ -27,9 +27,6 @@ const ENDING_RETRY: Duration = Duration::from_secs(30);
 
 /// How long a watch may take to show what an answer has shown.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(60);
-
-/// Namespace and name.
-pub type Key = Arc<(String, String)>;
 
 /// Makes a key.
 #[must_use]

@@ -1,4 +1,4 @@
-//! Carrying out what was decided.
+//! Applies and deletes CapacityRequests.
 
 use std::time::Duration;
 
@@ -7,6 +7,7 @@ use kube::{Client, Error};
 
 use super::core::{Action, Current};
 use super::table::Ended;
+use crate::api_error;
 use crate::crd::{CapacityRequest, POD_CONTROLLER};
 
 /// Why a write did not do what it should, beside how it ended.
@@ -19,7 +20,7 @@ pub(super) struct Failure {
 }
 
 /// Carries out an action on CapacityRequests of a namespace.
-pub(super) async fn carry_out(client: &Client, namespace: &str, action: &Action) -> Result<Ended, Failure> {
+pub(super) async fn execute(client: &Client, namespace: &str, action: &Action) -> Result<Ended, Failure> {
     let api: Api<CapacityRequest> = Api::namespaced(client.clone(), namespace);
     match action {
         Action::Nothing => Ok(Ended::Done(None)),
@@ -47,7 +48,7 @@ fn failure(error: Error) -> Failure {
     let retry = |after, message| Failure { ended: Ended::Retry(after), message: Some(message) };
     let status = match error {
         Error::Api(status) => status,
-        other => return retry(None, other.to_string()),
+        other => return retry(None, api_error::describe(&other)),
     };
     let causes = status.details.as_ref().map(|details| details.causes.as_slice()).unwrap_or_default();
     let after = status.details.as_ref().map_or(0, |details| details.retry_after_seconds);

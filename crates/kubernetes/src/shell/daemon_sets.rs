@@ -1,4 +1,4 @@
-//! DaemonSets, listed now and then: they are few, and what they take of nodes is no matter of seconds.
+//! Lists DaemonSets periodically. They are few and change rarely, so no watch is needed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +12,9 @@ use kube::core::DeserializeGuard;
 use kube::{Api, Resource as _};
 
 use super::Inner;
-use super::convert::amounts;
 use super::sink::Sink;
+use crate::api_error;
+use crate::convert::amounts;
 use crate::observe::constraints;
 use crate::pods::request;
 
@@ -21,11 +22,11 @@ pub(super) const KIND: &str = "DaemonSet";
 /// How often they are listed.
 const EVERY: Duration = Duration::from_secs(30);
 /// How long until they are listed again when that failed.
-const AGAIN: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How many come at once.
 const PAGE: u32 = 500;
-/// How often a list that fails is told: every so many times.
-const TELL: u32 = 12;
+/// One in this many failed lists is logged.
+const LOG_EVERY_FAILURES: u32 = 12;
 
 /// What could be read last, by uid: a set that cannot be read any more is what it was.
 type Known = BTreeMap<String, io::DaemonSet>;
@@ -47,8 +48,11 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
                 }
             }
             Err(error) => {
-                if failures.is_multiple_of(TELL) {
-                    tracing::warn!(%error, "the DaemonSets cannot be listed; what is known of them stays in force");
+                if failures.is_multiple_of(LOG_EVERY_FAILURES) {
+                    tracing::warn!(
+                        error = api_error::describe(&error),
+                        "cannot list DaemonSets; using the last known DaemonSet overhead"
+                    );
                 }
                 failures = failures.saturating_add(1);
                 if matches!(&error, kube::Error::Api(status) if matches!(status.code, 403 | 404)) {
@@ -59,7 +63,7 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
                 }
             }
         }
-        tokio::time::sleep(if failures > 0 { AGAIN } else { EVERY }).await;
+        tokio::time::sleep(if failures > 0 { RETRY_DELAY } else { EVERY }).await;
     }
 }
 

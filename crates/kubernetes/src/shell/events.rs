@@ -1,4 +1,4 @@
-//! Events about nodes, drains and unreadable objects: at most ten a second, dropped rather than late.
+//! Events about nodes, drains and unreadable objects. At most ten are sent per second; the rest are dropped.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use crate::api_error;
 use crate::client::{Bucket, Class};
 use crate::crd::CapacityRequest;
 use crate::events::{self, Reporter};
@@ -64,7 +65,13 @@ async fn publish(client: Client, reporter: Reporter, mut waiting: mpsc::Receiver
         match record(&client, &event, recent.remove(&key)).await {
             Ok(series) => drop(recent.insert(key, series)),
             Err(error) => {
-                tracing::debug!(about = ?note.about, reason = note.reason, %error, "an Event was not recorded");
+                tracing::debug!(
+                    kind = note.about.0,
+                    object = note.about.1,
+                    reason = note.reason,
+                    error = api_error::describe(&error),
+                    "cannot record an Event"
+                );
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What the shell counts of itself.
+//! Metrics of the operator's watches and writes.
 
 use std::time::Duration;
 
@@ -36,24 +36,25 @@ impl Metrics {
             rollup_seconds: histogram(
                 registry,
                 "bigfleet_operator_rollup_duration_seconds",
-                "How long a roll-up took, from the demand to the session's queue",
+                "Time to build a roll-up and queue it for the shard, in seconds",
                 Buckets::C,
             ),
             rollup_phase_seconds: histograms(
                 registry,
                 "bigfleet_operator_rollup_phase_duration_seconds",
-                "The same by phase; nothing is listed for a roll-up, so that list is always 0",
+                "Time of each roll-up phase, in seconds; the list phase is always 0 because roll-ups are \
+                 built from the cache",
                 Buckets::C,
             ),
             cache_synced: gauges(
                 registry,
                 "bigfleet_operator_cache_synced",
-                "Whether a kind has been read from beginning to end and can still be read",
+                "1 if the cache of this kind is complete and its watch is permitted, otherwise 0",
             ),
             invalid_objects: counters(
                 registry,
                 "bigfleet_operator_invalid_objects",
-                "Objects that could not be read and were left out; each counts once",
+                "Kubernetes objects that could not be parsed and were ignored, each counted once",
             ),
             upcoming_writes: counters(
                 registry,
@@ -63,24 +64,25 @@ impl Metrics {
             upcoming_seconds: histograms(
                 registry,
                 "bigfleet_operator_node_state_update_duration_seconds",
-                "How long it took to write a machine's UpcomingNode, by its phase",
+                "Time to write a machine's UpcomingNode, in seconds, by phase",
                 Buckets::D,
             ),
             acknowledge_seconds: histogram(
                 registry,
                 "bigfleet_operator_acknowledge_duration_seconds",
-                "How long the write took that acknowledges a request",
+                "Time to set a CapacityRequest's status to Acknowledged, in seconds",
                 Buckets::B,
             ),
             pod_events: counters(
                 registry,
                 "bigfleet_operator_pod_events",
-                "Events on pending pods, by outcome: recorded, dropped, or obsolete because the namespace is ending",
+                "Events on pending pods, by outcome: recorded, dropped, or obsolete because the namespace \
+                 is terminating",
             ),
             inflight: gauge(
                 registry,
                 "bigfleet_operator_dispatch_inflight",
-                "Writes to the API server under way",
+                "Writes to the API server in progress",
             ),
         };
         // Series that dashboards ask for are there from the start.

@@ -87,7 +87,9 @@ impl PlacementShell for KubernetesShell {
                 writers().state.save(text);
                 Ok(())
             }
-            other => Err(WriteError::Other(format!("the Kubernetes shell does not support {other:?}"))),
+            _ => Err(WriteError::Other(
+                "this kind of write is not implemented for Kubernetes; report this as a bug".to_owned(),
+            )),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The pods of a node that is being emptied.
+//! Watches the pods of a node that is being drained.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,10 +12,11 @@ use kube::runtime::watcher::{Config, Event};
 use kube::{Api, Resource};
 use tokio::time::{Instant, timeout_at};
 
-use super::follow::{Change, Follower, Listing};
 use super::sink::Sink;
 use super::unreadable::full_name;
-use super::{Inner, convert, lock};
+use super::{Inner, lock};
+use crate::convert;
+use crate::watch::{Change, Listing, Watch};
 
 /// How often the pods are listed anew: a drain must not wait for what a watch has missed.
 const RELIST: Duration = Duration::from_secs(10);
@@ -63,7 +64,7 @@ impl Drop for Known<'_> {
 pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: Sink) {
     let api: Api<DeserializeGuard<v1::Pod>> = Api::all_with(inner.client.clone(), &());
     let config = Config::default().fields(&format!("spec.nodeName={node}"));
-    let mut follower = Follower::new("Pod", api, config);
+    let mut follower = Watch::new("Pod", api, config);
     let watch = inner.watches.fetch_add(1, Ordering::Relaxed);
     let mut known = Known { inner: &inner, watch, names: BTreeMap::new() };
     let mut listing = Listing::default();

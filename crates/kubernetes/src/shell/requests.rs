@@ -1,4 +1,4 @@
-//! CapacityRequests: the one kind of which an empty list means something, so that a list is passed on as such.
+//! Watches CapacityRequests. An empty list withdraws all demand, so the core is told when a list starts and ends.
 
 use std::sync::Arc;
 
@@ -8,17 +8,17 @@ use kube::Api;
 use kube::runtime::watcher::{Config, Event};
 
 use super::Inner;
-use super::follow::{Change, Follower};
 use super::sink::Sink;
 use crate::crd::CapacityRequest;
 use crate::observe;
+use crate::watch::{Change, Watch};
 
 const KIND: &str = "CapacityRequest";
 
 /// Follows the requests until nobody reads any more.
 pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
     let api = Api::all(inner.client.clone());
-    let mut follower: Follower<CapacityRequest> = Follower::new(KIND, api, Config::default());
+    let mut follower: Watch<CapacityRequest> = Watch::new(KIND, api, Config::default());
     loop {
         let input = match follower.next().await {
             Change::Denied => {

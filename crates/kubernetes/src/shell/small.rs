@@ -1,5 +1,5 @@
-//! Kinds of which there are few: nodes and our read-backs. They are read once before the operator begins and followed
-//! from then on; what a list does not name any more is told to be gone.
+//! Watches the kinds with few objects: Nodes, UpcomingNodes and AvailableCapacities. They are listed before the
+//! operator starts. An object that is missing from a relist is reported as deleted.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -15,11 +15,11 @@ use kube::runtime::watcher::{Config, Event};
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
 
-use super::follow::{Change, Follower, Listing};
 use super::sink::Sink;
 use super::{Inner, lock, write};
 use crate::crd::{AvailableCapacity, OPERATOR, UpcomingNode, convert as crds, names};
 use crate::observe;
+use crate::watch::{Change, Listing, Watch};
 
 /// The small kinds.
 pub(super) struct Small {
@@ -33,7 +33,7 @@ type Read<K> = fn(&Inner, &K) -> Result<(Observation, Input), String>;
 
 struct Tracked<K> {
     kind: &'static str,
-    follower: Follower<K>,
+    follower: Watch<K>,
     read: Read<K>,
     forget: fn(&Inner, &str),
     /// What the operator has been told of, by the object's name: what says that it is gone.
@@ -87,7 +87,7 @@ where
         forget: fn(&Inner, &str),
     ) -> Self {
         let api: Api<DeserializeGuard<K>> = Api::all_with(inner.client.clone(), &K::DynamicType::default());
-        let follower = Follower::new(kind, api, config);
+        let follower = Watch::new(kind, api, config);
         Self { kind, follower, read, forget, known: BTreeMap::new(), listing: Listing::default() }
     }
 
@@ -175,11 +175,11 @@ fn node(inner: &Inner, object: &v1::Node) -> Result<(Observation, Input), String
 fn upcoming_node(inner: &Inner, object: &UpcomingNode) -> Result<(Observation, Input), String> {
     let node = crds::read_upcoming_node(object).map_err(|error| error.to_string())?;
     let name = object.metadata.name.clone().unwrap_or_default();
-    let machine = node.machine.clone().ok_or("it names no machine")?;
+    let machine = node.machine.clone().ok_or("spec.machineID is missing")?;
     let expected = names::upcoming_node(&machine);
     if name != expected {
         return Err(format!(
-            "spec.machineID {machine} belongs to the name {expected}; the object is left alone"
+            "the UpcomingNode of machine {machine} must be named {expected}; the object is ignored"
         ));
     }
     lock(&inner.upcoming).insert(name, write::Stored::of(object));

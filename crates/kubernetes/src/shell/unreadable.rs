@@ -1,4 +1,4 @@
-//! Objects that cannot be read: told once, counted once, logged once a minute, and otherwise left alone.
+//! Reports objects that cannot be parsed: one Event and one count each, and one log line a minute.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -17,8 +17,8 @@ use super::lock;
 const LOG_EVERY: Duration = Duration::from_secs(60);
 /// Objects that are remembered. One that a watch gap hides the end of would stay for ever.
 const OBJECTS: usize = 10_000;
-/// Longest error that is told of an object.
-const TOLD: usize = 512;
+/// The length at which an error is truncated.
+const MAX_ERROR_CHARS: usize = 512;
 
 pub(super) struct Unreadable {
     /// By kind and uid: when it was logged last.
@@ -49,19 +49,19 @@ impl Unreadable {
             known.remove(&oldest);
         }
         drop(known);
-        let error: String = error.chars().take(TOLD).collect();
+        let error: String = error.chars().take(MAX_ERROR_CHARS).collect();
         tracing::warn!(
             kind,
             object = name,
             error,
-            "an object cannot be read and is left out; correct or delete it"
+            "ignoring an object that cannot be read; correct or delete it"
         );
         if before.is_some() {
             return;
         }
         self.counter.get_or_create(&[("kind", kind)]).inc();
         let reason = if kind == "CapacityRequest" { "InvalidCapacityRequest" } else { "UnreadableObject" };
-        let message = format!("the object cannot be read and is left out: {error}");
+        let message = format!("the object cannot be read and is ignored: {error}");
         let note = Note { about: (kind.to_owned(), name), warning: true, reason, message };
         self.events.send(note, meta.uid.clone());
     }

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{Inner, lock};
+use crate::api_error;
 use crate::crd::{
     AvailableCapacity, CapacityRequest, OPERATOR, UpcomingNode, UpcomingNodeSpec, convert, names,
 };
@@ -43,7 +44,7 @@ impl Stored {
 }
 
 /// Carries one write out.
-pub(super) async fn carry_out(inner: &Inner, write: Write) -> Result<(), WriteError> {
+pub(super) async fn execute(inner: &Inner, write: Write) -> Result<(), WriteError> {
     inner.metrics.inflight.inc();
     let result = dispatch(inner, write).await;
     inner.metrics.inflight.dec();
@@ -77,11 +78,11 @@ async fn dispatch(inner: &Inner, write: Write) -> Result<(), WriteError> {
         Write::DeletePod { pod, namespace, name } => {
             let api: Api<Pod> = Api::namespaced(client(), &namespace);
             let params = DeleteParams { grace_period_seconds: Some(0), ..only(&pod) };
-            another_is_gone(done(api.delete(&name, &params).await))
+            conflict_as_gone(done(api.delete(&name, &params).await))
         }
         Write::DeleteNode { node, uid } => {
             let api: Api<Node> = Api::all(client());
-            another_is_gone(done(api.delete(&node, &only(&uid)).await))
+            conflict_as_gone(done(api.delete(&node, &only(&uid)).await))
         }
         Write::PutUpcomingNode(node) => put_upcoming(inner, &node).await,
         Write::DeleteUpcomingNode { machine } => delete_upcoming(inner, &machine).await,
@@ -148,7 +149,7 @@ fn names_uid_precondition(message: &str) -> bool {
 
 async fn put_upcoming(inner: &Inner, node: &io::UpcomingNode) -> Result<(), WriteError> {
     let Some(object) = convert::upcoming_node(node) else {
-        return Err(WriteError::Other("an UpcomingNode without a machine".to_owned()));
+        return Err(WriteError::Other("cannot write an UpcomingNode without a machine id".to_owned()));
     };
     let began = Instant::now();
     let result = put_upcoming_object(inner, &object).await;
@@ -212,16 +213,18 @@ fn only(uid: &str) -> DeleteParams {
 }
 
 /// Where the uid is a precondition, a conflict says that the name is another's by now.
-fn another_is_gone(result: Result<(), WriteError>) -> Result<(), WriteError> {
+fn conflict_as_gone(result: Result<(), WriteError>) -> Result<(), WriteError> {
     result.map_err(|error| if error == WriteError::Conflict { WriteError::Gone } else { error })
 }
 
 /// An object that is to be created cannot be missing: its kind is.
 fn missing_kind(result: Result<(), WriteError>) -> Result<(), WriteError> {
     result.map_err(|error| match error {
-        WriteError::Gone => {
-            WriteError::Other("the cluster does not know the kind; install the CRDs".to_owned())
-        }
+        WriteError::Gone => WriteError::Other(
+            "BigFleet's CRDs are missing from the cluster; install the CRDs with `bigfleet crds \
+                 install`"
+                .to_owned(),
+        ),
         error => error,
     })
 }
@@ -231,7 +234,10 @@ fn done<T>(result: kube::Result<T>) -> Result<(), WriteError> {
         Ok(_) => Ok(()),
         // The object was written; only the answer could not be read.
         Err(error @ kube::Error::SerdeError(_)) => {
-            tracing::warn!(%error, "the answer to a write cannot be read");
+            tracing::warn!(
+                error = api_error::describe(&error),
+                "a write succeeded, but the API server's response cannot be parsed"
+            );
             Ok(())
         }
         Err(error) => Err(write_error(error)),
@@ -239,7 +245,7 @@ fn done<T>(result: kube::Result<T>) -> Result<(), WriteError> {
 }
 
 pub(super) fn write_error(error: kube::Error) -> WriteError {
-    let kube::Error::Api(status) = error else { return WriteError::Other(error.to_string()) };
+    let kube::Error::Api(status) = error else { return WriteError::Other(api_error::describe(&error)) };
     let mut message = status.message.clone();
     let details = status.details.as_ref();
     // A refused eviction names its budget here.

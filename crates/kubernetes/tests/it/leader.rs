@@ -240,6 +240,6 @@ async fn drill20_an_operator_that_loses_its_lease_ends_with_an_error() {
     lease["spec"]["holderIdentity"] = json!("thief");
     fake.put(PATH, lease, false);
     let error = timeout(30 * S, running).await.unwrap().unwrap().unwrap_err();
-    assert!(error.to_string().contains("the lease sys/op was lost"), "{error}");
+    assert!(error.to_string().contains("the leader lease sys/op was lost"), "{error}");
     assert_eq!(holder(&fake), "thief");
 }

@@ -391,7 +391,7 @@ fn a_file_of_defaults_that_cannot_be_used_names_class_and_field() {
         ("a: { interruptionPenalty: lots }", "class \"a\", field \"interruptionPenalty\": is not a number"),
         ("b: { evictionPenalty: 1 }", "class \"b\", field \"evictionPenalty\": is not known"),
         ("b: { reclamationPenalty: [1] }", "class \"b\", field \"reclamationPenalty\": is neither"),
-        ("- a", "no mapping of class names"),
+        ("- a", "not a mapping of PriorityClass names"),
     ] {
         let error = Defaults::parse(yaml).unwrap_err().to_string();
         assert!(error.contains(problem), "{yaml}: {error}");

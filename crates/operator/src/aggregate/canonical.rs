@@ -1,7 +1,6 @@
-//! From a CapacityRequest to the row that it belongs to: requests that mean the same have equal rows.
+//! Canonicalizes a CapacityRequest, so that equivalent requests map to the same row.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::sync::Arc;
 
 use bigfleet_proto::gate::MAX_TEXT_BYTES;
@@ -68,7 +67,7 @@ pub(super) fn shape(resources: &BTreeMap<String, String>) -> Result<(Shape, bool
             skip(SkipReason::BadQuantity, format!("spec.resources[{name}] {error}"))
         }
         ShapeError::Negative(name) => {
-            skip(SkipReason::BadQuantity, format!("spec.resources[{name}] is below zero"))
+            skip(SkipReason::BadQuantity, format!("spec.resources[{name}] is negative"))
         }
     })?;
     if resources.len() > MAX_RESOURCES {
@@ -109,7 +108,7 @@ fn bounded(field: &str, text: &str) -> Result<(), Skip> {
         return skip(SkipReason::BadOperator, format!("{field} has an empty key"));
     }
     if text.len() > MAX_TEXT_BYTES {
-        let detail = format!("{field} has a text of {} bytes, at most {MAX_TEXT_BYTES} fit", text.len());
+        let detail = format!("{field} has a string of {} bytes; the limit is {MAX_TEXT_BYTES}", text.len());
         return skip(SkipReason::TooLarge, detail);
     }
     Ok(())
@@ -149,7 +148,7 @@ pub(crate) fn requirements(terms: &[(String, String, Vec<String>)]) -> Result<Ve
             }
             _ => {
                 let detail =
-                    format!("{field}.operator is {operator:?}; known are In, NotIn, Exists and DoesNotExist");
+                    format!("{field}.operator is {operator:?}; use In, NotIn, Exists or DoesNotExist");
                 return skip(SkipReason::BadOperator, detail);
             }
         }
@@ -179,7 +178,7 @@ fn settle(key: &str, terms: Terms, out: &mut Vec<Requirement>) -> Result<(), Ski
         bounded("spec.requirements", value)?;
     }
     if terms.absent && (terms.present || terms.within.is_some()) {
-        let detail = format!("spec.requirements want the label {key:?} both present and absent");
+        let detail = format!("spec.requirements require the label {key:?} to be both present and absent");
         return skip(SkipReason::Contradiction, detail);
     }
     match terms.within {
@@ -265,10 +264,5 @@ fn selector(selector: &LabelSelector) -> String {
 
 /// The first 32 hex digits of SHA-256.
 fn hex32(text: &str) -> String {
-    let digest = Sha256::digest(text.as_bytes());
-    digest[..16].iter().fold(String::new(), |mut hex, byte| {
-        // Writing to a String cannot fail.
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    })
+    hex::encode(&Sha256::digest(text.as_bytes())[..16])
 }

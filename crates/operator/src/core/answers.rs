@@ -1,4 +1,4 @@
-//! Answers to writes: what the cluster holds now.
+//! Updates the core's view of the cluster from the results of its writes.
 
 use bigfleet_types::UnixNanos;
 
@@ -29,7 +29,7 @@ impl Core {
             Err(WriteError::TooMany { .. } | WriteError::Other(_)) => "error",
         };
         if let Err(WriteError::Other(message)) = &answered.result {
-            tracing::warn!(about = ?answered.key, message, "a write failed");
+            tracing::warn!(object = %answered.key, error = message, "cannot write to the API server");
         }
         if let Key::Cordon(node) = &answered.key
             && self.drains.get(node).is_some_and(Drain::is_active)

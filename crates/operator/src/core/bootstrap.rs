@@ -1,6 +1,7 @@
-//! Answers to bootstrap requests. The shard waits, so nothing here waits for anything but its turn: a blob lets a machine
-//! into the cluster, and a shard that asks for very many must not get them all at once. Beyond the limit a request waits up
-//! to two seconds, then it is refused.
+//! Answers the shard's bootstrap requests.
+//!
+//! A blob admits a machine to the cluster, so requests are rate-limited. A request above the limit waits up to two
+//! seconds and is then refused.
 
 use std::collections::VecDeque;
 use std::num::NonZeroU32;
@@ -26,8 +27,8 @@ const COMMON_LIMIT: usize = 16 << 10;
 /// A kubelet may be this many minor versions behind its API server.
 const SKEW: u32 = 3;
 
-/// How long a request may wait for its turn: longer, and the shard should look elsewhere.
-const TURN_WITHIN: Duration = Duration::from_secs(2);
+/// How long a rate-limited request may wait before it is refused.
+const MAX_QUEUE_WAIT: Duration = Duration::from_secs(2);
 
 /// How many bootstrap requests are answered with a blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,14 +49,14 @@ impl Default for Limit {
 
 /// Requests that wait for their turn.
 #[derive(Debug, Default)]
-pub(super) struct Turns {
+pub(super) struct RateLimiter {
     /// When as many as the burst could be answered at once.
     full_at: UnixNanos,
     /// In the order of their turns.
     waiting: VecDeque<(UnixNanos, BootstrapRequest)>,
 }
 
-impl Turns {
+impl RateLimiter {
     /// When the next request has its turn; `None` when that is too late. Takes the turn.
     fn take(&mut self, now: UnixNanos, limit: Limit) -> Option<UnixNanos> {
         let interval = Duration::from_secs(1) / limit.rate.get();
@@ -63,7 +64,7 @@ impl Turns {
         // While the bucket is less than a burst away from full, there is something in it.
         let rest = interval.saturating_mul(limit.burst.get() - 1);
         let turn = now.after(full_at.since(now).saturating_sub(rest));
-        if turn.since(now) > TURN_WITHIN {
+        if turn.since(now) > MAX_QUEUE_WAIT {
             return None;
         }
         self.full_at = full_at.after(interval);
@@ -89,7 +90,7 @@ impl Core {
             Some(turn) => self.turns.waiting.push_back((turn, request)),
             None => {
                 let error = format!(
-                    "too many bootstrap requests: at most {} a second are answered, {} at once; ask again later",
+                    "too many bootstrap requests: the limit is {} per second with a burst of {}; retry later",
                     limit.rate, limit.burst
                 );
                 self.refuse_bootstrap(&request, "rate_limited", error);
@@ -112,7 +113,7 @@ impl Core {
             request = request.request_id,
             machine = request.machine_id,
             error,
-            "no bootstrap data"
+            "cannot produce bootstrap data, so the machine cannot join"
         );
         let request_id = request.request_id.clone();
         self.send_bootstrap(BootstrapBlobResponse { request_id, error, ..Default::default() });
@@ -150,7 +151,7 @@ impl Core {
             return Err(("bad_size", "the bootstrap data is empty".to_owned()));
         }
         if bytes > MAX_BLOB_BYTES {
-            let error = format!("the bootstrap data has {bytes} bytes, at most {MAX_BLOB_BYTES} are taken");
+            let error = format!("the bootstrap data has {bytes} bytes; the limit is {MAX_BLOB_BYTES}");
             return Err(("bad_size", error));
         }
         if rendered.ttl.as_secs() == 0 {
@@ -159,7 +160,7 @@ impl Core {
         if bytes > COMMON_LIMIT {
             tracing::warn!(
                 bytes,
-                "the bootstrap data is larger than some clouds take ({COMMON_LIMIT} bytes)"
+                "the bootstrap data exceeds {COMMON_LIMIT} bytes, the user-data limit of some clouds"
             );
         }
         Ok(rendered)

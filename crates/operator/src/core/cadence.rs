@@ -10,7 +10,7 @@ const DEBOUNCE: Duration = Duration::from_millis(250);
 const BURST: u32 = 5;
 const REFILL: Duration = Duration::from_secs(1);
 /// A shard that does not answer the hello gets its first roll-up this long after it.
-const HELLO_PATIENCE: Duration = Duration::from_secs(1);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same with placement, where a slow shard must not be mistaken for one that needs plain roll-ups.
 const PLACEMENT_HELLO_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -39,7 +39,7 @@ pub(super) struct Cadence {
 
 impl Cadence {
     pub(super) fn new(connected: UnixNanos, interval: Duration, placement: bool) -> Self {
-        let first = connected.after(if placement { PLACEMENT_HELLO_TIMEOUT } else { HELLO_PATIENCE });
+        let first = connected.after(if placement { PLACEMENT_HELLO_TIMEOUT } else { HELLO_TIMEOUT });
         Self { interval, first: Some(first), tick: connected, growth: None, full_at: connected }
     }
 
@@ -67,8 +67,8 @@ impl Cadence {
         }
     }
 
-    /// A roll-up of now went. It tells of all growth so far; missed ticks are not made up for.
-    pub(super) fn went(&mut self, now: UnixNanos, due: Due) {
+    /// Records that a roll-up was sent. It covers all growth so far, and missed ticks are skipped.
+    pub(super) fn record_sent(&mut self, now: UnixNanos, due: Due) {
         self.growth = None;
         match due {
             Due::First => {

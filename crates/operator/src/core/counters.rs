@@ -1,4 +1,4 @@
-//! What the core counts; a shell exports it.
+//! The core's counters and gauges, which the I/O layer exports as metrics.
 
 use std::collections::BTreeMap;
 

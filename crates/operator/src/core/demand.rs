@@ -1,4 +1,4 @@
-//! Demand: requests into the aggregate, the aggregate into roll-ups, confirmed roll-ups into acknowledgements.
+//! Aggregates CapacityRequests, sends roll-ups, and acknowledges the requests of confirmed roll-ups.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use crate::aggregate::{Aggregate, Skip, SkipReason};
 use crate::io::{CapacityRequest, Output, Uid};
 use crate::placement::Placement;
 
-/// This many roll-ups in a row without an answer: the shard is deaf.
-const MISSED: u32 = 6;
+/// This many roll-ups in a row without an answer: the session is considered dead.
+const MAX_UNANSWERED: u32 = 6;
 /// Roll-ups without an answer that are remembered.
 const REMEMBERED: usize = 64;
 
@@ -113,7 +113,11 @@ impl Core {
         let change = target.apply_owned(request, owned);
         if change.saturated && change.changed {
             self.counters.amounts_saturated += 1;
-            tracing::warn!(name = request.name, "an amount is larger than can be stated and was cut");
+            tracing::warn!(
+                namespace = request.namespace,
+                name = request.name,
+                "a CapacityRequest's resource amount exceeds the protocol's maximum and was capped"
+            );
         }
         match &change.skip {
             Some(skip) => self.skip(request, skip),
@@ -154,11 +158,7 @@ impl Core {
         bump(&mut self.counters.requests_skipped, skip.reason.label());
         if skip.reason != SkipReason::Deleted {
             let name = format!("{}/{}", request.namespace, request.name);
-            tracing::warn!(
-                request = name,
-                detail = skip.detail,
-                "a CapacityRequest is left out of the roll-up"
-            );
+            tracing::warn!(request = name, detail = skip.detail, "ignoring an invalid CapacityRequest");
             self.event(("CapacityRequest", &name), true, "InvalidCapacityRequest", skip.detail.clone());
         }
     }
@@ -239,14 +239,14 @@ impl Core {
         let Some(due) = session.cadence.due(now) else {
             return;
         };
-        session.cadence.went(now, due);
+        session.cadence.record_sent(now, due);
         if due == Due::Tick && session.answers && session.sent.iter().any(|sent| sent.written) {
             session.missed += 1;
-            if session.missed >= MISSED && !session.dropped {
+            if session.missed >= MAX_UNANSWERED && !session.dropped {
                 session.dropped = true;
                 self.counters.sessions_dropped += 1;
-                let reason = format!("the shard has left {MISSED} roll-ups in a row without an answer");
-                tracing::error!(reason, "the session is dead");
+                let reason = format!("the shard has not answered {MAX_UNANSWERED} consecutive roll-ups");
+                tracing::error!(reason, "closing the session with the shard and reconnecting");
                 self.outputs.push(Output::DropSession { reason });
                 return;
             }
@@ -264,7 +264,10 @@ impl Core {
         let node_report = placement.filter(|_| !is_confirmed).map(Placement::node_report);
         if rows.saturated > 0 {
             self.counters.amounts_saturated += rows.saturated;
-            tracing::warn!(sums = rows.saturated, "sums are larger than can be stated and were cut");
+            tracing::warn!(
+                sums = rows.saturated,
+                "resource totals in the roll-up exceed the protocol's maximum and were capped"
+            );
         }
         let timestamp = now.0.max(self.demand.last_timestamp.saturating_add(1));
         let rollup = ClusterCapacityNeeds {
@@ -282,13 +285,14 @@ impl Core {
             tracing::error!(
                 bytes,
                 needs,
-                "the roll-up is not sent: at most {most} bytes and {MAX_NEEDS} needs go; the shard keeps the last demand; \
-                 let more pods share their constraints"
+                "the roll-up exceeds the limit of {most} bytes or {MAX_NEEDS} Needs and was not sent; the \
+                 shard keeps the previous demand; reduce the number of distinct scheduling constraints \
+                 among pods"
             );
             return;
         }
         if bytes > most / 4 {
-            tracing::warn!(bytes, "the roll-up is above a quarter of the {most} bytes that go");
+            tracing::warn!(bytes, "the roll-up exceeds 25% of the {most}-byte limit");
         }
         self.demand.last_timestamp = timestamp;
         if let Some(session) = &mut self.session {
@@ -324,7 +328,7 @@ impl Core {
         if !ack.reason.is_empty() {
             tracing::warn!(
                 reason = ack.reason,
-                "the shard holds a roll-up back and keeps the demand before it"
+                "the shard is holding the roll-up and keeps the previous demand"
             );
             return;
         }
@@ -336,7 +340,7 @@ impl Core {
     /// The shard refused a roll-up and keeps the demand that it had.
     pub(super) fn on_rollup_rejected(&mut self, ack: &Acknowledgement) {
         self.counters.rollups_rejected += 1;
-        tracing::error!(reason = ack.reason, "the shard refused the roll-up and keeps the demand before it");
+        tracing::error!(reason = ack.reason, "the shard rejected the roll-up and keeps the previous demand");
         if let Some(session) = self.session.as_mut() {
             session.answers = true;
             session.missed = 0;

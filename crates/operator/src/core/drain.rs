@@ -1,4 +1,4 @@
-//! Emptying one node: a state machine that knows its pods and its deadline.
+//! The state machine that evicts one node's pods before a deadline.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

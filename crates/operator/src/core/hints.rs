@@ -1,4 +1,4 @@
-//! Hints of what the fleet could provide: frames into AvailableCapacities, and the end of those that nobody refreshes.
+//! Writes AvailableCapacity objects from the shard's updates, and deletes those that are no longer refreshed.
 
 use std::time::Duration;
 
@@ -38,7 +38,10 @@ impl Core {
             let good = Quantity::parse(text).is_ok_and(|quantity| !quantity.is_negative());
             if !good {
                 self.counters.quantities_dropped += 1;
-                tracing::warn!(name, "a hint's quantity cannot be read and is left out");
+                tracing::warn!(
+                    resource = name,
+                    "ignoring an invalid quantity in an available-capacity update from the shard"
+                );
             }
             good
         });
@@ -127,7 +130,7 @@ fn confidence(number: i32) -> &'static str {
 /// A plain decimal with at most six digits after the point.
 fn cost(dollars: f64) -> String {
     if !dollars.is_finite() || dollars < 0.0 {
-        tracing::warn!(dollars, "a hint's cost is no amount and reads 0");
+        tracing::warn!(dollars, "invalid cost in an available-capacity update from the shard; using 0");
         return "0".to_owned();
     }
     let text = format!("{dollars:.6}");

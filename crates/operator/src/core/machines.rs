@@ -1,4 +1,5 @@
-//! Machines of this cluster: frames into UpcomingNodes, machines to Nodes, and the sweep of what no frame confirms.
+//! Tracks the cluster's machines: writes UpcomingNodes from the shard's updates, links machines to Nodes, and
+//! deletes UpcomingNodes that the shard no longer confirms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -101,20 +102,20 @@ impl Core {
             (_, Verdict::Release) => self.release(&id),
             // A new binding begins. A Node that the old one left behind is uncordoned once the machine is Configured.
             (MachineState::Configuring, _) => {
-                self.call_off(&id);
+                self.cancel_drain(&id);
                 if before != Some(MachineState::Configuring) {
                     self.with_placement(|placement| placement.restart_machine(&id));
                 }
             }
-            (MachineState::Draining, _) => self.drain_unasked(now, &id),
+            (MachineState::Draining, _) => self.drain_without_instruction(now, &id),
             // The provider refused.
-            (MachineState::Configured, _) if before == Some(MachineState::Draining) => self.call_off(&id),
+            (MachineState::Configured, _) if before == Some(MachineState::Draining) => self.cancel_drain(&id),
             // The shard took its instruction back. A first Configured of the session says what was so before it.
             (MachineState::Configured, _)
                 if before == Some(MachineState::Configured) && self.is_ordered_now(&id) =>
             {
-                tracing::info!(machine = %id, "the shard calls the drain off");
-                self.call_off(&id);
+                tracing::info!(machine = %id, "the shard cancelled the machine's drain");
+                self.cancel_drain(&id);
             }
             _ => {}
         }
@@ -199,7 +200,8 @@ impl Core {
         let ambiguous = resolution == Resolution::Ambiguous;
         if ambiguous && !machine.ambiguous {
             self.counters.identity_conflicts += 1;
-            tracing::warn!(machine = %id, "more than one node claims to be this machine; none is taken");
+            tracing::warn!(machine = %id, "several nodes match this machine, so none is linked to it; check their machine-id labels \
+                 and provider IDs");
         }
         machine.ambiguous = ambiguous;
         let node = match resolution {
@@ -235,7 +237,7 @@ impl Core {
                     frame.state == MachineState::Draining && matches!(verdict, Verdict::Put(_))
                 });
             if draining {
-                self.drain_unasked(now, &id);
+                self.drain_without_instruction(now, &id);
             }
             self.settle(now, &id);
             self.label_node(now, &id);
@@ -273,7 +275,8 @@ impl Core {
     fn release(&mut self, id: &MachineId) {
         self.forget_drain(id);
         let node = self.machines.get(id).and_then(|machine| machine.node.clone());
-        if let Some(node) = node.and_then(|name| self.nodes.get(&name)).filter(|n| !nodes::is_protected(n))
+        if let Some(node) =
+            node.and_then(|name| self.nodes.get(&name)).filter(|n| !node_labels::is_control_plane(n))
             && (self.config.delete_node_on_release || self.holds_stuck_pods(&node.name))
         {
             self.leaving.insert(node.name.clone(), node.uid.clone());
@@ -350,7 +353,8 @@ impl Core {
                     tracing::error!(
                         stale = stale.len(),
                         stored = stored.len(),
-                        "the shard names too few machines of this cluster; nothing is deleted before a second resync says so"
+                        "the shard's resync omits most of this cluster's machines; their UpcomingNodes \
+                         are kept until a second resync confirms it"
                     );
                     return;
                 }
@@ -375,7 +379,7 @@ impl Core {
 
     fn sweep(&mut self, now: UnixNanos, stale: Vec<MachineId>) {
         for id in stale {
-            tracing::info!(machine = %id, "the shard does not name this machine any more");
+            tracing::info!(machine = %id, "the shard no longer lists this machine for the cluster");
             self.forget_drain(&id);
             self.machines_changed();
             self.writes.want(now, Key::Machine(id.clone()), Write::DeleteUpcomingNode { machine: id });

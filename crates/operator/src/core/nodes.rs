@@ -1,15 +1,13 @@
-//! Which Node a machine is.
+//! Matches machines to Nodes.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bigfleet_types::{MachineId, keys};
 
-use super::annotations;
 use crate::io::Node;
+use crate::node_annotations;
 
-/// Nodes with this label are never drained.
-const PROTECTED: &str = "node-role.kubernetes.io/control-plane";
 /// The provider id schemes whose host references are always a suffix of the id.
 const CLOUDS: [&str; 3] = ["aws://", "azure://", "gce://"];
 
@@ -46,7 +44,7 @@ impl Nodes {
         for id in provider_ids(&node) {
             self.by_provider_id.entry(id).or_default().insert(node.name.clone());
         }
-        if annotations::ours(&node) {
+        if node_annotations::is_our_cordon(&node) {
             self.cordoned.insert(node.name.clone());
         }
         self.by_name.insert(node.name.clone(), node);
@@ -130,11 +128,6 @@ impl Nodes {
 /// The machine that a node's label names.
 pub(super) fn label(node: &Node) -> Option<&str> {
     node.labels.get(keys::MACHINE_ID).map(String::as_str).filter(|id| !id.is_empty())
-}
-
-/// Whether the node must never be drained.
-pub(crate) fn is_protected(node: &Node) -> bool {
-    node.labels.contains_key(PROTECTED)
 }
 
 /// The whole provider id and each of its suffixes that begins at a segment.

@@ -1,5 +1,5 @@
-//! What DaemonSets take of the fleet's nodes. A machine never offers all of itself to the pods that are counted, so that
-//! the sums of the demand are raised by as much.
+//! Computes the share of managed nodes that DaemonSets use. The demand is raised by that share, because other pods
+//! cannot use it.
 
 use std::collections::BTreeMap;
 
@@ -21,10 +21,10 @@ const TOLERATED: [&str; 6] = [
 ];
 /// The same, for pods in the network of their node.
 const NETWORK: &str = "node.kubernetes.io/network-unavailable";
-/// The largest share that is believed, in percent: what is above is a mistake in some object, and a demand without bound.
-const MOST: u8 = 90;
+/// The cap on the share, in percent. A higher one indicates a wrong object and would inflate the demand without bound.
+const MAX_PERCENT: u8 = 90;
 /// A share falls once it is this far below its step, in half percents: it does not swing between two steps.
-const SLACK_HALVES: i128 = 3;
+const HYSTERESIS_HALF_PERCENTS: i128 = 3;
 
 /// The shares in force.
 #[derive(Debug, Default)]
@@ -57,7 +57,7 @@ impl Core {
             tracing::info!(
                 cpu = raise.cpu,
                 memory = raise.memory,
-                "DaemonSets take another share of the nodes, in percent"
+                "DaemonSet overhead changed (percent of node capacity)"
             );
         }
         if raise.cpu > before.cpu || raise.memory > before.memory {
@@ -76,15 +76,15 @@ fn sums<'a>(sets: &[DaemonSet], fleet: impl Iterator<Item = &'a Node>) -> (Amoun
     both
 }
 
-/// The step that follows `before`: whole percents, rounded up, at most [`MOST`]. Without nodes the step stays.
+/// The step that follows `before`: whole percents, rounded up, at most [`MAX_PERCENT`]. Without nodes the step stays.
 fn step(before: u8, taken: i128, offered: i128) -> u8 {
     if offered <= 0 {
         return before;
     }
     let hundredfold = taken.max(0).saturating_mul(100);
     let percent = hundredfold / offered + i128::from(hundredfold % offered > 0);
-    let percent = u8::try_from(percent).unwrap_or(MOST).min(MOST);
-    let edge = (2 * i128::from(before) - SLACK_HALVES).saturating_mul(offered);
+    let percent = u8::try_from(percent).unwrap_or(MAX_PERCENT).min(MAX_PERCENT);
+    let edge = (2 * i128::from(before) - HYSTERESIS_HALF_PERCENTS).saturating_mul(offered);
     let far_below = taken <= 0 || hundredfold.saturating_mul(2) <= edge;
     if percent > before || far_below { percent } else { before }
 }

@@ -1,5 +1,5 @@
-//! From a machine's state to the phase of its UpcomingNode. States in between may have been dropped on the way, so
-//! only what is stored and what is new count.
+//! Maps a machine's state to the phase of its UpcomingNode. Intermediate updates may have been dropped, so the
+//! phase depends only on the stored phase and the new state.
 
 use bigfleet_types::MachineState;
 

@@ -100,13 +100,14 @@ impl Core {
             unchanged if unchanged == before => {}
             Watches::Forbidden => tracing::warn!(
                 missing,
-                "roll-ups are plain aggregates until the right is granted: pods may stay Pending, and scale-down does not \
-                 look at pods"
+                "RBAC permissions are missing, so roll-ups are plain aggregates: pods may stay Pending, \
+                 and scale-down ignores pods"
             ),
             Watches::Lost => {
                 tracing::error!(
                     missing,
-                    "no roll-up is sent until the right is granted again; the shard keeps the last one"
+                    "RBAC permissions were revoked; no roll-up is sent until they are restored, and the \
+                     shard keeps the previous demand"
                 );
                 self.end_proposals();
             }
@@ -119,8 +120,8 @@ impl Core {
         let Some(placement) = &mut self.placement else { return };
         if !understood && !placement.plain_shard {
             tracing::warn!(
-                "the shard does not support placement, so roll-ups are plain aggregates: pods may stay Pending, and \
-                 scale-down does not look at pods; upgrade the shard"
+                "the shard does not support placement, so roll-ups are plain aggregates: pods may stay \
+                 Pending, and scale-down ignores pods; upgrade the shard"
             );
         }
         placement.plain_shard = !understood;
@@ -189,7 +190,7 @@ impl Core {
     }
 
     fn cancel_proposal(&mut self, machine: MachineId) {
-        self.call_off(&machine);
+        self.cancel_drain(&machine);
         if let Some(placement) = &mut self.placement {
             placement.cancelled.insert(machine);
         }
@@ -222,7 +223,7 @@ impl Core {
         let urgent = placement.model.plan(now);
         let commands = placement.model.drain_commands();
         self.placement = Some(placement);
-        commands.into_iter().for_each(|command| self.carry_out(now, command));
+        commands.into_iter().for_each(|command| self.execute(now, command));
         if let Some(session) = self.session.as_mut().filter(|_| urgent) {
             session.cadence.grew(now);
         }
@@ -235,14 +236,14 @@ impl Core {
         }
     }
 
-    fn carry_out(&mut self, now: UnixNanos, command: Command) {
+    fn execute(&mut self, now: UnixNanos, command: Command) {
         match command {
             Command::Answer { instruction, accepted } => self.begin_proposal(now, instruction, accepted),
             Command::Evict { node, pods } => {
                 self.drains.get_mut(&*node).into_iter().for_each(|drain| drain.permit(&pods))
             }
             Command::Cancel { node, machine, reason } => {
-                tracing::warn!(%node, reason, "a scale-down is cancelled");
+                tracing::warn!(%node, reason, "cancelled the node's scale-down");
                 let message =
                     format!("the scale-down is cancelled and the node is kept for an hour: {reason}");
                 self.event(("Node", &node), true, "BigFleetScaleDownCancelled", message);

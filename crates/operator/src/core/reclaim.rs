@@ -1,4 +1,4 @@
-//! Reclaim: instructions to drains, their acknowledgement, and drains that go on after a restart.
+//! Starts drains for reclaim instructions, acknowledges them, and resumes drains after a restart.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,12 +9,13 @@ use bigfleet_proto::v1alpha1::{OperatorMessage, ReclaimAck, ReclaimInstruction};
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::Core;
-use super::annotations;
 use super::counters::bump;
 use super::drain::{Cordon, Drain, NO_DEADLINE, Notice, Outcome, Step};
 use super::nodes::{self, Resolution};
 use super::writes::Key;
 use crate::io::{Output, Write};
+use crate::node_annotations;
+use crate::node_labels;
 
 /// The grace of an instruction that gives none, and of a drain without an instruction.
 const DEFAULT_GRACE: Duration = Duration::from_secs(30);
@@ -62,7 +63,7 @@ impl Core {
                 Ok((node, machine)) => {
                     let priority = instruction.preemptor_priority;
                     let message = format!(
-                        "instruction {id}: the node is emptied within {}s (preemptor priority {priority})",
+                        "instruction {id}: draining the node within {}s (preemptor priority {priority})",
                         grace.as_secs()
                     );
                     let notice = Notice { reason: "BigFleetReclaim", message };
@@ -75,7 +76,12 @@ impl Core {
                 }
                 Err(reason) => {
                     bump(&mut self.counters.reclaim_unresolved, reason);
-                    tracing::warn!(instruction = id, entry, reason, "not drained");
+                    tracing::warn!(
+                        instruction = id,
+                        entry,
+                        reason,
+                        "cannot drain a machine named in a reclaim instruction"
+                    );
                 }
             }
         }
@@ -93,10 +99,9 @@ impl Core {
             if self.drains.get(&**node).is_some_and(Drain::is_proposal) {
                 continue;
             }
-            let message =
-                "the node is not needed; its pods are moved with their full grace period".to_owned();
+            let message = "the node is not needed; evicting its pods with their full grace period".to_owned();
             let notice = Notice { reason: "BigFleetReclaim", message };
-            let order = annotations::proposal(&instruction);
+            let order = node_annotations::proposal(&instruction);
             self.begin_drain(
                 now,
                 node,
@@ -136,7 +141,7 @@ impl Core {
             }
         };
         match self.nodes.get(&name) {
-            Some(node) if nodes::is_protected(node) => Err("protected"),
+            Some(node) if node_labels::is_control_plane(node) => Err("protected"),
             _ => Ok((name, machine)),
         }
     }
@@ -171,7 +176,7 @@ impl Core {
     }
 
     /// The shard drains a machine. Its node either carries a drain of before our restart, or the instruction was lost.
-    pub(super) fn drain_unasked(&mut self, now: UnixNanos, id: &MachineId) {
+    pub(super) fn drain_without_instruction(&mut self, now: UnixNanos, id: &MachineId) {
         self.keep_cordon(id);
         let name = self.machines.get(id).and_then(|machine| machine.node.clone());
         let Some(node) = name.and_then(|name| self.nodes.get(&name)).cloned() else {
@@ -180,14 +185,14 @@ impl Core {
         if self.drains.contains_key(&node.name) {
             return;
         }
-        if nodes::is_protected(&node) {
+        if node_labels::is_control_plane(&node) {
             bump(&mut self.counters.reclaim_unresolved, "protected");
-            tracing::warn!(machine = %id, node = node.name, "a protected node is not drained");
+            tracing::warn!(machine = %id, node = node.name, "refusing to drain a control-plane node");
             return;
         }
-        match annotations::drain(&node).filter(|(_, deadline)| *deadline > now) {
+        match node_annotations::drain(&node).filter(|(_, deadline)| *deadline > now) {
             Some((instruction, deadline)) => {
-                tracing::info!(machine = %id, node = node.name, "a drain goes on");
+                tracing::info!(machine = %id, node = node.name, "resuming an interrupted drain");
                 let cordoned = node.unschedulable;
                 let drain = Drain::new(
                     now,
@@ -201,11 +206,12 @@ impl Core {
             }
             None => {
                 let message = format!(
-                    "the machine is being drained without an instruction: the node is emptied within {}s",
+                    "the machine is being drained without a reclaim instruction; evicting the node's pods \
+                     within {}s",
                     DEFAULT_GRACE.as_secs()
                 );
                 let notice = Notice { reason: "BigFleetDrainUnasked", message };
-                let (order, deadline) = (annotations::unasked(id), now.after(DEFAULT_GRACE));
+                let (order, deadline) = (node_annotations::unasked(id), now.after(DEFAULT_GRACE));
                 let begin = Begin { order, ordered: false, deadline, notice };
                 self.begin_drain(now, &node.name, id, begin);
             }
@@ -252,7 +258,7 @@ impl Core {
             }
         }
         self.poll_reclaim_acks(now);
-        self.take_back_cordons(now);
+        self.uncordon_due_nodes(now);
     }
 
     /// The drains that may evict: those that end first.
@@ -285,8 +291,8 @@ impl Core {
                 };
                 let deadline =
                     if drain.is_proposal() { now.after(PROPOSAL_ANNOTATION) } else { drain.deadline };
-                let cordons = !known.unschedulable || annotations::ours(known);
-                let annotations = annotations::of_drain(&drain.instruction, deadline, cordons);
+                let cordons = !known.unschedulable || node_annotations::is_our_cordon(known);
+                let annotations = node_annotations::of_drain(&drain.instruction, deadline, cordons);
                 let id = self.outputs.write(Write::Cordon {
                     node: node.to_owned(),
                     uid: known.uid.clone(),
@@ -303,9 +309,9 @@ impl Core {
             Step::Evict { uid, write, first, naked } => {
                 if let (Write::Evict { namespace, name, .. }, true) = (&write, first) {
                     let pod = format!("{namespace}/{name}");
-                    let mut message = format!("the pod's node {node} leaves the cluster");
+                    let mut message = format!("the pod's node {node} is being removed from the cluster");
                     if naked {
-                        message.push_str("; no controller owns the pod, so that nothing makes it again");
+                        message.push_str("; no controller owns the pod, so it will not be recreated");
                     }
                     self.event(("Pod", &pod), false, "BigFleetEvicting", message);
                 }
@@ -333,12 +339,12 @@ impl Core {
                 match outcome {
                     Outcome::Drained => {
                         bump(&mut self.counters.drain_results, "drained");
-                        let message = "no pod is left that has to go".to_owned();
+                        let message = "the node is drained".to_owned();
                         self.event(("Node", node), false, "BigFleetDrained", message);
                     }
                     Outcome::Failed(left) => {
                         bump(&mut self.counters.drain_results, "failed");
-                        tracing::warn!(node, left, "a drain did not finish");
+                        tracing::warn!(node, error = left, "the node's drain failed");
                         self.event(("Node", node), true, "BigFleetDrainTimeout", left);
                     }
                 }

@@ -1,15 +1,15 @@
-//! Drains that are off: their machine stays with the cluster, so that its node has to take pods again. Only a cordon of
-//! ours is taken back.
+//! Cancels drains whose machine stays in the cluster, and uncordons the node if the operator cordoned it.
 //!
-//! A drain is off when the shard shows its machine Configured
-//! * after it had shown it Draining: the provider refused;
-//! * after its instruction, in the same session and not for the first time in it: the order is taken back. A shard that
-//!   does not mark the end of its replay may repeat a state for no reason, so from it this means nothing;
-//! * in the replay of a later process than the one that ordered the drain: the order died with that process, whose calls
-//!   are fenced from now on, and a shard that still wants the machine orders anew;
-//! * while its node has the cordon of a proposal that has ended;
-//! * after a new binding, whose Node the old one left behind;
-//! * long after the drain's deadline, whoever ordered it.
+//! A drain is cancelled when the shard reports its machine as Configured:
+//!
+//! * after reporting it as Draining, which means that the provider refused the drain;
+//! * after the instruction, in the same session, unless it is the session's first report of the machine. This does
+//!   not apply to a shard that does not mark the end of its replay, because it may repeat states;
+//! * in the replay of a newer shard process than the one that ordered the drain. The old process is fenced, and the
+//!   new one sends its own instruction if it still wants the machine;
+//! * while the node has the cordon of a proposal that has ended;
+//! * after a new binding that reuses the previous binding's Node;
+//! * long after the drain's deadline.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,9 +17,9 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, MachineState, UnixNanos};
 
 use super::Core;
-use super::annotations;
 use super::writes::Key;
 use crate::io::Write;
+use crate::node_annotations;
 
 /// A machine that is still in use this long after its drain's deadline was not taken.
 const REVERSAL: Duration = Duration::from_secs(60);
@@ -30,21 +30,21 @@ impl Core {
         self.session.as_ref().map_or(0, |session| session.epoch)
     }
 
-    /// The drain of a machine is off. Its cordon is taken back as soon as the node shows it.
-    pub(super) fn call_off(&mut self, id: &MachineId) {
+    /// Cancels a machine's drain. Its node is uncordoned as soon as the watch shows the cordon.
+    pub(super) fn cancel_drain(&mut self, id: &MachineId) {
         self.forget_drain(id);
         self.called_off.insert(id.clone());
     }
 
-    /// The replay is complete: calls off what an earlier process of the shard ordered and nobody carried out.
-    pub(super) fn call_off_superseded(&mut self) {
+    /// The replay is complete: cancels unfinished drains that an earlier shard process ordered.
+    pub(super) fn cancel_superseded_drains(&mut self) {
         let epoch = self.shard_epoch();
         let superseded = self.drains.values().filter(|drain| drain.epoch != 0 && drain.epoch < epoch);
         let in_use: BTreeSet<MachineId> =
             superseded.map(|drain| drain.machine.clone()).filter(|id| self.is_configured(id)).collect();
         for id in in_use {
-            tracing::info!(machine = %id, "the shard that ordered this drain is gone, and the machine is in use");
-            self.call_off(&id);
+            tracing::info!(machine = %id, "cancelling a drain ordered by a previous shard process, because the machine is in use");
+            self.cancel_drain(&id);
         }
     }
 
@@ -62,8 +62,8 @@ impl Core {
         frame.is_some_and(|(frame, _)| frame.state == MachineState::Configured)
     }
 
-    /// Takes back the cordons that are due.
-    pub(super) fn take_back_cordons(&mut self, now: UnixNanos) {
+    /// Uncordons the nodes of cancelled drains.
+    pub(super) fn uncordon_due_nodes(&mut self, now: UnixNanos) {
         let due: Vec<_> = self.reversals().filter(|(at, ..)| *at < now).collect();
         for (_, node, machine) in due {
             self.forget_drain(&machine);
@@ -71,9 +71,9 @@ impl Core {
             let Some(uid) = self.nodes.get(&node).map(|node| node.uid.clone()) else {
                 continue;
             };
-            let write = Write::Uncordon { node: node.clone(), uid, annotations: annotations::keys() };
+            let write = Write::Uncordon { node: node.clone(), uid, annotations: node_annotations::keys() };
             self.writes.want(now, Key::Cordon(node.clone()), write);
-            let message = "the machine stays with this cluster".to_owned();
+            let message = "the drain was cancelled; the machine stays in this cluster".to_owned();
             self.event(("Node", &node), false, "BigFleetUncordoned", message);
             self.settle(now, &machine);
         }
@@ -83,8 +83,8 @@ impl Core {
     pub(super) fn reversals(&self) -> impl Iterator<Item = (UnixNanos, String, MachineId)> {
         self.nodes.cordoned().filter(|node| !self.uncordoned.contains(&node.name)).filter_map(|node| {
             let machine = self.owners.get(&node.name)?;
-            let (_, deadline) = annotations::drain(node)?;
-            let proposal = annotations::is_proposal(node);
+            let (_, deadline) = node_annotations::drain(node)?;
+            let proposal = node_annotations::is_proposal(node);
             if proposal && self.drains.contains_key(&node.name) {
                 return None;
             }

@@ -1,10 +1,12 @@
-//! Writes that say how one object is to look: per object at most one under way, the newest wins, failures come back.
+//! The queue of declarative writes. Each object has at most one write in flight, the newest desired state wins, and
+//! failures are retried.
 
 use std::collections::{BTreeMap, HashMap};
 
 use bigfleet_types::chance::Chance;
 use bigfleet_types::{MachineId, UnixNanos};
 
+use super::names;
 use super::retry;
 use crate::io::{Write, WriteError, WriteId};
 
@@ -28,7 +30,19 @@ pub(super) enum Key {
     Hint(String),
 }
 
-/// All of them.
+impl std::fmt::Display for Key {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Machine(id) => write!(f, "UpcomingNode {}", names::upcoming_node(id)),
+            Self::Cordon(node) => write!(f, "the cordon of Node {node}"),
+            Self::Label(node) => write!(f, "the labels of Node {node}"),
+            Self::Node(node) => write!(f, "Node {node}"),
+            Self::Hint(key) => write!(f, "AvailableCapacity {}", names::available_capacity(key)),
+        }
+    }
+}
+
+/// The writes that are queued or in flight.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
     slots: HashMap<Key, Slot>,

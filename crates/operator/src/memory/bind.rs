@@ -1,4 +1,4 @@
-//! The binder: pods that wait go to the fullest node that takes them, most important first.
+//! The scheduler: binds pending pods, highest priority first, to the fullest node that fits them.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use super::store::{NodeRecord, PodRecord, Store};
 use crate::io::Uid;
 
 /// What a node has left.
-struct Room<'a> {
+struct FreeCapacity<'a> {
     record: &'a NodeRecord,
     used: Resources,
     pods: i64,
 }
 
-impl Room<'_> {
+impl FreeCapacity<'_> {
     fn takes(&self, pod: &PodRecord) -> bool {
         let allocatable = &self.record.allocatable;
         let slots = allocatable.get("pods");
@@ -57,8 +57,8 @@ impl Store {
         }
         waiting.sort_by_key(|(uid, pod)| (std::cmp::Reverse(pod.spec.priority), *uid));
         let open = self.nodes.iter().filter(|(_, record)| record.node.ready && !record.node.unschedulable);
-        let mut rooms: BTreeMap<&str, Room<'_>> = open
-            .map(|(name, record)| (name.as_str(), Room { record, used: Resources::EMPTY, pods: 0 }))
+        let mut rooms: BTreeMap<&str, FreeCapacity<'_>> = open
+            .map(|(name, record)| (name.as_str(), FreeCapacity { record, used: Resources::EMPTY, pods: 0 }))
             .collect();
         for pod in self.pods.values() {
             if let Some(room) = pod.node.as_deref().and_then(|node| rooms.get_mut(node)) {

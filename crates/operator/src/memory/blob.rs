@@ -59,18 +59,20 @@ impl Blob {
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
-            let (name, value) =
-                line.split_once(':').ok_or_else(|| fail("it is no name: value".to_owned()))?;
+            let (name, value) = line
+                .split_once(':')
+                .ok_or_else(|| fail("it does not have the form name: value".to_owned()))?;
             let value = value.trim();
             match name {
                 "cluster-id" => cluster = Some(ClusterId::parse(value).map_err(id)?),
                 "machine-id" => machine = Some(MachineId::parse(value).map_err(id)?),
                 "label" => {
-                    let (key, value) =
-                        value.split_once('=').ok_or_else(|| fail("the label is no key=value".to_owned()))?;
+                    let (key, value) = value
+                        .split_once('=')
+                        .ok_or_else(|| fail("the label does not have the form key=value".to_owned()))?;
                     labels.insert(key.to_owned(), value.to_owned());
                 }
-                _ => return Err(fail("its name is none of cluster-id, machine-id, label".to_owned())),
+                _ => return Err(fail("its name is not cluster-id, machine-id or label".to_owned())),
             }
         }
         Ok(Self {

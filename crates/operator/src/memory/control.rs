@@ -18,7 +18,7 @@ impl Store {
         self.run_deployments(now);
         self.bind_pods(now);
         self.run_pod_controller(now);
-        if self.watch.mend(now) {
+        if self.watch.reconnect(now) {
             self.relist(now);
         }
         self.watch.due(now)

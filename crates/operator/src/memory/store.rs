@@ -256,7 +256,7 @@ impl Store {
 
     /// Lists after a broken watch: every object as it is, and the end of those that ended unseen.
     pub(super) fn relist(&mut self, now: UnixNanos) {
-        for key in self.watch.told() {
+        for key in self.watch.published_keys() {
             let exists = match &key {
                 Key::Node(name) => self.nodes.contains_key(name),
                 Key::Pod(uid) => self.pods.contains_key(uid),

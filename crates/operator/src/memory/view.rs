@@ -1,4 +1,4 @@
-//! What a spectator sees of the cluster at one moment.
+//! A read-only snapshot of the in-memory cluster.
 
 use bigfleet_types::{MachineId, Resources, UnixNanos};
 

@@ -53,7 +53,7 @@ pub(super) struct Watch {
     /// When a list that replaces what is known is due: nothing published after it may overtake it.
     floor: UnixNanos,
     /// What the operator has been told of and not been told to be gone.
-    told: BTreeSet<Key>,
+    published_keys: BTreeSet<Key>,
     broken_until: Option<UnixNanos>,
 }
 
@@ -67,7 +67,7 @@ impl Watch {
             arrivals: 0,
             last: BTreeMap::new(),
             floor: UnixNanos::default(),
-            told: BTreeSet::new(),
+            published_keys: BTreeSet::new(),
             broken_until: None,
         }
     }
@@ -108,7 +108,7 @@ impl Watch {
     pub(super) fn publish_list(&mut self, now: UnixNanos, requests: Vec<Arc<CapacityRequest>>) {
         let due = now.after(self.latency).max(self.floor);
         self.floor = due;
-        self.told.retain(|key| !matches!(key, Key::Request(_)));
+        self.published_keys.retain(|key| !matches!(key, Key::Request(_)));
         self.push(due, Key::Synced, Input::Listing);
         for request in requests {
             self.push(due, Key::Request(request.uid.clone()), Input::Request(request));
@@ -125,19 +125,19 @@ impl Watch {
             let (due, (key, input)) = (entry.key().0, entry.remove());
             if key.gone().is_some_and(|gone| std::mem::discriminant(&gone) == std::mem::discriminant(&input))
             {
-                self.told.remove(&key);
+                self.published_keys.remove(&key);
                 if self.last.get(&key) == Some(&due) {
                     self.last.remove(&key);
                 }
             } else {
-                self.told.insert(key);
+                self.published_keys.insert(key);
             }
             out.push(input);
         }
         out
     }
 
-    /// Breaks the watch: queued events are lost and none is queued until [`Self::mend`] says that it is time to
+    /// Breaks the watch: queued events are lost and none is queued until [`Self::reconnect`] says that it is time to
     /// list anew.
     pub(super) fn break_until(&mut self, until: UnixNanos) {
         self.queue.clear();
@@ -146,7 +146,7 @@ impl Watch {
     }
 
     /// Whether the watch has just come back: the caller lists all objects.
-    pub(super) fn mend(&mut self, now: UnixNanos) -> bool {
+    pub(super) fn reconnect(&mut self, now: UnixNanos) -> bool {
         let back = self.broken_until.is_some_and(|until| until <= now);
         if back {
             self.broken_until = None;
@@ -158,14 +158,14 @@ impl Watch {
     pub(super) fn restart(&mut self) {
         self.queue.clear();
         self.last.clear();
-        self.told.clear();
+        self.published_keys.clear();
         self.floor = UnixNanos::default();
         self.broken_until = None;
     }
 
     /// What the operator believes to exist.
-    pub(super) fn told(&self) -> Vec<Key> {
-        self.told.iter().cloned().collect()
+    pub(super) fn published_keys(&self) -> Vec<Key> {
+        self.published_keys.iter().cloned().collect()
     }
 
     pub(super) fn next_wake(&self) -> Option<UnixNanos> {

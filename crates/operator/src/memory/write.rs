@@ -1,4 +1,4 @@
-//! The API server's side of the operator's writes, evictions above all.
+//! Applies the operator's writes and evictions as an API server would.
 
 use std::sync::Arc;
 use std::time::Duration;

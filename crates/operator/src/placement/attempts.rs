@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bigfleet_net::backoff::exponential;
 use bigfleet_types::{MachineId, UnixNanos};
 use serde::{Deserialize, Serialize};
 
@@ -82,8 +83,8 @@ impl Attempt {
         self.delivered = false;
         self.counted.append(&mut self.coming);
         let rounds = self.failures.rounds.saturating_add(1);
-        let backoff = FIRST_BACKOFF.saturating_mul(2u32.saturating_pow(rounds.saturating_sub(ROUNDS)));
-        self.failures = Failures { rounds, retry_unix_nanos: now.after(backoff.min(MAX_BACKOFF)).0 };
+        let backoff = exponential(FIRST_BACKOFF, MAX_BACKOFF, rounds.saturating_sub(ROUNDS));
+        self.failures = Failures { rounds, retry_unix_nanos: now.after(backoff).0 };
     }
 }
 

@@ -1,5 +1,5 @@
-//! What nodes of each instance type turned out to be. Providers declare neither taints, nor the labels that a kubelet
-//! adds, nor what it reserves.
+//! Properties of each instance type, learned from its nodes. Providers do not declare taints, the labels that a
+//! kubelet adds, or the resources that it reserves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -100,7 +100,7 @@ impl InstanceTypes {
         if self.startup_taints.insert(key.to_owned()) {
             tracing::info!(
                 taint = key,
-                "a taint disappeared from a new node; it now counts as a start-up taint"
+                "a taint was removed from a new node; treating it as a start-up taint from now on"
             );
         }
         self.types.values_mut().for_each(|facts| facts.taints.retain(|taint| taint.0 != key));

@@ -100,7 +100,7 @@ impl Machines {
         for view in views {
             let known = before.remove(view.id);
             let is_new = known.is_none();
-            let mut machine = known.unwrap_or_else(|| first_sight(now, config, &view));
+            let mut machine = known.unwrap_or_else(|| newly_observed(now, config, &view));
             if is_new || (machine.binding, machine.node.as_deref()) != (view.binding, view.node) {
                 self.unlink(view.id, &machine);
                 machine.binding = view.binding;
@@ -231,7 +231,7 @@ impl Machines {
     }
 }
 
-fn first_sight(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Machine {
+fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Machine {
     // After a restart, a machine that was bound long ago is not joining, whatever became of its node.
     let is_old =
         view.object.provisioning_start.is_some_and(|at| now.since(at) >= config.node_failure_timeout);
@@ -283,7 +283,7 @@ impl Starting<'_> {
             return false;
         }
         // A reused node still has our cordon, which goes once the machine is Configured.
-        if crate::core::is_our_cordon(self.object) {
+        if crate::node_annotations::is_our_cordon(self.object) {
             return false;
         }
         let ready_for = self.node.status.ready_changed.map(|at| self.now.since(at));

@@ -62,8 +62,9 @@ impl NodeMarks {
         for name in names {
             let Some((_, node)) = cluster.node(name) else { continue };
             let (has, wants) = (self.tainted.contains(name), is_candidate(name));
-            let annotation =
-                keep.get(name).map(|until| (KEEP_UNTIL.to_owned(), crate::core::print_time(*until)));
+            let annotation = keep
+                .get(name)
+                .map(|until| (KEEP_UNTIL.to_owned(), crate::node_annotations::print_time(*until)));
             let patch = NodePatch {
                 node: name.to_string(),
                 uid: node.uid.clone(),

@@ -69,7 +69,7 @@ impl Pending {
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
         self.admission.update(now, cluster);
         let mut outcomes = assign::run(trial, Scope { now, machines, attempts: &self.attempts });
-        self.judge_machines(now, trial, machines, settled, &outcomes);
+        self.record_purchase_results(now, trial, machines, settled, &outcomes);
         let inputs = Inputs {
             translator,
             scope: Scope { now, machines, attempts: &self.attempts },
@@ -83,7 +83,7 @@ impl Pending {
     }
 
     /// Tells each workload whether the machines that came for it were of any use.
-    fn judge_machines(
+    fn record_purchase_results(
         &mut self,
         now: UnixNanos,
         trial: &Trial<'_>,
@@ -176,7 +176,7 @@ impl Pending {
             };
             let timeout = config.scheduler_timeout;
             if now.since(*excused) >= timeout || now.since(*since) >= timeout.saturating_mul(MAX_EXTENSION) {
-                tracing::info!(%workload, "the scheduler does not use the room that these pods seem to have");
+                tracing::info!(%workload, "pods stay Pending although nodes appear to have room; see their FailedScheduling events");
                 attempt.reject(now);
                 any = true;
             }

@@ -67,8 +67,9 @@ impl Placement {
         let mass_failure = self.machines.is_mass_failure();
         if mass_failure && !self.stats.mass_failure {
             tracing::error!(
-                "over 20 % of the fleet's nodes in this cluster are unready or deleted; none is given back and machines \
-                 are added slowly until that ends; check the network and the control plane"
+                "over 20 % of the managed nodes in this cluster are unready or deleted; no node is \
+                 released and machines are added slowly until they recover; check the network and the \
+                 control plane"
             );
         }
         self.stats.mass_failure = mass_failure;
@@ -144,7 +145,7 @@ impl Placement {
         match saved.to_text() {
             Ok(text) => self.effects.push(Effect::SaveState(text)),
             Err(error) => {
-                tracing::warn!(%error, "the operator's state is not saved; a restart learns instance types again")
+                tracing::warn!(%error, "cannot save the operator's state; instance types will be relearned after a restart")
             }
         }
         self.saved = saved;

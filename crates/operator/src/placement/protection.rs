@@ -17,17 +17,17 @@ pub(super) fn of_node(node: &Node) -> Option<String> {
         NODE_ANNOTATIONS.iter().find(|key| node.annotations.get(**key).is_some_and(|value| value == "true"));
     if let Some(key) = annotated {
         Some(format!("the node has the annotation {key}"))
-    } else if crate::core::is_control_plane(node) {
+    } else if crate::node_labels::is_control_plane(node) {
         Some("it is a control plane node".to_owned())
     } else {
-        (node.unschedulable && !crate::core::is_our_cordon(node))
+        (node.unschedulable && !crate::node_annotations::is_our_cordon(node))
             .then(|| "someone else cordoned the node".to_owned())
     }
 }
 
 /// The time in a node's [`KEEP_UNTIL`] annotation.
 pub(super) fn kept_until(node: &Node) -> Option<UnixNanos> {
-    crate::core::parse_time(node.annotations.get(KEEP_UNTIL)?)
+    crate::node_annotations::parse_time(node.annotations.get(KEEP_UNTIL)?)
 }
 
 /// Why one of a node's pods must not be evicted.

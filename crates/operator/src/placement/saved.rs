@@ -44,7 +44,7 @@ impl Saved {
     pub(super) fn to_text(&self) -> Result<String, String> {
         match serde_json::to_string(self).map_err(|error| error.to_string())? {
             text if text.len() > MAX_BYTES => {
-                Err(format!("it has {} bytes, at most {MAX_BYTES} fit", text.len()))
+                Err(format!("it has {} bytes; the limit is {MAX_BYTES}", text.len()))
             }
             text => Ok(text),
         }

@@ -67,7 +67,7 @@ impl<'a> Search<'a> {
         let mut at = 0;
         loop {
             if at == self.open.len() {
-                self.look_further(trial, usable)?;
+                self.scan_next_nodes(trial, usable)?;
                 continue;
             }
             let node = self.open[at];
@@ -91,7 +91,7 @@ impl<'a> Search<'a> {
         usable: &impl Fn(&NodeState) -> bool,
         chance: Option<&mut Seeded>,
     ) -> Option<&'a NodeState> {
-        while self.look_further(trial, usable).is_some() {}
+        while self.scan_next_nodes(trial, usable).is_some() {}
         let is_allowed = |object: &Node| !self.topology.excludes(object) && self.topology.allows(object);
         let fits = |node: &&NodeState| {
             trial.has_room(node, &self.size) && node.object.as_deref().is_some_and(is_allowed)
@@ -112,7 +112,7 @@ impl<'a> Search<'a> {
     }
 
     /// Looks at the next node of each range; `None` when there are no more candidates.
-    fn look_further(&mut self, trial: &Trial<'a>, usable: &impl Fn(&NodeState) -> bool) -> Option<()> {
+    fn scan_next_nodes(&mut self, trial: &Trial<'a>, usable: &impl Fn(&NodeState) -> bool) -> Option<()> {
         let [by_cpu, by_memory] = &mut self.ranges;
         for (_, name) in [by_cpu.next()?, by_memory.next()?] {
             let Some((node, object)) = trial.cluster.node(name) else { continue };

@@ -23,7 +23,7 @@ const LONGEST_SLEEP: Duration = Duration::from_secs(1);
 pub(super) type Watch<S, I> = fn(&S) -> mpsc::Receiver<I>;
 
 /// Where the core's counters and effects go.
-pub(super) struct Outlets {
+pub(super) struct Publishers {
     pub(super) counters: watch::Sender<Counters>,
     pub(super) stats: watch::Sender<Stats>,
     pub(super) effects: mpsc::UnboundedSender<Effect>,
@@ -40,10 +40,7 @@ pub(super) async fn apply_effects<S: PlacementShell>(
             match shell.apply(effect).await {
                 Ok(()) | Err(WriteError::Gone | WriteError::Conflict) => {}
                 Err(WriteError::TooMany { message, .. } | WriteError::Other(message)) => {
-                    tracing::warn!(
-                        error = message,
-                        "a node patch, an Event or the saved state was not written"
-                    );
+                    tracing::warn!(error = message, "cannot write a node patch, an Event or the saved state");
                 }
             }
         };
@@ -62,7 +59,7 @@ pub(super) struct Runner<S> {
     session_number: u64,
     shell: Arc<S>,
     clock: Arc<dyn Clock>,
-    outlets: Outlets,
+    outlets: Publishers,
     acknowledgements: Arc<Semaphore>,
     writes: Arc<Semaphore>,
     done: mpsc::UnboundedSender<(WriteId, Result<(), WriteError>)>,
@@ -75,7 +72,7 @@ impl<S: ClusterShell> Runner<S> {
         session: session::Handle,
         shell: Arc<S>,
         clock: Arc<dyn Clock>,
-        outlets: Outlets,
+        outlets: Publishers,
     ) -> Self {
         // As many answers as writes under way, which the core bounds.
         let (done, answers) = mpsc::unbounded_channel();
@@ -120,7 +117,7 @@ impl<S: ClusterShell> Runner<S> {
                 input = inputs.recv() => match input {
                     Some(input) => self.core.observe(self.clock.now(), input.into()),
                     None => {
-                        tracing::error!("the cluster's watch has ended, so the operator ends");
+                        tracing::error!("the watch of the cluster ended; stopping the operator");
                         stop.cancel();
                         return;
                     }
@@ -135,11 +132,11 @@ impl<S: ClusterShell> Runner<S> {
                 () = tokio::time::sleep(sleep) => {}
                 () = stop.cancelled() => return,
             }
-            self.take_what_waits(&mut inputs, &mut events);
+            self.drain_pending_inputs(&mut inputs, &mut events);
             let began = Instant::now();
             let build = self.core.poll_rollup(self.clock.now()).then(|| began.elapsed());
             self.core.poll(self.clock.now());
-            let enqueue = self.carry_out();
+            let enqueue = self.execute_outputs();
             if let Some(build) = build {
                 self.shell.rollup_took(build, enqueue);
             }
@@ -153,7 +150,7 @@ impl<S: ClusterShell> Runner<S> {
         }
     }
 
-    fn take_what_waits<I: Into<Observation>>(
+    fn drain_pending_inputs<I: Into<Observation>>(
         &mut self,
         inputs: &mut mpsc::Receiver<I>,
         events: &mut mpsc::Receiver<session::Event>,
@@ -181,7 +178,7 @@ impl<S: ClusterShell> Runner<S> {
     fn on_event(&mut self, event: session::Event) {
         // What the core has put out so far belongs to the session before.
         if matches!(event.input, Input::Connected | Input::Disconnected) {
-            self.carry_out();
+            self.execute_outputs();
         }
         match event.input {
             Input::Connected => self.session_number = event.session,
@@ -192,7 +189,7 @@ impl<S: ClusterShell> Runner<S> {
     }
 
     /// Gives how long the queueing of roll-ups took.
-    fn carry_out(&mut self) -> Duration {
+    fn execute_outputs(&mut self) -> Duration {
         let mut queueing = Duration::ZERO;
         for output in self.core.drain_outputs() {
             match output {

@@ -43,11 +43,14 @@ pub(super) async fn run(
         Ok(Err(status)) => return down(End::of(&status)),
         Err(_) => {
             let wait = options.channel.connect_timeout;
-            return down(End::Lost(format!("the shard did not open the stream within {wait:?}")));
+            return down(End::Lost(format!(
+                "the shard did not open the stream within {}",
+                bigfleet_net::describe::duration(wait)
+            )));
         }
     };
     let mut outcome = Outcome { end: End::Stopped, greeted: false, was_up: true };
-    handle.counters.came_up(Some(tokio::time::Instant::now()));
+    handle.counters.set_connected_since(Some(tokio::time::Instant::now()));
     handle.counters.connected.store(true, Ordering::Relaxed);
     if events.send(Event { session, input: Input::Connected }).await.is_err() {
         return outcome;

@@ -1,9 +1,10 @@
-//! How long to wait before dialling again, by how the last session ended.
+//! The delay before reconnecting, which depends on how the last session ended.
 
 use std::fmt;
 use std::time::Duration;
 
 use bigfleet_net::backoff::Backoff;
+use bigfleet_net::describe;
 use tonic::{Code, Status};
 
 /// A session that lived this long and heard the shard's hello was a good one.
@@ -45,13 +46,7 @@ impl End {
     /// The end that a status stands for.
     #[must_use]
     pub fn of(status: &Status) -> Self {
-        let mut text = format!("{:?}: {}", status.code(), status.message());
-        // The transport's own message hides the cause, such as a refused certificate.
-        let cause =
-            std::iter::successors(std::error::Error::source(status), |error| (*error).source()).last();
-        if let Some(cause) = cause.map(ToString::to_string).filter(|cause| !text.contains(cause)) {
-            text = format!("{text}: {cause}");
-        }
+        let text = describe::status(status);
         match status.code() {
             Code::PermissionDenied | Code::Unauthenticated | Code::InvalidArgument => Self::Refused(text),
             Code::ResourceExhausted => Self::TooLarge(text),
@@ -64,7 +59,7 @@ impl End {
 impl fmt::Display for End {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stopped => f.write_str("told to stop"),
+            Self::Stopped => f.write_str("the operator is stopping"),
             Self::Lost(text) | Self::Refused(text) | Self::TooLarge(text) | Self::Replaced(text) => {
                 f.write_str(text)
             }

@@ -170,7 +170,10 @@ mod tests {
         queues.close(1);
         let patience = std::time::Duration::from_secs(60);
         let (frame, reason) = tokio::time::timeout(patience, waiting).await.unwrap().unwrap();
-        assert_eq!((frame, reason.as_str()), (None, "session 1 is over; nothing was queued"));
+        assert_eq!(
+            (frame, reason.as_str()),
+            (None, "session 1 with the shard has ended; the message was not queued")
+        );
     }
 
     #[tokio::test]
@@ -183,7 +186,7 @@ mod tests {
         assert_eq!(queues.push(1, frame(2)), Err(QueueError::Over(1)));
         assert_eq!(queues.next(1).await, None);
         queues.push(2, frame(3)).unwrap();
-        assert_eq!(queues.dropped(1).await, "session 1 is over; nothing was queued");
+        assert_eq!(queues.dropped(1).await, "session 1 with the shard has ended; the message was not queued");
         queues.close(1);
         assert_eq!(queues.next(2).await, Some(frame(3)), "an older session's end closes nothing");
         queues.close(2);

@@ -41,7 +41,7 @@ fn every_request_has_one_answer() {
     assert_eq!(ask(&mut rig, "m", "other", &[]).error, "cluster id mismatch");
     assert_eq!(ask(&mut rig, "empty", CLUSTER, &[]).error, "the bootstrap data is empty");
     let huge = ask(&mut rig, "huge", CLUSTER, &[]);
-    assert_eq!(huge.error, "the bootstrap data has 307200 bytes, at most 262144 are taken");
+    assert_eq!(huge.error, "the bootstrap data has 307200 bytes; the limit is 262144");
     assert!(huge.user_data.is_empty());
 }
 
@@ -120,7 +120,7 @@ fn bootstrap_requests_beyond_the_limit_wait_two_seconds_and_are_refused_then() {
     );
     assert_eq!(
         refused[0].1,
-        "too many bootstrap requests: at most 50 a second are answered, 500 at once; ask again later"
+        "too many bootstrap requests: the limit is 50 per second with a burst of 500; retry later"
     );
     rig.seconds(1);
     assert_eq!(answers(&mut rig).len(), 50);

@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::api_error;
 use crate::client::Class;
 use crate::events;
 use crate::shell::write::write_error;
@@ -78,7 +79,7 @@ async fn publish(inner: &Inner, event: Event) {
         }
         let permanent = matches!(&error, kube::Error::Api(status) if matches!(status.code, 400 | 403 | 422));
         if permanent || attempt == ATTEMPTS {
-            return dropped(inner, &error.to_string());
+            return dropped(inner, &api_error::describe(&error));
         }
         let asked = match write_error(error) {
             WriteError::TooMany { retry_after: Some(delay), .. } => delay.min(LAST_RETRY),
@@ -105,7 +106,7 @@ fn dropped(inner: &Inner, error: &str) {
         *logged = Some(Instant::now());
         tracing::warn!(
             error,
-            "an Event on a pod was dropped; bigfleet_operator_pod_events_total counts them all"
+            "dropped an Event on a pod; bigfleet_operator_pod_events_total counts all drops"
         );
     }
 }

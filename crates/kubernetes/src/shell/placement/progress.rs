@@ -9,7 +9,7 @@ use bigfleet_operator::placement::Observation;
 use k8s_openapi::api::core::v1::Node;
 use tokio::sync::watch;
 
-use super::{rights, saved_state};
+use super::saved_state;
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
 
@@ -80,7 +80,7 @@ impl Progress {
             };
             let (mut missing, unlisted) = summarize(&stages.borrow_and_update());
             if has_synced && !nodes {
-                missing.push(rights::describe::<Node>(&["list", "watch"]));
+                missing.push(describe_rights::<Node>(&["list", "watch"]));
             }
             if !missing.is_empty() {
                 let text = forbidden_text(&missing);
@@ -92,7 +92,10 @@ impl Progress {
                             continue;
                         }
                         // The core logs only the first report.
-                        tracing::warn!(missing = text, "the missing rights have changed");
+                        tracing::warn!(
+                            missing = text,
+                            "the operator's missing RBAC permissions have changed"
+                        );
                     }
                     sink.send(Observation::Forbidden(text.clone())).await?;
                     reported = Reported::Forbidden(text);
@@ -109,7 +112,7 @@ impl Progress {
                     continue;
                 }
                 sink.send(Observation::Synced).await?;
-                tracing::info!("every kind that placement needs is listed");
+                tracing::info!("listed all objects that placement needs");
                 (reported, has_synced) = (Reported::Synced, true);
             }
             inner.synced.set_placement(match &reported {
@@ -149,4 +152,10 @@ fn forbidden_text(missing: &[String]) -> String {
         "the operator's service account may not {}; grant that with `kubectl apply -f deploy/rbac/operator.yaml`",
         missing.join(", ")
     )
+}
+
+/// Rights as `kubectl auth can-i` spells them, such as `list and watch daemonsets.apps`.
+pub(super) fn describe_rights<K: k8s_openapi::Resource>(verbs: &[&str]) -> String {
+    let dot = if K::GROUP.is_empty() { "" } else { "." };
+    format!("{} {}{dot}{}", verbs.join(" and "), K::URL_PATH_SEGMENT, K::GROUP)
 }

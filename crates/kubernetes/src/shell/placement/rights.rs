@@ -6,7 +6,8 @@ use kube::Api;
 use kube::api::{ListParams, WatchParams};
 
 use super::kinds::Watched;
-use super::progress::{Progress, Stage};
+use super::progress::{Progress, Stage, describe_rights};
+use crate::api_error;
 use crate::shell::Inner;
 
 /// The pause before a failed check is repeated for the first time.
@@ -22,14 +23,18 @@ pub(super) async fn wait_until_granted<K: Watched>(inner: &Inner, progress: &Pro
         match forbidden_verbs::<K>(inner).await {
             Ok(verbs) if verbs.is_empty() => return progress.set(inner, K::KIND, Stage::Listing),
             Ok(verbs) if refused_before => {
-                progress.set(inner, K::KIND, Stage::Forbidden(describe::<K>(&verbs)));
+                progress.set(inner, K::KIND, Stage::Forbidden(describe_rights::<K>(&verbs)));
                 pause = RETRY;
             }
             // An API server that has just started refuses requests until it has loaded its roles. One refusal is
             // therefore no reason to fall back to plain roll-ups, which can evict pods.
             Ok(_) => (refused_before, pause) = (true, FIRST_RETRY),
             Err(error) => {
-                tracing::warn!(kind = K::KIND, %error, "cannot check the right to list and watch; retrying");
+                tracing::warn!(
+                    kind = K::KIND,
+                    error = api_error::describe(&error),
+                    "cannot check the RBAC permissions to list and watch; retrying"
+                );
                 pause = (pause * 2).min(RETRY);
             }
         }
@@ -52,10 +57,4 @@ fn unless_forbidden<T>(result: kube::Result<T>) -> kube::Result<Option<T>> {
         Err(kube::Error::Api(status)) if status.code == 403 => Ok(None),
         result => result.map(Some),
     }
-}
-
-/// Rights as `kubectl auth can-i` spells them, such as `list and watch daemonsets.apps`.
-pub(super) fn describe<K: k8s_openapi::Resource>(verbs: &[&str]) -> String {
-    let dot = if K::GROUP.is_empty() { "" } else { "." };
-    format!("{} {}{dot}{}", verbs.join(" and "), K::URL_PATH_SEGMENT, K::GROUP)
 }

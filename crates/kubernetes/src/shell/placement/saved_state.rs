@@ -13,6 +13,7 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::api_error;
 use crate::crd::{OPERATOR, names};
 use crate::shell::Inner;
 
@@ -49,7 +50,11 @@ pub(super) async fn load(inner: &Inner) -> Option<String> {
             Err(elapsed) => elapsed.to_string(),
         };
     }
-    tracing::warn!(config_map = full_name(inner), error, "cannot read the saved state; starting without it");
+    tracing::warn!(
+        config_map = full_name(inner),
+        error,
+        "cannot read the operator's saved state; starting without it"
+    );
     None
 }
 
@@ -59,7 +64,7 @@ fn explain(error: &kube::Error, verbs: &str) -> String {
             "{}; the operator needs {verbs} on this ConfigMap: apply deploy/rbac/operator.yaml, or check --namespace",
             status.message
         ),
-        other => other.to_string(),
+        other => api_error::describe(other),
     }
 }
 
@@ -97,7 +102,11 @@ async fn write_changes(inner: &Inner, mut changes: watch::Receiver<String>) {
             Ok(_) => backoff.reset(),
             Err(error) => {
                 let error = explain(&error, "create and patch");
-                tracing::warn!(config_map = full_name(inner), error, "cannot save the state; retrying");
+                tracing::warn!(
+                    config_map = full_name(inner),
+                    error,
+                    "cannot save the operator's state; retrying"
+                );
                 tokio::time::sleep(backoff.next_delay_os()).await;
                 changes.mark_changed();
             }

@@ -10,11 +10,11 @@ use kube::runtime::watcher::{Config, Event};
 use kube::{Api, Resource as _};
 
 use super::kinds::Watched;
-use super::progress::{Progress, Stage};
+use super::progress::{Progress, Stage, describe_rights};
 use super::rights;
 use crate::shell::Inner;
-use crate::shell::follow::{Change, Follower};
 use crate::shell::sink::{Closed, Sink};
+use crate::watch::{Change, Watch};
 
 /// The objects that placement has been told of.
 struct Known<K: Watched> {
@@ -33,7 +33,7 @@ pub(super) async fn follow<K: Watched>(
     loop {
         rights::wait_until_granted::<K>(&inner, &progress).await;
         progress.all_granted().await;
-        let mut follower = Follower::<K>::new(K::KIND, Api::all(inner.client.clone()), Config::default());
+        let mut follower = Watch::<K>::new(K::KIND, Api::all(inner.client.clone()), Config::default());
         while let Change::Event(event) = follower.next().await {
             let listed = matches!(event, Event::InitDone);
             for observation in known.update(&inner, event) {
@@ -43,7 +43,7 @@ pub(super) async fn follow<K: Watched>(
                 progress.set(&inner, K::KIND, Stage::Listed);
             }
         }
-        progress.set(&inner, K::KIND, Stage::Forbidden(rights::describe::<K>(&[follower.denied_verb()])));
+        progress.set(&inner, K::KIND, Stage::Forbidden(describe_rights::<K>(&[follower.denied_verb()])));
         // The check may pass although the watch is refused, for example when the kind is no longer served.
         tokio::time::sleep(rights::RETRY).await;
     }

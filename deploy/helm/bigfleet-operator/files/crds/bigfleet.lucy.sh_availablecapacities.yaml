@@ -34,14 +34,14 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          What the fleet could provide for one profile that this cluster demands. A hint,
-          never a reservation.
+          An estimate of the machines that the fleet can provide for one profile that
+          this cluster requests. It reserves nothing.
         properties:
           spec:
-            description: What could come.
+            description: The profile, and the capacity that is available for it.
             properties:
               availability:
-                description: "High: one is idle. Medium: one could be made. None: neither. Low is reserved."
+                description: "High: a matching machine is idle. Medium: one can be created. None: neither. Low is reserved."
                 enum:
                 - None
                 - Low
@@ -49,29 +49,29 @@ spec:
                 - High
                 type: string
               availableCount:
-                description: "How many machines match: idle ones, and ones that could be made."
+                description: The number of matching machines that are idle or can be created.
                 format: int32
                 minimum: 0
                 type: integer
               cost:
-                description: Dollars for one machine and hour, of the cheapest that matches.
+                description: The price of the cheapest matching machine, in dollars per hour.
                 maxLength: 64
                 minimum: 0
                 pattern: >-
                   ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
               requirements:
-                description: The profile's conditions on node labels.
+                description: The profile's requirements on node labels.
                 items:
-                  description: A condition on one node label.
+                  description: A requirement on one node label.
                   properties:
                     key:
-                      description: The label's key.
+                      description: The label key.
                       maxLength: 317
                       minLength: 1
                       type: string
                     operator:
-                      description: How the label compares.
+                      description: In, NotIn, Exists or DoesNotExist.
                       enum:
                       - In
                       - NotIn
@@ -79,7 +79,7 @@ spec:
                       - DoesNotExist
                       type: string
                     values:
-                      description: "For In and NotIn: the values."
+                      description: The values for In and NotIn. Empty for the other operators.
                       items:
                         maxLength: 63
                         type: string
@@ -103,7 +103,9 @@ spec:
                   pattern: >-
                     ^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                   x-kubernetes-int-or-string: true
-                description: What one machine offers, when all that match are alike; empty otherwise.
+                description: >-
+                  The resources of one machine, if all matching machines have the same; otherwise
+                  empty.
                 maxProperties: 64
                 type: object
             required:
@@ -113,7 +115,7 @@ spec:
             - resources
             type: object
           status:
-            description: Nothing in this version.
+            description: Empty in this API version.
             type: object
         required:
         - spec

@@ -1,5 +1,5 @@
-//! What requests are found to mean, by how they are written: most are written as one before was, and reading one takes a
-//! hash that cannot be hurried.
+//! Caches the canonical row of each distinct request spec. Most specs repeat, and canonicalizing one needs a slow
+//! hash.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, Hash, Hasher};
@@ -18,9 +18,9 @@ const SPARE: usize = 1024;
 
 /// The known forms.
 #[derive(Debug, Default)]
-pub(super) struct Forms {
+pub(super) struct SpecCache {
     /// With their hashes.
-    rows: HashTable<(u64, Form)>,
+    rows: HashTable<(u64, CachedSpec)>,
     hashing: DefaultHashBuilder,
     shapes: HashMap<BTreeMap<String, String>, (Arc<Shape>, bool)>,
     /// The shapes of the above, whatever way they are written.
@@ -31,7 +31,7 @@ pub(super) struct Forms {
 
 /// All of a request that decides its row.
 #[derive(Debug)]
-struct Form {
+struct CachedSpec {
     requirements: Vec<(String, String, Vec<String>)>,
     priority: i32,
     interruption_penalty: Option<String>,
@@ -44,7 +44,7 @@ struct Form {
     row: Arc<RowKey>,
 }
 
-impl Forms {
+impl SpecCache {
     /// What a request asks for; says too whether an amount was cut to the largest.
     pub(super) fn shape(&mut self, resources: &BTreeMap<String, String>) -> Result<(Arc<Shape>, bool), Skip> {
         if let Some(known) = self.shapes.get(resources) {
@@ -69,7 +69,7 @@ impl Forms {
         }
         let row = canonical::row(request, shape)?;
         let row = rows.get_key_value(&row).map_or_else(|| Arc::new(row), |(known, _)| known.clone());
-        let form = Form::of(request, shape, row.clone());
+        let form = CachedSpec::of(request, shape, row.clone());
         self.rows.insert_unique(hash, (hash, form), |(hash, _)| *hash);
         Ok(row)
     }
@@ -121,7 +121,7 @@ impl Hash for Written<'_> {
     }
 }
 
-impl Form {
+impl CachedSpec {
     fn of(request: &CapacityRequest, shape: &Shape, row: Arc<RowKey>) -> Self {
         let written = Written(request, shape);
         Self {

@@ -1,4 +1,4 @@
-//! What we write on a node that we drain, so that the drain survives a restart and only our cordon is undone.
+//! Annotations on a draining node. They let a drain survive a restart, and mark the operator's own cordon.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use bigfleet_types::{MachineId, UnixNanos};
 use crate::io::Node;
 
 /// The instruction that the drain follows.
-pub(super) const INSTRUCTION: &str = "bigfleet.lucy.sh/drain-instruction";
+pub(crate) const INSTRUCTION: &str = "bigfleet.lucy.sh/drain-instruction";
 /// When the drain ends, RFC 3339.
-pub(super) const DEADLINE: &str = "bigfleet.lucy.sh/drain-deadline";
+pub(crate) const DEADLINE: &str = "bigfleet.lucy.sh/drain-deadline";
 /// Who cordoned.
-pub(super) const CORDONED_BY: &str = "bigfleet.lucy.sh/cordoned-by";
+pub(crate) const CORDONED_BY: &str = "bigfleet.lucy.sh/cordoned-by";
 const US: &str = "bigfleet-operator";
 
 /// The instruction of a drain that none ordered begins so.
 const UNASKED: &str = "draining/";
 
 /// What stands for the instruction of a machine's drain that none ordered.
-pub(super) fn unasked(machine: &MachineId) -> String {
+pub(crate) fn unasked(machine: &MachineId) -> String {
     format!("{UNASKED}{machine}")
 }
 
@@ -26,12 +26,12 @@ pub(super) fn unasked(machine: &MachineId) -> String {
 const PROPOSAL: &str = "proposal/";
 
 /// What stands for the instruction of a proposal.
-pub(super) fn proposal(instruction: &str) -> String {
+pub(crate) fn proposal(instruction: &str) -> String {
     format!("{PROPOSAL}{instruction}")
 }
 
 /// Whether a node was cordoned for a proposal.
-pub(super) fn is_proposal(node: &Node) -> bool {
+pub(crate) fn is_proposal(node: &Node) -> bool {
     node.annotations.get(INSTRUCTION).is_some_and(|instruction| instruction.starts_with(PROPOSAL))
 }
 
@@ -59,12 +59,12 @@ impl Order {
 }
 
 /// All of ours.
-pub(super) fn keys() -> Vec<String> {
+pub(crate) fn keys() -> Vec<String> {
     [INSTRUCTION, DEADLINE, CORDONED_BY].map(str::to_owned).to_vec()
 }
 
 /// The annotations of a drain. `cordons` is false when somebody else had cordoned the node before us.
-pub(super) fn of_drain(instruction: &str, deadline: UnixNanos, cordons: bool) -> BTreeMap<String, String> {
+pub(crate) fn of_drain(instruction: &str, deadline: UnixNanos, cordons: bool) -> BTreeMap<String, String> {
     let mut all = BTreeMap::from([
         (INSTRUCTION.to_owned(), instruction.to_owned()),
         (DEADLINE.to_owned(), print_time(deadline)),
@@ -76,12 +76,12 @@ pub(super) fn of_drain(instruction: &str, deadline: UnixNanos, cordons: bool) ->
 }
 
 /// Whether the node's cordon is ours.
-pub(crate) fn ours(node: &Node) -> bool {
+pub(crate) fn is_our_cordon(node: &Node) -> bool {
     node.unschedulable && node.annotations.get(CORDONED_BY).is_some_and(|by| by == US)
 }
 
 /// The instruction and deadline that a node carries; `None` when there are none that can be read.
-pub(super) fn drain(node: &Node) -> Option<(&str, UnixNanos)> {
+pub(crate) fn drain(node: &Node) -> Option<(&str, UnixNanos)> {
     let deadline = parse_time(node.annotations.get(DEADLINE)?)?;
     let instruction = node.annotations.get(INSTRUCTION).map_or("", String::as_str);
     Some((instruction, deadline))

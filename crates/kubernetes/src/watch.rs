@@ -1,4 +1,4 @@
-//! One watch that never ends by itself.
+//! A watch that reconnects with back-off and never ends.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -13,6 +13,8 @@ use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+use crate::api_error;
+
 /// Pauses after failures: from the first to the last, doubling.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(800), Duration::from_secs(30));
 /// This long without a failure, and the pauses begin anew.
@@ -20,8 +22,8 @@ const HEALTHY: Duration = Duration::from_secs(120);
 /// The server ends every watch after this many seconds, and it is resumed from its last version. The client library
 /// gives a watch up after 5 s more of silence, so a dead connection is noticed within 45 s, as in client-go.
 const WATCH_SECONDS: u32 = 40;
-/// How often a failure that lasts is told.
-const TELL: Duration = Duration::from_secs(30);
+/// How often a persistent failure is logged.
+const LOG_EVERY: Duration = Duration::from_secs(30);
 
 /// What a watch has to say.
 #[allow(
@@ -37,21 +39,21 @@ pub(crate) enum Change<K> {
 }
 
 /// A watch of one kind.
-pub(crate) struct Follower<K> {
+pub(crate) struct Watch<K> {
     kind: &'static str,
     api: Api<DeserializeGuard<K>>,
     config: watcher::Config,
     stream: BoxStream<'static, watcher::Result<watcher::Event<DeserializeGuard<K>>>>,
     backoff: Backoff,
     failed: Option<Instant>,
-    told: Option<Instant>,
+    last_logged: Option<Instant>,
     pause: Option<Duration>,
     denied: bool,
     /// The verb of the last failed request.
     failed_verb: &'static str,
 }
 
-impl<K> Follower<K>
+impl<K> Watch<K>
 where
     K: Resource + Clone + Debug + DeserializeOwned + Send + 'static,
     K::DynamicType: Default,
@@ -68,7 +70,7 @@ where
             stream,
             backoff,
             failed: None,
-            told: None,
+            last_logged: None,
             pause: None,
             denied: false,
             failed_verb: "list",
@@ -123,9 +125,14 @@ where
         self.failed_verb =
             if matches!(error, watcher::Error::InitialListFailed(_)) { "list" } else { "watch" };
         let code = status.map(|status| status.code);
-        if self.told.is_none_or(|told| now.duration_since(told) >= TELL) {
-            self.told = Some(now);
-            tracing::warn!(kind = self.kind, code, %error, "the watch failed; what is known stays in force");
+        if self.last_logged.is_none_or(|last_logged| now.duration_since(last_logged) >= LOG_EVERY) {
+            self.last_logged = Some(now);
+            tracing::warn!(
+                kind = self.kind,
+                code,
+                error = api_error::describe_watch(error),
+                "watch failed; retrying, and using cached objects meanwhile"
+            );
         }
         let denied = matches!(code, Some(403 | 404));
         // A watch that is refused from its start would be tried again from the same version for ever: a kind that is

@@ -56,7 +56,7 @@ fn taint(taint: &v1::Taint) -> (String, String, String) {
 ///
 /// # Errors
 /// Which of the two cannot be read, and why.
-pub(super) fn amounts(all: &BTreeMap<String, Text>) -> Result<io::Amounts, String> {
+pub(crate) fn amounts(all: &BTreeMap<String, Text>) -> Result<io::Amounts, String> {
     let of = |name: &str| match all.get(name) {
         None => Ok(0),
         Some(text) => Quantity::parse(&text.0)
@@ -73,7 +73,7 @@ pub(crate) fn is_mirror(meta: &ObjectMeta) -> bool {
 }
 
 /// A pod on `node`. `own` is the namespace and name of the pod that we run in.
-pub(super) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) -> io::Pod {
+pub(crate) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) -> io::Pod {
     let meta = &object.metadata;
     let spec = object.spec.as_ref();
     let namespace = meta.namespace.clone().unwrap_or_default();
