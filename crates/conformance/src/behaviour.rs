@@ -56,7 +56,7 @@ impl fmt::Display for Profile {
     }
 }
 
-/// A word that is no profile.
+/// An unknown profile name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a profile; use core, cloud, spot, bare-metal, fault, durable or scale")]
 pub struct UnknownProfile(String);

@@ -139,7 +139,7 @@ fn what_cannot_be_tested_is_refused_before_anything_starts() {
         (&["--target", "h:1", "--exec", "x"][..], "only one of them"),
         (&[], "--target or --exec: give one of them"),
         (&["--target", "h:1", "--fault-exec", "x"], "requires --exec"),
-        (&["--target", "h:1", "--profile", "core,moon"], "\"moon\" is no profile"),
+        (&["--target", "h:1", "--profile", "core,moon"], "\"moon\" is not a profile"),
         (&["--target", "h:1", "--profile", ","], "names no profile"),
         (&["--exec", "an 'open quote"], "a quote is not closed"),
         (&["--target", "h:1", "--tls"], "does not trust a generated CA"),
