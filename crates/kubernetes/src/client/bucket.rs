@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn fr58_two_thousand_evictions_keep_to_the_rate_of_their_cluster() {
+    async fn two_thousand_evictions_keep_to_the_rate_of_their_cluster() {
         let bucket = std::sync::Arc::new(Bucket::new(200, 400));
         let start = Instant::now();
         let one = |_| {

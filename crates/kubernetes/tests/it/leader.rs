@@ -228,7 +228,7 @@ async fn an_operator_is_ready_without_a_shard_and_gives_its_lease_back() {
 }
 
 #[tokio::test]
-async fn drill20_an_operator_that_loses_its_lease_ends_with_an_error() {
+async fn an_operator_that_loses_its_lease_ends_with_an_error() {
     let fake = Fake::default();
     let stop = CancellationToken::new();
     let running = tokio::spawn(operator::run(fake.client(), options(), |_| {}, stop.clone()));

@@ -13,7 +13,7 @@ fn containers(main: Value, init: Value) -> Value {
 }
 
 #[test]
-fn ex24_init_containers_are_a_peak_not_a_sum() {
+fn init_containers_are_a_peak_not_a_sum() {
     let main = json!({ "requests": { "cpu": "1", "memory": "1Gi" } });
     let init = json!([{ "name": "init", "resources": { "requests": { "cpu": "4" } } }]);
     assert_eq!(resources(containers(main, init)), json!({ "cpu": "4", "memory": "1Gi" }));
@@ -34,17 +34,17 @@ fn with_sidecar(extra: Value) -> Value {
 }
 
 #[test]
-fn ex25_a_stage_stands_on_the_sidecars_before_it() {
+fn a_stage_stands_on_the_sidecars_before_it() {
     assert_eq!(resources(with_sidecar(json!({}))), json!({ "cpu": "4500m" }));
 }
 
 #[test]
-fn ex26_overhead_comes_on_top() {
+fn overhead_comes_on_top() {
     assert_eq!(resources(with_sidecar(json!({ "overhead": { "cpu": "250m" } }))), json!({ "cpu": "4750m" }));
 }
 
 #[test]
-fn ex27_a_limit_alone_is_the_request() {
+fn a_limit_alone_is_the_request() {
     let pod = containers(json!({ "limits": { "nvidia.com/gpu": "8" } }), json!([]));
     assert_eq!(resources(pod), json!({ "nvidia.com/gpu": "8" }));
 }
@@ -149,18 +149,18 @@ fn term(conditions: &[(&str, &str, &[&str])]) -> Value {
 }
 
 #[test]
-fn ex28_a_node_selector_is_sorted_by_key() {
+fn a_node_selector_is_sorted_by_key() {
     let pod = json!({ "spec": { "nodeSelector": { "topology.kubernetes.io/zone": "eu-west-1b", "disktype": "ssd" } } });
     assert_eq!(requirements(pod), ["disktype In ssd", "topology.kubernetes.io/zone In eu-west-1b"]);
 }
 
 #[test]
-fn ex29_a_pod_without_conditions_fits_any_machine() {
+fn a_pod_without_conditions_fits_any_machine() {
     assert_eq!(requirements(json!({})), ["node.kubernetes.io/instance-type Exists"]);
 }
 
 #[test]
-fn ex30_alternatives_of_one_label_are_joined() {
+fn alternatives_of_one_label_are_joined() {
     let pod = affinity(json!([term(&[("zone", "In", &["a"])]), term(&[("zone", "In", &["b"])])]));
     assert!(facts(pod.clone()).approximated.is_empty());
     assert_eq!(requirements(pod), ["zone In a,b"]);
@@ -172,7 +172,7 @@ fn ex30_alternatives_of_one_label_are_joined() {
 }
 
 #[test]
-fn ex31_of_other_alternatives_the_first_is_taken() {
+fn of_other_alternatives_the_first_is_taken() {
     let pod = affinity(json!([
         term(&[("zone", "In", &["a"]), ("disk", "In", &["ssd"])]),
         term(&[("zone", "In", &["b"]), ("disk", "In", &["hdd"])]),
@@ -245,7 +245,7 @@ pub(crate) fn gang(labels: Value, terms: Value) -> Value {
 }
 
 #[test]
-fn ex33_affinity_to_its_own_kind_is_a_gang() {
+fn affinity_to_its_own_kind_is_a_gang() {
     let rack = json!([{ "labelSelector": { "matchLabels": { "job": "t7" } }, "topologyKey": "rack" }]);
     let own = spec(gang(json!({ "job": "t7" }), rack.clone())).co_location.unwrap();
     assert_eq!(own.topology_key, "rack");
@@ -343,22 +343,22 @@ fn some(text: &str) -> Option<String> {
 }
 
 #[test]
-fn ex34_an_annotation_goes_before_the_class() {
+fn an_annotation_goes_before_the_class() {
     assert_eq!(penalties(Some("ml-research"), Some("1"), None), (some("1"), some("65536"), 0));
 }
 
 #[test]
-fn ex35_without_an_annotation_the_class_counts() {
+fn without_an_annotation_the_class_counts() {
     assert_eq!(penalties(Some("batch-best-effort"), None, None), (some("16"), None, 0));
 }
 
 #[test]
-fn ex36_an_unknown_class_has_no_penalties() {
+fn an_unknown_class_has_no_penalties() {
     assert_eq!(penalties(Some("unheard-of"), None, None), (None, None, 0));
 }
 
 #[test]
-fn ex37_an_annotation_that_cannot_be_used_is_told_and_counts_as_absent() {
+fn an_annotation_that_cannot_be_used_is_told_and_counts_as_absent() {
     assert_eq!(penalties(Some("batch-best-effort"), Some("abc"), None), (some("16"), None, 1));
     assert_eq!(penalties(None, Some("-5"), Some("500m")), (None, some("500m"), 1), "a negative one");
     let long = "1".repeat(65);

@@ -9,7 +9,7 @@ use crate::pods_examples::{affinity, gang};
 use crate::pods_kit::{NOW, applied, decided, facts, held, spec};
 
 #[test]
-fn ex38_a_running_pod_is_demand_too() {
+fn a_running_pod_is_demand_too() {
     let running = json!({ "spec": { "nodeName": "n1" }, "status": { "phase": "Running" } });
     let decision = decided(running, &Rules::default());
     assert_eq!(decision.outcome, Outcome::Created);
@@ -26,7 +26,7 @@ fn ex38_a_running_pod_is_demand_too() {
 }
 
 #[test]
-fn ex39_a_finished_pod_withdraws_and_stays_withdrawn() {
+fn a_finished_pod_withdraws_and_stays_withdrawn() {
     let rules = Rules::default();
     let object = applied(&decided(json!({}), &rules)).clone();
     let current = held(&object, "cr-uid");
@@ -42,7 +42,7 @@ fn ex39_a_finished_pod_withdraws_and_stays_withdrawn() {
 }
 
 #[test]
-fn ex40_asked_again_nothing_more_is_done() {
+fn asked_again_nothing_more_is_done() {
     let pods = [
         json!({}),
         gang(
@@ -64,7 +64,7 @@ fn ex40_asked_again_nothing_more_is_done() {
 }
 
 #[test]
-fn ex41_pods_that_are_not_the_fleets_business() {
+fn pods_that_are_not_the_fleets_business() {
     let daemon = json!({ "metadata": { "ownerReferences": [{ "apiVersion": "apps/v1", "kind": "DaemonSet", "name": "d", "uid": "d", "controller": true }] } });
     let static_pod = json!({ "metadata": { "ownerReferences": [{ "apiVersion": "v1", "kind": "Node", "name": "n", "uid": "n" }] } });
     let pinned = affinity(
@@ -124,7 +124,7 @@ fn ex41_pods_that_are_not_the_fleets_business() {
 }
 
 #[test]
-fn ex42_without_gates_the_pod_counts() {
+fn without_gates_the_pod_counts() {
     let rules = Rules::default();
     let gated = decided(json!({ "spec": { "schedulingGates": [{ "name": "kueue" }] } }), &rules);
     assert_eq!(gated.action, Action::Nothing);

@@ -41,7 +41,7 @@ async fn requested(fake: &Fake, pod: &str) {
 
 /// A watch that cannot even begin, because its version is too old, must not be tried again from that version for ever.
 #[tokio::test]
-async fn drill18_a_watch_that_may_not_begin_is_begun_with_a_list() {
+async fn a_watch_that_may_not_begin_is_begun_with_a_list() {
     let fake = Fake::default();
     fake.answer("watch", "pods", 410, status(410, "Expired", "too old resource version"), usize::MAX);
     put_pod(&fake, "a");

@@ -83,7 +83,7 @@ fn nothing_is_decided_before_everything_is_listed() {
 
 /// The watch lags: the pod changes again before the CapacityRequest has been seen.
 #[test]
-fn ex40_a_lagging_watch_makes_no_second_request() {
+fn a_lagging_watch_makes_no_second_request() {
     let mut table = empty();
     table.on(named("a", json!({})));
     let job = table.next(NOW).unwrap();
@@ -123,7 +123,7 @@ fn a_request_that_somebody_deletes_comes_back() {
 }
 
 #[test]
-fn drill18_a_list_replaces_at_its_end() {
+fn a_list_replaces_at_its_end() {
     let mut table = empty();
     for name in ["a", "b"] {
         table.on(named(name, json!({})));
@@ -178,7 +178,7 @@ fn what_is_refused_waits_long_unless_the_pod_changes() {
 
 /// A pod that cannot be read changes nothing: neither is its CapacityRequest touched nor taken for an orphan.
 #[test]
-fn drill15_a_poison_pod_changes_nothing() {
+fn a_poison_pod_changes_nothing() {
     let mut table = empty();
     table.on(named("a", json!({})));
     table.on(named("b", json!({})));
@@ -193,7 +193,7 @@ fn drill15_a_poison_pod_changes_nothing() {
 
 /// A CapacityRequest of ours that cannot be read is written again.
 #[test]
-fn drill15_a_poison_request_is_put_right() {
+fn a_poison_request_is_put_right() {
     let mut table = empty();
     table.on(named("a", json!({})));
     settle(&mut table, NOW);
@@ -258,9 +258,9 @@ fn requests_without_a_pod_are_orphans_and_second_ones_too() {
     assert_eq!(orphans(&mut table), [key("training", "cr-gone"), key("training", "cr-pod-a-x7k2p")]);
 }
 
-/// Drill 16, without the API server: one request a pod, and the queue is drained in one pass.
+/// One request a pod, and the queue is drained in one pass.
 #[test]
-fn drill16_many_pods_at_once_get_one_request_each() {
+fn many_pods_at_once_get_one_request_each() {
     let mut table = empty();
     for i in 0..5_000 {
         table.on(named(&format!("p-{i}"), json!({})));

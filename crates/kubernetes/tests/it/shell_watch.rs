@@ -147,7 +147,7 @@ async fn everything_comes_once_and_then_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn drill18_a_watch_gap_is_listed_and_withdraws_nothing_in_between() {
+async fn a_watch_gap_is_listed_and_withdraws_nothing_in_between() {
     let fake = Fake::default();
     for name in ["x", "y"] {
         put_request(&fake, name, false);
@@ -171,7 +171,7 @@ async fn drill18_a_watch_gap_is_listed_and_withdraws_nothing_in_between() {
 
 /// The same said before the watch has begun at all: trying again from the same version would never end.
 #[tokio::test(start_paused = true)]
-async fn drill18_a_watch_that_may_not_begin_is_begun_with_a_list() {
+async fn a_watch_that_may_not_begin_is_begun_with_a_list() {
     let fake = Fake::default();
     put_request(&fake, "x", false);
     let shell = shell(&fake);
@@ -197,12 +197,12 @@ async fn a_watch_that_ends_goes_on_where_it_was() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn drill05_a_kind_that_is_gone_is_not_an_empty_one() {
+async fn a_kind_that_is_gone_is_not_an_empty_one() {
     refused(status(404, "NotFound", "the server could not find the requested resource")).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn drill06_a_kind_that_is_forbidden_is_not_an_empty_one() {
+async fn a_kind_that_is_forbidden_is_not_an_empty_one() {
     refused(status(403, "Forbidden", "capacityrequests is forbidden")).await;
 }
 
@@ -254,7 +254,7 @@ async fn a_server_that_fails_for_a_while_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn drill15_an_unreadable_request_is_told_once_and_others_count() {
+async fn an_unreadable_request_is_told_once_and_others_count() {
     let fake = Fake::default();
     put_request(&fake, "good", false);
     let (path, mut bad) = request("bad");

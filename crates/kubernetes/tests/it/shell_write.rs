@@ -55,7 +55,7 @@ async fn an_eviction_names_uid_and_grace_and_its_answers_are_told_apart() {
     assert_eq!(shell.write(evict("u1")).await, Err(throttled));
     fake.answer("POST", "eviction", 500, status(500, "InternalError", "two budgets"), 1);
     assert_eq!(shell.write(evict("u1")).await, Err(WriteError::Other("500: two budgets".to_owned())));
-    // Another pod of the same name (drill 17), the right one, and none.
+    // Another pod of the same name, the right one, and none.
     assert_eq!(shell.write(evict("u0")).await, Err(WriteError::Gone));
     assert_eq!(shell.write(evict("u1")).await, Ok(()));
     assert_eq!(shell.write(evict("u1")).await, Err(WriteError::Gone));

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn ex50_a_full_outbox_drops_the_newest_without_blocking() {
+    async fn a_full_outbox_drops_the_newest_without_blocking() {
         let queues = Queues::default();
         queues.open(1);
         for n in 0..256 {
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn ex51_only_the_newest_rollup_leaves_and_behind_the_outbox() {
+    async fn only_the_newest_rollup_leaves_and_behind_the_outbox() {
         let queues = Queues::default();
         queues.open(1);
         queues.put_rollup(1, rollup(1)).unwrap();

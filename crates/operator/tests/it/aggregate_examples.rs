@@ -52,7 +52,7 @@ fn operators(need: &CapacityNeed) -> Vec<(&str, i32)> {
 }
 
 #[test]
-fn ex03_devices_keep_their_own_row() {
+fn devices_keep_their_own_row() {
     let mut requests = many(3, &gpu());
     let plain = CapacityRequest { uid: "cpu".into(), resources: strings(&[("cpu", "2")]), ..gpu() };
     assert_eq!(needs(&requests).len(), 1);
@@ -71,7 +71,7 @@ fn ex03_devices_keep_their_own_row() {
 }
 
 #[test]
-fn ex04_a_thousand_of_them() {
+fn a_thousand_of_them() {
     let needs = needs(&many(1000, &gpu()));
     assert_eq!(needs.len(), 1);
     assert_eq!(needs[0].aggregate_resources, strings(&[("nvidia.com/gpu", "8k")]));
@@ -89,25 +89,25 @@ fn adds_up(pods: &[&[(&str, &str)]], sum: &[(&str, &str)], max: &[(&str, &str)])
 }
 
 #[test]
-fn ex05_pods_of_two_sizes_are_one_need() {
+fn pods_of_two_sizes_are_one_need() {
     adds_up(&[&[("cpu", "500m")], &[("cpu", "2")]], &[("cpu", "2500m")], &[("cpu", "2")]);
 }
 
 #[test]
-fn ex06_the_unit_is_the_largest_of_each_dimension() {
+fn the_unit_is_the_largest_of_each_dimension() {
     let pods: [&[(&str, &str)]; 2] =
         [&[("cpu", "4"), ("memory", "8Gi")], &[("cpu", "1"), ("memory", "64Gi")]];
     adds_up(&pods, &[("cpu", "5"), ("memory", "72Gi")], &[("cpu", "4"), ("memory", "64Gi")]);
 }
 
 #[test]
-fn ex07_memory_prints_with_the_largest_binary_suffix() {
+fn memory_prints_with_the_largest_binary_suffix() {
     adds_up(&[&[("memory", "768Gi")][..]; 4], &[("memory", "3Ti")], &[("memory", "768Gi")]);
     adds_up(&[&[("memory", "768Mi")][..]; 3], &[("memory", "2304Mi")], &[("memory", "768Mi")]);
 }
 
 #[test]
-fn ex08_the_print_does_not_depend_on_who_came_first() {
+fn the_print_does_not_depend_on_who_came_first() {
     let mut pods = [&[("memory", "1G")][..], &[("memory", "1Gi")]];
     for _ in 0..2 {
         adds_up(&pods, &[("memory", "2073741824")], &[("memory", "1Gi")]);
@@ -135,7 +135,7 @@ fn needs_of_penalties(all: &[&str]) -> usize {
 }
 
 #[test]
-fn ex09_half_a_dollar_is_a_bucket_of_its_own() {
+fn half_a_dollar_is_a_bucket_of_its_own() {
     for dollars in ["500m", "250m", "0.5"] {
         assert_eq!(bucket(Some(dollars)), 2, "{dollars}");
     }
@@ -143,7 +143,7 @@ fn ex09_half_a_dollar_is_a_bucket_of_its_own() {
 }
 
 #[test]
-fn fr41_a_penalty_is_read_to_the_milli_dollar_and_nonsense_is_not_zero() {
+fn a_penalty_is_read_to_the_milli_dollar_and_nonsense_is_not_zero() {
     assert_eq!(bucket(Some("500m")), 2, "$0.50");
     for nonsense in ["abc", "", "1.1.0", "NaN", "$5"] {
         let bad = CapacityRequest { interruption_penalty: Some(nonsense.to_owned()), ..with(&[]) };
@@ -154,7 +154,7 @@ fn fr41_a_penalty_is_read_to_the_milli_dollar_and_nonsense_is_not_zero() {
 }
 
 #[test]
-fn ex10_bounds_of_penalty_buckets() {
+fn bounds_of_penalty_buckets() {
     let cases =
         [("1500m", 4), ("0", 1), ("8000", 16), ("8193", 17), ("8388608", 26), ("8388609", 27), ("-5", 1)];
     for (dollars, number) in cases {
@@ -164,14 +164,14 @@ fn ex10_bounds_of_penalty_buckets() {
 }
 
 #[test]
-fn ex11_penalties_of_one_bucket_are_one_need() {
+fn penalties_of_one_bucket_are_one_need() {
     assert_eq!(bucket(Some("5000")), 16);
     assert_eq!(needs_of_penalties(&["5000", "8000"]), 1);
     assert_eq!(needs_of_penalties(&["5000", "8193"]), 2);
 }
 
 #[test]
-fn ex12_only_enforced_spread_goes() {
+fn only_enforced_spread_goes() {
     let spread = [
         ("topology.kubernetes.io/zone", 1, "DoNotSchedule"),
         ("kubernetes.io/hostname", 3, "ScheduleAnyway"),
@@ -189,7 +189,7 @@ fn ex12_only_enforced_spread_goes() {
 const RACK: &str = "topology.bigfleet/rack";
 
 #[test]
-fn ex13_a_gang_is_one_need_in_one_domain() {
+fn a_gang_is_one_need_in_one_domain() {
     let three = needs(&[gang("1", RACK, "a"), gang("2", RACK, "a"), gang("3", RACK, "a")]);
     assert_eq!(three.len(), 1);
     assert_eq!(operators(&three[0]), [(RACK, 5)]);
@@ -198,7 +198,7 @@ fn ex13_a_gang_is_one_need_in_one_domain() {
 }
 
 #[test]
-fn ex14_two_gangs_are_two_needs() {
+fn two_gangs_are_two_needs() {
     let four = [gang("1", RACK, "a"), gang("2", RACK, "a"), gang("3", RACK, "b"), gang("4", RACK, "b")];
     let two_gangs = needs(&four);
     assert_eq!(two_gangs.len(), 2);
@@ -207,7 +207,7 @@ fn ex14_two_gangs_are_two_needs() {
 }
 
 #[test]
-fn ex15_pods_outside_of_the_gang_are_a_need_of_their_own() {
+fn pods_outside_of_the_gang_are_a_need_of_their_own() {
     let plain = ["5", "6"].map(|uid| request(uid, &[("cpu", "1")]));
     let mixed = needs(&[&plain[..], &[gang("1", RACK, "a"), gang("2", RACK, "a")]].concat());
     let same: Vec<_> = mixed.iter().map(|need| operators(need).len()).collect();
@@ -215,14 +215,14 @@ fn ex15_pods_outside_of_the_gang_are_a_need_of_their_own() {
 }
 
 #[test]
-fn ex16_domains_of_two_kinds_are_two_needs() {
+fn domains_of_two_kinds_are_two_needs() {
     let keys = needs(&[gang("1", RACK, "a"), gang("2", "topology.kubernetes.io/zone", "a")]);
     let same: Vec<_> = keys.iter().map(operators).collect();
     assert_eq!(same, [[(RACK, 5)], [("topology.kubernetes.io/zone", 5)]]);
 }
 
 #[test]
-fn ex17_gangs_of_two_namespaces_are_two() {
+fn gangs_of_two_namespaces_are_two() {
     let job = place(RACK, "trainer-7").expect("a place");
     assert_eq!(gang_group("training", &job), "training/9a61fc7f280c8b502aaf1067b6632546");
     assert_eq!(gang_group("research", &job), "research/5a7fff335dcf340672c4d202b86c2224");
@@ -231,7 +231,7 @@ fn ex17_gangs_of_two_namespaces_are_two() {
 }
 
 #[test]
-fn ex18_selectors_that_mean_the_same_are_one_gang() {
+fn selectors_that_mean_the_same_are_one_gang() {
     let job = place(RACK, "trainer-7").expect("a place");
     let expression = LabelSelector {
         match_labels: Default::default(),
@@ -247,7 +247,7 @@ fn ex18_selectors_that_mean_the_same_are_one_gang() {
 }
 
 #[test]
-fn ex19_requirements_that_mean_the_same() {
+fn requirements_that_mean_the_same() {
     let zone = |values: &[&str]| required("zone", "In", values);
     let forms = [
         vec![zone(&["a", "b"])],
@@ -280,7 +280,7 @@ fn is_skipped(bad: &CapacityRequest, reason: SkipReason) {
 }
 
 #[test]
-fn ex20_a_contradiction_is_skipped() {
+fn a_contradiction_is_skipped() {
     let zone_a = required("zone", "In", &["a"]);
     for other in [
         required("zone", "NotIn", &["a"]),
@@ -295,7 +295,7 @@ fn ex20_a_contradiction_is_skipped() {
 }
 
 #[test]
-fn ex21_an_operator_without_a_form_is_skipped() {
+fn an_operator_without_a_form_is_skipped() {
     is_skipped(&with(&[required("generation", "Gt", &["4"])]), SkipReason::BadOperator);
     is_skipped(&with(&[required("rack", "Same", &[])]), SkipReason::BadOperator);
     is_skipped(&with(&[required("rack", "Exists", &["x"])]), SkipReason::BadOperator);
@@ -303,7 +303,7 @@ fn ex21_an_operator_without_a_form_is_skipped() {
 }
 
 #[test]
-fn ex22_a_request_that_is_being_deleted_is_withdrawn() {
+fn a_request_that_is_being_deleted_is_withdrawn() {
     is_skipped(&CapacityRequest { deleting: true, ..with(&[]) }, SkipReason::Deleted);
 }
 
@@ -317,7 +317,7 @@ fn what_cannot_be_read_or_stated_is_skipped() {
 }
 
 #[test]
-fn ex23_a_request_for_nothing_is_no_row() {
+fn a_request_for_nothing_is_no_row() {
     assert_eq!(needs(&[request("r", &[])]), []);
     assert_eq!(needs(&[request("r", &[("cpu", "0"), ("nvidia.com/gpu", "0")])]), []);
     let mixed =

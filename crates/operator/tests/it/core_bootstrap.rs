@@ -46,7 +46,7 @@ fn every_request_has_one_answer() {
 }
 
 #[test]
-fn drill14_a_template_that_fails_while_rendering() {
+fn a_template_that_fails_while_rendering() {
     let mut rig = Rig::running();
     for _ in 0..3 {
         assert_eq!(
@@ -86,7 +86,7 @@ fn kubelets_stay_within_the_skew() {
     assert_eq!(kubelet_version(&[], None), Ok(None));
 }
 
-/// Security row 22: a shard that asks for very many does not get them all at once.
+/// A shard that asks for very many does not get them all at once.
 #[test]
 fn bootstrap_requests_beyond_the_limit_wait_two_seconds_and_are_refused_then() {
     let mut rig = Rig::running();

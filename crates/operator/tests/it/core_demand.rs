@@ -35,7 +35,7 @@ fn times(rig: &Rig, start: UnixNanos) -> Vec<f64> {
 }
 
 #[test]
-fn ex01_no_demand_is_said_as_such() {
+fn no_demand_is_said_as_such() {
     let rig = Rig::running();
     assert_eq!(rig.rollups.len(), 1);
     assert_eq!(rig.rollups[0].1.needs, []);
@@ -43,7 +43,7 @@ fn ex01_no_demand_is_said_as_such() {
 }
 
 #[test]
-fn ex02_unknown_demand_is_not_said() {
+fn unknown_demand_is_not_said() {
     let mut rig = Rig::new();
     rig.connect();
     rig.input(cpu("a", "1"));
@@ -123,7 +123,7 @@ fn growth_is_limited_to_bursts_of_five_and_one_a_second() {
 }
 
 #[test]
-fn ex21_the_good_ones_are_acknowledged_and_a_request_for_nothing_too() {
+fn the_good_ones_are_acknowledged_and_a_request_for_nothing_too() {
     let mut rig = Rig::new();
     for i in 0..9 {
         rig.input(cpu(&format!("good-{i}"), "1"));
@@ -260,7 +260,7 @@ fn acknowledging_is_bounded_retries_and_stops_with_the_session() {
 }
 
 #[test]
-fn drill01_static_stability_while_the_shard_is_gone() {
+fn static_stability_while_the_shard_is_gone() {
     let mut rig = Rig::running();
     rig.state("m-1", MachineState::Configuring);
     rig.take_writes();
@@ -279,7 +279,7 @@ fn drill01_static_stability_while_the_shard_is_gone() {
 }
 
 #[test]
-fn drill02_a_day_without_a_shard() {
+fn a_day_without_a_shard() {
     let mut rig = Rig::running();
     rig.input(Input::Disconnected);
     for i in 0..10_000 {
@@ -297,7 +297,7 @@ fn drill02_a_day_without_a_shard() {
 }
 
 #[test]
-fn drill03_a_silent_watch_keeps_the_last_demand() {
+fn a_silent_watch_keeps_the_last_demand() {
     let mut rig = Rig::running();
     rig.input(cpu("a", "3"));
     rig.seconds(3600);
@@ -306,7 +306,7 @@ fn drill03_a_silent_watch_keeps_the_last_demand() {
 }
 
 #[test]
-fn drill05_requests_that_cannot_be_read_any_more_close_the_gate() {
+fn requests_that_cannot_be_read_any_more_close_the_gate() {
     let mut rig = Rig::running();
     rig.input(cpu("a", "3"));
     rig.seconds(10);
@@ -322,7 +322,7 @@ fn drill05_requests_that_cannot_be_read_any_more_close_the_gate() {
 }
 
 #[test]
-fn fr56_a_request_that_lives_a_millisecond_leaves_nothing_behind() {
+fn a_request_that_lives_a_millisecond_leaves_nothing_behind() {
     let mut rig = Rig::running();
     rig.input(cpu("a", "3"));
     rig.seconds(30);
@@ -341,7 +341,7 @@ fn fr56_a_request_that_lives_a_millisecond_leaves_nothing_behind() {
 }
 
 #[test]
-fn drill07_what_no_shard_takes_is_not_sent() {
+fn what_no_shard_takes_is_not_sent() {
     let mut rig = Rig::with(|config| config.max_rollup_bytes = 2_000);
     rig.input(Input::Synced);
     rig.connect();
@@ -359,7 +359,7 @@ fn drill07_what_no_shard_takes_is_not_sent() {
 }
 
 #[test]
-fn drill18_a_second_list_makes_no_dip() {
+fn a_second_list_makes_no_dip() {
     let mut rig = Rig::running();
     for name in ["a", "b", "c"] {
         rig.input(cpu(name, "1"));
@@ -380,7 +380,7 @@ fn drill18_a_second_list_makes_no_dip() {
 }
 
 #[test]
-fn drill15_a_request_that_becomes_unreadable_keeps_its_demand_until_it_is_deleted() {
+fn a_request_that_becomes_unreadable_keeps_its_demand_until_it_is_deleted() {
     let mut rig = Rig::running();
     rig.input(cpu("a", "1"));
     rig.input(cpu("b", "2"));
@@ -446,7 +446,7 @@ fn a_list_that_shows_a_written_acknowledgement_lost_has_it_written_again() {
 }
 
 #[test]
-fn drill19_timestamps_increase_when_the_clock_goes_back() {
+fn timestamps_increase_when_the_clock_goes_back() {
     let mut rig = Rig::running();
     let start = rig.now;
     rig.seconds(20);

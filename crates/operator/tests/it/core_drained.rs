@@ -22,7 +22,7 @@ fn no_drain_ends_before_its_pods_are_known() {
 }
 
 #[test]
-fn drill17_a_namesake_elsewhere_is_not_touched() {
+fn a_namesake_elsewhere_is_not_touched() {
     let mut rig = rig(&["m-1"], vec![Pod { name: "db-0".to_owned(), ..pod("old", "n-1") }]);
     rig.answer = Box::new(|write| match write {
         Write::Evict { .. } => refuse("no"),
@@ -82,7 +82,7 @@ fn pods_are_listed_again_after_the_cordon() {
 
 /// Seen in one step, as after a gap of the watch: the drained node is gone and its name is another node's.
 #[test]
-fn drill18_a_node_that_took_a_drained_nodes_name_is_not_emptied() {
+fn a_node_that_took_a_drained_nodes_name_is_not_emptied() {
     for machine in ["m-1", "foreign"] {
         let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);
         instruct(&mut rig, "i", &["m-1"], 600);

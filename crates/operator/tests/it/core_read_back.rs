@@ -65,19 +65,19 @@ fn every_pair_of_phase_and_state_has_a_verdict() {
 }
 
 #[test]
-fn ex43_a_burst_is_one_write() {
+fn a_burst_is_one_write() {
     let mut rig = Rig::running();
     rig.burst([state_frame("m", MachineState::Configuring), state_frame("m", MachineState::Configured)]);
     assert_eq!(rig.phases(), [put("m", Phase::Ready)]);
 }
 
 #[test]
-fn ex44_idle_after_ready_is_release() {
+fn idle_after_ready_is_release() {
     idle_is_release(Phase::Ready, "");
 }
 
 #[test]
-fn ex45_idle_after_a_drain_is_release_however_that_ended() {
+fn idle_after_a_drain_is_release_however_that_ended() {
     idle_is_release(Phase::Failed, "drain deadline exceeded after 30s");
     idle_is_release(Phase::Drained, "");
 }
@@ -120,7 +120,7 @@ fn machines_that_are_being_made_when_the_shard_restarts_are_shown_again_when_the
 }
 
 #[test]
-fn ex44_release_is_seen_before_the_binding_was_written() {
+fn release_is_seen_before_the_binding_was_written() {
     let mut rig = Rig::running();
     rig.answer = Box::new(|_| None);
     rig.state("m", MachineState::Configured);
@@ -131,7 +131,7 @@ fn ex44_release_is_seen_before_the_binding_was_written() {
 }
 
 #[test]
-fn ex46_idle_without_an_object_is_launched() {
+fn idle_without_an_object_is_launched() {
     let mut rig = Rig::running();
     rig.state("m", MachineState::Idle);
     assert_eq!(rig.phases(), [put("m", Phase::Launched)]);
@@ -151,7 +151,7 @@ fn the_end_of_a_binding_leaves_no_object_in_any_phase() {
 }
 
 #[test]
-fn ex47_the_same_again_writes_nothing() {
+fn the_same_again_writes_nothing() {
     let mut rig = Rig::running();
     let with = |cpu: &str| {
         frame(Down::NodeStateUpdate(NodeStateUpdate {
@@ -233,7 +233,7 @@ fn failed_writes_come_back_and_give_way_to_newer_frames() {
 }
 
 #[test]
-fn drill13_a_storm_of_frames() {
+fn a_storm_of_frames() {
     let mut rig = Rig::running();
     rig.answer = Box::new(|_| None);
     for i in 0..1_500 {
@@ -344,7 +344,7 @@ fn the_sweep_takes_what_the_replay_did_not_name() {
 }
 
 #[test]
-fn drill21_an_empty_replay_sweeps_nothing_at_once() {
+fn an_empty_replay_sweeps_nothing_at_once() {
     let mut rig = Rig::new();
     for i in 0..20 {
         rig.input(stored(&format!("m-{i}"), Phase::Ready, ""));

@@ -159,7 +159,7 @@ fn who_is_evicted_and_in_which_order() {
 }
 
 #[test]
-fn drill08_a_budget_blocks_past_the_deadline() {
+fn a_budget_blocks_past_the_deadline() {
     let mut rig = rig(&["m-1"], vec![pod("a", "n-1"), pod("b", "n-1"), pod("c", "n-1")]);
     rig.answer = Box::new(|write| match write {
         Write::Evict { pod, .. } if &**pod == "a" => refuse("PDB ns/b"),
@@ -197,7 +197,7 @@ fn drill08_a_budget_blocks_past_the_deadline() {
 
 /// Where pods that stand in the way may be killed: the drain ends at its deadline, and who was in the way is told.
 #[test]
-fn fr47_fr49_a_blocked_eviction_names_its_budget_and_ends_at_the_deadline() {
+fn a_blocked_eviction_names_its_budget_and_ends_at_the_deadline() {
     let mut rig = rig_with(&["m-1"], vec![pod("a", "n-1")], |config| config.force_delete_at_deadline = true);
     rig.answer = Box::new(|write| match write {
         Write::Evict { .. } => refuse("Cannot evict pod: budget ns/web allows 0 disruptions"),
@@ -277,7 +277,7 @@ fn force_deletes_what_outlives_the_deadline() {
 }
 
 #[test]
-fn drill04_a_restart_in_the_middle_of_a_drain() {
+fn a_restart_in_the_middle_of_a_drain() {
     let mut rig = Rig::new();
     rig.pods = Some(vec![Arc::new(pod("a", "n-1"))]);
     let deadline = rig.now.after(Duration::from_secs(300));
@@ -334,7 +334,7 @@ fn a_drain_without_an_instruction_gets_thirty_seconds() {
 }
 
 #[test]
-fn drill09_entries_that_are_not_acted_on() {
+fn entries_that_are_not_acted_on() {
     let mut rig = rig(&["m-1"], Vec::new());
     let protected = Node {
         labels: strings(&[
@@ -370,7 +370,7 @@ fn drill09_entries_that_are_not_acted_on() {
 }
 
 #[test]
-fn drill09_fr50_grace_is_bounded() {
+fn grace_is_bounded() {
     for (given, deadline) in
         [(0, "2023-11-14T22:13:50Z"), (-1, "2023-11-14T22:13:50Z"), (1 << 40, "2023-11-15T22:13:20Z")]
     {

@@ -129,7 +129,7 @@ async fn more_rows_than_a_shard_takes_are_not_sent() {
 }
 
 #[tokio::test]
-async fn drill07_a_rollup_above_four_mebibytes_goes_through() {
+async fn a_rollup_above_four_mebibytes_goes_through() {
     let mut shard = FakeShard::start().await;
     let mut client = start(options(&shard.addr));
     let (mut peer, _) = shard.accept().await;
@@ -228,7 +228,7 @@ async fn a_good_session_starts_the_delays_again() {
 }
 
 #[tokio::test]
-async fn drill10_a_replaced_session_does_not_fight_back() {
+async fn a_replaced_session_does_not_fight_back() {
     let mut shard = FakeShard::start().await;
     let mut client = start(options(&shard.addr));
     let (peer, _) = shard.accept().await;

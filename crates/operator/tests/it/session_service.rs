@@ -270,7 +270,7 @@ async fn nothing_is_done_while_the_shard_is_away_and_all_is_told_when_it_is_back
 }
 
 #[tokio::test]
-async fn drill08_a_budget_blocks_past_the_deadline() {
+async fn a_budget_blocks_past_the_deadline() {
     let mut world = World::start(Config::default(), blob::TEMPLATE, 2).await;
     world.cluster.apply_budget(Budget {
         namespace: "apps".to_owned(),
@@ -295,7 +295,7 @@ async fn drill08_a_budget_blocks_past_the_deadline() {
 }
 
 #[tokio::test]
-async fn drill09_what_cannot_be_resolved_is_acknowledged_and_not_started() {
+async fn what_cannot_be_resolved_is_acknowledged_and_not_started() {
     let mut world = World::start(Config::default(), blob::TEMPLATE, 1).await;
     let mut peer = world.accept().await;
     reclaim(&peer, "i-1", &["nobody"], 30).await;
@@ -304,7 +304,7 @@ async fn drill09_what_cannot_be_resolved_is_acknowledged_and_not_started() {
 }
 
 #[tokio::test]
-async fn drill14_a_template_that_fails_answers_every_request_with_an_error() {
+async fn a_template_that_fails_answers_every_request_with_an_error() {
     let mut world = World::start(Config::default(), "{{ .MachineID }}{{ .Token }}", 1).await;
     let mut peer = world.accept().await;
     for round in 0..3 {

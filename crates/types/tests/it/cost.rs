@@ -1,4 +1,4 @@
-//! Penalty buckets and the cost formula: worked examples 3, 4 and 12.
+//! Penalty buckets and the cost formula.
 
 use bigfleet_types::{EffectiveCost, NanoDollars, PenaltyBucket, Probability, Quantity, StampedPenalty};
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ fn bucket(dollars: &str) -> u8 {
 }
 
 #[test]
-fn ex03_buckets() {
+fn buckets() {
     for (dollars, number) in [
         ("0", 1),
         ("-5", 1),
@@ -33,7 +33,7 @@ fn ex03_buckets() {
 }
 
 #[test]
-fn ex04_milli_dollars() {
+fn milli_dollars() {
     assert_eq!(bucket("500m"), 2);
     assert_eq!(bucket("1500m"), 4);
 }
@@ -68,7 +68,7 @@ fn cost(price: f64, probability: f64, penalty: &str) -> EffectiveCost {
 }
 
 #[test]
-fn ex12_effective_cost() {
+fn effective_cost() {
     let dollars = |d: f64| cost(d, 0.0, "0");
     assert_eq!(cost(1.8, 0.1, "4"), dollars(2.2));
     assert_eq!(cost(1.8, 0.1, "8"), dollars(2.6));
@@ -81,7 +81,7 @@ fn ex12_effective_cost() {
 }
 
 #[test]
-fn fr42_prices_and_probabilities_outside_their_range_are_refused() {
+fn prices_and_probabilities_outside_their_range_are_refused() {
     for price in [-0.01, f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
         assert_eq!(NanoDollars::from_dollars(price), None, "{price}");
     }
@@ -109,10 +109,10 @@ fn stamped_penalties_are_the_upper_bounds() {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// I22: a bucket's bound is the smallest that is no less than the amount, a fraction of a cent counts, and more
+    /// A bucket's bound is the smallest that is no less than the amount, a fraction of a cent counts, and more
     /// dollars never make a lower bucket.
     #[test]
-    fn i22_a_bucket_is_the_least_bound(a in any_dollars(), b in any_dollars()) {
+    fn a_bucket_is_the_least_bound(a in any_dollars(), b in any_dollars()) {
         let amount = |nano: u64| Quantity::parse(&format!("{nano}n")).unwrap();
         let (first, second) = (PenaltyBucket::from_dollars(amount(a)), PenaltyBucket::from_dollars(amount(b)));
         prop_assert!(a > b || first <= second);

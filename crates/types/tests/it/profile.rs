@@ -1,4 +1,4 @@
-//! Profiles and fingerprints: worked example 5, and a fingerprint whose bytes are published.
+//! Profiles and fingerprints, including a fingerprint whose bytes are published.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ fn spread(key: &str, max_skew: i32) -> SpreadTerm {
 }
 
 #[test]
-fn ex05_equal_profiles_have_equal_fingerprints() {
+fn equal_profiles_have_equal_fingerprints() {
     let of = |requirements| Profile::new(requirements, vec![], 100, bucket(2), bucket(3)).fingerprint();
     let base = of(vec![requirement("z", Operator::In, &["b", "a"]), requirement("a", Operator::In, &["x"])]);
     let same =
@@ -41,7 +41,7 @@ fn ex05_equal_profiles_have_equal_fingerprints() {
 }
 
 #[test]
-fn fr55_fingerprints_are_those_that_the_decide_format_publishes() {
+fn fingerprints_are_those_that_the_decide_format_publishes() {
     let train = Profile::new(
         vec![requirement("node.kubernetes.io/instance-type", Operator::In, &["a3-highgpu-8g"])],
         vec![],

@@ -1,4 +1,4 @@
-//! Quantities: the vectors that every Kubernetes implementation agrees on, and worked example 1.
+//! Quantities: the vectors that every Kubernetes implementation agrees on.
 
 use bigfleet_types::{Quantity, QuantityError, Resources, Rounding};
 use proptest::prelude::*;
@@ -10,7 +10,7 @@ fn nano(text: &str) -> i128 {
 }
 
 #[test]
-fn ex01_parse_and_reject() {
+fn parse_and_reject() {
     assert_eq!(nano("100m"), NANO / 10);
     assert_eq!(nano("1.5Gi"), 1_610_612_736 * NANO);
     assert_eq!(nano("1e3"), 1000 * NANO);

@@ -1,4 +1,4 @@
-//! Vectors: worked example 2, printing, and the arithmetic that every phase relies on.
+//! Vectors: printing, and the arithmetic that every phase relies on.
 
 use bigfleet_types::{ResourceName, Resources, Rounding, is_extended};
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ fn vector(pairs: &[(&str, &str)]) -> Resources {
 }
 
 #[test]
-fn ex02_covers_sub_and_sum() {
+fn covers_sub_and_sum() {
     assert!(vector(&[("cpu", "4"), ("memory", "16Gi")]).covers(&vector(&[("memory", "17179869184")])));
     assert!(!vector(&[("cpu", "4")]).covers(&vector(&[("gpu", "1")])));
     assert_eq!(vector(&[("cpu", "4")]).saturating_sub(&vector(&[("cpu", "16")])), Resources::EMPTY);

@@ -92,7 +92,7 @@ fn a_good_row_keeps_its_meaning() {
 
 /// A newer peer fills fields that this version does not know: rows keep their names.
 #[test]
-fn fr55_a_field_that_a_newer_version_adds_leaves_fingerprints_alone() {
+fn a_field_that_a_newer_version_adds_leaves_fingerprints_alone() {
     let known = row();
     let mut bytes = known.encode_to_vec();
     // Field 200, a text.
