@@ -5,61 +5,33 @@
 //! no randomness; what a caller applies and the time it hands in are all that a decision depends on, and neither the
 //! order of arrival nor the number of restarts changes it.
 
-mod actions;
-mod ahead;
-mod bits;
-mod changes;
-mod claims;
-mod class;
-mod content;
-mod cost;
-mod decision;
+mod allocate;
+mod base;
 mod demand;
-mod dictionary;
 mod engine;
-mod event;
-mod explain;
 mod fleet;
-mod fold;
-mod ids;
-mod index;
-mod intern;
-mod keyed;
-mod lanes;
-mod ledger;
-mod matching;
-mod observe;
-mod owner;
+mod incremental;
+mod model;
 mod pack;
 mod pass;
-mod phase1;
-mod phase2;
-mod phase3;
-mod place;
-mod policy;
-mod pools;
-mod roster;
-mod shape;
-mod snapshot;
-mod sorted;
-mod turn;
-mod verdict;
+mod preempt;
+mod reclaim;
+mod report;
+mod state;
 
-pub use content::{Content, Mark, Marks};
-pub use decision::{
-    Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, MatchingSupply, Packing, Placed,
+pub use demand::fold_key;
+pub use engine::{Content, Engine, Standing};
+pub use fleet::{Handle, Mark, Marks, Transitions};
+pub use model::decision::{
+    Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, Hint, MatchingSupply, Packing, Placed,
     Preemption, SameVerdict, Shared, Shortfall, UnitPacking, UnmetReason, Unserved, Verdict, Verdicts,
 };
-pub use engine::Engine;
-pub use engine::query::Standing;
-pub use event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purpose};
-pub use explain::{
+pub use model::event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purpose};
+pub use model::matching::matches;
+pub use model::policy::{Policy, VictimPolicy};
+pub use model::stats::{Effort, Phase};
+pub use preempt::VictimRank;
+pub use report::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,
     Rule, Shape, Victim, Why,
 };
-pub use fleet::{Handle, Hint, Transitions};
-pub use fold::fold_key;
-pub use matching::matches;
-pub use observe::{Effort, Phase};
-pub use phase2::VictimRank;
-pub use policy::{Policy, VictimPolicy};

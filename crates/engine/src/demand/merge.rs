@@ -2,7 +2,7 @@
 
 use bigfleet_types::{Fingerprint, Group, Need, UnixNanos};
 
-use crate::keyed::KeyedMap;
+use crate::base::hash::KeyedMap;
 
 /// One Need per key: aggregates add up, the larger minimum and the earliest known arrival count.
 pub(super) fn merge(rows: Vec<Need>) -> Vec<Need> {

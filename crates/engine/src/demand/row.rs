@@ -7,10 +7,11 @@ use std::sync::Arc;
 use bigfleet_types::placement::UnitDemand;
 use bigfleet_types::{ClusterId, Need, NeedKey, PenaltyBucket, UnixNanos};
 
-use crate::intern::{ClusterIx, StampIx, Symbols};
-use crate::lanes::{Dimensions, LaneSet, Lanes};
-use crate::matching::{Matching, ProfileIx};
-use crate::owner::{Owner, OwnerName, Stamp};
+use crate::base::index::{ClusterIx, ProfileIx, StampIx};
+use crate::model::attribution::{Owner, OwnerName, Stamp};
+use crate::model::matching::Matching;
+use crate::model::resource_vector::{Dimensions, LaneSet, Lanes};
+use crate::model::symbols::Symbols;
 
 /// The order in which rows are served: replacement rows last, otherwise as [`Need::precedence`].
 pub(crate) type Precedence = (bool, Reverse<i32>, Reverse<PenaltyBucket>, Reverse<PenaltyBucket>);

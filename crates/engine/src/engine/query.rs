@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use bigfleet_types::{EffectiveCost, MachineId, MachineState, Need, NeedKey, PenaltyBucket, UnixNanos};
 
-use super::Engine;
-use crate::decision::ActionKind;
+use super::decide::Engine;
+use crate::base::index::{PlaceIx, Slot};
 use crate::demand::Row;
-use crate::event::Eligibility;
-use crate::explain::Alternative;
-use crate::phase2::VictimRank;
-use crate::place::PlaceIx;
-use crate::pools::Slot;
+use crate::model::decision::ActionKind;
+use crate::model::event::Eligibility;
+use crate::preempt::VictimRank;
+use crate::report::Alternative;
 
 /// What the last decision made of one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,15 +5,16 @@ use std::sync::Arc;
 
 use bigfleet_types::{Attribution, Fingerprint, Group, Machine, MachineState, NeedKey, UnixNanos, keys};
 
-use super::{Fleet, NEVER, Record};
-use crate::content::{Mark, Marks};
-use crate::event::{Facts, PreemptedFor, Purpose};
-use crate::ids::Names;
-use crate::intern::{StampIx, Texts};
-use crate::owner::Owner;
-use crate::place::{Binding, Drain, Place};
-use crate::pools::Slot;
-use crate::shape::{Shape, ShapeIx};
+use super::ids::Names;
+use super::marks::{Mark, Marks};
+use super::record::{NEVER, Record};
+use super::table::Fleet;
+use crate::base::index::{ShapeIx, Slot, StampIx};
+use crate::model::attribution::Owner;
+use crate::model::event::{Facts, PreemptedFor, Purpose};
+use crate::model::place::{Binding, Drain, Place};
+use crate::model::shape::Shape;
+use crate::model::symbols::Texts;
 
 /// What is known of machines, by slot, and the tables that it refers to.
 #[derive(Debug)]

@@ -2,11 +2,9 @@
 
 use bigfleet_types::{MachineState, UnixNanos};
 
-use crate::class::ClassIx;
-use crate::event::Eligibility;
-use crate::owner::Owner;
-use crate::place::PlaceIx;
-use crate::pools::PoolIx;
+use crate::base::index::{ClassIx, PlaceIx, PoolIx};
+use crate::model::attribution::Owner;
+use crate::model::event::Eligibility;
 
 /// No point in time: not Idle, not excess.
 pub(super) const NEVER: i64 = i64::MIN;

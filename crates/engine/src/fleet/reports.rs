@@ -2,15 +2,12 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse};
+use bigfleet_types::placement::NodeReport;
 use bigfleet_types::{ClusterId, MachineId};
 
-use super::Fleet;
-use crate::intern::{ClusterIx, Map, Symbols};
-use crate::pools::Slot;
-
-/// The last report of every cluster that has one.
-pub(crate) type Reports = Map<ClusterIx, Arc<NodeReport>>;
+use super::table::Fleet;
+use crate::base::index::ClusterIx;
+use crate::model::symbols::Symbols;
 
 impl Fleet {
     /// Replaces or drops a cluster's report, and marks the machines whose entries differ as changed.
@@ -58,18 +55,5 @@ impl Fleet {
             self.rosters.touch(self.owner(slot), slot);
             self.changes.none = false;
         }
-    }
-
-    /// What its own cluster reports about a bound machine.
-    pub(crate) fn usage(&self, slot: Slot) -> Option<NodeUsage> {
-        if self.reports.is_empty() {
-            return None;
-        }
-        self.reports.get(&self.cluster(slot)?)?.nodes.get(self.ids.text(slot)).copied()
-    }
-
-    /// How the node of a bound machine is used, if it is reported.
-    pub(crate) fn node_use(&self, slot: Slot) -> Option<NodeUse> {
-        self.usage(slot).map(|usage| usage.node_use)
     }
 }

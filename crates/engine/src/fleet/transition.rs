@@ -1,56 +1,24 @@
 //! Transitions: a known machine is elsewhere, and of the kind that it was. Neither its name is looked up nor its labels read.
 
-use std::fmt;
-
 use bigfleet_types::{Machine, MachineId};
 use smallvec::SmallVec;
 
-use super::Fleet;
-use super::whereabouts::Whereabouts;
-use crate::ahead;
-use crate::decision::Action;
-use crate::dictionary::{AT_ONCE, Strings};
-use crate::event::Facts;
-use crate::intern::Symbols;
-use crate::owner::{Owner, OwnerName};
-use crate::place::{PlaceIx, Places};
-use crate::pools::Slot;
+use super::location::Whereabouts;
+use super::table::Fleet;
+use crate::base::dictionary::{AT_ONCE, Strings};
+use crate::base::index::{PlaceIx, Slot};
+use crate::base::prefetch;
+use crate::model::attribution::{Owner, OwnerName};
+use crate::model::decision::{Action, Hint};
+use crate::model::event::Facts;
+use crate::model::place::Places;
+use crate::model::symbols::Symbols;
 
 /// Stands for a machine in the engine that gave it out ([`crate::Engine::handle`]), and means nothing to any other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Handle {
     slot: Slot,
     generation: u16,
-}
-
-/// The engine's own numbers for the [`Action::need_key`] beside it, which spare [`Transitions`] the look-up of its texts.
-/// They mean nothing to another engine and are no part of a decision: all hints are equal and print alike. The default is none.
-#[derive(Clone, Copy, Default)]
-pub struct Hint(Option<(u32, Owner)>);
-
-impl Hint {
-    pub(crate) fn new(owner: Owner, symbols: &Symbols) -> Self {
-        Self(Some((symbols.numbering, owner)))
-    }
-
-    /// Whom it names, unless all was numbered anew since.
-    fn owner(self, symbols: &Symbols) -> Option<Owner> {
-        self.0.filter(|(numbering, _)| *numbering == symbols.numbering).map(|(_, owner)| owner)
-    }
-}
-
-impl PartialEq for Hint {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Hint {}
-
-impl fmt::Debug for Hint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Hint").finish_non_exhaustive()
-    }
 }
 
 /// What some [`crate::Event::Machine`] say, in order, for [`crate::Engine::apply_transitions`], which takes a fraction of the time.
@@ -124,7 +92,7 @@ impl Fleet {
     /// Brings the records of some machines into the cache, and the supplies of their classes.
     fn fetch_for(&self, some: &[Transition]) {
         let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
-        records.clone().for_each(ahead::fetch);
+        records.clone().for_each(prefetch::fetch);
         self.classes.read_supplies(records.map(|record| record.class));
     }
 

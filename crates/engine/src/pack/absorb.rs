@@ -3,41 +3,13 @@
 //! Taking such a machine outright would make its row buy again. Whole machines that their row can do without are found before
 //! packing. The room on the others is known only afterwards, and is then used to cancel purchases.
 
-use super::Cluster;
 use super::bin::{Bin, Load};
-use super::memo::Memo;
-use super::tiers::{Stock, Tier};
-use crate::intern::{Map, Set, StampIx};
+use super::cluster::Cluster;
+use super::tiers::Tier;
+use crate::model::step::Turn;
 use crate::pass::Pass;
-use crate::pools::Slot;
-use crate::roster::Member;
-use crate::turn::Turn;
 
 impl Cluster<'_> {
-    /// The joining machines that the row they were acquired for does not need, even if it gets room on no other.
-    pub(super) fn find_surplus(&self, memo: &mut Memo) -> Set<Slot> {
-        let mut surplus = Set::default();
-        let mut lines: Map<StampIx, Vec<&Member>> = Map::default();
-        for member in self.joining.iter().filter(|_| self.jobs.len() > 1) {
-            lines.entry(member.stamp).or_default().push(member);
-        }
-        for job in self.jobs.iter().skip(1).filter(|job| !job.is_gang() && !job.is_replacement()) {
-            let Some(line) = lines.get(&job.row.stamp) else { continue };
-            let (kinds, mut stock) = (job.catalog.kinds.len(), Stock::default());
-            let joining = &mut stock[Tier::Joining as usize];
-            joining.resize(kinds, 0);
-            line.iter().filter_map(|member| job.kind(member.class)).for_each(|kind| joining[kind] += 1);
-            let mut needed = memo.plan(&job.catalog, stock, &job.left).used(kinds);
-            for member in line {
-                match job.kind(member.class).filter(|kind| needed[*kind] > 0) {
-                    Some(kind) => needed[kind] -= 1,
-                    None => drop(surplus.insert(member.slot)),
-                }
-            }
-        }
-        surplus
-    }
-
     /// Cancels all purchases of the cluster if their pods fit on joining machines, and otherwise none. A machine that is bought
     /// is Idle for a moment, and pods whose purchase was cancelled would take it from its row.
     pub(super) fn absorb(&mut self, pass: &mut Pass<'_>) {

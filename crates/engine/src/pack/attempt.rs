@@ -6,13 +6,13 @@ use std::collections::BinaryHeap;
 use smallvec::SmallVec;
 
 use super::bin::Bin;
+use super::cache::Memo;
 use super::job::Job;
-use super::memo::Memo;
 use super::offer::Offers;
 use super::plan::{Plan, Pods};
 use super::source::{Gone, Source};
 use super::tiers::{Stock, Tier};
-use crate::pools::Slot;
+use crate::base::index::Slot;
 
 /// Machines to pack into, and the result so far.
 #[derive(Default)]

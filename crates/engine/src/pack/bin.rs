@@ -4,9 +4,8 @@ use smallvec::SmallVec;
 
 use super::job::Job;
 use super::tiers::Tier;
-use crate::class::ClassIx;
-use crate::lanes::Lanes;
-use crate::pools::Slot;
+use crate::base::index::{ClassIx, Slot};
+use crate::model::resource_vector::Lanes;
 
 /// Pods of one unit of one job of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

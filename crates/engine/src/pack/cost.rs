@@ -3,7 +3,7 @@
 use std::iter::Sum;
 use std::ops::{Add, Mul};
 
-use crate::cost::AcquireKey;
+use crate::model::cost::AcquireKey;
 
 /// Ordered like the order of acquisition; fewer machines break ties. Sums saturate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

@@ -7,8 +7,8 @@ use smallvec::SmallVec;
 
 use super::groups::Layout;
 use super::tiers::Tier;
-use crate::intern::KeyIx;
-use crate::keyed::KeyedMap;
+use crate::base::hash::KeyedMap;
+use crate::base::index::KeyIx;
 use crate::pass::Pass;
 
 /// How many machines of each group and tier are available, sorted and without zeros.

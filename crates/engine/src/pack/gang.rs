@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use super::Cluster;
 use super::attempt::Attempt;
+use super::cache::Memo;
+use super::cluster::Cluster;
 use super::cost::Cost;
-use super::market::Market;
-use super::memo::Memo;
+use super::shared_supply::Market;
 use super::source::{Gone, Source};
 use super::tiers::{TIERS, Tier};
-use crate::class::ClassIx;
-use crate::intern::KeyIx;
+use crate::base::index::{ClassIx, KeyIx};
 
 /// Lower is better: the most harmful victim and the number of victims, the cost in each tier from the last one on, and how
 /// many joining machines were acquired for other rows.

@@ -5,12 +5,9 @@
 use smallvec::SmallVec;
 
 use super::tiers::Tier;
-use crate::class::ClassIx;
-use crate::intern::{KeyIx, Map, ValueIx};
-use crate::matching::ProfileIx;
+use crate::base::hash::Map;
+use crate::base::index::{ClassIx, KeyIx, PlaceIx, PoolIx, ProfileIx, ValueIx};
 use crate::pass::Pass;
-use crate::place::PlaceIx;
-use crate::pools::PoolIx;
 
 /// The distinct profiles of a row or gang.
 pub(super) type Profiles = SmallVec<[ProfileIx; 2]>;

@@ -8,16 +8,15 @@ use smallvec::SmallVec;
 
 use super::cost::Cost;
 use super::groups::Groups;
-use super::market::Market;
 use super::offer::Offers;
 use super::plan::{Catalog, Kind, Pods, Shape};
-use crate::class::ClassIx;
-use crate::cost::acquire_key;
-use crate::demand::{Row, RowIx};
-use crate::intern::KeyIx;
-use crate::lanes::Lanes;
+use super::shared_supply::Market;
+use crate::base::index::{ClassIx, KeyIx, RowIx};
+use crate::demand::Row;
+use crate::model::cost::acquire_key;
+use crate::model::resource_vector::Lanes;
+use crate::model::step::Seat;
 use crate::pass::Pass;
-use crate::turn::Seat;
 
 /// A row, the kinds of machines that match it, and how far it got.
 pub(super) struct Job<'a> {

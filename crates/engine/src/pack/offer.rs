@@ -3,9 +3,9 @@
 use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ResourceName, Resources, is_extended};
 
-use crate::class::{CapacityIx, ClassIx};
-use crate::intern::{Map, ValueIx};
-use crate::lanes::Lanes;
+use crate::base::hash::Map;
+use crate::base::index::{CapacityIx, ClassIx, ValueIx};
+use crate::model::resource_vector::Lanes;
 use crate::pass::Pass;
 
 pub(super) const PODS: &str = "pods";

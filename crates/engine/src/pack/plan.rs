@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use smallvec::SmallVec;
 
 use super::cost::Cost;
-use crate::lanes::Lanes;
+use crate::model::resource_vector::Lanes;
 
 /// Numbers of pods, by shape.
 pub(super) type Pods = SmallVec<[u64; 4]>;

@@ -5,17 +5,15 @@ use std::sync::Arc;
 use bigfleet_types::{ResourceName, Resources};
 
 use super::bin::{Bin, Load};
+use super::cluster::Cluster;
 use super::job::Job;
 use super::offer::PODS;
 use super::tiers::Tier;
-use super::{Cluster, Packer};
-use crate::class::ClassIx;
-use crate::decision::{Packing, Placed, UnitPacking, Unserved};
-use crate::intern::Map;
-use crate::lanes::Lanes;
+use crate::base::hash::Map;
+use crate::base::index::{ClassIx, Slot};
+use crate::model::decision::{Packing, Placed, UnitPacking, Unserved};
+use crate::model::resource_vector::Lanes;
 use crate::pass::Pass;
-use crate::pools::Slot;
-use crate::turn::Seat;
 
 /// The machines that a row claims in Phase 1.
 #[derive(Debug, Default)]
@@ -72,7 +70,7 @@ impl Cluster<'_> {
         all
     }
 
-    fn results(&self, pass: &Pass<'_>) -> impl Iterator<Item = Packed> {
+    pub(super) fn results(&self, pass: &Pass<'_>) -> impl Iterator<Item = Packed> {
         let mut units: Vec<Vec<UnitPacking>> =
             self.jobs.iter().map(|job| (0..job.left.len()).map(|at| self.unit(job, at)).collect()).collect();
         let mut bins: Vec<&Bin> = self.bins.iter().collect();
@@ -135,36 +133,4 @@ pub(crate) struct Footprint {
     pub(crate) machines: Vec<Slot>,
     /// The classes that hold one of its pods, and whether they hold one that is unserved.
     pub(crate) classes: Map<ClassIx, bool>,
-}
-
-impl Packer<'_> {
-    /// That of the row of a seat, if it has units.
-    pub(crate) fn footprint(&self, seat: Seat) -> Option<Footprint> {
-        let cluster = self.clusters.get(&seat.cluster)?;
-        let number = *cluster.numbers.get(&seat.at)?;
-        let (job, bins) = (&cluster.jobs[number], cluster.bins.iter());
-        let holders =
-            job.classes().filter(|(_, kind)| (0..job.left.len()).any(|unit| job.catalog.holds(*kind, unit)));
-        Some(Footprint {
-            machines: bins
-                .filter(|bin| bin.loads.iter().any(|load| load.job == number))
-                .map(|bin| bin.slot)
-                .collect(),
-            classes: holders.map(|(class, kind)| (class, job.is_helped_by(kind))).collect(),
-        })
-    }
-
-    /// What became of every row with units, sorted by key.
-    pub(crate) fn results(&self, pass: &Pass<'_>) -> Vec<Packed> {
-        let mut clusters: Vec<_> = self.clusters.iter().collect();
-        clusters.sort_unstable_by_key(|(ix, _)| pass.symbols.rank(**ix));
-        let mut all = Vec::with_capacity(clusters.iter().map(|(_, cluster)| cluster.jobs.len()).sum());
-        for (_, cluster) in clusters {
-            let first = all.len();
-            all.extend(cluster.results(pass));
-            all[first..].sort_unstable_by(|a: &Packed, b| a.packing.key.cmp(&b.packing.key));
-        }
-        debug_assert!(all.is_sorted_by_key(|packed| &packed.packing.key));
-        all
-    }
 }

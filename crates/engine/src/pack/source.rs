@@ -2,20 +2,11 @@
 
 use std::borrow::Cow;
 
-use smallvec::SmallVec;
-
-use super::Cluster;
-use super::groups::Profiles;
-use super::job::Job;
-use super::market::Market;
 use super::tiers::Tier;
-use crate::class::ClassIx;
-use crate::intern::{Map, StampIx};
+use crate::base::hash::Map;
+use crate::base::index::{ClassIx, PoolIx, Slot};
 use crate::pass::Pass;
-use crate::phase2::Taken;
-use crate::place::{Drain, Place};
-use crate::pools::{PoolIx, Slot};
-use crate::roster::Member;
+use crate::state::Taken;
 
 /// Available machines of one tier, and of one class or of classes that are alike for the jobs at hand.
 #[derive(Debug, Clone)]
@@ -80,85 +71,5 @@ impl<'a> Gone<'_, 'a> {
             (free > 0)
                 .then(|| Source { free, ..Source::new(pass.fleet.class_of(pool), tier, rank, slots.into()) })
         }
-    }
-}
-
-impl<'a> Cluster<'a> {
-    /// Adds to `sources` all that some jobs may take without preempting, but no shared machines for a gang with a domain key:
-    /// that takes them domain by domain. `is_open`: whether no earlier turn claims a joining machine.
-    pub(super) fn add_sources<'s>(
-        &self,
-        gone: Gone<'_, 'a>,
-        market: &mut Market,
-        numbers: &[usize],
-        is_open: impl Fn(&Member) -> bool,
-        sources: &mut Vec<Source<'s>>,
-    ) where
-        'a: 's,
-    {
-        let jobs: SmallVec<[&Job<'_>; 2]> = numbers.iter().map(|job| &self.jobs[*job]).collect();
-        let of_pool = gone.pool_source();
-        sources.extend(self.joining_sources(gone, &jobs, is_open));
-        sources.extend(
-            self.drains(gone.pass, &jobs).filter_map(|(pool, rank)| of_pool(pool, Tier::Draining, rank)),
-        );
-        if jobs[0].domain_key(gone.pass).is_none() {
-            let most = if jobs[0].is_gang() { 1 } else { jobs[0].pods_left() };
-            sources.extend(market.first(gone, &self.profiles(numbers), most));
-        }
-    }
-
-    /// Those of some jobs.
-    pub(super) fn profiles(&self, jobs: &[usize]) -> Profiles {
-        let mut profiles: Profiles = jobs.iter().map(|job| self.jobs[*job].row.profile).collect();
-        profiles.sort_unstable();
-        profiles.dedup();
-        profiles
-    }
-
-    /// How a machine that is there for a stamp ranks for some jobs; `None`: another row may still need it.
-    fn rank_of(&self, jobs: &[&Job<'_>], stamp: StampIx) -> Option<usize> {
-        if jobs.iter().any(|job| job.row.stamp == stamp) {
-            return Some(0);
-        }
-        (!self.unserved.contains(&stamp)).then_some(1)
-    }
-
-    fn joining_sources(
-        &self,
-        gone: Gone<'_, '_>,
-        jobs: &[&Job<'_>],
-        is_open: impl Fn(&Member) -> bool,
-    ) -> Vec<Source<'static>> {
-        let mut found: Map<(ClassIx, Tier, usize), Vec<Slot>> = Map::default();
-        for member in self.joining.iter().filter(|member| is_open(member) && !gone.taken.has(member.slot)) {
-            let (tier, rank) = match self.rank_of(jobs, member.stamp) {
-                _ if jobs.iter().all(|job| job.kind(member.class).is_none()) => continue,
-                Some(0) => (Tier::Joining, 0),
-                _ if self.replacements.contains(&member.stamp) => continue,
-                Some(rank) => (Tier::Joining, rank),
-                None if self.surplus.contains(&member.slot) => (Tier::Joining, 1),
-                None => (Tier::Borrowed, 1),
-            };
-            found.entry((member.class, tier, rank)).or_default().push(member.slot);
-        }
-        found
-            .into_iter()
-            .map(|((class, tier, rank), slots)| Source::new(class, tier, rank, slots.into()))
-            .collect()
-    }
-
-    /// The draining pools that some jobs may count on, with their ranks.
-    fn drains(&self, pass: &Pass<'_>, jobs: &[&Job<'_>]) -> impl Iterator<Item = (PoolIx, usize)> {
-        let fleet = pass.fleet;
-        fleet.pools.draining().filter(|_| !jobs[0].is_replacement()).filter_map(move |ix| {
-            let pool = fleet.pools.get(*ix);
-            let rank = match fleet.place_of(*ix) {
-                Place::Draining(Drain::Unknown) => 2,
-                _ if pool.owner.cluster == jobs[0].row.cluster => self.rank_of(jobs, pool.owner.stamp)?,
-                _ => return None,
-            };
-            jobs.iter().any(|job| job.kind(pool.class).is_some()).then_some((*ix, rank))
-        })
     }
 }

@@ -1,0 +1,23 @@
+//! The allocate layer.
+
+mod acquire;
+mod credit;
+mod gang;
+mod min_unit;
+mod outcome;
+mod priority_queue;
+mod run;
+mod satisfied_gangs;
+mod serve;
+mod spread;
+pub(crate) mod trim;
+mod units;
+mod unowned;
+mod walk;
+
+pub(crate) use self::gang::Choice;
+pub(crate) use self::outcome::{Found, Outcome};
+pub(crate) use self::run::{Carried, keep_open, run};
+pub(crate) use self::satisfied_gangs::Listeners;
+pub(crate) use self::serve::acquire_instead;
+pub(crate) use self::spread::Spread;

@@ -1,0 +1,79 @@
+//! Acquisition: free machines, Idle ones before any that must be bought, cheapest first.
+
+use super::trim;
+use crate::base::index::{PoolIx, Slot};
+use crate::demand::Row;
+use crate::model::resource_vector::Lanes;
+use crate::pass::{Domain, Pass, Queue, Queues, Step, Tier, Wish};
+
+/// What an acquisition is confined to.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Within {
+    /// A gang's domain.
+    pub(super) domain: Option<Domain>,
+    /// Whether machines may be bought. Nobody but gangs goes without.
+    pub(super) buys: bool,
+}
+
+impl Within {
+    /// Anywhere, Speculative machines included.
+    pub(super) const ANYWHERE: Self = Self { domain: None, buys: true };
+
+    fn tiers(self) -> &'static [Tier] {
+        if self.buys { &Tier::FREE } else { &[Tier::Idle] }
+    }
+}
+
+/// Claims free machines until the Need is covered or nothing helps. Gives them in the order taken.
+pub(super) fn acquire(
+    pass: &mut Pass<'_>,
+    queues: &mut Queues,
+    row: &Row,
+    remaining: &mut Lanes,
+    within: Within,
+) -> Vec<Slot> {
+    let mut taken = Vec::new();
+    let missing = remaining.clone();
+    let visit = fill(row, remaining, &mut taken);
+    if let Some(domain) = within.domain {
+        let (terrain, supply) = pass.domain_capacity(Wish::of(row), domain.key);
+        let inside = terrain.candidates(supply, row, domain.value, within.tiers());
+        pass.walk(&inside, visit);
+    } else {
+        let requested = pass.symbols.dimensions.extended_in(&row.aggregate, &row.min_unit);
+        let queue = queues.plain.entry((row.profile, requested.clone())).or_insert_with(|| {
+            let order = pass.acquisition_order(row, &requested);
+            Queue::new(pass, order)
+        });
+        queue.refresh(pass, |pass, pool| pass.acquisition_key(row, &requested, pool));
+        queue.walk(pass, visit);
+    }
+    if remaining.is_zero() && taken.len() > 1 {
+        for slot in trim::surplus(pass, row, &missing, &mut taken) {
+            pass.unclaim(slot);
+        }
+    }
+    taken
+}
+
+/// A visitor that claims machines which cover the floor of a row and lessen what is `remaining`, and adds them to `taken`.
+pub(super) fn fill(
+    row: &Row,
+    remaining: &mut Lanes,
+    taken: &mut Vec<Slot>,
+) -> impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Step {
+    move |pass, slot, pool| {
+        if remaining.is_zero() {
+            return Step::Stop;
+        }
+        let capacity = pass.fleet.classes.capacity(pass.fleet.class_of(pool));
+        let worth = row.worth(capacity);
+        if !capacity.covers(&row.min_unit) || !worth.reduces(remaining) {
+            return Step::SkipPool;
+        }
+        remaining.subtract(&worth);
+        pass.claim_in(slot, pool);
+        taken.push(slot);
+        Step::Claimed
+    }
+}

@@ -1,0 +1,175 @@
+//! Gangs: one value of a key for all machines, chosen once a pass; credit, acquisition and preemption keep to it.
+
+use std::cmp::Reverse;
+
+use smallvec::SmallVec;
+
+use super::credit::{Part, Stock, View};
+use crate::base::bits::has;
+use crate::base::index::{BulletinIx, CapacityIx, ClassIx, KeyIx, ValueIx};
+use crate::demand::Row;
+use crate::model::symbols::Symbols;
+use crate::pass::{Best, Domain, Kind, Offer, Pass, TOLD, Told, Wish};
+
+/// Where a gang goes.
+#[derive(Debug, Clone)]
+pub(crate) struct Choice {
+    /// `None`: no machine anywhere helps.
+    pub(crate) domain: Option<Domain>,
+    pub(crate) satisfiable: bool,
+    pub(crate) candidates: Best,
+    /// What has the other candidates, if those are only where the gang has a claim on something.
+    pub(crate) bulletin: Option<BulletinIx>,
+}
+
+/// The values in which a gang has a claim on something, in ascending order.
+pub(super) type Offers = SmallVec<[(ValueIx, Offer); 6]>;
+
+impl Choice {
+    /// That of a gang that wants nothing: it needs no domain.
+    pub(crate) fn nothing_wanted() -> Self {
+        Self { domain: None, satisfiable: true, candidates: Best::new(), bulletin: None }
+    }
+}
+
+/// Machines that help a gang, each by its domain.
+#[derive(Default)]
+struct Census(SmallVec<[(ValueIx, Kind, CapacityIx, u32); 64]>);
+
+impl Census {
+    fn add(
+        &mut self,
+        view: &View<'_, '_>,
+        key: KeyIx,
+        kind: Kind,
+        (class, capacity): (ClassIx, CapacityIx),
+        machines: u32,
+    ) {
+        let Some(value) = view.fleet.classes.domain(class, key) else { return };
+        match self
+            .0
+            .iter_mut()
+            .rev()
+            .take(8)
+            .find(|known| (known.0, known.1, known.2) == (value, kind, capacity))
+        {
+            Some((.., number)) => *number += machines,
+            None => self.0.push((value, kind, capacity, machines)),
+        }
+    }
+
+    fn add_part<'a>(&mut self, view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx, part: Part) {
+        let kind = match part {
+            Part::OwnBound | Part::OwnCreating => Kind::Own,
+            Part::Orphans => Kind::Nobodys,
+            Part::Siblings => Kind::Siblings,
+        };
+        view.each(part, stock, |member| {
+            self.add(view, key, kind, (member.class, view.fleet.rosters.terms(member).capacity), 1);
+            true
+        });
+    }
+
+    fn offers(&mut self, view: &View<'_, '_>) -> Offers {
+        let classes = &view.fleet.classes;
+        self.0.retain(|(_, _, capacity, _)| classes.amounts(*capacity).reduces(&view.row.aggregate));
+        self.0.sort_unstable_by_key(|(value, ..)| *value);
+        let offers = self.0.chunk_by(|a, b| a.0 == b.0).map(|inside| {
+            let mut offer = Offer::default();
+            inside.iter().for_each(|(_, kind, capacity, machines)| {
+                offer.add(*kind, classes.amounts(*capacity), *machines)
+            });
+            (inside[0].0, offer)
+        });
+        offers.collect()
+    }
+}
+
+/// Whether the gang's own bound machines in one domain cover it.
+pub(super) fn own_suffice<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx) -> bool {
+    let mut census = Census::default();
+    census.add_part(view, stock, key, Part::OwnBound);
+    census.offers(view).iter().any(|(_, offer)| offer.own.covers(&view.row.aggregate))
+}
+
+/// What the cluster has or gets in each value: unclaimed machines that match and help, and the gang's own drains.
+pub(super) fn claims_on<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx) -> Offers {
+    let (View { fleet, row, .. }, mut census) = (view, Census::default());
+    Part::ALL.into_iter().for_each(|part| census.add_part(view, stock, key, part));
+    for ix in fleet.pools.draining_for(row.owner()) {
+        let class = fleet.class_of(ix);
+        if has(view.matches, class) && fleet.classes.capacity(class).covers(&row.min_unit) {
+            census.add(
+                view,
+                key,
+                Kind::OwnDrain,
+                (class, fleet.classes.get(class).capacity),
+                fleet.pools.size(ix),
+            );
+        }
+    }
+    census.offers(view)
+}
+
+/// The best domain in which credit covers a gang. Such a one is better than any other, whatever is free.
+pub(super) fn served_in(symbols: &Symbols, offers: &Offers, row: &Row, key: KeyIx) -> Option<Domain> {
+    let served = offers.iter().filter(|(_, offer)| offer.credit.covers(&row.aggregate));
+    let rank =
+        |(value, offer): &(ValueIx, Offer)| (offer.rank(&row.aggregate), Reverse(symbols.value_text(*value)));
+    served.max_by(|a, b| rank(a).cmp(&rank(b))).map(|(value, _)| Domain { key, value: *value })
+}
+
+/// Whether the credit of its cluster covers a gang in a domain.
+pub(super) fn is_served(offers: &Offers, row: &Row, domain: Domain) -> bool {
+    offers.iter().any(|(value, offer)| *value == domain.value && offer.credit.covers(&row.aggregate))
+}
+
+/// Whether a gang has more of its own in a domain than anywhere else. If it is served there, no more credit can move it.
+pub(super) fn is_at_home(offers: &Offers, row: &Row, domain: Domain) -> bool {
+    let own = |here: bool| {
+        let offers =
+            offers.iter().filter(|(value, offer)| (*value == domain.value) == here && !offer.own.is_zero());
+        offers.map(|(_, offer)| offer.own.coverage(&row.aggregate, true)).max().unwrap_or(0)
+    };
+    own(true) > own(false)
+}
+
+/// Where a gang goes with what is free now.
+pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: KeyIx) -> Choice {
+    let (deficit, symbols) = (&row.aggregate, pass.symbols);
+    let (terrain, _) = pass.domain_capacity(Wish::of(row), key);
+    for (value, offer) in &mut offers {
+        terrain.free(*value).into_iter().for_each(|free| offer.join(free));
+    }
+    let told =
+        |(value, offer): &(ValueIx, Offer)| Told { value: *value, per_mille: offer.total.per_mille(deficit) };
+    let candidates =
+        tell(symbols, &terrain.best_covered(deficit), &offers.iter().map(told).collect::<Best>());
+
+    let is_ours = |value| offers.binary_search_by_key(&value, |(value, _)| *value).is_ok();
+    let ours = offers.iter().map(|(value, offer)| (offer.rank(deficit), *value));
+    let all = ours.chain(terrain.best(deficit, is_ours));
+    let best = all.max_by_key(|(rank, value)| (*rank, Reverse(symbols.value_text(*value))));
+
+    let satisfiable = best.is_some_and(|((satisfiable, ..), _)| satisfiable);
+    Choice { domain: best.map(|(_, value)| Domain { key, value }), satisfiable, candidates, bulletin: None }
+}
+
+/// The best covered values, from the best by what is `free` and those where the gang has a claim on something. A claim only adds
+/// to what is free, so no other value can be among them.
+pub(super) fn tell(symbols: &Symbols, free: &[Told], ours: &[Told]) -> Best {
+    let mut best = Best::from_slice(free);
+    best.retain(|free| ours.iter().all(|own| own.value != free.value));
+    for own in ours {
+        let text = |told: &Told| symbols.value_text(told.value);
+        let is_in_front = |other: &Told| {
+            own.per_mille.cmp(&other.per_mille).then_with(|| text(other).cmp(&text(own))).is_lt()
+        };
+        let place = best.iter().rposition(is_in_front).map_or(0, |last| last + 1);
+        if place < TOLD {
+            best.truncate(TOLD - 1);
+            best.insert(place, *own);
+        }
+    }
+    best
+}

@@ -1,0 +1,183 @@
+//! Enforced topology spread: no domain gets further ahead of the emptiest one than the Need allows.
+
+use std::sync::Arc;
+
+use smallvec::SmallVec;
+
+use crate::base::bits::has;
+use crate::base::hash::{Map, Set};
+use crate::base::index::{ClassIx, Slot, ValueIx};
+use crate::demand::Row;
+use crate::model::cost::AcquireKey;
+use crate::model::matching::SpreadRule;
+use crate::model::resource_vector::{LaneSet, Lanes};
+use crate::pass::{Aside, Matched, Order, Pass, Queue, Queues, SpreadKey, Tier, Universe};
+
+/// How a Need's machines lie in the domains of every rule.
+#[derive(Debug)]
+pub(crate) struct Spread {
+    rules: SmallVec<[Tally; 1]>,
+}
+
+#[derive(Debug)]
+struct Tally {
+    rule: SpreadRule,
+    counts: Map<ValueIx, usize>,
+    /// The domains that must not fall behind.
+    universe: Set<ValueIx>,
+    /// The smallest count of the universe.
+    fewest: usize,
+}
+
+impl Tally {
+    fn count(&self, value: ValueIx) -> usize {
+        self.counts.get(&value).copied().unwrap_or(0)
+    }
+
+    fn measure(&mut self) {
+        self.fewest = self.universe.iter().map(|value| self.count(*value)).min().unwrap_or(usize::MAX);
+    }
+}
+
+impl Spread {
+    /// The spread of machines that a Need has already.
+    pub(crate) fn of(pass: &Pass<'_>, row: &Row, machines: impl Iterator<Item = Slot>) -> Self {
+        let rules = pass.matching.spread(row.profile).iter().map(|rule| Tally {
+            rule: *rule,
+            counts: Map::default(),
+            universe: Set::default(),
+            fewest: 0,
+        });
+        let mut spread = Self { rules: rules.collect() };
+        let free = free_universe(pass, row);
+        for (tally, free) in spread.rules.iter_mut().zip(free.iter()) {
+            let home = home(pass, row).filter_map(|class| pass.fleet.classes.domain(class, tally.rule.key));
+            tally.universe = free.iter().copied().chain(home).collect();
+            tally.measure();
+        }
+        machines.for_each(|slot| spread.add(pass, pass.fleet.class(slot), false));
+        spread
+    }
+
+    /// Counts one machine more. `opens`: its domains exist even if no machine that could serve the Need is there.
+    pub(crate) fn add(&mut self, pass: &Pass<'_>, class: ClassIx, opens: bool) {
+        for tally in &mut self.rules {
+            if let Some(value) = pass.fleet.classes.domain(class, tally.rule.key) {
+                *tally.counts.entry(value).or_default() += 1;
+                if opens {
+                    tally.universe.insert(value);
+                }
+                tally.measure();
+            }
+        }
+    }
+
+    /// Whether one machine more of this class keeps every rule.
+    pub(crate) fn allows(&self, pass: &Pass<'_>, class: ClassIx) -> bool {
+        self.rules.iter().all(|tally| {
+            let value = pass.fleet.classes.domain(class, tally.rule.key);
+            value.is_some_and(|value| {
+                let count = tally.count(value);
+                count < tally.fewest.min(count).saturating_add(tally.rule.skew)
+            })
+        })
+    }
+}
+
+/// The domains with a free machine that could serve the Need, claimed or not: the same for all Needs of its profile
+/// and floor, in all of a pass.
+fn free_universe(pass: &Pass<'_>, row: &Row) -> Universe {
+    let key = (row.profile, row.min_unit.clone());
+    if let Some(known) = pass.universes.borrow().get(&key) {
+        return known.clone();
+    }
+    let classes = &pass.fleet.classes;
+    let free: Vec<ClassIx> = pass
+        .matching
+        .classes(row.profile)
+        .iter()
+        .copied()
+        .filter(|class| classes.supply(*class).is_free() && classes.capacity(*class).covers(&row.min_unit))
+        .collect();
+    let domains = |rule: &SpreadRule| {
+        let values: Set<ValueIx> = free.iter().filter_map(|class| classes.domain(*class, rule.key)).collect();
+        values.into_iter().collect()
+    };
+    let universe: Universe = pass.matching.spread(row.profile).iter().map(domains).collect();
+    pass.universes.borrow_mut().insert(key, universe.clone());
+    universe
+}
+
+/// The classes with a machine that could serve the Need and is bound to its cluster or being created for it, claimed
+/// or not.
+fn home(pass: &Pass<'_>, row: &Row) -> impl Iterator<Item = ClassIx> {
+    let (rosters, matches) = (&pass.fleet.rosters, pass.matching.bits(row.profile));
+    let members = rosters.of(row.cluster).iter().filter(move |member| has(matches, member.class));
+    members.filter_map(move |member| {
+        let is_large = pass.fleet.capacity_of(member).covers(&row.min_unit);
+        (is_large && (!rosters.terms(member).creating || member.stamp == row.stamp)).then_some(member.class)
+    })
+}
+
+/// Claims free machines one by one, each the first that the spread allows, until the Need is covered or nothing goes.
+/// Gives them in the order taken.
+pub(super) fn acquire(
+    pass: &mut Pass<'_>,
+    queues: &mut Queues,
+    row: &Row,
+    credited: &[Slot],
+    remaining: &mut Lanes,
+) -> Vec<Slot> {
+    let mut taken = Vec::new();
+    let mut spread = Spread::of(pass, row, credited.iter().copied());
+    let requested = pass.symbols.dimensions.extended_in(&row.aggregate, &row.min_unit);
+    let candidates = queues.spread.entry((row.profile, requested.clone())).or_insert_with(|| {
+        let order = in_order(pass, row, &requested);
+        Queue::new(pass, order)
+    });
+    candidates.refresh(pass, |pass, pool| {
+        let (tier, cost) = pass.acquisition_key(row, &requested, pool)?;
+        Some((tier, (cost, texts(pass, row, pass.fleet.class_of(pool)))))
+    });
+    let mut aside = Aside::default();
+    while !remaining.is_zero() {
+        let allows = |pass: &Pass<'_>, class: ClassIx| spread.allows(pass, class);
+        let helps = |pass: &Pass<'_>, class: ClassIx| {
+            let capacity = pass.fleet.classes.capacity(class);
+            capacity.covers(&row.min_unit) && row.worth(capacity).reduces(remaining)
+        };
+        let Some((slot, pool)) = candidates.first(pass, allows, helps, &mut aside) else { break };
+        let class = pass.fleet.class_of(pool);
+        pass.claim_in(slot, pool);
+        spread.add(pass, class, false);
+        remaining.subtract(&row.worth(pass.fleet.classes.capacity(class)));
+        taken.push(slot);
+    }
+    candidates.take_back(aside);
+
+    taken
+}
+
+/// All classes that match, in order. Those of equal keys lie in the same domains.
+fn in_order(pass: &mut Pass<'_>, row: &Row, requested: &LaneSet) -> Arc<Order<SpreadKey>> {
+    let sight = (pass.matching.serial(row.profile), requested.clone());
+    let number = pass.matching.classes(row.profile).len();
+    if let Some(known) = pass.lookout.spread_orders.get(&sight).filter(|known| known.number == number) {
+        return known.order.clone();
+    }
+    let order = pass.acquisition_order(row, requested);
+    let key = |(tier, cost): &(Tier, AcquireKey), class| (*tier, (*cost, texts(pass, row, class)));
+    let mut sorted: Vec<_> = order.iter().map(|(place, class)| (key(place, class), class)).collect();
+    sorted.sort_unstable();
+    let order = Arc::new(Order::of(sorted));
+    pass.lookout.spread_orders.insert(sight, Matched { number, order: order.clone() });
+    order
+}
+
+fn texts(pass: &Pass<'_>, row: &Row, class: ClassIx) -> SmallVec<[Option<Arc<str>>; 1]> {
+    let text = |rule: &SpreadRule| {
+        let value = pass.fleet.classes.domain(class, rule.key)?;
+        pass.symbols.value_text(value).cloned()
+    };
+    pass.matching.spread(row.profile).iter().map(text).collect()
+}

@@ -1,0 +1,92 @@
+//! The last part of credit: machines being created for nobody known, as after a restart.
+//!
+//! Any cluster may count on them, so they are kept and bid for as free machines are: in pools, anew in each pass. A bid takes them
+//! before it acquires anything, in keep order, which for them is by price and id.
+
+use std::sync::Arc;
+
+use super::acquire::fill;
+use super::gang::Choice;
+use crate::base::index::{PoolIx, Slot};
+use crate::demand::Row;
+use crate::model::resource_vector::Lanes;
+use crate::pass::{Domain, Order, Pass, Queue, Queues, Step, Tier, Wish};
+use crate::state::Lack;
+
+/// Claims those that lessen what a row lacks or, failing that, one for its floor, and adds them to `credited`. Gives what is left
+/// to acquire. `choice`: that of a gang.
+pub(super) fn count_on(
+    pass: &mut Pass<'_>,
+    queues: &mut Queues,
+    row: &Row,
+    choice: Option<&Choice>,
+    lack: &Lack,
+    credited: &mut Vec<Slot>,
+) -> Lanes {
+    let (mut missing, before) = (lack.amounts.clone(), credited.len());
+    if pass.fleet.pools.has_unowned() && lack.is_any() && choice.is_none_or(|choice| choice.domain.is_some())
+    {
+        walk(pass, queues, row, choice.and_then(|choice| choice.domain), fill(row, &mut missing, credited));
+        if lack.floor
+            && credited.len() == before
+            && let Some(slot) = first(pass, queues, row, |_| true)
+        {
+            pass.claim(slot);
+            credited.push(slot);
+        }
+    }
+    if lack.floor && credited.len() == before {
+        missing.raise(&row.min_unit);
+    }
+    missing
+}
+
+/// The first that is left for a plain row, and of a worth that `suits`.
+pub(super) fn first(
+    pass: &mut Pass<'_>,
+    queues: &mut Queues,
+    row: &Row,
+    suits: impl Fn(&Lanes) -> bool,
+) -> Option<Slot> {
+    let mut found = None;
+    walk(pass, queues, row, None, |pass, slot, _| {
+        let capacity = pass.fleet.capacity(slot);
+        found = (capacity.covers(&row.min_unit) && suits(&row.worth(capacity))).then_some(slot);
+        found.map_or(Step::SkipPool, |_| Step::Stop)
+    });
+    found
+}
+
+/// Shows those that match a row to a visitor.
+fn walk(
+    pass: &mut Pass<'_>,
+    queues: &mut Queues,
+    row: &Row,
+    domain: Option<Domain>,
+    visit: impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Step,
+) {
+    let fleet = pass.fleet;
+    let price = |class| fleet.classes.get(class).price;
+    if let Some(domain) = domain {
+        let (terrain, _) = pass.domain_capacity(Wish::of(row), domain.key);
+        let classes = terrain.classes(domain.value).iter();
+        let mut inside: Vec<_> = classes
+            .filter_map(|class| Some((price(*class), fleet.pools.find(*class, Tier::Unowned.place())?)))
+            .collect();
+
+        inside.sort_unstable();
+        pass.walk(&inside, visit);
+    } else {
+        let queue = queues.unowned.entry(row.profile).or_insert_with(|| {
+            let classes = fleet
+                .pools
+                .unowned()
+                .map(|pool| fleet.class_of(pool))
+                .filter(|class| pass.matching.matches(row.profile, *class));
+            let mut sorted: Vec<_> = classes.map(|class| ((Tier::Unowned, price(class)), class)).collect();
+            sorted.sort_unstable();
+            Queue::new(pass, Arc::new(Order::of(sorted)))
+        });
+        queue.walk(pass, visit);
+    }
+}

@@ -1,0 +1,10 @@
+//! The base layer.
+
+pub(crate) mod bits;
+pub(crate) mod buffers;
+pub(crate) mod dictionary;
+pub(crate) mod hash;
+pub(crate) mod hash_index;
+pub(crate) mod index;
+pub(crate) mod prefetch;
+pub(crate) mod sorted;

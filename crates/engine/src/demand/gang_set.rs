@@ -1,0 +1,196 @@
+//! Gang sets.
+
+use std::sync::Arc;
+
+use bigfleet_types::{Fingerprint, Group, Need, Operator, Profile, Requirement, Resources};
+use sha2::{Digest, Sha256};
+
+use super::merge::earliest;
+use super::row::{Row, precedence};
+use crate::base::hash::KeyedMap;
+use crate::base::index::{ProfileIx, RowIx, StampIx};
+use crate::model::attribution::Stamp;
+use crate::model::matching::{Matching, is_enforced};
+use crate::model::resource_vector::Lanes;
+use crate::model::symbols::Symbols;
+
+/// All gangs of one cluster with one profile and size.
+#[derive(Debug)]
+pub(crate) struct GangSet {
+    pub(crate) profile: ProfileIx,
+    /// That of the profile.
+    pub(crate) fingerprint: Fingerprint,
+    /// What each of them wants.
+    pub(crate) size: Lanes,
+    /// By arrival and group.
+    pub(crate) gangs: Box<[RowIx]>,
+    /// What machines bound for each of them are stamped with, in ascending order.
+    pub(crate) stamps: Box<[StampIx]>,
+    /// What they become if all of them fold.
+    pub(crate) fold: RowIx,
+    /// Gangs of another profile fold into the same row.
+    pub(crate) shared: bool,
+    /// How they folded last; `None`: they are not as they were then.
+    pub(crate) folding: Option<Folding>,
+}
+
+/// How a set of gangs folds, and why.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Folding {
+    pub(super) way: Way,
+    pub(super) room: Room,
+}
+
+/// Where there is a machine that holds a whole gang.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Room {
+    /// Among the free ones.
+    Free,
+    /// Only in its cluster.
+    Home,
+    Nowhere,
+}
+
+/// Which gangs of a set fold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Way {
+    /// All into the fold of the set.
+    Whole,
+    /// None.
+    Apart,
+    /// Some, or into one with other sets.
+    Mixed,
+}
+
+/// What all gangs of one profile and size fold into.
+#[derive(Debug)]
+struct Form {
+    profile: Arc<Profile>,
+    group: Group,
+}
+
+/// The forms of all folds, remembered because to make one takes two hashes.
+#[derive(Debug, Default)]
+pub(crate) struct Forms {
+    by_size: KeyedMap<(Fingerprint, Lanes), Form>,
+}
+
+impl Forms {
+    /// What gangs of one cluster and size fold into. `gangs` are by arrival, fingerprint and group; none give none.
+    pub(crate) fn fold(
+        &mut self,
+        gangs: &[&Row],
+        symbols: &mut Symbols,
+        matching: &mut Matching,
+    ) -> Option<Row> {
+        let first = gangs.first()?;
+        let size = (first.need.profile.fingerprint(), first.aggregate.clone());
+        let form = self.by_size.entry(size).or_insert_with(|| Form {
+            profile: Arc::new(plain(&first.need.profile)),
+            group: group(&first.need.aggregate),
+        });
+        let number = i64::try_from(gangs.len()).unwrap_or(i64::MAX);
+        let arrival = gangs.iter().map(|gang| gang.need.arrival).fold(None, earliest);
+        let fold = Need {
+            profile: form.profile.clone(),
+            aggregate: first.need.aggregate.scale(number),
+            min_unit: first.need.aggregate.clone(),
+            group: form.group.clone(),
+            arrival: Some(arrival.unwrap_or_default()),
+        };
+        Some(Row {
+            precedence: precedence(&fold, None),
+            arrival: arrival.unwrap_or_default(),
+            cluster: first.cluster,
+            profile: matching.retain(&fold.profile, symbols),
+            stamp: symbols.stamp(Stamp::of(fold.profile.fingerprint(), &fold.group).bytes()),
+            aggregate: first.aggregate.times(number),
+            min_unit: first.aggregate.clone(),
+            gangs: Some(gangs.iter().map(|gang| gang.need.clone()).collect()),
+            units: None,
+            need: Arc::new(fold),
+        })
+    }
+
+    /// Forgets everything when there are far more forms than a demand of so many rows can use.
+    pub(crate) fn bound(&mut self, rows: usize) {
+        if self.by_size.len() > 2 * rows + 1024 {
+            self.by_size.clear();
+        }
+    }
+}
+
+/// What machines of a folded gang are stamped for: the profile without the domain, and the group of all gangs of this
+/// size. `None`: the Need is no gang. Whether a gang folds depends on the fleet.
+#[must_use]
+pub fn fold_key(gang: &Need) -> Option<(Profile, Group)> {
+    gang.profile.same().map(|_| (plain(&gang.profile), group(&gang.aggregate)))
+}
+
+/// The profile of one gang without the domain: a machine without the key could never host it, though. A gang ignores
+/// an enforced spread, and so does its fold.
+fn plain(gang: &Profile) -> Profile {
+    let requirements = gang.requirements().iter().map(|requirement| match requirement.operator {
+        Operator::Same if requirement.values.is_empty() => {
+            Requirement { operator: Operator::Exists, ..requirement.clone() }
+        }
+        Operator::Same => Requirement { operator: Operator::In, ..requirement.clone() },
+        _ => requirement.clone(),
+    });
+    Profile::new(
+        requirements.collect(),
+        gang.spread().iter().filter(|term| !is_enforced(term)).cloned().collect(),
+        gang.priority(),
+        gang.interruption(),
+        gang.reclamation(),
+    )
+}
+
+/// Folds of different sizes, and plain Needs of the same profile, never share a key.
+fn group(aggregate: &Resources) -> Group {
+    let length = |number: usize| u32::try_from(number).unwrap_or(u32::MAX).to_be_bytes();
+    let mut hash = Sha256::new();
+    hash.update([1u8]);
+    hash.update(length(aggregate.iter().count()));
+    for (name, amount) in aggregate.iter() {
+        hash.update(length(name.as_str().len()));
+        hash.update(name.as_str().as_bytes());
+        hash.update(u64::try_from(amount).unwrap_or(0).to_be_bytes());
+    }
+    let hex: String = hash.finalize().iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    Group::new(&format!("fold/{hex}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::resource_vector::Dimensions;
+
+    /// Forms of so many sizes of one profile.
+    fn forms(number: i64) -> Forms {
+        let mut dimensions = Dimensions::default();
+        let profile = Arc::new(Profile::new(
+            Vec::new(),
+            Vec::new(),
+            0,
+            bigfleet_types::PenaltyBucket::ZERO,
+            bigfleet_types::PenaltyBucket::ZERO,
+        ));
+        let mut forms = Forms::default();
+        for amount in 1..=number {
+            let size = Resources::from_amounts([(bigfleet_types::ResourceName::new("cpu"), amount)]);
+            let form = Form { profile: profile.clone(), group: group(&size) };
+            forms.by_size.insert((profile.fingerprint(), dimensions.lanes(&size)), form);
+        }
+        forms
+    }
+
+    #[test]
+    fn forms_are_forgotten_when_there_are_far_more_than_rows() {
+        for (number, rows, kept) in [(1030, 3, 1030), (1031, 3, 0), (1031, 4, 1031), (0, 0, 0)] {
+            let mut forms = forms(number);
+            forms.bound(rows);
+            assert_eq!(forms.by_size.len(), kept, "{number} forms, {rows} rows");
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Audit.
+
+use std::sync::Arc;
+
+use bigfleet_types::UnixNanos;
+
+use super::decide::Engine;
+use super::snapshot::Content;
+use super::snapshot_builder::{Inputs, Snapshot};
+use crate::fleet::{Mark, Marks};
+use crate::model::decision::Decisions;
+use crate::model::event::Event;
+
+impl Content {
+    /// Another engine that was told the same.
+    #[must_use]
+    pub fn engine(&self) -> Engine {
+        let mut engine = Engine::new(self.policy.clone());
+        for (cluster, rows) in &self.demand {
+            let rows =
+                rows.iter().map(|need| (need.clone(), self.units.get(&need.key(cluster)).cloned())).collect();
+            // Every row brings its arrival.
+            engine.apply_rows(cluster.clone(), rows, &[], UnixNanos(0));
+        }
+        for (cluster, report) in &self.reports {
+            engine.apply_report(cluster.clone(), Some(report.clone()));
+        }
+        for (machine, facts) in self.machines() {
+            engine.apply(Event::Machine { machine: Arc::new(machine), facts });
+        }
+        self.heard.iter().for_each(|cluster| engine.apply(Event::Heard(cluster.clone())));
+        engine
+    }
+
+    /// What an engine that was told the same and knows nothing else decides, and how it marks the machines.
+    #[must_use]
+    pub fn decide(&self, now: UnixNanos) -> (Decisions, Vec<Mark>) {
+        let mut engine = self.engine();
+        let decisions = engine.decide(now);
+        let marked = engine.content().marked(&engine.marks());
+        (decisions, marked)
+    }
+}
+
+impl Engine {
+    /// A copy of all that was applied so far, and of since when machines are excess. It takes time in proportion to the
+    /// fleet; [`Self::advance_snapshot`] spreads that time out.
+    #[must_use]
+    pub fn content(&self) -> Content {
+        Snapshot::new(self.inputs()).finish(self.inputs())
+    }
+
+    /// Begins or continues a snapshot: copies up to `limit` each of new machines, changed machines, stamps and rows of
+    /// demand, but a cluster's rows always together. Any other call may come between two of these. The engine notes every
+    /// change until [`Self::take_snapshot`], so keep calling this while [`Self::is_snapshot_behind`].
+    pub fn advance_snapshot(&mut self, limit: usize) {
+        self.snapshot = Some(self.advanced_snapshot(limit));
+    }
+
+    /// Whether a snapshot has begun and has something left to copy.
+    #[must_use]
+    pub fn is_snapshot_behind(&self) -> bool {
+        self.snapshot.as_ref().is_some_and(|snapshot| {
+            snapshot.numbering != self.symbols.numbering
+                || snapshot.machines.is_behind(&self.fleet)
+                || snapshot.stamps.len() < self.symbols.stamps().len()
+                || !snapshot.stale_clusters.is_empty()
+        })
+    }
+
+    /// Copies what is left and ends the snapshot. The result equals [`Self::content`] and [`Self::marks`]. Unless the
+    /// snapshot is behind, this reads only one claim for each machine and a few pointers for each cluster.
+    pub fn take_snapshot(&mut self) -> (Content, Marks) {
+        let snapshot = self.advanced_snapshot(usize::MAX);
+        self.fleet.written = None;
+        (snapshot.finish(self.inputs()), Marks { claimed: self.ledger.claims.by_slot(), since: None })
+    }
+
+    fn advanced_snapshot(&mut self, limit: usize) -> Box<Snapshot> {
+        let valid = self.snapshot.take().filter(|snapshot| snapshot.numbering == self.symbols.numbering);
+        let mut snapshot = valid.unwrap_or_else(|| {
+            self.fleet.written = Some(Vec::new());
+            Box::new(Snapshot::new(self.inputs()))
+        });
+        snapshot.advance(self.inputs(), limit);
+        snapshot.machines.refresh(&mut self.fleet, limit);
+        snapshot
+    }
+
+    /// What the last decision left behind on machines. To be asked for before anything else is applied.
+    #[must_use]
+    pub fn marks(&self) -> Marks {
+        Marks { claimed: self.ledger.claims.by_slot(), since: Some(self.fleet.since()) }
+    }
+
+    /// Overlooks that anything was applied since the last decision, as a mistake in keeping track would: the next decision
+    /// repeats the last one. For tests of those who are to notice.
+    #[cfg(feature = "faults")]
+    pub fn overlook(&mut self) {
+        self.fleet.changes.all();
+        self.fleet.changes.none = true;
+    }
+
+    fn inputs(&self) -> Inputs<'_> {
+        let Self { policy, symbols, fleet, demand, heard, .. } = self;
+        Inputs { policy, symbols, fleet, demand, heard }
+    }
+}

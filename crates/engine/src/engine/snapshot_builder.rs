@@ -1,0 +1,93 @@
+//! A [`Content`] that is copied in slices while the engine goes on deciding.
+//!
+//! Machines and clusters are copied in order. Those that change meanwhile are noted and copied again, so the copy equals the
+//! engine whenever nothing is left to copy. The engine holds the copy only until it is taken.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_types::placement::UnitDemand;
+use bigfleet_types::{ClusterId, Need, NeedKey};
+
+use super::snapshot::Content;
+use crate::base::dictionary::Strings;
+use crate::demand::Demand;
+use crate::fleet::{Columns, Fleet};
+use crate::model::policy::Policy;
+use crate::model::symbols::Symbols;
+
+/// The parts of an engine that a snapshot copies.
+#[derive(Clone, Copy)]
+pub(super) struct Inputs<'e> {
+    pub(super) policy: &'e Policy,
+    pub(super) symbols: &'e Symbols,
+    pub(super) fleet: &'e Fleet,
+    pub(super) demand: &'e Demand,
+    pub(super) heard: &'e BTreeSet<ClusterId>,
+}
+
+/// A copy in progress.
+#[derive(Debug)]
+pub(crate) struct Snapshot {
+    /// The copy holds the engine's numbers, so it is void once they are reassigned.
+    pub(super) numbering: u32,
+    pub(super) machines: Columns,
+    pub(super) stamps: Strings,
+    demand: BTreeMap<ClusterId, Vec<Arc<Need>>>,
+    units: BTreeMap<NeedKey, Arc<UnitDemand>>,
+    /// Clusters whose demand is yet to be copied, or has changed since.
+    pub(crate) stale_clusters: BTreeSet<ClusterId>,
+}
+
+impl Snapshot {
+    pub(super) fn new(inputs: Inputs<'_>) -> Self {
+        Self {
+            numbering: inputs.symbols.numbering,
+            machines: Columns::with_room_for(inputs.fleet),
+            stamps: Strings::with_room_for(inputs.symbols.stamps()),
+            demand: BTreeMap::new(),
+            units: BTreeMap::new(),
+            stale_clusters: inputs.demand.cluster_ids().cloned().collect(),
+        }
+    }
+
+    /// Copies up to `limit` each of machines, stamps and rows that have not been copied yet.
+    pub(super) fn advance(&mut self, inputs: Inputs<'_>, limit: usize) {
+        self.machines.extend(inputs.fleet, limit);
+        let stamps = inputs.symbols.stamps();
+        (self.stamps.len()..stamps.len()).take(limit).for_each(|at| self.stamps.push(stamps.get(at)));
+        let mut rows = 0;
+        while rows < limit
+            && let Some(cluster) = self.stale_clusters.pop_first()
+        {
+            rows += self.copy_demand(inputs, cluster).max(1);
+        }
+    }
+
+    /// Returns how many rows were copied.
+    fn copy_demand(&mut self, inputs: Inputs<'_>, cluster: ClusterId) -> usize {
+        for need in self.demand.remove(&cluster).into_iter().flatten() {
+            self.units.remove(&need.key(&cluster));
+        }
+        let Some(rows) = inputs.demand.rows_of(&cluster) else { return 0 };
+        self.units
+            .extend(rows.iter().filter_map(|row| row.units.clone().map(|u| (row.need.key(&cluster), u))));
+        self.demand.insert(cluster, rows.iter().map(|row| row.need.clone()).collect());
+        rows.len()
+    }
+
+    pub(super) fn finish(mut self, inputs: Inputs<'_>) -> Content {
+        self.advance(inputs, usize::MAX);
+        self.machines.copy_places(inputs.fleet);
+        let reports = inputs.fleet.reports.iter();
+        Content {
+            policy: inputs.policy.clone(),
+            texts: inputs.symbols.texts_with(self.stamps),
+            fleet: self.machines,
+            demand: self.demand.into_iter().collect(),
+            units: self.units,
+            reports: reports.map(|(ix, report)| (inputs.symbols.name(*ix).clone(), report.clone())).collect(),
+            heard: inputs.heard.iter().cloned().collect(),
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Where a machine is told to be, and how that gets into its record.
+
+use bigfleet_types::{Machine, MachineState};
+
+use super::record::{EligibilityBits, NEVER, Record};
+use crate::base::index::PlaceIx;
+use crate::model::attribution::{Owner, OwnerName};
+use crate::model::event::{Facts, Purpose};
+use crate::model::place::{Drain, Place, Places};
+
+/// All that is told of a machine but its name, kind and owner.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Whereabouts {
+    state: MachineState,
+    eligibility: EligibilityBits,
+    since: i64,
+    pub(super) place: PlaceIx,
+}
+
+impl Whereabouts {
+    /// Those of a machine, with the number that its place has in `places`, and for whom it is there.
+    pub(super) fn of<'a>(
+        machine: &'a Machine,
+        facts: &'a Facts,
+        places: &mut Places,
+    ) -> (Self, Option<OwnerName<'a>>) {
+        let (state, place) = (machine.state, Place::of(machine, facts));
+        let since = match state {
+            MachineState::Configured => facts.excess_since,
+            MachineState::Idle => facts.idle_since,
+            _ => None,
+        };
+        let owner = match (place, &facts.preempted_for) {
+            (Some(Place::Bound(_)), _) => OwnerName::of_bound(machine),
+            (Some(Place::CreatingFor { .. }), _) => facts.created_for.as_ref().map(OwnerName::of_need),
+            (Some(Place::Draining(Drain::For { .. })), Purpose::Preemption(by)) => {
+                Some(OwnerName::of_need(&by.need))
+            }
+            _ => None,
+        };
+        let (since, place) = (since.map_or(NEVER, |since| since.0), places.number(place.as_ref()));
+        (Self { state, eligibility: facts.eligibility.into(), since, place }, owner)
+    }
+}
+
+impl Record {
+    /// The same with other whereabouts. Its pool is still the old one.
+    #[inline(always)]
+    pub(super) fn moved(
+        self,
+        Whereabouts { state, eligibility, since, place }: Whereabouts,
+        owner: Owner,
+    ) -> Self {
+        // The clock of excess runs on while a machine stays Configured in its cluster.
+        let stays =
+            [self.state, state] == [MachineState::Configured; 2] && self.owner.cluster == owner.cluster;
+        let since = if stays && since == NEVER { self.since } else { since };
+        Self { state, eligibility, place, owner, since, ..self }
+    }
+}

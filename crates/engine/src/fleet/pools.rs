@@ -1,0 +1,208 @@
+//! Pools: machines that are of no cluster, free, unowned and draining ones, by class, place and owner and in the byte order of their ids.
+//!
+//! All members of a pool are equal to every Need but for the id, so a test that fails for one fails for all, and one cursor
+//! a pass tells which of them are taken.
+
+use std::collections::BTreeSet;
+
+use super::record::Record;
+use crate::base::buffers::emptied;
+use crate::base::hash::{Map, Set};
+use crate::base::index::{ClassIx, PlaceIx, PoolIx, Slot};
+use crate::base::prefetch;
+use crate::base::sorted::merge_tail;
+use crate::model::attribution::Owner;
+
+/// One pool.
+#[derive(Debug)]
+pub(crate) struct Pool {
+    pub(crate) class: ClassIx,
+    pub(crate) place: PlaceIx,
+    pub(crate) owner: Owner,
+    members: Vec<Slot>,
+}
+
+impl Pool {
+    /// Whether its machines are for any Need that matches.
+    pub(crate) fn is_for_the_taking(&self) -> bool {
+        tier(self.place).is_some()
+    }
+
+    /// The members in the order of their ids, as of the last settling.
+    pub(crate) fn members(&self) -> &[Slot] {
+        &self.members
+    }
+}
+
+/// All pools with the ways to find them.
+#[derive(Debug, Default)]
+pub(crate) struct Pools {
+    all: Vec<Pool>,
+    vacant: Vec<PoolIx>,
+    /// For Idle, Speculative and unowned machines, by class: the pool, or [`PoolIx::NONE`], and its first member.
+    free: [Vec<(PoolIx, Slot)>; 3],
+    /// Those of machines being created for nobody known, once settled.
+    unowned: Set<PoolIx>,
+    held: Map<(ClassIx, PlaceIx, Owner), PoolIx>,
+    draining: Map<(ClassIx, PlaceIx, Owner), PoolIx>,
+    /// Those of the draining ones that have an owner, once settled.
+    draining_for: BTreeSet<(Owner, PoolIx)>,
+    /// Who came or went since the last settling. Perhaps repeatedly.
+    moved: Vec<(PoolIx, Slot)>,
+}
+
+impl Pools {
+    pub(crate) fn get(&self, ix: PoolIx) -> &Pool {
+        &self.all[ix.at()]
+    }
+
+    /// An upper bound of the indices in use.
+    pub(crate) fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    /// How many machines a pool has.
+    pub(crate) fn size(&self, ix: PoolIx) -> u32 {
+        u32::try_from(self.get(ix).members.len()).unwrap_or(u32::MAX)
+    }
+
+    /// The pool of a class's Idle, Speculative or unowned machines.
+    pub(crate) fn find(&self, class: ClassIx, place: PlaceIx) -> Option<PoolIx> {
+        self.first(class, place).map(|(ix, _)| ix)
+    }
+
+    /// The same with its first member, once settled.
+    pub(crate) fn first(&self, class: ClassIx, place: PlaceIx) -> Option<(PoolIx, Slot)> {
+        Some(*self.free[tier(place)?].get(class.at())?).filter(|(ix, _)| *ix != PoolIx::NONE)
+    }
+
+    /// The pools that drain for a preemption, or for a reason that nobody knows, in no particular order.
+    pub(crate) fn draining(&self) -> impl Iterator<Item = &PoolIx> {
+        self.draining.values()
+    }
+
+    /// Those that drain for one Need.
+    pub(crate) fn draining_for(&self, owner: Owner) -> impl Iterator<Item = PoolIx> {
+        self.draining_for.range((owner, PoolIx::new(0))..(owner, PoolIx::NONE)).map(|(_, ix)| *ix)
+    }
+
+    /// The pools of machines being created for nobody known, in no particular order.
+    pub(crate) fn unowned(&self) -> impl Iterator<Item = PoolIx> {
+        self.unowned.iter().copied()
+    }
+
+    pub(crate) fn has_unowned(&self) -> bool {
+        !self.unowned.is_empty()
+    }
+
+    /// Every pool with machines, in no particular order.
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Pool> {
+        self.all.iter().filter(|pool| !pool.members.is_empty())
+    }
+
+    /// The pool for machines of a class, place and owner, which may be a new one.
+    fn open(&mut self, class: ClassIx, place: PlaceIx, owner: Owner) -> PoolIx {
+        let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
+        let ix = match tier(place) {
+            Some(tier) => {
+                let free = &mut self.free[tier];
+                free.resize(free.len().max(class.at() + 1), (PoolIx::NONE, Slot::NONE));
+                &mut free[class.at()].0
+            }
+            None => others.entry((class, place, owner)).or_insert(PoolIx::NONE),
+        };
+        if *ix == PoolIx::NONE {
+            let pool = Pool { class, place, owner, members: Vec::new() };
+            *ix = self.vacant.pop().unwrap_or(PoolIx::new(self.all.len()));
+            match self.all.get_mut(ix.at()) {
+                Some(vacant) => *vacant = pool,
+                None => self.all.push(pool),
+            }
+        }
+        *ix
+    }
+
+    fn close(&mut self, ix: PoolIx) {
+        let Pool { class, place, owner, .. } = self.all[ix.at()];
+        let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
+        match tier(place) {
+            Some(tier) => self.free[tier][class.at()].0 = PoolIx::NONE,
+            None => drop(others.remove(&(class, place, owner))),
+        }
+        self.draining_for.remove(&(owner, ix));
+        self.unowned.remove(&ix);
+        self.vacant.push(ix);
+    }
+
+    /// Notes that a machine left a pool or, without one, that it may need one.
+    pub(crate) fn touch(&mut self, ix: PoolIx, slot: Slot) {
+        self.moved.push((ix, slot));
+    }
+
+    /// Writes their pools into the records, which are by [`Slot`], of the machines that need one. [`Self::settle`] has to follow.
+    pub(crate) fn admit(&mut self, records: &mut [Record]) {
+        let mut moved = std::mem::take(&mut self.moved);
+        for some in moved.chunks_mut(prefetch::MANY) {
+            some.iter().for_each(|(_, slot)| prefetch::fetch(&records[slot.at()]));
+            some.iter()
+                .map(|(_, slot)| &records[slot.at()])
+                .filter_map(|record| self.free[tier(record.place)?].get(record.class.at()))
+                .for_each(prefetch::fetch);
+            for (ix, slot) in some.iter_mut().filter(|(ix, _)| *ix == PoolIx::NONE) {
+                let record = &mut records[slot.at()];
+                if record.is_pooled() {
+                    record.pool = self.open(record.class, record.place, record.owner);
+                    *ix = record.pool;
+                }
+            }
+        }
+        moved.retain(|(ix, _)| *ix != PoolIx::NONE);
+        self.moved = moved;
+    }
+
+    /// Brings the pools that were touched in order, and names them; empty ones go. `records` and `ranks` are by [`Slot`].
+    pub(crate) fn settle(&mut self, records: &[Record], ranks: &[u32], mut settled: impl FnMut(PoolIx)) {
+        let mut moved = std::mem::take(&mut self.moved);
+        moved.sort_unstable();
+        moved.dedup();
+        let by_pool: Vec<_> = moved.chunk_by(|a, b| a.0 == b.0).collect();
+        for some in by_pool.chunks(prefetch::MANY) {
+            some.iter().for_each(|moved| prefetch::fetch(self.get(moved[0].0)));
+            for moved in some {
+                prefetch::fetch_all(self.get(moved[0].0).members());
+                prefetch::fetch(&records[moved[0].1.at()]);
+            }
+            for moved in some {
+                let ix = moved[0].0;
+                let Pool { class, place, owner, members } = &mut self.all[ix.at()];
+                members.retain(|slot| moved.binary_search_by_key(slot, |(_, slot)| *slot).is_err());
+                let stayed = members.len();
+                members
+                    .extend(moved.iter().map(|(_, slot)| *slot).filter(|slot| records[slot.at()].pool == ix));
+                merge_tail(members, stayed, |a, b| ranks[a.at()].cmp(&ranks[b.at()]));
+                if *place == PlaceIx::UNOWNED {
+                    self.unowned.insert(ix);
+                }
+                match (members.first(), tier(*place)) {
+                    (None, _) => self.close(ix),
+                    (Some(first), Some(tier)) => self.free[tier][class.at()].1 = *first,
+                    (Some(_), None) => {
+                        self.draining_for.extend((*owner != Owner::NOBODY).then_some((*owner, ix)))
+                    }
+                }
+                settled(ix);
+            }
+        }
+        self.moved = emptied(moved);
+    }
+}
+
+/// Which of a class's three pools for the taking a place is.
+fn tier(place: PlaceIx) -> Option<usize> {
+    match place {
+        PlaceIx::IDLE => Some(0),
+        PlaceIx::SPECULATIVE => Some(1),
+        PlaceIx::UNOWNED => Some(2),
+        _ => None,
+    }
+}

@@ -1,0 +1,48 @@
+//! Which clusters have machines of a class that may be preempted, so that Phase 2 looks only where there may be victims.
+
+use crate::base::index::{ClassIx, ClusterIx};
+use crate::base::prefetch;
+
+/// A stamped priority and a cluster, and how many such machines there are.
+type Tenant = ((i32, ClusterIx), u32);
+
+/// By class, the lowest priority first.
+#[derive(Debug, Default)]
+pub(crate) struct Tenants(Vec<Vec<Tenant>>);
+
+impl Tenants {
+    /// The clusters with machines of a class that are stamped with a lower priority. Perhaps repeatedly.
+    pub(crate) fn below(&self, class: ClassIx, priority: i32) -> impl Iterator<Item = ClusterIx> {
+        let tenants = self.0.get(class.at()).into_iter().flatten();
+        tenants.map_while(move |((stamped, cluster), _)| (*stamped < priority).then_some(*cluster))
+    }
+
+    /// Prefetches where those of a class are.
+    pub(super) fn fetch(&self, class: ClassIx) {
+        self.0.get(class.at()).into_iter().for_each(prefetch::fetch);
+    }
+
+    /// Prefetches those of a class.
+    pub(super) fn fetch_list(&self, class: ClassIx) {
+        self.0
+            .get(class.at())
+            .into_iter()
+            .for_each(|tenants| prefetch::fetch_all(&tenants[..tenants.len().min(64)]));
+    }
+
+    /// Counts machines that came or went.
+    pub(super) fn count(&mut self, class: ClassIx, priority: i32, cluster: ClusterIx, change: i32) {
+        if class.at() >= self.0.len() {
+            self.0.resize_with(class.at() + 1, Vec::new);
+        }
+        let (tenants, key) = (&mut self.0[class.at()], (priority, cluster));
+        let at = tenants.binary_search_by_key(&key, |(key, _)| *key).unwrap_or_else(|at| {
+            tenants.insert(at, (key, 0));
+            at
+        });
+        tenants[at].1 = tenants[at].1.saturating_add_signed(change);
+        if tenants[at].1 == 0 {
+            tenants.remove(at);
+        }
+    }
+}

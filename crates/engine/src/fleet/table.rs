@@ -1,0 +1,418 @@
+//! The machines: one small record by slot; names, shapes, classes, rosters and pools beside them.
+//!
+//! Nothing of what a caller hands in is kept: a machine costs its record and its name, and shares the rest.
+
+use bigfleet_types::placement::{NodeUsage, NodeUse};
+use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars, UnixNanos};
+
+use super::changes::Changes;
+use super::ids::Ids;
+use super::location::Whereabouts;
+use super::membership::{Member, Reports, Rosters, Sources};
+use super::pools::Pools;
+use super::record::{EligibilityBits, NEVER, Record};
+use crate::base::hash::Map;
+use crate::base::index::{ClassIx, ClusterIx, PlaceIx, PoolIx, ShapeIx, Slot};
+use crate::base::prefetch;
+use crate::model::attribution::Owner;
+use crate::model::class::Classes;
+use crate::model::event::{Eligibility, Facts};
+use crate::model::place::{Binding, Place, Places};
+use crate::model::resource_vector::Lanes;
+use crate::model::shape::{Shapes, hostname};
+use crate::model::symbols::Symbols;
+
+/// All machines.
+#[derive(Debug, Default)]
+pub(crate) struct Fleet {
+    pub(crate) ids: Ids,
+    /// By slot.
+    pub(super) records: Vec<Record>,
+    /// By slot, of those that have a machine.
+    pub(super) shape_of: Vec<ShapeIx>,
+    /// Hostnames that are labels and not the machine's name.
+    pub(super) hosts: Map<Slot, Box<str>>,
+    /// Slots given up since the last settling. Nothing may reuse them before rosters, pools and order have forgotten them.
+    retired: Vec<Slot>,
+    free: Vec<Slot>,
+    pub(super) shapes: Shapes,
+    pub(super) places: Places,
+    /// How often a machine left its class and place since the last fresh start.
+    pub(crate) moves: usize,
+    pub(crate) classes: Classes,
+    pub(crate) rosters: Rosters,
+    pub(crate) pools: Pools,
+    pub(crate) reports: Reports,
+    /// Since the last decision.
+    pub(crate) changes: Changes,
+    /// While a snapshot is being made: the slots whose records it has to copy again, perhaps repeatedly.
+    pub(crate) written: Option<Vec<Slot>>,
+}
+
+impl Fleet {
+    /// Adds a machine or replaces all that was known of it.
+    pub(crate) fn upsert(&mut self, machine: &Machine, facts: &Facts, symbols: &mut Symbols) {
+        let known = self.ids.find(machine.id.as_str());
+        known.into_iter().for_each(|slot| self.fetch(slot));
+        let (to, name) = Whereabouts::of(machine, facts, &mut self.places);
+        let owner = name.map_or(Owner::NOBODY, |name| symbols.owner(&name));
+        let shape = self.shapes.of(machine, known.map(|slot| self.shape_of[slot.at()]));
+        let host = hostname(machine).map(|host| &**host).filter(|host| *host != machine.id.as_str());
+        // What changes most often is where a machine is, and not what it is.
+        let is_same_kind = |slot: &Slot| {
+            self.shape_of[slot.at()] == shape && self.hosts.get(slot).map(|known| &**known) == host
+        };
+        if let Some(slot) = known.filter(is_same_kind) {
+            return self.relocate(slot, to, owner);
+        }
+        let slot = known.unwrap_or_else(|| self.take_slot(&machine.id));
+        let record = self.records[slot.at()].moved(to, owner);
+        self.shapes.join(shape);
+        if known.is_some() {
+            self.leave_place(slot);
+            self.leave_class(slot);
+        }
+        match host {
+            Some(host) => drop(self.hosts.insert(slot, host.into())),
+            None => drop(self.hosts.remove(&slot)),
+        }
+        self.shape_of[slot.at()] = shape;
+        self.file(slot, record, symbols);
+    }
+
+    /// Replaces the record of a machine that stays in its class.
+    #[inline(always)]
+    pub(super) fn relocate(&mut self, slot: Slot, to: Whereabouts, owner: Owner) {
+        let record = self.records[slot.at()].moved(to, owner);
+        if record != self.records[slot.at()] {
+            self.leave_place(slot);
+            self.join_place(slot, record);
+        }
+    }
+
+    /// Forgets a machine. An unknown id is no matter.
+    pub(crate) fn remove(&mut self, id: &MachineId) {
+        if let Some(slot) = self.ids.find(id.as_str()) {
+            self.leave_place(slot);
+            self.leave_class(slot);
+            self.ids.vacate(slot);
+            self.hosts.remove(&slot);
+            let record = &mut self.records[slot.at()];
+            *record = Record { generation: record.generation.wrapping_add(1), ..Record::vacant() };
+            self.retired.push(slot);
+            self.note_write(slot);
+        }
+    }
+
+    /// Files every machine anew, after classes changed their meaning and numbers went from `old` to `new`.
+    pub(crate) fn refile(&mut self, old: &Symbols, new: &mut Symbols) {
+        self.changes.all();
+        self.classes = Classes::default();
+        self.moves = 0;
+        self.shapes.forget_classes();
+        (self.pools, self.rosters) = Default::default();
+        self.renumber(old, new);
+        self.reports = self.reports.drain().map(|(ix, report)| (new.cluster(old.name(ix)), report)).collect();
+        for slot in (0..self.ids.slots()).map(Slot::new) {
+            if self.ids.is_named(slot) {
+                self.file(slot, self.records[slot.at()], new);
+            }
+        }
+    }
+
+    /// Gives the places and owners of all records new numbers, and so drops those that nobody has.
+    fn renumber(&mut self, old: &Symbols, new: &mut Symbols) {
+        let (places, mut owners) = (std::mem::take(&mut self.places), Map::default());
+        for Record { place, owner, .. } in &mut self.records {
+            *place = self.places.number(places.get(*place));
+            if *owner != Owner::NOBODY {
+                *owner = *owners.entry(*owner).or_insert_with(|| new.renumbered(*owner, old));
+            }
+        }
+    }
+
+    /// Brings order, rosters and pools up to date. Every pass begins with it.
+    pub(crate) fn settle(&mut self) {
+        self.ids.settle();
+        self.pools.admit(&mut self.records);
+        let (records, ranks) = (&self.records, self.ids.ranks());
+        self.pools.settle(records, ranks, |pool| self.changes.pool(pool));
+        let (places, classes, ids, reports) = (&self.places, &self.classes, &self.ids, &self.reports);
+        let sources = Sources { records, ranks, places, classes, ids, reports };
+        self.rosters.settle(&sources, |shift| self.changes.shifted(shift));
+        self.free.append(&mut self.retired);
+    }
+
+    fn take_slot(&mut self, id: &MachineId) -> Slot {
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.records.push(Record::vacant());
+            self.shape_of.push(ShapeIx::new(0));
+            Slot::new(self.records.len() - 1)
+        });
+        self.ids.name(slot, id.as_str());
+        slot
+    }
+
+    /// Enters the machine of a slot, whose shape and host are known, into its class and into the place of a record.
+    fn file(&mut self, slot: Slot, record: Record, symbols: &mut Symbols) {
+        let host = match self.hosts.get(&slot) {
+            Some(host) => symbols.host(host),
+            None => symbols.host(self.ids.text(slot)),
+        };
+        let Some(shape) = self.shapes.get_mut(self.shape_of[slot.at()]) else { return };
+        let class = self.classes.join(shape, host, symbols);
+        self.join_place(slot, Record { class, ..record });
+    }
+
+    /// Takes the machine of a slot, which is in no place any more, out of its shape and class.
+    fn leave_class(&mut self, slot: Slot) {
+        self.shapes.leave(self.shape_of[slot.at()]);
+        self.classes.leave(self.records[slot.at()].class);
+    }
+
+    /// Gives a slot a record, and enters its machine into the place that this names. It gets its pool when the fleet is settled.
+    #[inline(always)]
+    fn join_place(&mut self, slot: Slot, record: Record) {
+        let record = Record { pool: PoolIx::NONE, ..record };
+        self.note(slot, record, 1);
+        self.records[slot.at()] = record;
+        self.note_write(slot);
+    }
+
+    /// Has to follow every change of a record, except of its pool, which no snapshot reads.
+    #[inline(always)]
+    fn note_write(&mut self, slot: Slot) {
+        if let Some(written) = &mut self.written {
+            written.push(slot);
+        }
+    }
+
+    /// Takes the machine of a slot out of its place. Its record has to be replaced next.
+    #[inline(always)]
+    fn leave_place(&mut self, slot: Slot) {
+        self.note(slot, self.records[slot.at()], -1);
+        self.moves += 1;
+    }
+
+    /// Notes that a machine came to where its record says (1), or is about to leave (-1).
+    #[inline(always)]
+    fn note(&mut self, slot: Slot, record: Record, change: i32) {
+        let Record { state, eligibility, class, place, owner, pool, .. } = record;
+        self.changes.machine(slot, state, owner);
+        if record.is_pooled() {
+            self.pools.touch(pool, slot);
+        } else if place != PlaceIx::NONE {
+            self.rosters.touch(owner, slot);
+        }
+        // A withheld machine is no supply; a Configured one is never withheld.
+        let is_supply = state == MachineState::Configured || eligibility != EligibilityBits::WITHHELD;
+        if is_supply && self.classes.supply_mut(class).count(state, change) {
+            self.changes.flipped(class);
+        }
+    }
+
+    /// How many slots there are, for columns of a pass.
+    pub(crate) fn slots(&self) -> usize {
+        self.ids.slots()
+    }
+
+    /// How many machines there are.
+    pub(crate) fn len(&self) -> usize {
+        self.ids.len()
+    }
+
+    /// How many places were ever in use since the last fresh start.
+    pub(crate) fn places(&self) -> usize {
+        self.places.len()
+    }
+
+    /// The slot's place in the byte order of ids.
+    pub(crate) fn rank(&self, slot: Slot) -> u32 {
+        self.ids.ranks()[slot.at()]
+    }
+
+    /// Prefetches it.
+    pub(crate) fn fetch_rank(&self, slot: Slot) {
+        prefetch::fetch(&self.ids.ranks()[slot.at()]);
+    }
+
+    pub(crate) fn state(&self, slot: Slot) -> MachineState {
+        self.records[slot.at()].state
+    }
+
+    pub(crate) fn releasable(&self, slot: Slot) -> bool {
+        self.eligibility(slot).releasable
+    }
+
+    pub(crate) fn class(&self, slot: Slot) -> ClassIx {
+        self.records[slot.at()].class
+    }
+
+    /// The class of the machines of a pool.
+    pub(crate) fn class_of(&self, pool: PoolIx) -> ClassIx {
+        self.pools.get(pool).class
+    }
+
+    pub(crate) fn capacity(&self, slot: Slot) -> &Lanes {
+        self.classes.capacity(self.class(slot))
+    }
+
+    /// The same for a machine on a roster, without a look at its record or class.
+    pub(crate) fn capacity_of(&self, member: &Member) -> &Lanes {
+        self.classes.amounts(self.rosters.terms(member).capacity)
+    }
+
+    pub(crate) fn pool(&self, slot: Slot) -> PoolIx {
+        self.records[slot.at()].pool
+    }
+
+    /// Where a machine is; `None`: no phase has a use for it.
+    pub(crate) fn place(&self, slot: Slot) -> Option<Place> {
+        self.places.get(self.records[slot.at()].place).copied()
+    }
+
+    /// Where the machines of a pool are.
+    pub(crate) fn place_of(&self, pool: PoolIx) -> Place {
+        self.places.all()[self.pools.get(pool).place.at()]
+    }
+
+    pub(crate) fn owner(&self, slot: Slot) -> Owner {
+        self.records[slot.at()].owner
+    }
+
+    /// How a machine is bound, if it is.
+    pub(crate) fn binding(&self, slot: Slot) -> Option<Binding> {
+        self.place(slot)?.binding()
+    }
+
+    /// Where a bound machine is bound.
+    pub(crate) fn cluster(&self, slot: Slot) -> Option<ClusterIx> {
+        self.binding(slot).map(|_| self.owner(slot).cluster)
+    }
+
+    /// The hostname of a machine.
+    pub(crate) fn host(&self, slot: Slot) -> &str {
+        self.hosts.get(&slot).map_or_else(|| self.ids.text(slot), Box::as_ref)
+    }
+
+    /// How a machine is paid for.
+    pub(crate) fn capacity_type(&self, slot: Slot) -> CapacityType {
+        self.classes.get(self.class(slot)).traits.capacity_type
+    }
+
+    pub(crate) fn price(&self, slot: Slot) -> NanoDollars {
+        self.classes.get(self.class(slot)).price
+    }
+
+    /// Prefetches the record of a machine.
+    pub(crate) fn fetch(&self, slot: Slot) {
+        prefetch::fetch(&self.records[slot.at()]);
+    }
+
+    pub(crate) fn eligibility(&self, slot: Slot) -> Eligibility {
+        self.records[slot.at()].eligibility.into()
+    }
+
+    /// Since when the Configured machine is excess, if it is.
+    pub(crate) fn excess_since(&self, slot: Slot) -> Option<UnixNanos> {
+        self.idle_since(slot)
+    }
+
+    /// Since when the machine is Idle, if that is known.
+    pub(crate) fn idle_since(&self, slot: Slot) -> Option<UnixNanos> {
+        self.records[slot.at()].since()
+    }
+
+    /// Starts the clock of excess unless it runs; says since when it runs.
+    pub(crate) fn start_excess(&mut self, slot: Slot, now: UnixNanos) -> UnixNanos {
+        if self.records[slot.at()].since == NEVER {
+            self.records[slot.at()].since = now.0;
+            self.note_write(slot);
+        }
+        UnixNanos(self.records[slot.at()].since)
+    }
+
+    /// Replaces the list of a cluster's excess. Of those that were on it, the clock stops where `is_not_excess` says so
+    /// and on busy machines.
+    pub(crate) fn set_excess(
+        &mut self,
+        cluster: ClusterIx,
+        excess: &[Slot],
+        is_not_excess: impl Fn(Slot) -> bool,
+    ) {
+        let Some(listed) = self.rosters.excess_mut(cluster).filter(|listed| *listed != excess) else {
+            return;
+        };
+        let mut listed = std::mem::take(listed);
+        for slot in listed.drain(..) {
+            if is_not_excess(slot) || self.node_use(slot) == Some(NodeUse::Busy) {
+                self.records[slot.at()].since = NEVER;
+                self.note_write(slot);
+            }
+        }
+        listed.extend(excess);
+        if let Some(place) = self.rosters.excess_mut(cluster) {
+            *place = listed;
+        }
+    }
+
+    /// What its own cluster reports about a bound machine.
+    pub(crate) fn usage(&self, slot: Slot) -> Option<NodeUsage> {
+        if self.reports.is_empty() {
+            return None;
+        }
+        self.reports.get(&self.cluster(slot)?)?.nodes.get(self.ids.text(slot)).copied()
+    }
+
+    /// How the node of a bound machine is used, if it is reported.
+    pub(crate) fn node_use(&self, slot: Slot) -> Option<NodeUse> {
+        self.usage(slot).map(|usage| usage.node_use)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bigfleet_types::keys;
+
+    use super::*;
+    use crate::fleet::columns::Columns;
+
+    #[test]
+    fn a_machine_keeps_its_shape_when_only_its_host_has_another_name() {
+        let (mut fleet, mut symbols) = (Fleet::default(), Symbols::default());
+        let mut machine = Machine::new(MachineId::trusted("m-1"), MachineState::Idle);
+        machine.instance_type = "small".into();
+        for host in ["host-1", "host-2", "m-1", "host-1"] {
+            machine.labels.insert(keys::HOSTNAME.into(), host.into());
+            fleet.upsert(&machine, &Facts::default(), &mut symbols);
+            let mut columns = Columns::with_room_for(&fleet);
+            columns.extend(&fleet, 1);
+            let (told, _) = columns.machines(&symbols.texts_with(symbols.stamps().clone())).next().unwrap();
+            assert_eq!(&*told.instance_type, "small", "{host}");
+            let known = told.attribute(keys::HOSTNAME);
+            assert_eq!(known, Some(host));
+        }
+        let classes = (0..fleet.classes.len()).map(|at| fleet.classes.supply(ClassIx::new(at)).idle);
+        assert_eq!(classes.sum::<u32>(), 1);
+    }
+
+    #[test]
+    fn a_machine_that_only_moves_leaves_one_place_and_joins_another() {
+        let (mut fleet, mut symbols) = (Fleet::default(), Symbols::default());
+        let machine = |state| Machine::new(MachineId::trusted("m-1"), state);
+        for state in [MachineState::Idle, MachineState::Failed, MachineState::Speculative, MachineState::Idle]
+        {
+            fleet.upsert(&machine(state), &Facts::default(), &mut symbols);
+            fleet.settle();
+            let supply = fleet.classes.supply(fleet.class(Slot::new(0)));
+            let expected =
+                (u32::from(state == MachineState::Idle), u32::from(state == MachineState::Speculative));
+            assert_eq!((supply.idle, supply.speculative), expected, "{state:?}");
+            let members: usize = fleet.pools.all().map(|pool| pool.members().len()).sum();
+            assert_eq!(members, usize::from(state != MachineState::Failed), "{state:?}");
+        }
+        assert!(!fleet.classes.mostly_empty());
+        fleet.remove(&MachineId::trusted("m-1"));
+        assert!(fleet.shapes.all().iter().all(Option::is_none));
+    }
+}

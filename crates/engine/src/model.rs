@@ -1,0 +1,15 @@
+//! The model layer.
+
+pub(crate) mod attribution;
+pub(crate) mod class;
+pub(crate) mod cost;
+pub(crate) mod decision;
+pub(crate) mod event;
+pub(crate) mod matching;
+pub(crate) mod place;
+pub(crate) mod policy;
+pub(crate) mod resource_vector;
+pub(crate) mod shape;
+pub(crate) mod stats;
+pub(crate) mod step;
+pub(crate) mod symbols;

@@ -1,0 +1,16 @@
+//! The decision layer.
+
+mod action;
+mod packing;
+mod result;
+mod shared_candidates;
+mod verdict;
+mod verdict_table;
+
+pub use self::action::{Action, ActionKind, Hint};
+pub use self::packing::{Packing, Placed, UnitPacking, Unserved};
+pub use self::result::{Decisions, Shared, Shortfall};
+pub use self::verdict::{
+    Candidate, GangVerdict, Gangs, MatchingSupply, Preemption, SameVerdict, UnmetReason, Verdict,
+};
+pub use self::verdict_table::Verdicts;

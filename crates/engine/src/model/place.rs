@@ -1,0 +1,180 @@
+//! Where a machine is, as far as any phase tells it apart from others of its class, and for whom.
+//!
+//! A place names no cluster and no Need, so there are few of them and their table is always at hand. The names are in `owner.rs`.
+
+use std::hash::{Hash, Hasher};
+
+use bigfleet_types::{Machine, MachineState, NanoDollars, StampedPenalty};
+
+use super::event::{Eligibility, Facts, Purpose};
+use crate::base::hash::KeyedMap;
+use crate::base::index::PlaceIx;
+
+/// All places that some machine is or was in. They are only ever added; a fresh start drops the empty ones.
+#[derive(Debug, Clone)]
+pub(crate) struct Places {
+    numbers: KeyedMap<Place, PlaceIx>,
+    all: Vec<Place>,
+}
+
+impl Default for Places {
+    fn default() -> Self {
+        Self {
+            numbers: KeyedMap::default(),
+            all: vec![Place::Idle, Place::Speculative, Place::Held, Place::CreatingForAnyone],
+        }
+    }
+}
+
+impl Places {
+    /// That of a place, new or known, or [`PlaceIx::NONE`].
+    #[inline]
+    pub(crate) fn number(&mut self, place: Option<&Place>) -> PlaceIx {
+        match place {
+            None => PlaceIx::NONE,
+            Some(Place::Idle) => PlaceIx::IDLE,
+            Some(Place::Speculative) => PlaceIx::SPECULATIVE,
+            Some(Place::Held) => PlaceIx::HELD,
+            Some(Place::CreatingForAnyone) => PlaceIx::UNOWNED,
+            Some(place) => self.look_up(place),
+        }
+    }
+
+    #[inline(never)]
+    fn look_up(&mut self, place: &Place) -> PlaceIx {
+        self.numbers.get(place).copied().unwrap_or_else(|| {
+            let ix = PlaceIx::new(self.all.len());
+            self.all.push(*place);
+            self.numbers.insert(*place, ix);
+            ix
+        })
+    }
+
+    /// Forgets all that were added.
+    pub(crate) fn clear(&mut self) {
+        self.all.truncate(self.all.len() - self.numbers.len());
+        self.numbers.clear();
+    }
+
+    pub(crate) fn get(&self, ix: PlaceIx) -> Option<&Place> {
+        self.all.get(ix.at())
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    /// By number.
+    pub(crate) fn all(&self) -> &[Place] {
+        &self.all
+    }
+}
+
+/// Where machines of a class are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Place {
+    /// Ready to join any cluster.
+    Idle,
+    /// Not bought yet.
+    Speculative,
+    /// Idle, but not for anybody now. It may still be released.
+    Held,
+    /// Configured or Configuring in a cluster.
+    Bound(Binding),
+    /// Being created for a known Need.
+    CreatingFor { creditable: bool },
+    /// Being created for a Need that nobody remembers.
+    CreatingForAnyone,
+    /// Draining, but not for a reclaim.
+    Draining(Drain),
+}
+
+/// How a machine is bound.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Binding {
+    /// Not Ready yet.
+    pub(crate) configuring: bool,
+    /// The stamped priority; 0 when there is none.
+    pub(crate) priority: i32,
+    pub(crate) interruption: StampedPenalty,
+    pub(crate) reclamation: StampedPenalty,
+    /// Some stamp is there at all.
+    pub(crate) attributed: bool,
+    pub(crate) creditable: bool,
+    pub(crate) preemptible: bool,
+}
+
+impl Hash for Binding {
+    /// Three words and no branch, for most transitions look one up.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let flags = [self.configuring, self.attributed, self.creditable, self.preemptible].map(u8::from);
+        state.write_i64(i64::from(self.priority) << 32 | i64::from(u32::from_le_bytes(flags)));
+        for penalty in [self.interruption, self.reclamation] {
+            let dollars =
+                if let StampedPenalty::Finite(dollars) = penalty { dollars } else { NanoDollars::ZERO };
+            dollars.hash(state);
+        }
+    }
+}
+
+/// What a machine drains for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Drain {
+    /// For a known Need, which had this priority then.
+    For { priority: i32 },
+    /// Nobody knows: found draining after a restart.
+    Unknown,
+}
+
+impl Place {
+    /// Where the phases find a machine; `None` when none has a use for it.
+    pub(crate) fn of(machine: &Machine, facts: &Facts) -> Option<Self> {
+        let Eligibility { acquirable, creditable, .. } = facts.eligibility;
+        match machine.state {
+            state if state != MachineState::Configured && facts.eligibility == Eligibility::WITHHELD => None,
+            MachineState::Configured | MachineState::Configuring => {
+                machine.cluster.is_some().then(|| Self::Bound(Binding::of(machine, facts.eligibility)))
+            }
+            MachineState::Idle => Some(if acquirable { Self::Idle } else { Self::Held }),
+            MachineState::Speculative => acquirable.then_some(Self::Speculative),
+            MachineState::Creating if facts.created_for.is_some() => Some(Self::CreatingFor { creditable }),
+            MachineState::Creating => creditable.then_some(Self::CreatingForAnyone),
+            MachineState::Draining => match &facts.preempted_for {
+                Purpose::None => None,
+                Purpose::Unknown => Some(Self::Draining(Drain::Unknown)),
+                Purpose::Preemption(by) => Some(Self::Draining(Drain::For { priority: by.priority })),
+            },
+            MachineState::Deleting | MachineState::Failed => None,
+        }
+    }
+
+    pub(crate) fn binding(self) -> Option<Binding> {
+        if let Self::Bound(binding) = self { Some(binding) } else { None }
+    }
+
+    /// Whether a machine here may count as supply of whom it is for.
+    pub(crate) fn is_creditable(self) -> bool {
+        match self {
+            Self::Bound(binding) => binding.creditable,
+            Self::CreatingFor { creditable } => creditable,
+            Self::Idle | Self::Speculative | Self::Held | Self::CreatingForAnyone | Self::Draining(_) => {
+                false
+            }
+        }
+    }
+}
+
+impl Binding {
+    fn of(Machine { state, attribution, .. }: &Machine, eligibility: Eligibility) -> Self {
+        let nothing = StampedPenalty::Finite(NanoDollars::ZERO);
+        Self {
+            configuring: *state == MachineState::Configuring,
+            priority: attribution.priority.unwrap_or(0),
+            interruption: attribution.interruption.unwrap_or(nothing),
+            reclamation: attribution.reclamation.unwrap_or(nothing),
+            attributed: !attribution.is_empty(),
+            creditable: eligibility.creditable,
+            preemptible: eligibility.preemptible && *state == MachineState::Configured,
+        }
+    }
+}

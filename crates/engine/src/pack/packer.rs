@@ -1,0 +1,220 @@
+//! Packing: rows with units get machines for whole pods. Each pass deals the machines out again, because earlier
+//! rows may have taken others, but it reuses the plans whose inputs are unchanged (`memo.rs`).
+//!
+//! A row is packed in its turn among all rows of the fleet: into the room left on machines that earlier rows of its cluster
+//! took, then into machines tier by tier (`tiers.rs`), chosen by cost (`plan.rs`). Phase 2 adds victims for what is left.
+
+use super::attempt::Attempt;
+use super::bin::Bin;
+use super::cache::Memo;
+use super::cluster::Cluster;
+use super::result::{Footprint, Machines, Packed};
+use super::shared_supply::Market;
+use super::source::{Gone, Source};
+use super::tiers::Tier;
+use crate::base::hash::Map;
+use crate::base::index::{ClassIx, ClusterIx, Slot};
+use crate::fleet::Member;
+use crate::model::step::{Round, Seat, Turn};
+use crate::pass::Pass;
+use crate::state::{Book, Taken};
+
+/// The packings of one pass.
+pub(crate) struct Packer<'a> {
+    clusters: Map<ClusterIx, Cluster<'a>>,
+    market: Market,
+}
+
+/// Preemptible machines of one class, by id, and their place in the order of harm, from 1 on.
+pub(crate) type VictimGroup<'v> = (ClassIx, usize, &'v [Slot]);
+
+/// What Phase 2 takes for a row.
+pub(crate) struct Preempted {
+    /// The row's place among the outcomes of the pass.
+    pub(crate) outcome: usize,
+    pub(crate) slot: Slot,
+    /// Otherwise the machine is only kept for a gang that preempts others.
+    pub(crate) is_victim: bool,
+}
+
+impl<'a> Packer<'a> {
+    /// `memo` is what the pass before left.
+    pub(crate) fn new(memo: Memo) -> Self {
+        Self { clusters: Map::default(), market: Market::new(memo) }
+    }
+
+    /// What outlives the pass.
+    pub(crate) fn into_memo(mut self) -> Memo {
+        self.market.memo.end_pass();
+        self.market.memo
+    }
+
+    /// Packs the row of a turn, with its gang if it is the first of one. Claims machines of pools, and gives those of the
+    /// roster for the turn to claim. `outcome`: the row's place among the outcomes of the pass.
+    pub(crate) fn pack(
+        &mut self,
+        pass: &mut Pass<'a>,
+        book: &Book,
+        seat: Seat,
+        outcome: usize,
+    ) -> Vec<&'a Member> {
+        let cluster = self
+            .clusters
+            .entry(seat.cluster)
+            .or_insert_with(|| Cluster::new(pass, &mut self.market, book, seat.cluster));
+        let number = cluster.numbers[&seat.at];
+        cluster.jobs[number].outcome = outcome;
+        let (jobs, before) = (cluster.members[number].clone(), cluster.bins.len());
+        if jobs.is_empty() {
+            return Vec::new();
+        }
+        let gone = Gone { pass, taken: &Taken::default() };
+        let (mut sources, is_open) = (Vec::new(), book.open_to(Turn::of(seat.at, Round::Second)));
+        cluster.add_sources(gone, &mut self.market, &jobs, is_open, &mut sources);
+        if cluster.jobs[number].is_gang() {
+            cluster.pack_gang(gone, &mut self.market, &jobs, sources, false);
+        } else {
+            let mut attempt = Attempt { sources, inherited: before, ..Attempt::default() };
+            attempt.bins = std::mem::take(&mut cluster.bins);
+            let job = (number, &cluster.jobs[number]);
+            cluster.jobs[number].left = attempt.pack(gone, &mut cluster.offers, &mut self.market.memo, job);
+            cluster.bins = attempt.bins;
+        }
+        for job in &jobs {
+            cluster.unserved.remove(&cluster.jobs[*job].row.stamp);
+        }
+
+        let mut credited = Vec::new();
+        for bin in &cluster.bins[before..] {
+            match bin.tier {
+                Tier::Joining | Tier::Borrowed => credited.extend(cluster.member(pass, bin.slot)),
+                tier => {
+                    match tier {
+                        Tier::Draining => pass.serve_nobody(),
+                        _ => pass.serve(cluster.jobs[bin.owner].ix),
+                    }
+                    let pool = pass.fleet.pool(bin.slot);
+                    pass.claim_in(bin.slot, pool);
+                    // Moves the pool's cursor, so that later rows do not pass this machine again.
+                    pass.head(pool);
+                }
+            }
+        }
+        credited
+    }
+
+    /// Whether some row of a cluster was packed.
+    pub(crate) fn has(&self, cluster: ClusterIx) -> bool {
+        self.clusters.contains_key(&cluster)
+    }
+
+    /// All such clusters, in no particular order.
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = ClusterIx> {
+        self.clusters.keys().copied()
+    }
+
+    /// Ends Phase 1. For every row it calls `ended` with its place among the outcomes, its machines, and those machines of the
+    /// roster that its turn has to claim in addition.
+    pub(crate) fn finish(
+        &mut self,
+        pass: &mut Pass<'a>,
+        mut ended: impl FnMut(&mut Pass<'a>, usize, Machines, Vec<&'a Member>),
+    ) {
+        self.market.rewind();
+        for cluster in self.clusters.values_mut() {
+            cluster.absorb(pass);
+            for (job, machines) in cluster.jobs.iter().zip(cluster.machines()) {
+                let claimer = Turn::of(cluster.jobs[job.leader].seat.at, Round::Second);
+                let members = machines.joining.iter().filter_map(|slot| cluster.member(pass, *slot));
+                let more = members.filter(|member| member.claim.get() != claimer).collect();
+                ended(pass, job.outcome, machines, more);
+            }
+        }
+    }
+
+    /// Whether the row of a seat has unserved pods that a victim could hold, and may preempt for them.
+    pub(crate) fn is_unmet(&self, seat: Seat) -> bool {
+        let cluster = &self.clusters[&seat.cluster];
+        let job = &cluster.jobs[cluster.numbers[&seat.at]];
+        !job.is_replacement() && (0..job.catalog.kinds.len()).any(|kind| job.is_helped_by(kind))
+    }
+
+    /// The lowest priority in the gang that the row of a seat leads, or its own; `None` if an earlier row preempts for it.
+    pub(crate) fn preemptor(&self, seat: Seat) -> Option<i32> {
+        let cluster = self.clusters.get(&seat.cluster)?;
+        let jobs = cluster.members[*cluster.numbers.get(&seat.at)?].iter().map(|job| &cluster.jobs[*job]);
+        jobs.map(|job| job.row.need.profile.priority()).min()
+    }
+
+    /// Tells whether a class holds an unserved pod of the row of a seat, or of its gang.
+    pub(crate) fn wants(&self, seat: Seat) -> impl Fn(ClassIx) -> bool {
+        let cluster = &self.clusters[&seat.cluster];
+        let jobs = cluster.members[cluster.numbers[&seat.at]].iter().map(|job| &cluster.jobs[*job]);
+        move |class| jobs.clone().any(|job| job.kind(class).is_some_and(|kind| job.is_helped_by(kind)))
+    }
+
+    /// Packs what the row of a seat has left into victims; a gang whole or not at all. Claims nothing.
+    pub(crate) fn preempt(
+        &mut self,
+        pass: &Pass<'a>,
+        taken: &Taken,
+        seat: Seat,
+        victims: &[VictimGroup<'_>],
+    ) -> Vec<Preempted> {
+        let Some(cluster) = self.clusters.get_mut(&seat.cluster) else { return Vec::new() };
+        let (gone, number, before) = (Gone { pass, taken }, cluster.numbers[&seat.at], cluster.bins.len());
+        let mut sources: Vec<Source<'_>> = victims
+            .iter()
+            .map(|(class, harm, slots)| Source::new(*class, Tier::Victim, *harm, (*slots).into()))
+            .collect();
+        if cluster.jobs[number].is_gang() {
+            let jobs = cluster.members[number].clone();
+            let is_open = |member: &Member| !pass.is_claimed(member.slot);
+            cluster.add_sources(gone, &mut self.market, &jobs, is_open, &mut sources);
+            cluster.pack_gang(gone, &mut self.market, &jobs, sources, true);
+        } else {
+            let mut attempt = Attempt { sources, inherited: before, may_wait: true, ..Attempt::default() };
+            attempt.bins = std::mem::take(&mut cluster.bins);
+            let (job, mut left) = (&cluster.jobs[number], cluster.jobs[number].left.clone());
+            attempt.share(number, job, &mut left);
+            cluster.jobs[number].left = attempt.preempt(gone, &mut cluster.offers, (number, job), &left);
+            cluster.bins = attempt.bins;
+        }
+        let preempted = |bin: &Bin| Preempted {
+            outcome: cluster.jobs[bin.owner].outcome,
+            slot: bin.slot,
+            is_victim: bin.tier == Tier::Victim,
+        };
+        cluster.bins[before..].iter().map(preempted).collect()
+    }
+
+    /// That of the row of a seat, if it has units.
+    pub(crate) fn footprint(&self, seat: Seat) -> Option<Footprint> {
+        let cluster = self.clusters.get(&seat.cluster)?;
+        let number = *cluster.numbers.get(&seat.at)?;
+        let (job, bins) = (&cluster.jobs[number], cluster.bins.iter());
+        let holders =
+            job.classes().filter(|(_, kind)| (0..job.left.len()).any(|unit| job.catalog.holds(*kind, unit)));
+        Some(Footprint {
+            machines: bins
+                .filter(|bin| bin.loads.iter().any(|load| load.job == number))
+                .map(|bin| bin.slot)
+                .collect(),
+            classes: holders.map(|(class, kind)| (class, job.is_helped_by(kind))).collect(),
+        })
+    }
+
+    /// What became of every row with units, sorted by key.
+    pub(crate) fn results(&self, pass: &Pass<'_>) -> Vec<Packed> {
+        let mut clusters: Vec<_> = self.clusters.iter().collect();
+        clusters.sort_unstable_by_key(|(ix, _)| pass.symbols.rank(**ix));
+        let mut all = Vec::with_capacity(clusters.iter().map(|(_, cluster)| cluster.jobs.len()).sum());
+        for (_, cluster) in clusters {
+            let first = all.len();
+            all.extend(cluster.results(pass));
+            all[first..].sort_unstable_by(|a: &Packed, b| a.packing.key.cmp(&b.packing.key));
+        }
+        debug_assert!(all.is_sorted_by_key(|packed| &packed.packing.key));
+        all
+    }
+}

@@ -1,0 +1,20 @@
+//! The preempt layer.
+
+mod drains;
+mod gang;
+mod importance;
+mod infeasible;
+mod rank;
+mod replay;
+mod run;
+mod score;
+mod units;
+mod victim_group;
+mod victim_queue;
+mod victims;
+
+pub(crate) use self::importance::{effective_stake, has_pods};
+pub use self::rank::VictimRank;
+pub(crate) use self::replay::{Again, may_count_on, score_of};
+pub(crate) use self::run::run;
+pub(crate) use self::score::grace;

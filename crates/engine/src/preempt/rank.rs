@@ -1,0 +1,48 @@
+//! Ranks one machine as a victim for demand that this engine does not hold, by the rules of its own preemptions.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use bigfleet_types::{PenaltyBucket, StampedPenalty};
+
+use super::importance::{occupancy, raised};
+use super::score::{grace, score};
+use crate::base::index::Slot;
+use crate::demand::Row;
+use crate::fleet::{Fleet, Stake};
+use crate::model::policy::VictimPolicy;
+
+/// A machine that may be preempted. The smallest is the least harmful.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct VictimRank {
+    order: (Reverse<i128>, u8),
+    grace: Duration,
+}
+
+impl VictimRank {
+    /// How long its drain may take.
+    #[must_use]
+    pub fn grace(&self) -> Duration {
+        self.grace
+    }
+
+    /// `None` unless both the priority and the interruption penalty of the machine are below those of the preemptor. A
+    /// machine of a gang is no victim, because the rest of the gang would be lost with it.
+    pub(crate) fn of(
+        fleet: &Fleet,
+        slot: Slot,
+        claiming: Option<&Row>,
+        policy: &VictimPolicy,
+        (priority, interruption): (i32, PenaltyBucket),
+    ) -> Option<Self> {
+        let usage = fleet.usage(slot);
+        let stake = raised(Stake::of(fleet.binding(slot)?, usage), true, claiming);
+        let in_gang = claiming.is_some_and(|row| row.need.profile.same().is_some());
+        let is_lower = stake.priority < priority && stake.interruption < StampedPenalty::from(interruption);
+        let points = score(policy, priority, stake.priority, stake.interruption, stake.reclamation);
+        (is_lower && !in_gang).then(|| Self {
+            order: (Reverse(points), occupancy(usage.map(|usage| usage.node_use))),
+            grace: grace(priority, stake.priority),
+        })
+    }
+}

@@ -1,0 +1,82 @@
+//! The phase asked once more, for an explanation.
+
+use super::victims::Victims;
+use super::{drains, score};
+use crate::allocate::Outcome;
+use crate::base::index::Slot;
+use crate::demand::Row;
+use crate::fleet::{Fleet, Stake};
+use crate::model::policy::Policy;
+use crate::model::resource_vector::Lanes;
+use crate::pass::{Domain, Pass};
+use crate::state::Taken;
+
+/// The victims that one row had to pick from.
+pub(crate) struct Again {
+    victims: Victims,
+    /// What the rows in front of it took.
+    taken: Taken,
+    /// Where a gang preempts.
+    domain: Option<Domain>,
+    deficit: Lanes,
+}
+
+impl Again {
+    /// `pass` has the claims of Phase 1.
+    pub(crate) fn new(pass: &Pass<'_>, outcomes: &[Outcome], position: usize, heard: &[bool]) -> Self {
+        let (row, outcome) = (pass.rows[position], &outcomes[position]);
+        let mut taken = Taken::default();
+        for before in &outcomes[..position] {
+            taken.victims.extend(before.victims().iter().map(|slot| (*slot, 0)));
+            taken.reserved.extend(before.reserved());
+        }
+        let domain = outcome.victims().first().and_then(|slot| {
+            let key = pass.matching.same(row.profile)?;
+            let value = pass.fleet.classes.domain(pass.fleet.class(*slot), key)?;
+            Some(Domain { key, value })
+        });
+        let recorded = outcome.choice.as_ref().and_then(|choice| choice.domain);
+        let moves = domain.is_some() && domain != recorded;
+        let mut deficit = if moves { row.aggregate.clone() } else { outcome.residual.clone() };
+        let have = if moves { outcome.reserved() } else { outcome.drains() };
+        have.iter().for_each(|slot| deficit.subtract(&row.worth(pass.fleet.capacity(*slot))));
+        Self { victims: Victims::of(pass, [row].into_iter(), heard), taken, domain, deficit }
+    }
+
+    /// Whom the row would preempt without these machines.
+    pub(crate) fn pick(
+        &mut self,
+        pass: &Pass<'_>,
+        position: usize,
+        outcome: &Outcome,
+        barred: &[Slot],
+        policy: &Policy,
+    ) -> Vec<Slot> {
+        let row = pass.rows[position];
+        let was_free: Vec<Slot> = barred.iter().copied().filter(|slot| !self.taken.has(*slot)).collect();
+        self.taken.reserved.extend(&was_free);
+        let deficit = self.deficit.clone();
+        let pick = if self.domain.is_some() {
+            self.victims.pick(pass, row, self.domain, None, deficit, &self.taken, policy)
+        } else {
+            self.victims.pick_plain(pass, row, outcome, deficit, &self.taken, policy)
+        };
+        was_free.iter().for_each(|slot| {
+            self.taken.reserved.remove(slot);
+        });
+        self.victims.rewind();
+        // A gang preempts all or nothing.
+        if self.domain.is_some() && !pick.left.is_zero() { Vec::new() } else { pick.slots }
+    }
+}
+
+/// Whether a row may count on a machine that drains.
+pub(crate) fn may_count_on(row: &Row, is_gang: bool, fleet: &Fleet, slot: Slot) -> bool {
+    drains::part(row, is_gang, fleet, fleet.pool(slot)).is_some()
+}
+
+/// How good a victim a machine with this effective stake is.
+pub(crate) fn score_of(stake: Stake, row: &Row, policy: &Policy) -> i128 {
+    let Stake { priority, interruption, reclamation, .. } = stake;
+    score::score(&policy.victims, row.need.profile.priority(), priority, interruption, reclamation)
+}

@@ -1,0 +1,56 @@
+//! Phase 2: what Phase 1 left unmet preempts what matters less.
+//!
+//! First a Need counts on machines that drain already, then it picks victims. A plain Need takes what it gets, a gang
+//! all or nothing.
+
+use super::victims::Victims;
+use super::{drains, gang, units};
+use crate::allocate::Outcome;
+use crate::model::policy::Policy;
+use crate::pack::Packer;
+use crate::pass::Pass;
+use crate::state::Taken;
+
+/// Runs the phase for those rows of the pass that lack something. `heard` is by cluster: it has spoken.
+pub(crate) fn run<'a>(
+    pass: &mut Pass<'a>,
+    packer: &mut Packer<'a>,
+    outcomes: &mut [Outcome],
+    heard: &[bool],
+    policy: &Policy,
+) -> Taken {
+    let mut taken = Taken::default();
+    let is_unmet = |outcome: &Outcome| match outcome.is_packed {
+        true => packer.is_unmet(outcome.seat),
+        false => !outcome.residual.is_zero(),
+    };
+    let unmet: Vec<usize> = (0..outcomes.len()).filter(|at| is_unmet(&outcomes[*at])).collect();
+    let mut victims = Victims::of(pass, unmet.iter().map(|at| pass.rows[*at]), heard);
+    pass.serve_nobody();
+    for at in unmet {
+        if outcomes[at].is_packed {
+            units::preempt(pass, packer, (outcomes, at), (&mut victims, &mut taken), policy);
+            continue;
+        }
+        let (row, outcome) = (pass.rows[at], &mut outcomes[at]);
+        let mut deficit = outcome.residual.clone();
+        let drains = drains::count_on(pass, row, outcome, &mut deficit);
+        if !drains.is_empty() {
+            outcome.relief_mut().drains = drains;
+        }
+        if deficit.is_zero() {
+            continue;
+        }
+        if outcome.choice.is_some() {
+            gang::preempt(pass, row, outcome, deficit, &mut victims, &mut taken, policy);
+        } else {
+            let pick = victims.pick_plain(pass, row, outcome, deficit, &taken, policy);
+            victims.take(pass, &pick.slots, &mut taken);
+            let relief = outcome.relief_mut();
+            relief.victims = pick.slots;
+            relief.unresolved = (!pick.left.is_zero()).then_some(pick.left);
+        }
+    }
+    pass.looked(victims.looked);
+    taken
+}

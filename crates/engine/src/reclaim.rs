@@ -1,0 +1,9 @@
+//! The reclaim layer.
+
+mod excess;
+mod holds;
+mod run;
+
+pub(crate) use self::excess::Excess;
+pub(crate) use self::holds::Holds;
+pub(crate) use self::run::{Candidates, run};

@@ -1,0 +1,79 @@
+//! Configured machines that nobody claims: their clocks, and the clusters by the first of these.
+
+use std::collections::BTreeSet;
+
+use bigfleet_types::placement::NodeUse;
+use bigfleet_types::{MachineState, UnixNanos};
+
+use crate::base::index::{ClusterIx, Slot};
+use crate::base::prefetch;
+use crate::fleet::Fleet;
+use crate::state::{Claims, Unclaimed};
+
+/// Sorts a cluster that has a machine which does not wait in front of all others.
+pub(super) const AT_ONCE: UnixNanos = UnixNanos(i64::MIN);
+
+/// Whether an excess machine is reclaimed without delay.
+pub(super) fn goes_at_once(fleet: &Fleet, slot: Slot) -> bool {
+    matches!(fleet.node_use(slot), Some(NodeUse::Drained | NodeUse::Failed))
+}
+
+/// Since when the first machine of each cluster waits that may go.
+#[derive(Debug, Default)]
+pub(crate) struct Excess {
+    by_cluster: Vec<Option<UnixNanos>>,
+    in_order: BTreeSet<(UnixNanos, ClusterIx)>,
+}
+
+impl Excess {
+    /// Starts the clocks of what is unclaimed and stops those of all others in the same clusters. `heard` is by cluster: demand
+    /// that is not known makes no machine excess. Says at how many machines it looked.
+    pub(crate) fn update(
+        &mut self,
+        fleet: &mut Fleet,
+        claims: &Claims,
+        Unclaimed { clusters, slots }: &Unclaimed,
+        heard: &[bool],
+        now: UnixNanos,
+    ) -> u64 {
+        self.by_cluster.resize(heard.len(), None);
+        let (mut looked_at, mut excess) = (0, Vec::new());
+        for some in clusters.chunks(prefetch::MANY) {
+            for (cluster, range) in some {
+                prefetch::fetch_all(fleet.rosters.excess(*cluster));
+                slots[range.clone()].iter().take(prefetch::MANY).for_each(|slot| fleet.fetch(*slot));
+            }
+            for (cluster, range) in some {
+                let spoken = heard[cluster.at()];
+                let unclaimed = if spoken { &slots[range.clone()] } else { &[] };
+                looked_at += unclaimed.len() as u64;
+                excess.clear();
+                excess
+                    .extend(unclaimed.iter().filter(|slot| fleet.state(**slot) == MachineState::Configured));
+                fleet.set_excess(*cluster, &excess, |slot| !spoken || claims.has(slot));
+                let waits = |slot: &Slot| {
+                    let since = fleet.start_excess(*slot, now);
+                    let since = if goes_at_once(fleet, *slot) { AT_ONCE } else { since };
+                    Some(since).filter(|_| fleet.releasable(*slot))
+                };
+                self.set(*cluster, excess.iter().filter_map(waits).min());
+            }
+        }
+        looked_at
+    }
+
+    fn set(&mut self, cluster: ClusterIx, earliest: Option<UnixNanos>) {
+        let before = std::mem::replace(&mut self.by_cluster[cluster.at()], earliest);
+        if before != earliest {
+            if let Some(before) = before {
+                self.in_order.remove(&(before, cluster));
+            }
+            self.in_order.extend(earliest.map(|earliest| (earliest, cluster)));
+        }
+    }
+
+    /// The clusters with a machine that may go, those in front where one waits longest.
+    pub(super) fn in_order(&self) -> impl Iterator<Item = (UnixNanos, ClusterIx)> {
+        self.in_order.iter().copied()
+    }
+}

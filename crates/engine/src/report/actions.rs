@@ -1,0 +1,68 @@
+//! The actions of Phases 1 and 2.
+
+use std::time::Duration;
+
+use bigfleet_types::MachineState;
+
+use crate::allocate::Outcome;
+use crate::base::index::Slot;
+use crate::base::prefetch;
+use crate::demand::Row;
+use crate::model::decision::{Action, ActionKind, Hint};
+use crate::pass::Pass;
+use crate::preempt;
+use crate::state::Taken;
+
+/// All acquisitions of the rows of a pass, whose outcomes these are, then all preemptions.
+pub(crate) fn of(pass: &Pass<'_>, outcomes: &[Outcome], taken: &Taken) -> Vec<Action> {
+    let mut actions = Vec::with_capacity(outcomes.iter().map(|outcome| outcome.acquired.len()).sum());
+    for (rows, outcomes) in pass.rows.chunks(prefetch::MANY).zip(outcomes.chunks(prefetch::MANY)) {
+        let slots = outcomes.iter().flat_map(|outcome| &outcome.acquired).copied().take(2 * prefetch::MANY);
+        rows.iter().for_each(|row| prefetch::fetch_shared(&*row.need));
+        slots.clone().for_each(|slot| pass.fleet.fetch(slot));
+        pass.fleet.ids.fetch(slots);
+        rows.iter().zip(outcomes).for_each(|(row, outcome)| acquisitions(pass, row, outcome, &mut actions));
+    }
+    let preemptors = pass.rows.iter().zip(outcomes).filter(|(_, outcome)| !outcome.victims().is_empty());
+    preemptors.for_each(|(row, outcome)| preemptions(pass, row, outcome, taken, &mut actions));
+    actions
+}
+
+/// The actions that carry out what a row acquired.
+fn acquisitions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, actions: &mut Vec<Action>) {
+    let action = |slot: &Slot| {
+        let kind = match pass.fleet.state(*slot) {
+            MachineState::Idle => ActionKind::Bootstrap,
+            _ => ActionKind::Provision,
+        };
+        Action {
+            kind,
+            machine: pass.fleet.ids.id(*slot),
+            cluster: Some(pass.symbols.name(row.cluster).clone()),
+            need: Some(row.need.clone()),
+            need_key: Some(row.key(pass.symbols)),
+            hint: Hint::new(row.owner(), pass.symbols),
+            grace: Duration::ZERO,
+            preemptor_priority: 0,
+        }
+    };
+    actions.extend(outcome.acquired.iter().map(action));
+}
+
+/// The preemptions that a row ordered.
+fn preemptions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, taken: &Taken, actions: &mut Vec<Action>) {
+    let preemptor = row.need.profile.priority();
+    let action = |slot: &Slot| {
+        Some(Action {
+            kind: ActionKind::Preempt,
+            machine: pass.fleet.ids.id(*slot),
+            cluster: pass.fleet.cluster(*slot).map(|cluster| pass.symbols.name(cluster).clone()),
+            need: Some(row.need.clone()),
+            need_key: Some(row.key(pass.symbols)),
+            hint: Hint::new(row.owner(), pass.symbols),
+            grace: preempt::grace(preemptor, *taken.victims.get(slot)?),
+            preemptor_priority: preemptor,
+        })
+    };
+    actions.extend(outcome.victims().iter().filter_map(action));
+}

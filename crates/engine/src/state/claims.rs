@@ -1,0 +1,157 @@
+//! Who claims which machine, from one pass to the next.
+
+use std::ops::Range;
+
+use crate::base::buffers::lengthen;
+use crate::base::index::{ClusterIx, PoolIx, RowIx, Slot};
+use crate::fleet::Fleet;
+
+/// Who has claimed a machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Claim(u32);
+
+impl Claim {
+    pub(crate) const NOBODY: Self = Self(u32::MAX);
+    /// A Need counts on a draining machine without having it.
+    pub(crate) const COUNTED: Self = Self(u32::MAX - 1);
+
+    pub(crate) fn of(row: RowIx) -> Self {
+        Self(u32::try_from(row.at()).unwrap_or(u32::MAX))
+    }
+
+    pub(crate) fn row(self) -> Option<RowIx> {
+        (self.0 < Self::COUNTED.0).then(|| RowIx::new(self.0 as usize))
+    }
+}
+
+/// What is left of a pool.
+#[derive(Debug, Clone, Copy, Default)]
+struct Left {
+    /// How many members nobody claimed.
+    free: u32,
+    /// Every member before this position is claimed.
+    cursor: u32,
+}
+
+impl Left {
+    fn all(fleet: &Fleet, pool: PoolIx) -> Self {
+        Self { free: fleet.pools.size(pool), cursor: 0 }
+    }
+}
+
+/// All claims. Those on machines of rosters outlive a pass; those on machines of pools are made anew in each.
+#[derive(Debug, Default)]
+pub(crate) struct Claims {
+    by_slot: Vec<Claim>,
+    by_pool: Vec<Left>,
+    /// What was claimed of pools or given back, in the order of events.
+    pooled: Vec<(Slot, PoolIx)>,
+}
+
+impl Claims {
+    /// Nobody claims anything.
+    pub(crate) fn none(fleet: &Fleet) -> Self {
+        let by_pool = (0..fleet.pools.len()).map(|at| Left::all(fleet, PoolIx::new(at))).collect();
+        let mut by_slot = Vec::new();
+        lengthen(&mut by_slot, fleet.slots(), Claim::NOBODY);
+        Self { by_slot, by_pool, pooled: Vec::new() }
+    }
+
+    /// Gives all claims on pools back and takes in the pools that changed. Names every pool of which something else is left.
+    pub(crate) fn catch_up(&mut self, fleet: &Fleet, mut changed: impl FnMut(PoolIx)) {
+        self.by_slot.resize(fleet.slots(), Claim::NOBODY);
+        self.by_pool.resize(fleet.pools.len(), Left::default());
+        self.pooled.iter().for_each(|(slot, _)| self.by_slot[slot.at()] = Claim::NOBODY);
+        for pool in self.pooled.drain(..).map(|(_, pool)| pool).chain(fleet.changes.pools.iter().copied()) {
+            self.by_pool[pool.at()] = Left::all(fleet, pool);
+            changed(pool);
+        }
+    }
+
+    /// Which row claims a machine.
+    pub(crate) fn claimer(&self, slot: Slot) -> Option<RowIx> {
+        self.by_slot.get(slot.at())?.row()
+    }
+
+    /// Whether some Need has claimed the machine.
+    pub(crate) fn has(&self, slot: Slot) -> bool {
+        self.claimer(slot).is_some()
+    }
+
+    /// By slot: whether some Need has claimed the machine.
+    pub(crate) fn by_slot(&self) -> Vec<bool> {
+        self.by_slot.iter().map(|claim| claim.row().is_some()).collect()
+    }
+
+    /// How many machines of a pool nobody claimed.
+    pub(crate) fn free(&self, pool: PoolIx) -> u32 {
+        self.by_pool[pool.at()].free
+    }
+
+    /// Every change of a claim on a machine of a pool in this pass, in order.
+    pub(crate) fn pool_log(&self) -> &[(Slot, PoolIx)] {
+        &self.pooled
+    }
+
+    /// A position in a pool before which every member is claimed.
+    pub(crate) fn cursor(&self, pool: PoolIx) -> usize {
+        self.by_pool[pool.at()].cursor as usize
+    }
+
+    /// Whether some Need has claimed the machine, or counts on it.
+    pub(crate) fn is_taken(&self, slot: Slot) -> bool {
+        self.by_slot[slot.at()] != Claim::NOBODY
+    }
+
+    /// Says who claims a machine of a roster.
+    pub(crate) fn set(&mut self, slot: Slot, by: Claim) {
+        self.by_slot[slot.at()] = by;
+    }
+
+    /// Claims a machine of a pool.
+    pub(crate) fn take(&mut self, slot: Slot, pool: PoolIx, by: Claim) {
+        debug_assert!(!self.is_taken(slot), "a machine is claimed at most once");
+        self.set(slot, by);
+        self.by_pool[pool.at()].free -= 1;
+        self.pooled.push((slot, pool));
+    }
+
+    /// Gives a machine back to its pool.
+    pub(crate) fn give_back(&mut self, fleet: &Fleet, slot: Slot, pool: PoolIx) {
+        self.set(slot, Claim::NOBODY);
+        self.pooled.push((slot, pool));
+        let Left { free, cursor } = &mut self.by_pool[pool.at()];
+        let passed = &fleet.pools.get(pool).members()[..*cursor as usize];
+        *cursor =
+            u32::try_from(passed.partition_point(|other| fleet.rank(*other) < fleet.rank(slot))).unwrap_or(0);
+        *free += 1;
+    }
+
+    /// The first unclaimed machine of a pool, and how many were passed on the way to it.
+    pub(crate) fn head(&mut self, fleet: &Fleet, pool: PoolIx) -> (Option<Slot>, usize) {
+        let Left { free, cursor } = &mut self.by_pool[pool.at()];
+        let ahead = &fleet.pools.get(pool).members()[*cursor as usize..];
+        let passed = match ahead.len() - *free as usize {
+            0 => 0,
+            _ => ahead.iter().take_while(|slot| self.by_slot[slot.at()] != Claim::NOBODY).count(),
+        };
+        *cursor = cursor.saturating_add(u32::try_from(passed).unwrap_or(u32::MAX));
+        (ahead.get(passed).copied(), passed)
+    }
+}
+
+/// What Phase 1 left unclaimed on the rosters that it walked.
+#[derive(Debug, Default)]
+pub(crate) struct Unclaimed {
+    pub(crate) clusters: Vec<(ClusterIx, Range<usize>)>,
+    pub(crate) slots: Vec<Slot>,
+}
+
+impl Unclaimed {
+    /// All of one cluster, if any.
+    pub(crate) fn add(&mut self, cluster: ClusterIx, slots: impl Iterator<Item = Slot>) {
+        let start = self.slots.len();
+        self.slots.extend(slots);
+        self.clusters.push((cluster, start..self.slots.len()));
+    }
+}
