@@ -16,8 +16,8 @@ mod unowned;
 mod walk;
 
 pub(crate) use self::gang::Choice;
-pub(crate) use self::outcome::{Found, Outcome};
+pub(crate) use self::outcome::{Allocation, Outcome};
 pub(crate) use self::run::{Carried, keep_open, run};
-pub(crate) use self::satisfied_gangs::Listeners;
+pub(crate) use self::satisfied_gangs::SatisfiedGangs;
 pub(crate) use self::serve::acquire_instead;
 pub(crate) use self::spread::Spread;

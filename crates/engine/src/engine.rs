@@ -2,10 +2,14 @@
 
 mod audit;
 mod decide;
+mod deprecated;
 mod query;
 mod snapshot;
 mod snapshot_builder;
 
 pub use self::decide::Engine;
 pub use self::query::Standing;
-pub use self::snapshot::Content;
+pub use self::snapshot::Snapshot;
+
+#[allow(deprecated, reason = "the former names stay public")]
+pub use self::deprecated::{Content, Effort};

@@ -17,8 +17,8 @@ mod transition;
 
 pub(crate) use self::columns::Columns;
 pub use self::marks::{Mark, Marks};
-pub(crate) use self::member_info::Stake;
-pub(crate) use self::membership::{Member, Shift};
+pub(crate) use self::member_info::Importance;
+pub(crate) use self::membership::{Member, MembershipChange};
 pub(crate) use self::pools::Pools;
 pub(crate) use self::table::Fleet;
 pub use self::transition::{Handle, Transitions};

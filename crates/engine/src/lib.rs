@@ -20,7 +20,7 @@ mod report;
 mod state;
 
 pub use demand::fold_key;
-pub use engine::{Content, Engine, Standing};
+pub use engine::{Engine, Snapshot, Standing};
 pub use fleet::{Handle, Mark, Marks, Transitions};
 pub use model::decision::{
     Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, Hint, MatchingSupply, Packing, Placed,
@@ -29,9 +29,12 @@ pub use model::decision::{
 pub use model::event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purpose};
 pub use model::matching::matches;
 pub use model::policy::{Policy, VictimPolicy};
-pub use model::stats::{Effort, Phase};
+pub use model::stats::{DecisionStats, Phase};
 pub use preempt::VictimRank;
 pub use report::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,
     Rule, Shape, Victim, Why,
 };
+
+#[allow(deprecated, reason = "the former names stay public")]
+pub use engine::{Content, Effort};

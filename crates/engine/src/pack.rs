@@ -19,6 +19,6 @@ mod source;
 mod supply;
 mod tiers;
 
-pub(crate) use self::cache::Memo;
-pub(crate) use self::packer::{Packer, Preempted, VictimGroup};
+pub(crate) use self::cache::PlanCache;
+pub(crate) use self::packer::{Packer, Preempted, VictimList};
 pub(crate) use self::result::{Footprint, Machines, Packed};

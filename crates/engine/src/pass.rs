@@ -9,10 +9,10 @@ mod queue;
 mod supply_cache;
 mod view;
 
-pub(crate) use self::context::{Pass, Step, Universe};
-pub(crate) use self::domain_capacity::{Terrain, Wish};
-pub(crate) use self::offer::{Best, Kind, Offer, TOLD, Told};
+pub(crate) use self::context::{EligibleDomains, Pass, Visit};
+pub(crate) use self::domain_capacity::{DomainCapacityIndex, GangShape};
+pub(crate) use self::offer::{BestDomains, Coverage, MAX_CANDIDATES, Offer, OfferKind};
 pub(crate) use self::order::{Order, SpreadKey};
-pub(crate) use self::queue::{Aside, Queue, Queues};
-pub(crate) use self::supply_cache::{Lookout, Matched};
+pub(crate) use self::queue::{Queue, Queues, Skipped};
+pub(crate) use self::supply_cache::{Matched, SupplyCache};
 pub(crate) use self::view::{Domain, Tier};

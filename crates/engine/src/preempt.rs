@@ -13,8 +13,8 @@ mod victim_group;
 mod victim_queue;
 mod victims;
 
-pub(crate) use self::importance::{effective_stake, has_pods};
+pub(crate) use self::importance::{effective_importance, has_pods};
 pub use self::rank::VictimRank;
-pub(crate) use self::replay::{Again, may_count_on, score_of};
+pub(crate) use self::replay::{Replay, may_count_on, score_of};
 pub(crate) use self::run::run;
 pub(crate) use self::score::grace;

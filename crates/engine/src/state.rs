@@ -7,9 +7,9 @@ mod cluster;
 mod preemption_set;
 mod request;
 
-pub(crate) use self::bounds::Gap;
-pub(crate) use self::change_set::{Minds, News};
+pub(crate) use self::bounds::Deficit;
+pub(crate) use self::change_set::{ChangeSet, Trigger};
 pub(crate) use self::claims::{Claim, Claims, Unclaimed};
-pub(crate) use self::cluster::{Book, Planned};
-pub(crate) use self::preemption_set::Taken;
-pub(crate) use self::request::{Bid, Lack};
+pub(crate) use self::cluster::{ClusterState, PlannedRow};
+pub(crate) use self::preemption_set::PreemptionSet;
+pub(crate) use self::request::{AcquisitionRequest, Shortage};

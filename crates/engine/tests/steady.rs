@@ -99,7 +99,7 @@ fn a_steady_cycle_allocates_nothing_but_its_answer() {
     let mut engine = engine();
     engine.decide(secs(0));
     // The counter counts.
-    engine.forget();
+    engine.invalidate();
     let (_, allocations) = allocated(&mut engine, 0);
     assert!(allocations["phase1"] > 100, "{allocations:?}");
 
@@ -112,7 +112,7 @@ fn a_steady_cycle_allocates_nothing_but_its_answer() {
     let (decisions, allocations) = allocated(&mut engine, 10);
     assert!(decisions.actions.len() > 10 && !decisions.shortfalls.is_empty(), "the cycle has work to do");
     assert!(allocations.values().all(|count| *count == 0), "{allocations:?}");
-    assert_eq!(engine.decide_afresh(secs(10)), decisions);
+    assert_eq!(engine.decide_full(secs(10)), decisions);
     let (_, allocations) = allocated(&mut engine, 11);
     assert!(allocations.values().all(|count| *count == 0), "{allocations:?}");
 }

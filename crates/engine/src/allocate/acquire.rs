@@ -3,8 +3,8 @@
 use super::trim;
 use crate::base::index::{PoolIx, Slot};
 use crate::demand::Row;
-use crate::model::resource_vector::Lanes;
-use crate::pass::{Domain, Pass, Queue, Queues, Step, Tier, Wish};
+use crate::model::resource_vector::ResourceVector;
+use crate::pass::{Domain, GangShape, Pass, Queue, Queues, Tier, Visit};
 
 /// What an acquisition is confined to.
 #[derive(Debug, Clone, Copy)]
@@ -29,15 +29,15 @@ pub(super) fn acquire(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
     row: &Row,
-    remaining: &mut Lanes,
+    remaining: &mut ResourceVector,
     within: Within,
 ) -> Vec<Slot> {
     let mut taken = Vec::new();
     let missing = remaining.clone();
     let visit = fill(row, remaining, &mut taken);
     if let Some(domain) = within.domain {
-        let (terrain, supply) = pass.domain_capacity(Wish::of(row), domain.key);
-        let inside = terrain.candidates(supply, row, domain.value, within.tiers());
+        let (index, supply) = pass.domain_capacity(GangShape::of(row), domain.key);
+        let inside = index.candidates(supply, row, domain.value, within.tiers());
         pass.walk(&inside, visit);
     } else {
         let requested = pass.symbols.dimensions.extended_in(&row.aggregate, &row.min_unit);
@@ -59,21 +59,21 @@ pub(super) fn acquire(
 /// A visitor that claims machines which cover the floor of a row and lessen what is `remaining`, and adds them to `taken`.
 pub(super) fn fill(
     row: &Row,
-    remaining: &mut Lanes,
+    remaining: &mut ResourceVector,
     taken: &mut Vec<Slot>,
-) -> impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Step {
+) -> impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Visit {
     move |pass, slot, pool| {
         if remaining.is_zero() {
-            return Step::Stop;
+            return Visit::Stop;
         }
         let capacity = pass.fleet.classes.capacity(pass.fleet.class_of(pool));
-        let worth = row.worth(capacity);
-        if !capacity.covers(&row.min_unit) || !worth.reduces(remaining) {
-            return Step::SkipPool;
+        let usable = row.usable_capacity(capacity);
+        if !capacity.covers(&row.min_unit) || !usable.reduces(remaining) {
+            return Visit::SkipPool;
         }
-        remaining.subtract(&worth);
+        remaining.subtract(&usable);
         pass.claim_in(slot, pool);
         taken.push(slot);
-        Step::Claimed
+        Visit::Claimed
     }
 }

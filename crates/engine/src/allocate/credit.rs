@@ -8,10 +8,10 @@ use crate::base::hash::Map;
 use crate::base::index::{CapacityIx, ClusterIx, ProfileIx};
 use crate::demand::Row;
 use crate::fleet::{Fleet, Member};
-use crate::model::resource_vector::Lanes;
-use crate::model::step::Turn;
+use crate::model::resource_vector::ResourceVector;
+use crate::model::step::Step;
 use crate::pass::Domain;
-use crate::state::{Book, Gap};
+use crate::state::{ClusterState, Deficit};
 
 /// A part of credit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,45 +36,48 @@ impl Part {
 #[derive(Clone, Copy)]
 pub(super) struct View<'a, 't> {
     pub(super) fleet: &'a Fleet,
-    pub(super) book: &'t Book,
+    pub(super) state: &'t ClusterState,
     pub(super) row: &'a Row,
-    pub(super) turn: Turn,
+    pub(super) step: Step,
     /// The machines with the row's stamp.
-    pub(super) line: &'a [Member],
+    pub(super) own_machines: &'a [Member],
     /// The classes that match the row, 64 in a word.
     pub(super) matches: &'t [u64],
 }
 
 impl<'a> View<'a, '_> {
-    /// Shows the machines of a part that the row may be credited with, in keep order, as long as `goes_on` says so. A machine
+    /// Shows the machines of a part that the row may be credited with, in keep order, as long as `visit` says so. A machine
     /// of its own serves a Need even when it is smaller than the largest pod of today.
     pub(super) fn each(
         &self,
         part: Part,
-        stock: &mut Stock<'a>,
-        mut goes_on: impl FnMut(&'a Member) -> bool,
+        candidates: &mut CreditCandidates<'a>,
+        mut visit: impl FnMut(&'a Member) -> bool,
     ) {
-        let is_open = self.book.open_to(self.turn);
+        let is_open = self.state.open_to(self.step);
         if let Part::OwnBound | Part::OwnCreating = part {
-            let rosters = &self.fleet.rosters;
-            let creating = self.line.iter().rev().take_while(|member| rosters.terms(member).creating).count();
-            let (bound, creating) = self.line.split_at(self.line.len() - creating);
+            let membership = &self.fleet.membership;
+            let creating =
+                self.own_machines.iter().rev().take_while(|member| membership.info(member).creating).count();
+            let (bound, creating) = self.own_machines.split_at(self.own_machines.len() - creating);
             for member in if part == Part::OwnBound { bound } else { creating } {
-                stock.looked_at += 1;
+                candidates.examined += 1;
                 let serves =
-                    is_open(member) && has(self.matches, member.class) && rosters.terms(member).creditable;
-                if serves && !goes_on(member) {
+                    is_open(member) && has(self.matches, member.class) && membership.info(member).creditable;
+                if serves && !visit(member) {
                     return;
                 }
             }
             return;
         }
-        let (members, are_large) = stock.of(self, part);
+        let (members, are_large) = candidates.of(self, part);
         let serves = |member: &Member| {
-            is_open(member) && member.stamp != self.row.stamp && (are_large || self.is_large(member))
+            is_open(member)
+                && member.attribution != self.row.attribution
+                && (are_large || self.is_large(member))
         };
-        let last = members.iter().position(|member| serves(member) && !goes_on(member));
-        stock.looked_at += last.map_or(members.len(), |last| last + 1);
+        let last = members.iter().position(|member| serves(member) && !visit(member));
+        candidates.examined += last.map_or(members.len(), |last| last + 1);
     }
 
     /// Whether a machine is as large as the row's largest pod.
@@ -88,19 +91,19 @@ const LONG_RUN: usize = 6;
 
 /// What machines of the last few capacities are worth to a row, and whether they are as large as its largest pod.
 #[derive(Default)]
-struct Worths(Vec<(CapacityIx, Lanes, bool)>);
+struct UsableCache(Vec<(CapacityIx, ResourceVector, bool)>);
 
-impl Worths {
+impl UsableCache {
     const KEPT: usize = 4;
 
     #[inline]
     fn of(&mut self, view: &View<'_, '_>, member: &Member) -> (&[i64], bool) {
-        let ix = view.fleet.rosters.terms(member).capacity;
+        let ix = view.fleet.membership.info(member).capacity;
         let at = self.0.iter().position(|(known, ..)| *known == ix).unwrap_or_else(|| {
             self.0.truncate(Self::KEPT - 1);
             self.0.push((
                 ix,
-                view.row.worth(view.fleet.capacity_of(member)).into_owned(),
+                view.row.usable_capacity(view.fleet.capacity_of(member)).into_owned(),
                 view.is_large(member),
             ));
             self.0.len() - 1
@@ -112,94 +115,99 @@ impl Worths {
 /// What a row has picked so far. Nothing of it is claimed yet.
 #[derive(Default)]
 pub(super) struct Credit<'a> {
-    pub(super) gap: Gap,
+    pub(super) deficit: Deficit,
     /// In the order picked.
     pub(super) picks: Vec<&'a Member>,
     /// One of these is as large as the largest pod, or any is.
-    pub(super) floor_met: bool,
-    worths: Worths,
+    pub(super) min_unit_met: bool,
+    usable_cache: UsableCache,
 }
 
 impl<'a> Credit<'a> {
     /// Begins anew for a row.
     pub(super) fn reset(&mut self, row: &Row) {
-        self.gap.reset(&row.aggregate);
+        self.deficit.reset(&row.aggregate);
         self.picks.clear();
-        self.worths.0.clear();
-        self.floor_met = row.min_unit.is_zero();
+        self.usable_cache.0.clear();
+        self.min_unit_met = row.min_unit.is_zero();
     }
 
     /// Picks a machine if it lessens what is missing.
     fn offer(&mut self, view: &View<'a, '_>, member: &'a Member) {
-        let (worth, is_large) = self.worths.of(view, member);
-        if self.gap.take(worth) {
-            self.floor_met |= is_large;
+        let (usable, is_large) = self.usable_cache.of(view, member);
+        if self.deficit.take(usable) {
+            self.min_unit_met |= is_large;
             self.picks.push(member);
         }
     }
 
     /// Picks those of the row's own bound machines that are `wanted`, until it is covered. Says at how many it looked.
     pub(super) fn pick_own(&mut self, view: &View<'a, '_>, wanted: impl Fn(&Member) -> bool) -> usize {
-        let mut left = view.line;
+        let mut left = view.own_machines;
         while let [first, ..] = left
-            && !self.gap.is_closed()
+            && !self.deficit.is_closed()
         {
-            let terms = view.fleet.rosters.terms(first);
-            let (worth, is_large) = self.worths.of(view, first);
-            let (counts, before) = (terms.creditable && !terms.creating, self.picks.len());
+            let info = view.fleet.membership.info(first);
+            let (usable, is_large) = self.usable_cache.of(view, first);
+            let (counts, before) = (info.creditable && !info.creating, self.picks.len());
             let run;
-            (run, left) = left.split_at(left.iter().take_while(|member| member.terms == first.terms).count());
+            (run, left) = left.split_at(left.iter().take_while(|member| member.info == first.info).count());
             let run_of_wanted = run.iter().filter(|member| counts && wanted(member));
             if run.len() < LONG_RUN {
-                self.picks.extend(run_of_wanted.take_while(|_| self.gap.take(worth)));
+                self.picks.extend(run_of_wanted.take_while(|_| self.deficit.take(usable)));
             } else {
-                self.picks.extend(run_of_wanted.take(self.gap.room_for(worth)));
-                self.gap.take_many(worth, self.picks.len() - before);
+                self.picks.extend(run_of_wanted.take(self.deficit.room_for(usable)));
+                self.deficit.take_many(usable, self.picks.len() - before);
             }
-            self.floor_met |= is_large && self.picks.len() > before;
+            self.min_unit_met |= is_large && self.picks.len() > before;
         }
-        view.line.len() - left.len()
+        view.own_machines.len() - left.len()
     }
 
     /// Picks from all parts, for a gang inside its domain, until the row is covered.
-    pub(super) fn pick(&mut self, view: &View<'a, '_>, stock: &mut Stock<'a>, domain: Option<Domain>) {
+    pub(super) fn pick(
+        &mut self,
+        view: &View<'a, '_>,
+        candidates: &mut CreditCandidates<'a>,
+        domain: Option<Domain>,
+    ) {
         for part in Part::ALL {
-            if self.gap.is_closed() {
+            if self.deficit.is_closed() {
                 return;
             }
-            view.each(part, stock, |member| {
+            view.each(part, candidates, |member| {
                 if domain.is_none_or(|domain| domain.has(&view.fleet.classes, member.class)) {
                     self.offer(view, member);
                 }
-                !self.gap.is_closed()
+                !self.deficit.is_closed()
             });
         }
     }
 }
 
 /// Where the machines for one profile are listed.
-struct Shelf<'a> {
+struct CandidateList<'a> {
     /// Only those as large as this are. Most profiles have one row in a cluster, and few machines of others suit it.
-    floor: Option<&'a Lanes>,
+    min_unit: Option<&'a ResourceVector>,
     orphans: Range<usize>,
     siblings: Range<usize>,
 }
 
 /// The lists of the cluster that is being walked.
 #[derive(Default)]
-pub(super) struct Stock<'a> {
+pub(super) struct CreditCandidates<'a> {
     cluster: Option<ClusterIx>,
-    shelves: Map<ProfileIx, Shelf<'a>>,
+    by_profile: Map<ProfileIx, CandidateList<'a>>,
     listed: Vec<&'a Member>,
     /// Room for sorting: whether the stamp names a Need of today.
     keyed: Vec<(bool, &'a Member)>,
     /// How often a single machine was looked at.
-    pub(super) looked_at: usize,
+    pub(super) examined: usize,
 }
 
-impl<'a> Stock<'a> {
+impl<'a> CreditCandidates<'a> {
     /// From now on this cluster is walked.
-    pub(super) fn turn_to(&mut self, cluster: ClusterIx) {
+    pub(super) fn start_cluster(&mut self, cluster: ClusterIx) {
         if self.cluster.replace(cluster) != Some(cluster) {
             self.clear();
         }
@@ -207,7 +215,7 @@ impl<'a> Stock<'a> {
 
     /// Forgets the lists of the cluster.
     pub(super) fn clear(&mut self) {
-        self.shelves.clear();
+        self.by_profile.clear();
         self.listed.clear();
     }
 
@@ -215,53 +223,56 @@ impl<'a> Stock<'a> {
     /// large as its largest pod.
     pub(super) fn of(&mut self, view: &View<'a, '_>, part: Part) -> (&[&'a Member], bool) {
         let row = view.row;
-        let mut list = |floor| {
-            self.looked_at += view.fleet.rosters.of(row.cluster).len();
-            Shelf::list(view, floor, &mut self.keyed, &mut self.listed)
+        let mut list = |min_unit| {
+            self.examined += view.fleet.membership.of(row.cluster).len();
+            CandidateList::list(view, min_unit, &mut self.keyed, &mut self.listed)
         };
-        let shelf = self.shelves.entry(row.profile).or_insert_with(|| list(Some(&row.min_unit)));
-        if shelf.floor.is_some_and(|floor| !row.min_unit.covers(floor)) {
-            *shelf = list(None);
+        let entry = self.by_profile.entry(row.profile).or_insert_with(|| list(Some(&row.min_unit)));
+        if entry.min_unit.is_some_and(|min_unit| !row.min_unit.covers(min_unit)) {
+            *entry = list(None);
         }
-        let are_large = shelf.floor.is_some_and(|floor| floor.covers(&row.min_unit));
-        let left = if part == Part::Orphans { &mut shelf.orphans } else { &mut shelf.siblings };
-        let is_open = view.book.open_to(view.turn);
+        let are_large = entry.min_unit.is_some_and(|min_unit| min_unit.covers(&row.min_unit));
+        let left = if part == Part::Orphans { &mut entry.orphans } else { &mut entry.siblings };
+        let is_open = view.state.open_to(view.step);
         left.start += self.listed[left.clone()].iter().take_while(|member| !is_open(member)).count();
         (&self.listed[left.clone()], are_large)
     }
 }
 
-impl<'a> Shelf<'a> {
+impl<'a> CandidateList<'a> {
     /// Appends the machines to `listed`.
     fn list(
         view: &View<'a, '_>,
-        floor: Option<&'a Lanes>,
+        min_unit: Option<&'a ResourceVector>,
         keyed: &mut Vec<(bool, &'a Member)>,
         listed: &mut Vec<&'a Member>,
     ) -> Self {
-        let (rosters, is_open) = (&view.fleet.rosters, view.book.open_to(view.turn));
+        let (membership, is_open) = (&view.fleet.membership, view.state.open_to(view.step));
         // Few match, so that is asked first.
         let matches = view.matches;
-        for member in
-            rosters.of(view.row.cluster).iter().filter(|member| has(matches, member.class) && is_open(member))
+        for member in membership
+            .of(view.row.cluster)
+            .iter()
+            .filter(|member| has(matches, member.class) && is_open(member))
         {
-            let terms = rosters.terms(member);
-            if terms.creditable
-                && !terms.creating
-                && terms.is_vacant()
-                && !(terms.node_use.is_none() && view.book.is_replacement(member.stamp))
-                && floor.is_none_or(|floor| view.fleet.capacity_of(member).covers(floor))
+            let info = membership.info(member);
+            if info.creditable
+                && !info.creating
+                && info.is_vacant()
+                && !(info.node_use.is_none() && view.state.is_replacement(member.attribution))
+                && min_unit.is_none_or(|min_unit| view.fleet.capacity_of(member).covers(min_unit))
             {
-                let same = keyed.last().filter(|(_, last)| last.stamp == member.stamp);
-                let is_named = same.map_or_else(|| view.book.names(member.stamp), |(is_named, _)| *is_named);
-                view.fleet.fetch_rank(member.slot);
+                let same = keyed.last().filter(|(_, last)| last.attribution == member.attribution);
+                let is_named =
+                    same.map_or_else(|| view.state.names(member.attribution), |(is_named, _)| *is_named);
+                view.fleet.prefetch_rank(member.slot);
                 keyed.push((is_named, member));
             }
         }
         keyed.sort_by(|(a_is_named, a), (b_is_named, b)| {
-            let key = |member: &Member| (&rosters.terms(member).keep, view.fleet.rank(member.slot));
+            let key = |member: &Member| (&membership.info(member).keep, view.fleet.rank(member.slot));
             // A line is in keep order already.
-            if a.stamp == b.stamp {
+            if a.attribution == b.attribution {
                 std::ptr::from_ref(*a).cmp(&std::ptr::from_ref(*b))
             } else {
                 a_is_named.cmp(b_is_named).then_with(|| key(a).cmp(&key(b)))
@@ -269,6 +280,6 @@ impl<'a> Shelf<'a> {
         });
         let orphans = listed.len()..listed.len() + keyed.partition_point(|(is_named, ..)| !is_named);
         listed.extend(keyed.drain(..).map(|(.., member)| member));
-        Self { floor, siblings: orphans.end..listed.len(), orphans }
+        Self { min_unit, siblings: orphans.end..listed.len(), orphans }
     }
 }

@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 
 use smallvec::SmallVec;
 
-use super::credit::{Part, Stock, View};
+use super::credit::{CreditCandidates, Part, View};
 use crate::base::bits::has;
-use crate::base::index::{BulletinIx, CapacityIx, ClassIx, KeyIx, ValueIx};
+use crate::base::index::{CapacityIx, ClassIx, KeyIx, SharedListIx, ValueIx};
 use crate::demand::Row;
 use crate::model::symbols::Symbols;
-use crate::pass::{Best, Domain, Kind, Offer, Pass, TOLD, Told, Wish};
+use crate::pass::{BestDomains, Coverage, Domain, GangShape, MAX_CANDIDATES, Offer, OfferKind, Pass};
 
 /// Where a gang goes.
 #[derive(Debug, Clone)]
@@ -17,9 +17,9 @@ pub(crate) struct Choice {
     /// `None`: no machine anywhere helps.
     pub(crate) domain: Option<Domain>,
     pub(crate) satisfiable: bool,
-    pub(crate) candidates: Best,
+    pub(crate) candidates: BestDomains,
     /// What has the other candidates, if those are only where the gang has a claim on something.
-    pub(crate) bulletin: Option<BulletinIx>,
+    pub(crate) shared_list: Option<SharedListIx>,
 }
 
 /// The values in which a gang has a claim on something, in ascending order.
@@ -28,20 +28,20 @@ pub(super) type Offers = SmallVec<[(ValueIx, Offer); 6]>;
 impl Choice {
     /// That of a gang that wants nothing: it needs no domain.
     pub(crate) fn nothing_wanted() -> Self {
-        Self { domain: None, satisfiable: true, candidates: Best::new(), bulletin: None }
+        Self { domain: None, satisfiable: true, candidates: BestDomains::new(), shared_list: None }
     }
 }
 
 /// Machines that help a gang, each by its domain.
 #[derive(Default)]
-struct Census(SmallVec<[(ValueIx, Kind, CapacityIx, u32); 64]>);
+struct DomainCounts(SmallVec<[(ValueIx, OfferKind, CapacityIx, u32); 64]>);
 
-impl Census {
+impl DomainCounts {
     fn add(
         &mut self,
         view: &View<'_, '_>,
         key: KeyIx,
-        kind: Kind,
+        kind: OfferKind,
         (class, capacity): (ClassIx, CapacityIx),
         machines: u32,
     ) {
@@ -58,14 +58,20 @@ impl Census {
         }
     }
 
-    fn add_part<'a>(&mut self, view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx, part: Part) {
+    fn add_part<'a>(
+        &mut self,
+        view: &View<'a, '_>,
+        candidates: &mut CreditCandidates<'a>,
+        key: KeyIx,
+        part: Part,
+    ) {
         let kind = match part {
-            Part::OwnBound | Part::OwnCreating => Kind::Own,
-            Part::Orphans => Kind::Nobodys,
-            Part::Siblings => Kind::Siblings,
+            Part::OwnBound | Part::OwnCreating => OfferKind::Own,
+            Part::Orphans => OfferKind::Orphan,
+            Part::Siblings => OfferKind::Siblings,
         };
-        view.each(part, stock, |member| {
-            self.add(view, key, kind, (member.class, view.fleet.rosters.terms(member).capacity), 1);
+        view.each(part, candidates, |member| {
+            self.add(view, key, kind, (member.class, view.fleet.membership.info(member).capacity), 1);
             true
         });
     }
@@ -86,29 +92,37 @@ impl Census {
 }
 
 /// Whether the gang's own bound machines in one domain cover it.
-pub(super) fn own_suffice<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx) -> bool {
-    let mut census = Census::default();
-    census.add_part(view, stock, key, Part::OwnBound);
-    census.offers(view).iter().any(|(_, offer)| offer.own.covers(&view.row.aggregate))
+pub(super) fn own_suffice<'a>(
+    view: &View<'a, '_>,
+    candidates: &mut CreditCandidates<'a>,
+    key: KeyIx,
+) -> bool {
+    let mut counts = DomainCounts::default();
+    counts.add_part(view, candidates, key, Part::OwnBound);
+    counts.offers(view).iter().any(|(_, offer)| offer.own.covers(&view.row.aggregate))
 }
 
 /// What the cluster has or gets in each value: unclaimed machines that match and help, and the gang's own drains.
-pub(super) fn claims_on<'a>(view: &View<'a, '_>, stock: &mut Stock<'a>, key: KeyIx) -> Offers {
-    let (View { fleet, row, .. }, mut census) = (view, Census::default());
-    Part::ALL.into_iter().for_each(|part| census.add_part(view, stock, key, part));
+pub(super) fn claims_on<'a>(
+    view: &View<'a, '_>,
+    candidates: &mut CreditCandidates<'a>,
+    key: KeyIx,
+) -> Offers {
+    let (View { fleet, row, .. }, mut counts) = (view, DomainCounts::default());
+    Part::ALL.into_iter().for_each(|part| counts.add_part(view, candidates, key, part));
     for ix in fleet.pools.draining_for(row.owner()) {
         let class = fleet.class_of(ix);
         if has(view.matches, class) && fleet.classes.capacity(class).covers(&row.min_unit) {
-            census.add(
+            counts.add(
                 view,
                 key,
-                Kind::OwnDrain,
+                OfferKind::OwnDrain,
                 (class, fleet.classes.get(class).capacity),
                 fleet.pools.size(ix),
             );
         }
     }
-    census.offers(view)
+    counts.offers(view)
 }
 
 /// The best domain in which credit covers a gang. Such a one is better than any other, whatever is free.
@@ -125,7 +139,7 @@ pub(super) fn is_served(offers: &Offers, row: &Row, domain: Domain) -> bool {
 }
 
 /// Whether a gang has more of its own in a domain than anywhere else. If it is served there, no more credit can move it.
-pub(super) fn is_at_home(offers: &Offers, row: &Row, domain: Domain) -> bool {
+pub(super) fn is_own_domain(offers: &Offers, row: &Row, domain: Domain) -> bool {
     let own = |here: bool| {
         let offers =
             offers.iter().filter(|(value, offer)| (*value == domain.value) == here && !offer.own.is_zero());
@@ -137,37 +151,47 @@ pub(super) fn is_at_home(offers: &Offers, row: &Row, domain: Domain) -> bool {
 /// Where a gang goes with what is free now.
 pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: KeyIx) -> Choice {
     let (deficit, symbols) = (&row.aggregate, pass.symbols);
-    let (terrain, _) = pass.domain_capacity(Wish::of(row), key);
+    let (index, _) = pass.domain_capacity(GangShape::of(row), key);
     for (value, offer) in &mut offers {
-        terrain.free(*value).into_iter().for_each(|free| offer.join(free));
+        index.free(*value).into_iter().for_each(|free| offer.join(free));
     }
-    let told =
-        |(value, offer): &(ValueIx, Offer)| Told { value: *value, per_mille: offer.total.per_mille(deficit) };
-    let candidates =
-        tell(symbols, &terrain.best_covered(deficit), &offers.iter().map(told).collect::<Best>());
+    let coverage = |(value, offer): &(ValueIx, Offer)| Coverage {
+        value: *value,
+        per_mille: offer.total.per_mille(deficit),
+    };
+    let candidates = merge_candidates(
+        symbols,
+        &index.best_covered(deficit),
+        &offers.iter().map(coverage).collect::<BestDomains>(),
+    );
 
     let is_ours = |value| offers.binary_search_by_key(&value, |(value, _)| *value).is_ok();
     let ours = offers.iter().map(|(value, offer)| (offer.rank(deficit), *value));
-    let all = ours.chain(terrain.best(deficit, is_ours));
+    let all = ours.chain(index.best(deficit, is_ours));
     let best = all.max_by_key(|(rank, value)| (*rank, Reverse(symbols.value_text(*value))));
 
     let satisfiable = best.is_some_and(|((satisfiable, ..), _)| satisfiable);
-    Choice { domain: best.map(|(_, value)| Domain { key, value }), satisfiable, candidates, bulletin: None }
+    Choice {
+        domain: best.map(|(_, value)| Domain { key, value }),
+        satisfiable,
+        candidates,
+        shared_list: None,
+    }
 }
 
 /// The best covered values, from the best by what is `free` and those where the gang has a claim on something. A claim only adds
 /// to what is free, so no other value can be among them.
-pub(super) fn tell(symbols: &Symbols, free: &[Told], ours: &[Told]) -> Best {
-    let mut best = Best::from_slice(free);
+pub(super) fn merge_candidates(symbols: &Symbols, free: &[Coverage], ours: &[Coverage]) -> BestDomains {
+    let mut best = BestDomains::from_slice(free);
     best.retain(|free| ours.iter().all(|own| own.value != free.value));
     for own in ours {
-        let text = |told: &Told| symbols.value_text(told.value);
-        let is_in_front = |other: &Told| {
+        let text = |coverage: &Coverage| symbols.value_text(coverage.value);
+        let is_in_front = |other: &Coverage| {
             own.per_mille.cmp(&other.per_mille).then_with(|| text(other).cmp(&text(own))).is_lt()
         };
         let place = best.iter().rposition(is_in_front).map_or(0, |last| last + 1);
-        if place < TOLD {
-            best.truncate(TOLD - 1);
+        if place < MAX_CANDIDATES {
+            best.truncate(MAX_CANDIDATES - 1);
             best.insert(place, *own);
         }
     }

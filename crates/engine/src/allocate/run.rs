@@ -5,112 +5,133 @@
 //! Credit is the matter of one cluster, so clusters are walked one after the other (`walk.rs`). What touches machines that all
 //! of them share is put on an agenda and done afterwards, in the order of all turns of the fleet.
 
-use super::outcome::{Found, Outcome};
+use super::outcome::{Allocation, Outcome};
 use super::priority_queue::{self, Item};
-use super::satisfied_gangs::Listeners;
+use super::satisfied_gangs::SatisfiedGangs;
 use super::serve::serve;
 use super::units;
 use super::walk::Walker;
 use crate::base::hash::Set;
 use crate::base::index::ClusterIx;
 use crate::base::prefetch;
-use crate::model::step::{Round, Seat, Turn};
+use crate::model::step::{Round, RowHandle, Step};
 use crate::pack::Packer;
 use crate::pass::Pass;
-use crate::state::{Bid, Book};
+use crate::state::{AcquisitionRequest, ClusterState};
 
 /// The parts of the incremental state that allocation reads and updates.
 pub(crate) struct Carried<'s> {
-    pub(crate) books: &'s mut [Book],
-    pub(crate) listeners: &'s mut Listeners,
-    pub(crate) swayable: &'s mut Set<Seat>,
-    pub(crate) bids: &'s mut Vec<Bid>,
+    pub(crate) cluster_states: &'s mut [ClusterState],
+    pub(crate) satisfied_gangs: &'s mut SatisfiedGangs,
+    pub(crate) unowned_dependents: &'s mut Set<RowHandle>,
+    pub(crate) requests: &'s mut Vec<AcquisitionRequest>,
 }
 
-/// Runs the phase: walks some clusters, and serves their bids and those that the ledger kept. `all_bid`: the outcomes of rows that
+/// Runs the phase: walks some clusters, and serves their bids and those that the ledger kept. `record_all`: the outcomes of rows that
 /// credit covers are wanted, too.
 pub(crate) fn run<'a>(
     pass: &mut Pass<'a>,
     packer: &mut Packer<'a>,
-    Carried { books, listeners, swayable, bids }: Carried<'_>,
+    Carried { cluster_states, satisfied_gangs, unowned_dependents, requests }: Carried<'_>,
     clusters: &[ClusterIx],
-    all_bid: bool,
-) -> Found {
-    let (agenda, queues, found, stock, credit) = Default::default();
-    let mut walker =
-        Walker { pass, listeners, swayable, all_bid, packer, agenda, queues, found, stock, credit };
+    record_all: bool,
+) -> Allocation {
+    let (pending, queues, allocation, candidates, credit) = Default::default();
+    let mut walker = Walker {
+        pass,
+        satisfied_gangs,
+        unowned_dependents,
+        record_all,
+        packer,
+        pending,
+        queues,
+        allocation,
+        candidates,
+        credit,
+    };
     for (at, cluster) in clusters.iter().enumerate() {
-        fetch_for(walker.pass, books, &clusters[at..]);
-        prefetch::read_all(walker.pass.fleet.rosters.of(*cluster), |member| member.slot.at());
-        walker.walk(*cluster, &mut books[cluster.at()], None);
+        prefetch_for(walker.pass, cluster_states, &clusters[at..]);
+        prefetch::touch(walker.pass.fleet.membership.of(*cluster), |member| member.slot.at());
+        walker.walk(*cluster, &mut cluster_states[cluster.at()], None);
     }
-    for bid in bids.drain(..) {
-        let book = &books[bid.seat.cluster.at()];
-        if book.bids_again(bid.seat.at)
-            && let Some(row) = walker.pass.demand.row(bid.ix)
+    for request in requests.drain(..) {
+        let state = &cluster_states[request.handle.cluster.at()];
+        if state.repeats_request(request.handle.at)
+            && let Some(row) = walker.pass.demand.row(request.ix)
         {
-            let time =
-                priority_queue::time(walker.pass.symbols, book, row, Turn::of(bid.seat.at, Round::Second));
-            walker.agenda.push(time, Item::BidAgain(bid));
+            let time = priority_queue::time(
+                walker.pass.symbols,
+                state,
+                row,
+                Step::of(request.handle.at, Round::Second),
+            );
+            walker.pending.push(time, Item::RepeatedRequest(request));
         }
     }
-    walker.found.outcomes.reserve(walker.agenda.len());
-    while let Some(item) = walker.agenda.pop() {
+    walker.allocation.outcomes.reserve(walker.pending.len());
+    while let Some(item) = walker.pending.pop() {
         match item {
-            Item::Resume(cluster, turn) => walker.walk(cluster, &mut books[cluster.at()], Some(turn)),
-            Item::Bid(bid, choice) => {
-                walker.found.outcomes.extend(serve(walker.pass, &mut walker.queues, bid, choice))
+            Item::Resume(cluster, step) => {
+                walker.walk(cluster, &mut cluster_states[cluster.at()], Some(step))
             }
-            Item::BidAgain(bid) if books[bid.seat.cluster.at()].bids_again(bid.seat.at) => {
-                walker.found.rows += 1;
-                walker.found.outcomes.extend(serve(walker.pass, &mut walker.queues, bid, None));
+            Item::Request(request, choice) => {
+                walker.allocation.outcomes.extend(serve(walker.pass, &mut walker.queues, request, choice))
             }
-            Item::BidAgain(_) => {}
+            Item::RepeatedRequest(request)
+                if cluster_states[request.handle.cluster.at()].repeats_request(request.handle.at) =>
+            {
+                walker.allocation.rows += 1;
+                walker.allocation.outcomes.extend(serve(walker.pass, &mut walker.queues, request, None));
+            }
+            Item::RepeatedRequest(_) => {}
         }
     }
-    let Walker { mut found, stock, .. } = walker;
-    pass.looked(stock.looked_at);
-    units::finish(pass, packer, books, &mut found);
-    listeners.tell(pass, &mut found);
-    found
+    let Walker { mut allocation, candidates, .. } = walker;
+    pass.count_examined(candidates.examined);
+    units::finish(pass, packer, cluster_states, &mut allocation);
+    satisfied_gangs.refresh_candidates(pass, &mut allocation);
+    allocation
 }
 
 /// Keeps for the next pass the rows that credit does not cover. A plain one bids for the same again; a gang chooses anew by what
 /// is free, and with its domain what its neighbours find. A row with units is packed again.
 pub(crate) fn keep_open(
     outcomes: Vec<Outcome>,
-    Carried { books, bids, .. }: Carried<'_>,
-    stirred: &mut Vec<ClusterIx>,
+    Carried { cluster_states, requests, .. }: Carried<'_>,
+    dirty: &mut Vec<ClusterIx>,
 ) {
-    for Outcome { seat, ix, mut credited, local, lack, choice, is_packed, .. } in
+    for Outcome { handle, ix, mut credited, local, shortage, choice, is_packed, .. } in
         outcomes.into_iter().filter(|outcome| outcome.is_open() || outcome.is_packed)
     {
         if choice.is_some() || is_packed {
-            stirred.push(seat.cluster);
+            dirty.push(handle.cluster);
         } else {
-            books[seat.cluster.at()].briefs[seat.at as usize].bids_again = true;
+            cluster_states[handle.cluster.at()].row_states[handle.at as usize].repeats_request = true;
             credited.truncate(local);
-            bids.push(Bid { seat, ix, credited, lack });
+            requests.push(AcquisitionRequest { handle, ix, credited, shortage });
         }
     }
 }
 
 /// Prefetches for the clusters that follow the first: the nearer, the deeper.
-fn fetch_for(pass: &Pass<'_>, books: &[Book], clusters: &[ClusterIx]) {
+fn prefetch_for(pass: &Pass<'_>, cluster_states: &[ClusterState], clusters: &[ClusterIx]) {
     if let Some(cluster) = clusters.get(3) {
-        prefetch::fetch(&books[cluster.at()]);
-        pass.fleet.rosters.fetch(*cluster);
+        prefetch::value(&cluster_states[cluster.at()]);
+        pass.fleet.membership.prefetch(*cluster);
     }
     if let Some(cluster) = clusters.get(2) {
-        books[cluster.at()].fetch();
+        cluster_states[cluster.at()].prefetch();
     }
     if let Some(cluster) = clusters.get(1) {
-        let book = &books[cluster.at()];
-        for (brief, entry) in book.briefs.iter().zip(&book.entries) {
-            let minds = brief.minds[0].max(brief.minds[1]);
-            if book.news.concern(minds, brief.stamp, || pass.matching.bits(brief.profile)) {
-                pass.demand.fetch(brief.ix);
-                prefetch::fetch(&entry.leeway);
+        let state = &cluster_states[cluster.at()];
+        for (row_state, entry) in state.row_states.iter().zip(&state.cached_demands) {
+            let trigger = row_state.triggers[0].max(row_state.triggers[1]);
+            if state
+                .changes
+                .invalidates(trigger, row_state.attribution, || pass.matching.bits(row_state.profile))
+            {
+                pass.demand.prefetch(row_state.ix);
+                prefetch::value(&entry.bounds);
             }
         }
     }

@@ -6,28 +6,28 @@ use super::outcome::Outcome;
 use super::{spread, unowned};
 use crate::base::index::Slot;
 use crate::demand::Row;
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Pass, Queues};
-use crate::state::Bid;
+use crate::state::AcquisitionRequest;
 
 /// Acquires for a bid, and adds its row to those of the pass.
 pub(super) fn serve(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
-    Bid { seat, ix, mut credited, lack }: Bid,
+    AcquisitionRequest { handle, ix, mut credited, shortage }: AcquisitionRequest,
     choice: Option<Box<Choice>>,
 ) -> Option<Outcome> {
     let (row, local) = (pass.demand.row(ix)?, credited.len());
     pass.rows.push(row);
     pass.serve(ix);
-    pass.matching.look(row.profile, &pass.fleet.classes);
-    let missing = unowned::count_on(pass, queues, row, choice.as_deref(), &lack, &mut credited);
+    pass.matching.update(row.profile, &pass.fleet.classes);
+    let missing = unowned::count_on(pass, queues, row, choice.as_deref(), &shortage, &mut credited);
     let mut residual = missing.clone();
     let acquired = acquire(pass, queues, row, &credited, choice.as_deref(), &mut residual);
     Some(Outcome {
-        seat,
+        handle,
         ix,
-        lack,
+        shortage,
         is_packed: false,
         local,
         missing,
@@ -35,7 +35,7 @@ pub(super) fn serve(
         credited,
         acquired,
         choice,
-        relief: None,
+        preemption: None,
     })
 }
 
@@ -46,7 +46,7 @@ fn acquire(
     row: &Row,
     credited: &[Slot],
     choice: Option<&Choice>,
-    missing: &mut Lanes,
+    missing: &mut ResourceVector,
 ) -> Vec<Slot> {
     match choice {
         _ if missing.is_zero() => Vec::new(),

@@ -10,8 +10,8 @@ use crate::base::index::{ClassIx, Slot, ValueIx};
 use crate::demand::Row;
 use crate::model::cost::AcquireKey;
 use crate::model::matching::SpreadRule;
-use crate::model::resource_vector::{LaneSet, Lanes};
-use crate::pass::{Aside, Matched, Order, Pass, Queue, Queues, SpreadKey, Tier, Universe};
+use crate::model::resource_vector::{DimensionSet, ResourceVector};
+use crate::pass::{EligibleDomains, Matched, Order, Pass, Queue, Queues, Skipped, SpreadKey, Tier};
 
 /// How a Need's machines lie in the domains of every rule.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ struct Tally {
     rule: SpreadRule,
     counts: Map<ValueIx, usize>,
     /// The domains that must not fall behind.
-    universe: Set<ValueIx>,
+    eligible: Set<ValueIx>,
     /// The smallest count of the universe.
     fewest: usize,
 }
@@ -35,7 +35,7 @@ impl Tally {
     }
 
     fn measure(&mut self) {
-        self.fewest = self.universe.iter().map(|value| self.count(*value)).min().unwrap_or(usize::MAX);
+        self.fewest = self.eligible.iter().map(|value| self.count(*value)).min().unwrap_or(usize::MAX);
     }
 }
 
@@ -45,14 +45,15 @@ impl Spread {
         let rules = pass.matching.spread(row.profile).iter().map(|rule| Tally {
             rule: *rule,
             counts: Map::default(),
-            universe: Set::default(),
+            eligible: Set::default(),
             fewest: 0,
         });
         let mut spread = Self { rules: rules.collect() };
-        let free = free_universe(pass, row);
+        let free = free_domains(pass, row);
         for (tally, free) in spread.rules.iter_mut().zip(free.iter()) {
-            let home = home(pass, row).filter_map(|class| pass.fleet.classes.domain(class, tally.rule.key));
-            tally.universe = free.iter().copied().chain(home).collect();
+            let cluster_classes = cluster_classes(pass, row)
+                .filter_map(|class| pass.fleet.classes.domain(class, tally.rule.key));
+            tally.eligible = free.iter().copied().chain(cluster_classes).collect();
             tally.measure();
         }
         machines.for_each(|slot| spread.add(pass, pass.fleet.class(slot), false));
@@ -65,7 +66,7 @@ impl Spread {
             if let Some(value) = pass.fleet.classes.domain(class, tally.rule.key) {
                 *tally.counts.entry(value).or_default() += 1;
                 if opens {
-                    tally.universe.insert(value);
+                    tally.eligible.insert(value);
                 }
                 tally.measure();
             }
@@ -86,9 +87,9 @@ impl Spread {
 
 /// The domains with a free machine that could serve the Need, claimed or not: the same for all Needs of its profile
 /// and floor, in all of a pass.
-fn free_universe(pass: &Pass<'_>, row: &Row) -> Universe {
+fn free_domains(pass: &Pass<'_>, row: &Row) -> EligibleDomains {
     let key = (row.profile, row.min_unit.clone());
-    if let Some(known) = pass.universes.borrow().get(&key) {
+    if let Some(known) = pass.eligible_domains.borrow().get(&key) {
         return known.clone();
     }
     let classes = &pass.fleet.classes;
@@ -103,19 +104,20 @@ fn free_universe(pass: &Pass<'_>, row: &Row) -> Universe {
         let values: Set<ValueIx> = free.iter().filter_map(|class| classes.domain(*class, rule.key)).collect();
         values.into_iter().collect()
     };
-    let universe: Universe = pass.matching.spread(row.profile).iter().map(domains).collect();
-    pass.universes.borrow_mut().insert(key, universe.clone());
-    universe
+    let eligible: EligibleDomains = pass.matching.spread(row.profile).iter().map(domains).collect();
+    pass.eligible_domains.borrow_mut().insert(key, eligible.clone());
+    eligible
 }
 
 /// The classes with a machine that could serve the Need and is bound to its cluster or being created for it, claimed
 /// or not.
-fn home(pass: &Pass<'_>, row: &Row) -> impl Iterator<Item = ClassIx> {
-    let (rosters, matches) = (&pass.fleet.rosters, pass.matching.bits(row.profile));
-    let members = rosters.of(row.cluster).iter().filter(move |member| has(matches, member.class));
+fn cluster_classes(pass: &Pass<'_>, row: &Row) -> impl Iterator<Item = ClassIx> {
+    let (membership, matches) = (&pass.fleet.membership, pass.matching.bits(row.profile));
+    let members = membership.of(row.cluster).iter().filter(move |member| has(matches, member.class));
     members.filter_map(move |member| {
         let is_large = pass.fleet.capacity_of(member).covers(&row.min_unit);
-        (is_large && (!rosters.terms(member).creating || member.stamp == row.stamp)).then_some(member.class)
+        (is_large && (!membership.info(member).creating || member.attribution == row.attribution))
+            .then_some(member.class)
     })
 }
 
@@ -126,7 +128,7 @@ pub(super) fn acquire(
     queues: &mut Queues,
     row: &Row,
     credited: &[Slot],
-    remaining: &mut Lanes,
+    remaining: &mut ResourceVector,
 ) -> Vec<Slot> {
     let mut taken = Vec::new();
     let mut spread = Spread::of(pass, row, credited.iter().copied());
@@ -139,30 +141,32 @@ pub(super) fn acquire(
         let (tier, cost) = pass.acquisition_key(row, &requested, pool)?;
         Some((tier, (cost, texts(pass, row, pass.fleet.class_of(pool)))))
     });
-    let mut aside = Aside::default();
+    let mut skipped = Skipped::default();
     while !remaining.is_zero() {
         let allows = |pass: &Pass<'_>, class: ClassIx| spread.allows(pass, class);
         let helps = |pass: &Pass<'_>, class: ClassIx| {
             let capacity = pass.fleet.classes.capacity(class);
-            capacity.covers(&row.min_unit) && row.worth(capacity).reduces(remaining)
+            capacity.covers(&row.min_unit) && row.usable_capacity(capacity).reduces(remaining)
         };
-        let Some((slot, pool)) = candidates.first(pass, allows, helps, &mut aside) else { break };
+        let Some((slot, pool)) = candidates.first(pass, allows, helps, &mut skipped) else { break };
         let class = pass.fleet.class_of(pool);
         pass.claim_in(slot, pool);
         spread.add(pass, class, false);
-        remaining.subtract(&row.worth(pass.fleet.classes.capacity(class)));
+        remaining.subtract(&row.usable_capacity(pass.fleet.classes.capacity(class)));
         taken.push(slot);
     }
-    candidates.take_back(aside);
+    candidates.restore(skipped);
 
     taken
 }
 
 /// All classes that match, in order. Those of equal keys lie in the same domains.
-fn in_order(pass: &mut Pass<'_>, row: &Row, requested: &LaneSet) -> Arc<Order<SpreadKey>> {
-    let sight = (pass.matching.serial(row.profile), requested.clone());
+fn in_order(pass: &mut Pass<'_>, row: &Row, requested: &DimensionSet) -> Arc<Order<SpreadKey>> {
+    let cache_key = (pass.matching.serial(row.profile), requested.clone());
     let number = pass.matching.classes(row.profile).len();
-    if let Some(known) = pass.lookout.spread_orders.get(&sight).filter(|known| known.number == number) {
+    if let Some(known) =
+        pass.supply_cache.spread_orders.get(&cache_key).filter(|known| known.number == number)
+    {
         return known.order.clone();
     }
     let order = pass.acquisition_order(row, requested);
@@ -170,7 +174,7 @@ fn in_order(pass: &mut Pass<'_>, row: &Row, requested: &LaneSet) -> Arc<Order<Sp
     let mut sorted: Vec<_> = order.iter().map(|(place, class)| (key(place, class), class)).collect();
     sorted.sort_unstable();
     let order = Arc::new(Order::of(sorted));
-    pass.lookout.spread_orders.insert(sight, Matched { number, order: order.clone() });
+    pass.supply_cache.spread_orders.insert(cache_key, Matched { number, order: order.clone() });
     order
 }
 

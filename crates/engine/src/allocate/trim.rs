@@ -2,17 +2,22 @@
 
 use crate::base::index::Slot;
 use crate::demand::Row;
-use crate::model::resource_vector::{Lanes, Sum};
+use crate::model::resource_vector::{ResourceVector, Sum};
 use crate::pass::Pass;
 
 /// Removes from `taken` each machine, last taken first, without which the rest still covers what was missing. Gives
 /// the removed ones.
-pub(crate) fn surplus(pass: &Pass<'_>, row: &Row, missing: &Lanes, taken: &mut Vec<Slot>) -> Vec<Slot> {
+pub(crate) fn surplus(
+    pass: &Pass<'_>,
+    row: &Row,
+    missing: &ResourceVector,
+    taken: &mut Vec<Slot>,
+) -> Vec<Slot> {
     let mut sum = Sum::default();
-    taken.iter().for_each(|slot| sum.add(&row.worth(pass.fleet.capacity(*slot))));
+    taken.iter().for_each(|slot| sum.add(&row.usable_capacity(pass.fleet.capacity(*slot))));
     let (mut kept, mut removed) = (Vec::with_capacity(taken.len()), Vec::new());
     for slot in taken.drain(..).rev() {
-        let superfluous = sum.spare(&row.worth(pass.fleet.capacity(slot)), missing);
+        let superfluous = sum.spare(&row.usable_capacity(pass.fleet.capacity(slot)), missing);
         if superfluous { removed.push(slot) } else { kept.push(slot) }
     }
     kept.reverse();

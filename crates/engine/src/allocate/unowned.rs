@@ -9,9 +9,9 @@ use super::acquire::fill;
 use super::gang::Choice;
 use crate::base::index::{PoolIx, Slot};
 use crate::demand::Row;
-use crate::model::resource_vector::Lanes;
-use crate::pass::{Domain, Order, Pass, Queue, Queues, Step, Tier, Wish};
-use crate::state::Lack;
+use crate::model::resource_vector::ResourceVector;
+use crate::pass::{Domain, GangShape, Order, Pass, Queue, Queues, Tier, Visit};
+use crate::state::Shortage;
 
 /// Claims those that lessen what a row lacks or, failing that, one for its floor, and adds them to `credited`. Gives what is left
 /// to acquire. `choice`: that of a gang.
@@ -20,14 +20,16 @@ pub(super) fn count_on(
     queues: &mut Queues,
     row: &Row,
     choice: Option<&Choice>,
-    lack: &Lack,
+    shortage: &Shortage,
     credited: &mut Vec<Slot>,
-) -> Lanes {
-    let (mut missing, before) = (lack.amounts.clone(), credited.len());
-    if pass.fleet.pools.has_unowned() && lack.is_any() && choice.is_none_or(|choice| choice.domain.is_some())
+) -> ResourceVector {
+    let (mut missing, before) = (shortage.amounts.clone(), credited.len());
+    if pass.fleet.pools.has_unowned()
+        && shortage.is_any()
+        && choice.is_none_or(|choice| choice.domain.is_some())
     {
         walk(pass, queues, row, choice.and_then(|choice| choice.domain), fill(row, &mut missing, credited));
-        if lack.floor
+        if shortage.min_unit
             && credited.len() == before
             && let Some(slot) = first(pass, queues, row, |_| true)
         {
@@ -35,7 +37,7 @@ pub(super) fn count_on(
             credited.push(slot);
         }
     }
-    if lack.floor && credited.len() == before {
+    if shortage.min_unit && credited.len() == before {
         missing.raise(&row.min_unit);
     }
     missing
@@ -46,13 +48,13 @@ pub(super) fn first(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
     row: &Row,
-    suits: impl Fn(&Lanes) -> bool,
+    suits: impl Fn(&ResourceVector) -> bool,
 ) -> Option<Slot> {
     let mut found = None;
     walk(pass, queues, row, None, |pass, slot, _| {
         let capacity = pass.fleet.capacity(slot);
-        found = (capacity.covers(&row.min_unit) && suits(&row.worth(capacity))).then_some(slot);
-        found.map_or(Step::SkipPool, |_| Step::Stop)
+        found = (capacity.covers(&row.min_unit) && suits(&row.usable_capacity(capacity))).then_some(slot);
+        found.map_or(Visit::SkipPool, |_| Visit::Stop)
     });
     found
 }
@@ -63,13 +65,13 @@ fn walk(
     queues: &mut Queues,
     row: &Row,
     domain: Option<Domain>,
-    visit: impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Step,
+    visit: impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Visit,
 ) {
     let fleet = pass.fleet;
     let price = |class| fleet.classes.get(class).price;
     if let Some(domain) = domain {
-        let (terrain, _) = pass.domain_capacity(Wish::of(row), domain.key);
-        let classes = terrain.classes(domain.value).iter();
+        let (index, _) = pass.domain_capacity(GangShape::of(row), domain.key);
+        let classes = index.classes(domain.value).iter();
         let mut inside: Vec<_> = classes
             .filter_map(|class| Some((price(*class), fleet.pools.find(*class, Tier::Unowned.place())?)))
             .collect();

@@ -5,291 +5,324 @@
 
 use bigfleet_types::placement::NodeUse;
 
-use super::credit::{Credit, Stock, View};
+use super::credit::{Credit, CreditCandidates, View};
 use super::gang::{self, Choice};
-use super::outcome::{Found, Outcome};
-use super::priority_queue::{Agenda, Item, time};
-use super::satisfied_gangs::Listeners;
+use super::outcome::{Allocation, Outcome};
+use super::priority_queue::{Item, PriorityQueue, time};
+use super::satisfied_gangs::SatisfiedGangs;
 use super::{min_unit, unowned};
 use crate::base::bits::has;
 use crate::base::hash::Set;
 use crate::base::index::{ClusterIx, KeyIx};
 use crate::demand::Row;
 use crate::fleet::{Fleet, Member};
-use crate::model::step::{Round, Seat, Turn};
+use crate::model::step::{Round, RowHandle, Step};
 use crate::pack::Packer;
-use crate::pass::{Best, Pass, Queues};
-use crate::state::{Bid, Book, Claim, Lack, Minds, News, Unclaimed};
+use crate::pass::{BestDomains, Pass, Queues};
+use crate::state::{AcquisitionRequest, ChangeSet, Claim, ClusterState, Shortage, Trigger, Unclaimed};
 
 /// What all walks of a pass share.
 pub(super) struct Walker<'a, 'p> {
     pub(super) pass: &'p mut Pass<'a>,
-    pub(super) listeners: &'p mut Listeners,
-    pub(super) swayable: &'p mut Set<Seat>,
+    pub(super) satisfied_gangs: &'p mut SatisfiedGangs,
+    pub(super) unowned_dependents: &'p mut Set<RowHandle>,
     /// Rows that credit covers bid, too, for nothing: an explanation wants the outcomes of all.
-    pub(super) all_bid: bool,
+    pub(super) record_all: bool,
     pub(super) packer: &'p mut Packer<'a>,
-    pub(super) agenda: Agenda,
+    pub(super) pending: PriorityQueue,
     pub(super) queues: Queues,
-    pub(super) found: Found,
-    pub(super) stock: Stock<'a>,
+    pub(super) allocation: Allocation,
+    pub(super) candidates: CreditCandidates<'a>,
     pub(super) credit: Credit<'a>,
 }
 
 /// A turn that is being taken.
 #[derive(Clone, Copy)]
-struct Now<'a> {
-    seat: Seat,
-    turn: Turn,
+struct CurrentStep<'a> {
+    handle: RowHandle,
+    step: Step,
     row: &'a Row,
     /// The machines with the row's stamp; empty for a row with units.
-    line: &'a [Member],
+    own_machines: &'a [Member],
     /// All earlier turns of all clusters were taken, and no later one has touched what they share.
     is_in_order: bool,
 }
 
 /// The turn depends on machines that all clusters share, and has to wait for its time among all turns.
-struct Waits;
+struct Deferred;
 
 impl<'a> Walker<'a, '_> {
     /// Walks a cluster from its first turn, or from one that waited and whose time has come, to its end or to a turn that waits.
-    pub(super) fn walk(&mut self, cluster: ClusterIx, book: &mut Book, waited: Option<Turn>) {
+    pub(super) fn walk(&mut self, cluster: ClusterIx, state: &mut ClusterState, resumed: Option<Step>) {
         let fleet = self.pass.fleet;
-        self.stock.turn_to(cluster);
-        for at in waited.map_or(0, |turn| book.tick(turn) as usize - 1)..book.turns.len() {
-            let turn = book.turns[at];
-            let Some(seat) = turn.seat().map(|at| Seat { cluster, at }) else { continue };
-            let brief = &book.briefs[seat.at as usize];
-            let minds = brief.minds[turn.round() as usize];
-            if !book
-                .news
-                .concern(minds, brief.stamp, || self.pass.matching.look(brief.profile, &fleet.classes))
-            {
+        self.candidates.start_cluster(cluster);
+        for at in resumed.map_or(0, |step| state.position(step) as usize - 1)..state.steps.len() {
+            let step = state.steps[at];
+            let Some(handle) = step.row().map(|at| RowHandle { cluster, at }) else { continue };
+            let row_state = &state.row_states[handle.at as usize];
+            let trigger = row_state.triggers[step.round() as usize];
+            if !state.changes.invalidates(trigger, row_state.attribution, || {
+                self.pass.matching.update(row_state.profile, &fleet.classes)
+            }) {
                 continue;
             }
             // The packer has its own list of the joining machines.
-            let line = if brief.mode.is_packed() { &[] } else { fleet.rosters.line(cluster, brief.stamp) };
-            let Some(row) = self.pass.demand.row(brief.ix) else { continue };
-            let now = Now { seat, turn, row, line, is_in_order: waited == Some(turn) };
-            if let Err(Waits) = self.take(book, now) {
-                book.briefs[seat.at as usize].bids_again = false;
+            let own_machines = if row_state.mode.is_packed() {
+                &[]
+            } else {
+                fleet.membership.attributed_to(cluster, row_state.attribution)
+            };
+            let Some(row) = self.pass.demand.row(row_state.ix) else { continue };
+            let current = CurrentStep { handle, step, row, own_machines, is_in_order: resumed == Some(step) };
+            if let Err(Deferred) = self.run_step(state, current) {
+                state.row_states[handle.at as usize].repeats_request = false;
                 return self
-                    .agenda
-                    .push(time(self.pass.symbols, book, row, turn), Item::Resume(cluster, turn));
+                    .pending
+                    .push(time(self.pass.symbols, state, row, step), Item::Resume(cluster, step));
             }
         }
-        book.news = News::default();
+        state.changes = ChangeSet::default();
         if !self.packer.has(cluster) {
-            list_unclaimed(fleet, cluster, book, &mut self.found.unclaimed);
+            list_unclaimed(fleet, cluster, state, &mut self.allocation.unclaimed);
         }
     }
 
     /// A row with units is packed in the second round of every pass, in order with the rows of all clusters.
-    fn pack(&mut self, book: &mut Book, now: Now<'a>) -> Result<(), Waits> {
-        let brief = &mut book.briefs[now.seat.at as usize];
-        brief.minds = [Minds::Nothing, Minds::Due];
-        if now.turn.round() == Round::First {
+    fn pack(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) -> Result<(), Deferred> {
+        let row_state = &mut state.row_states[current.handle.at as usize];
+        row_state.triggers = [Trigger::Never, Trigger::Always];
+        if current.step.round() == Round::First {
             return Ok(());
         }
-        if !now.is_in_order {
-            return Err(Waits);
+        if !current.is_in_order {
+            return Err(Deferred);
         }
-        let outcome = Outcome::packed(now.seat, brief.ix);
-        let credited = self.packer.pack(self.pass, book, now.seat, self.found.outcomes.len());
-        claim(self.pass, book, now, Round::Second, &credited);
-        self.pass.rows.push(now.row);
-        self.found.outcomes.push(outcome);
-        self.found.rows += 1;
+        let outcome = Outcome::packed(current.handle, row_state.ix);
+        let credited = self.packer.pack(self.pass, state, current.handle, self.allocation.outcomes.len());
+        claim(self.pass, state, current, Round::Second, &credited);
+        self.pass.rows.push(current.row);
+        self.allocation.outcomes.push(outcome);
+        self.allocation.rows += 1;
         Ok(())
     }
 
-    fn take(&mut self, book: &mut Book, now: Now<'a>) -> Result<(), Waits> {
-        let Now { row, seat, .. } = now;
-        if book.briefs[seat.at as usize].mode.is_packed() {
-            return self.pack(book, now);
+    fn run_step(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) -> Result<(), Deferred> {
+        let CurrentStep { row, handle, .. } = current;
+        if state.row_states[handle.at as usize].mode.is_packed() {
+            return self.pack(state, current);
         }
-        self.pass.matching.look(row.profile, &self.pass.fleet.classes);
+        self.pass.matching.update(row.profile, &self.pass.fleet.classes);
         let same = self.pass.matching.same(row.profile).filter(|_| row.units.is_none());
-        let round = now.turn.round();
+        let round = current.step.round();
         self.credit.reset(row);
-        if std::mem::take(&mut book.briefs[seat.at as usize].lends) {
-            now.line.iter().for_each(|member| book.news.more(member.class, member.stamp));
+        if std::mem::take(&mut state.row_states[handle.at as usize].releases_own) {
+            current
+                .own_machines
+                .iter()
+                .for_each(|member| state.changes.added(member.class, member.attribution));
         }
         match (same, round) {
             (Some(_), _) if row.aggregate.is_zero() => {
-                self.listeners.remove(seat);
-                self.found.told.push((seat, Choice::nothing_wanted()));
-                self.settle(book, now, Minds::Nothing, Some(Choice::nothing_wanted()));
+                self.satisfied_gangs.remove(handle);
+                self.allocation.choices.push((handle, Choice::nothing_wanted()));
+                self.finish_row(state, current, Trigger::Never, Some(Choice::nothing_wanted()));
             }
             (Some(key), Round::First)
-                if !gang::own_suffice(&now.view(self.pass, book), &mut self.stock, key) =>
+                if !gang::own_suffice(&current.view(self.pass, state), &mut self.candidates, key) =>
             {
-                self.go_on(book, now);
+                self.finish_first_round(state, current);
             }
-            (Some(key), _) => self.choose_domain(book, now, key)?,
-            (None, Round::First) => self.keep_own(book, now),
-            (None, Round::Second) => self.take_others(book, now)?,
+            (Some(key), _) => self.choose_domain(state, current, key)?,
+            (None, Round::First) => self.keep_own(state, current),
+            (None, Round::Second) => self.take_others(state, current)?,
         }
         Ok(())
     }
 
     /// The first round of a plain Need: it keeps its own bound machines until they cover it.
-    fn keep_own(&mut self, book: &mut Book, now: Now<'a>) {
-        let (view, is_open) = (now.view(self.pass, book), book.open_to(now.turn));
-        self.stock.looked_at +=
+    fn keep_own(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) {
+        let (view, is_open) = (current.view(self.pass, state), state.open_to(current.step));
+        self.candidates.examined +=
             self.credit.pick_own(&view, |member| is_open(member) && has(view.matches, member.class));
-        if self.credit.gap.is_closed() && (self.credit.floor_met || now.row.aggregate.is_zero()) {
-            self.settle(book, now, Minds::Own, None);
+        if self.credit.deficit.is_closed() && (self.credit.min_unit_met || current.row.aggregate.is_zero()) {
+            self.finish_row(state, current, Trigger::OwnAdded, None);
         } else {
-            self.go_on(book, now);
+            self.finish_first_round(state, current);
         }
     }
 
     /// Its second round. It begins with its own again: a row of the same stamp may have given some back.
-    fn take_others(&mut self, book: &mut Book, now: Now<'a>) -> Result<(), Waits> {
-        let (view, first) = (now.view(self.pass, book), Turn::of(now.seat.at, Round::First));
+    fn take_others(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) -> Result<(), Deferred> {
+        let (view, first) = (current.view(self.pass, state), Step::of(current.handle.at, Round::First));
         self.credit.pick_own(&view, |member| member.claim.get() == first);
-        self.credit.pick(&view, &mut self.stock, None);
-        let mut minds = Minds::More;
-        if !self.credit.floor_met {
-            if let Some(large) = min_unit::first_large(&view, &mut self.stock)
-                && !self.will_count_on_unowned(now)?
+        self.credit.pick(&view, &mut self.candidates, None);
+        let mut trigger = Trigger::MatchAdded;
+        if !self.credit.min_unit_met {
+            if let Some(large) = min_unit::first_large(&view, &mut self.candidates)
+                && !self.will_count_on_unowned(current)?
             {
-                min_unit::guarantee(&now.view(self.pass, book), large, &mut self.credit);
+                min_unit::guarantee(&current.view(self.pass, state), large, &mut self.credit);
             }
             // What it picked and dropped again had a part in what it keeps.
-            minds = Minds::Any;
+            trigger = Trigger::MatchChanged;
         }
-        self.settle(book, now, minds, None);
+        self.finish_row(state, current, trigger, None);
         Ok(())
     }
 
     /// Whether the bid of a plain row will get a machine that is created for nobody known, and with it its floor.
-    fn will_count_on_unowned(&mut self, now: Now<'a>) -> Result<bool, Waits> {
-        let missing = self.credit.gap.missing();
+    fn will_count_on_unowned(&mut self, current: CurrentStep<'a>) -> Result<bool, Deferred> {
+        let missing = self.credit.deficit.missing();
         Ok(!missing.is_zero()
-            && self.minds_unowned(now)?
-            && unowned::first(self.pass, &mut self.queues, now.row, |worth| worth.reduces(&missing))
+            && self.depends_on_unowned(current)?
+            && unowned::first(self.pass, &mut self.queues, current.row, |usable| usable.reduces(&missing))
                 .is_some())
     }
 
     /// Notes that such machines may change what a turn takes in its own cluster. Says whether there are any.
-    fn minds_unowned(&mut self, now: Now<'a>) -> Result<bool, Waits> {
-        self.swayable.insert(now.seat);
+    fn depends_on_unowned(&mut self, current: CurrentStep<'a>) -> Result<bool, Deferred> {
+        self.unowned_dependents.insert(current.handle);
         let are_there = self.pass.fleet.pools.has_unowned();
-        if are_there && !now.is_in_order { Err(Waits) } else { Ok(are_there) }
+        if are_there && !current.is_in_order { Err(Deferred) } else { Ok(are_there) }
     }
 
     /// A gang chooses its domain and is credited there. What is free has no part in that if credit covers it somewhere.
-    fn choose_domain(&mut self, book: &mut Book, now: Now<'a>, key: KeyIx) -> Result<(), Waits> {
-        let Now { row, seat, turn, .. } = now;
-        let offers = gang::claims_on(&now.view(self.pass, book), &mut self.stock, key);
+    fn choose_domain(
+        &mut self,
+        state: &mut ClusterState,
+        current: CurrentStep<'a>,
+        key: KeyIx,
+    ) -> Result<(), Deferred> {
+        let CurrentStep { row, handle, step, .. } = current;
+        let offers = gang::claims_on(&current.view(self.pass, state), &mut self.candidates, key);
         let mut served = gang::served_in(self.pass.symbols, &offers, row, key);
         let mut chosen = None;
-        if served.is_some_and(|domain| !gang::is_at_home(&offers, row, domain)) && self.minds_unowned(now)? {
+        if served.is_some_and(|domain| !gang::is_own_domain(&offers, row, domain))
+            && self.depends_on_unowned(current)?
+        {
             let choice = chosen.insert(gang::choose(self.pass, offers.clone(), row, key));
             served = choice.domain.filter(|domain| gang::is_served(&offers, row, *domain));
         }
         let choice = if let Some(domain) = served {
-            let ix = book.briefs[seat.at as usize].ix;
-            self.listeners.enter(seat, (ix, row), turn.round(), domain, &offers);
+            let ix = state.row_states[handle.at as usize].ix;
+            self.satisfied_gangs.insert(handle, (ix, row), step.round(), domain, &offers);
             // It is told of other domains when all have acquired.
-            Choice { domain: Some(domain), satisfiable: true, candidates: Best::new(), bulletin: None }
-        } else if now.is_in_order {
-            self.listeners.remove(seat);
+            Choice {
+                domain: Some(domain),
+                satisfiable: true,
+                candidates: BestDomains::new(),
+                shared_list: None,
+            }
+        } else if current.is_in_order {
+            self.satisfied_gangs.remove(handle);
             chosen.unwrap_or_else(|| gang::choose(self.pass, offers, row, key))
         } else {
-            return Err(Waits);
+            return Err(Deferred);
         };
         if choice.domain.is_some() {
-            self.credit.pick(&now.view(self.pass, book), &mut self.stock, choice.domain);
+            self.credit.pick(&current.view(self.pass, state), &mut self.candidates, choice.domain);
         }
-        self.settle(book, now, Minds::Any, Some(choice));
+        self.finish_row(state, current, Trigger::MatchChanged, Some(choice));
         Ok(())
     }
 
     /// Ends a first turn that does not settle its row.
-    fn go_on(&mut self, book: &mut Book, now: Now<'a>) {
-        claim(self.pass, book, now, Round::First, &self.credit.picks);
-        book.briefs[now.seat.at as usize].minds = [Minds::Own, Minds::Due];
+    fn finish_first_round(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) {
+        claim(self.pass, state, current, Round::First, &self.credit.picks);
+        state.row_states[current.handle.at as usize].triggers = [Trigger::OwnAdded, Trigger::Always];
     }
 
     /// Ends the last turn of a row: claims all that it picked, and bids for what it lacks.
-    fn settle(&mut self, book: &mut Book, now: Now<'a>, minds: Minds, choice: Option<Choice>) {
-        let (Now { row, seat, turn, .. }, Credit { gap, picks, floor_met, .. }) = (now, &self.credit);
-        let (at, first) = (seat.at as usize, Turn::of(seat.at, Round::First));
-        let own = picks.iter().take_while(|member| turn == first || member.claim.get() == first).count();
-        let lends = turn != first && own < book.briefs[at].held[0] as usize;
-        if turn == first || lends {
-            claim(self.pass, book, now, Round::First, &picks[..own]);
+    fn finish_row(
+        &mut self,
+        state: &mut ClusterState,
+        current: CurrentStep<'a>,
+        trigger: Trigger,
+        choice: Option<Choice>,
+    ) {
+        let (CurrentStep { row, handle, step, .. }, Credit { deficit, picks, min_unit_met, .. }) =
+            (current, &self.credit);
+        let (at, first) = (handle.at as usize, Step::of(handle.at, Round::First));
+        let own = picks.iter().take_while(|member| step == first || member.claim.get() == first).count();
+        let releases_own = step != first && own < state.row_states[at].held[0] as usize;
+        if step == first || releases_own {
+            claim(self.pass, state, current, Round::First, &picks[..own]);
         }
-        claim(self.pass, book, now, Round::Second, &picks[own..]);
+        claim(self.pass, state, current, Round::Second, &picks[own..]);
 
-        let lacks_floor = !floor_met && turn != first && choice.is_none();
-        let is_open = lacks_floor || !gap.is_closed();
-        book.entries[at].leeway = matches!(minds, Minds::Own | Minds::More).then(|| gap.leeway()).flatten();
-        let brief = &mut book.briefs[at];
-        brief.minds[1] = Minds::Nothing;
-        brief.minds[turn.round() as usize] = if is_open && choice.is_some() { Minds::Due } else { minds };
-        brief.bids_again = false;
-        if lends {
-            (brief.lends, brief.minds[0]) = (true, Minds::Due);
-            self.stock.clear();
+        let lacks_min_unit = !min_unit_met && step != first && choice.is_none();
+        let is_open = lacks_min_unit || !deficit.is_closed();
+        state.cached_demands[at].bounds =
+            matches!(trigger, Trigger::OwnAdded | Trigger::MatchAdded).then(|| deficit.bounds()).flatten();
+        let row_state = &mut state.row_states[at];
+        row_state.triggers[1] = Trigger::Never;
+        row_state.triggers[step.round() as usize] =
+            if is_open && choice.is_some() { Trigger::Always } else { trigger };
+        row_state.repeats_request = false;
+        if releases_own {
+            (row_state.releases_own, row_state.triggers[0]) = (true, Trigger::Always);
+            self.candidates.clear();
         }
         let served_by = u32::try_from(picks.len()).ok().filter(|_| !is_open);
-        if std::mem::replace(&mut brief.served_by, served_by) != served_by {
-            self.found.served.extend(served_by.map(|machines| (seat, machines)));
+        if std::mem::replace(&mut row_state.served_by, served_by) != served_by {
+            self.allocation.served.extend(served_by.map(|machines| (handle, machines)));
         }
-        self.found.rows += 1;
+        self.allocation.rows += 1;
 
-        if is_open || self.all_bid {
-            let lack = Lack { amounts: gap.missing(), floor: lacks_floor };
+        if is_open || self.record_all {
+            let shortage = Shortage { amounts: deficit.missing(), min_unit: lacks_min_unit };
             let credited = picks.iter().map(|member| member.slot).collect();
-            let bid = Bid { seat, ix: brief.ix, credited, lack };
-            let time = time(self.pass.symbols, book, row, Turn::of(seat.at, Round::Second));
-            self.agenda.push(time, Item::Bid(bid, choice.map(Box::new)));
+            let request = AcquisitionRequest { handle, ix: row_state.ix, credited, shortage };
+            let time = time(self.pass.symbols, state, row, Step::of(handle.at, Round::Second));
+            self.pending.push(time, Item::Request(request, choice.map(Box::new)));
         }
     }
 }
 
-impl<'a> Now<'a> {
-    fn view<'t>(self, pass: &'t Pass<'a>, book: &'t Book) -> View<'a, 't> {
-        let Self { row, turn, line, .. } = self;
-        View { fleet: pass.fleet, book, row, turn, line, matches: pass.matching.bits(row.profile) }
+impl<'a> CurrentStep<'a> {
+    fn view<'t>(self, pass: &'t Pass<'a>, state: &'t ClusterState) -> View<'a, 't> {
+        let Self { row, step, own_machines, .. } = self;
+        View { fleet: pass.fleet, state, row, step, own_machines, matches: pass.matching.bits(row.profile) }
     }
 }
 
 /// Lists the machines of a cluster that no turn claims and that are not busy.
-pub(super) fn list_unclaimed(fleet: &Fleet, cluster: ClusterIx, book: &Book, list: &mut Unclaimed) {
-    let roster = fleet.rosters.of(cluster);
-    let unclaimed = roster.iter().filter(|member| member.claim.get() == Turn::NOBODY);
-    let unclaimed = unclaimed.take(roster.len() - book.claimed());
-    let unused = unclaimed.filter(|member| fleet.rosters.terms(member).node_use != Some(NodeUse::Busy));
+pub(super) fn list_unclaimed(fleet: &Fleet, cluster: ClusterIx, state: &ClusterState, list: &mut Unclaimed) {
+    let machines = fleet.membership.of(cluster);
+    let unclaimed = machines.iter().filter(|member| member.claim.get() == Step::NOBODY);
+    let unclaimed = unclaimed.take(machines.len() - state.claimed());
+    let unused = unclaimed.filter(|member| fleet.membership.info(member).node_use != Some(NodeUse::Busy));
     list.add(cluster, unused.map(|member| member.slot));
 }
 
 /// From now on the row claims these machines in a round, and no others. What changes hands is news.
-fn claim(pass: &mut Pass<'_>, book: &mut Book, now: Now<'_>, round: Round, picks: &[&Member]) {
-    let (at, turn) = (now.seat.at as usize, Turn::of(now.seat.at, round));
-    let (rosters, by) = (&pass.fleet.rosters, Claim::of(book.briefs[at].ix));
-    let kept = || picks.iter().filter(|member| member.claim.get() == turn);
-    let held = book.briefs[at].held[round as usize] as usize;
+fn claim(
+    pass: &mut Pass<'_>,
+    state: &mut ClusterState,
+    current: CurrentStep<'_>,
+    round: Round,
+    picks: &[&Member],
+) {
+    let (at, step) = (current.handle.at as usize, Step::of(current.handle.at, round));
+    let (membership, by) = (&pass.fleet.membership, Claim::of(state.row_states[at].ix));
+    let kept = || picks.iter().filter(|member| member.claim.get() == step);
+    let held = state.row_states[at].held[round as usize] as usize;
     let dropped = held - kept().take(held).count();
     if dropped > 0 {
         // What is left of the turn's claims when those that it keeps are marked.
-        kept().for_each(|member| member.claim.set(Turn::TAKEN));
-        let all = now.line.iter().chain(rosters.of(now.seat.cluster));
-        for member in all.filter(|member| member.claim.get() == turn).take(dropped) {
-            book.release(member, &mut pass.claims);
+        kept().for_each(|member| member.claim.set(Step::TAKEN));
+        let all = current.own_machines.iter().chain(membership.of(current.handle.cluster));
+        for member in all.filter(|member| member.claim.get() == step).take(dropped) {
+            state.release(member, &mut pass.claims);
         }
     }
     for member in picks {
-        let before = member.claim.replace(turn);
-        if before != turn && before != Turn::TAKEN {
-            book.lose(before);
-            book.news.less(member.class);
+        let before = member.claim.replace(step);
+        if before != step && before != Step::TAKEN {
+            state.lose(before);
+            state.changes.removed(member.class);
             pass.claims.set(member.slot, by);
         }
     }
-    book.briefs[at].held[round as usize] = u32::try_from(picks.len()).unwrap_or(u32::MAX);
+    state.row_states[at].held[round as usize] = u32::try_from(picks.len()).unwrap_or(u32::MAX);
 }

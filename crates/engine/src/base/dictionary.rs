@@ -20,7 +20,7 @@ pub(crate) struct Strings {
 
 impl Strings {
     /// An empty list that need not grow to become a copy of `other`.
-    pub(crate) fn with_room_for(other: &Self) -> Self {
+    pub(crate) fn with_capacity_for(other: &Self) -> Self {
         Self {
             bytes: Vec::with_capacity(other.bytes.capacity()),
             ends: Vec::with_capacity(other.ends.capacity()),
@@ -74,13 +74,13 @@ impl Dictionary {
 
     /// The same for some texts of a list, whose waits for memory overlap.
     pub(crate) fn intern_all(&mut self, list: &Strings, some: &[usize]) -> SmallVec<[u32; AT_ONCE]> {
-        some.iter().for_each(|at| prefetch::fetch_all(list.get(*at)));
+        some.iter().for_each(|at| prefetch::slice(list.get(*at)));
         let hashes: SmallVec<[_; AT_ONCE]> =
-            some.iter().map(|at| hash(list.get(*at))).inspect(|hash| self.index.fetch(*hash)).collect();
+            some.iter().map(|at| hash(list.get(*at))).inspect(|hash| self.index.prefetch(*hash)).collect();
         let likely = hashes.iter().filter_map(|hash| Some(self.index.find(*hash, |_| true)? as usize));
         let likely: SmallVec<[_; AT_ONCE]> =
-            likely.inspect(|at| prefetch::fetch(&self.texts.ends[*at])).collect();
-        likely.iter().for_each(|at| prefetch::fetch_all(self.texts.get(*at)));
+            likely.inspect(|at| prefetch::value(&self.texts.ends[*at])).collect();
+        likely.iter().for_each(|at| prefetch::slice(self.texts.get(*at)));
         some.iter().zip(&hashes).map(|(at, hash)| self.intern_hashed(list.get(*at), *hash)).collect()
     }
 

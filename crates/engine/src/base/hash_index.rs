@@ -34,14 +34,14 @@ impl Index {
         self.len
     }
 
-    /// A number of this hash for which `is_it` holds.
-    pub(crate) fn find(&self, hash: u64, is_it: impl Fn(u32) -> bool) -> Option<u32> {
-        self.position(hash, is_it).map(|at| self.entries[at].number)
+    /// A number of this hash for which `is_match` holds.
+    pub(crate) fn find(&self, hash: u64, is_match: impl Fn(u32) -> bool) -> Option<u32> {
+        self.position(hash, is_match).map(|at| self.entries[at].number)
     }
 
     /// Prefetches where a hash belongs.
-    pub(crate) fn fetch(&self, hash: u64) {
-        self.entries.get(self.home(low(hash))).into_iter().for_each(prefetch::fetch);
+    pub(crate) fn prefetch(&self, hash: u64) {
+        self.entries.get(self.home(low(hash))).into_iter().for_each(prefetch::value);
     }
 
     /// Adds a number.
@@ -69,13 +69,13 @@ impl Index {
         self.entries[hole] = Entry::VACANT;
     }
 
-    fn position(&self, hash: u64, is_it: impl Fn(u32) -> bool) -> Option<usize> {
+    fn position(&self, hash: u64, is_match: impl Fn(u32) -> bool) -> Option<usize> {
         let hash = low(hash);
         let mut at = self.home(hash);
         loop {
             // Without any positions, there is none at home either.
             let entry = self.entries.get(at).filter(|entry| !entry.is_vacant())?;
-            if entry.hash == hash && is_it(entry.number) {
+            if entry.hash == hash && is_match(entry.number) {
                 return Some(at);
             }
             at = self.next(at);

@@ -42,7 +42,7 @@ index! {
     /// A label value, instance type or zone.
     ValueIx;
     /// A fingerprint and group: what a machine is stamped for, or what a Need stamps.
-    StampIx;
+    AttributionIx;
     /// A class.
     ClassIx;
     /// A capacity that machines of some class have. There are few.
@@ -60,9 +60,9 @@ index! {
     /// A shape.
     ShapeIx;
     /// Terms.
-    TermsIx;
+    MemberInfoIx;
     /// A bulletin.
-    BulletinIx;
+    SharedListIx;
 }
 
 impl ValueIx {
@@ -79,7 +79,7 @@ impl ClusterIx {
     pub(crate) const NONE: Self = Self(u32::MAX);
 }
 
-impl StampIx {
+impl AttributionIx {
     /// No stamp at all.
     pub(crate) const NONE: Self = Self(0);
 }

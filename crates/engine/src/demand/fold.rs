@@ -6,36 +6,41 @@
 use bigfleet_types::{Fingerprint, keys};
 use smallvec::SmallVec;
 
-use super::gang_set::{Folding, GangSet, Room, Way};
+use super::gang_set::{Extent, Fit, Folding, GangSet};
 use super::row::Row;
-use super::table::{Demand, Tables, Wants};
+use super::table::{ClusterDemand, Demand, Tables};
 use crate::base::bits::has;
 use crate::base::hash::{KeyedMap, KeyedSet, Map};
-use crate::base::index::{ClassIx, ClusterIx, ProfileIx, RowIx, StampIx};
-use crate::fleet::{Fleet, Member, Shift};
+use crate::base::index::{AttributionIx, ClassIx, ClusterIx, ProfileIx, RowIx};
+use crate::fleet::{Fleet, Member, MembershipChange};
 use crate::model::matching::Matching;
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::model::symbols::Symbols;
 
 /// Which gangs some free machine of the fleet holds whole, so that equal gangs ask once.
 #[derive(Debug, Default)]
-pub(crate) struct Reach {
-    free: KeyedMap<(Fingerprint, Lanes), bool>,
+pub(crate) struct FreeFitCache {
+    free: KeyedMap<(Fingerprint, ResourceVector), bool>,
 }
 
 impl GangSet {
     /// How the gangs folded last, unless machines came or went that have a say in it.
-    fn folding_after(&self, shifts: &[Shift], fleet: &Fleet, matching: &mut Matching) -> Option<Folding> {
+    fn folding_after(
+        &self,
+        membership_changes: &[MembershipChange],
+        fleet: &Fleet,
+        matching: &mut Matching,
+    ) -> Option<Folding> {
         let folding = self.folding?;
         let mut is_large = |class| {
-            has(matching.look(self.profile, &fleet.classes), class)
+            has(matching.update(self.profile, &fleet.classes), class)
                 && fleet.classes.capacity(class).covers(&self.size)
         };
-        let has_a_say = |shift: &Shift| {
-            folding.room != Room::Nowhere && self.stamps.binary_search(&shift.stamp).is_ok()
-                || folding.room != Room::Free && is_large(shift.class)
+        let affects = |change: &MembershipChange| {
+            folding.fit != Fit::Nowhere && self.attributions.binary_search(&change.attribution).is_ok()
+                || folding.fit != Fit::Free && is_large(change.class)
         };
-        (!shifts.iter().any(has_a_say)).then_some(folding)
+        (!membership_changes.iter().any(affects)).then_some(folding)
     }
 }
 
@@ -49,51 +54,58 @@ pub(crate) struct Plan {
     /// How each set folds.
     pub(crate) foldings: Vec<Folding>,
     /// The profiles of gangs that no free machine holds whole.
-    pub(crate) homebound: SmallVec<[ProfileIx; 4]>,
+    pub(crate) cluster_dependent: SmallVec<[ProfileIx; 4]>,
     /// A gang that stays wants one host, and the classes do not tell hosts apart yet.
     pub(crate) needs_hosts: bool,
 }
 
 impl Plan {
     /// Whether the demand of a cluster folds as it did last time: it did not change, and these machines came or went.
-    pub(crate) fn stands(wants: &Wants, shifts: &[Shift], fleet: &Fleet, matching: &mut Matching) -> bool {
-        wants.sets.iter().all(|set| set.folding_after(shifts, fleet, matching).is_some())
+    pub(crate) fn is_valid(
+        cluster_demand: &ClusterDemand,
+        membership_changes: &[MembershipChange],
+        fleet: &Fleet,
+        matching: &mut Matching,
+    ) -> bool {
+        cluster_demand.sets.iter().all(|set| set.folding_after(membership_changes, fleet, matching).is_some())
     }
 
-    /// Sorts what a cluster wants into what folds and what does not. `shifts`: those of its roster since the last time;
+    /// Sorts what a cluster wants into what folds and what does not. `membership_changes`: those of its roster since the last time;
     /// `None`: all has to be asked again.
     pub(crate) fn of(
-        wants: &Wants,
-        shifts: Option<&[Shift]>,
+        cluster_demand: &ClusterDemand,
+        membership_changes: Option<&[MembershipChange]>,
         fleet: &Fleet,
         demand: &Demand,
-        reach: &mut Reach,
-        (forms, symbols, matching): Tables<'_>,
+        free_fit: &mut FreeFitCache,
+        (templates, symbols, matching): Tables<'_>,
     ) -> Self {
         let mut plan = Self::default();
         // Folds that are not those of one whole set.
-        let mut parts: Map<StampIx, Vec<&Row>> = Map::default();
-        plan.rows.extend(&wants.plain);
-        for set in &wants.sets {
-            let folding = match shifts.and_then(|shifts| set.folding_after(shifts, fleet, matching)) {
-                Some(known) if known.way == Way::Whole && !set.shared => {
+        let mut parts: Map<AttributionIx, Vec<&Row>> = Map::default();
+        plan.rows.extend(&cluster_demand.plain);
+        for set in &cluster_demand.sets {
+            let folding = match membership_changes
+                .and_then(|membership_changes| set.folding_after(membership_changes, fleet, matching))
+            {
+                Some(known) if known.extent == Extent::All && !set.shared => {
                     plan.rows.push(set.fold);
                     known
                 }
-                Some(known) if known.way == Way::Apart => {
+                Some(known) if known.extent == Extent::Separate => {
                     plan.rows.extend(&set.gangs);
                     known
                 }
-                _ => plan.sort(set, &mut parts, fleet, demand, reach, (symbols, matching)),
+                _ => plan.sort(set, &mut parts, fleet, demand, free_fit, (symbols, matching)),
             };
-            if folding.room != Room::Free && !plan.homebound.contains(&set.profile) {
-                plan.homebound.push(set.profile);
+            if folding.fit != Fit::Free && !plan.cluster_dependent.contains(&set.profile) {
+                plan.cluster_dependent.push(set.profile);
             }
             plan.foldings.push(folding);
         }
         for mut gangs in parts.into_values() {
             gangs.sort_by_key(|row| (row.arrival, row.need.profile.fingerprint(), row.need.group.clone()));
-            plan.made.extend(forms.fold(&gangs, symbols, matching));
+            plan.made.extend(templates.fold(&gangs, symbols, matching));
         }
         plan
     }
@@ -102,92 +114,100 @@ impl Plan {
     fn sort<'a>(
         &mut self,
         set: &GangSet,
-        parts: &mut Map<StampIx, Vec<&'a Row>>,
+        parts: &mut Map<AttributionIx, Vec<&'a Row>>,
         fleet: &Fleet,
         demand: &'a Demand,
-        reach: &mut Reach,
+        free_fit: &mut FreeFitCache,
         (symbols, matching): (&Symbols, &mut Matching),
     ) -> Folding {
         let rows = || set.gangs.iter().filter_map(|ix| Some((*ix, demand.row(*ix)?)));
         let Some(fold) = demand.row(set.fold) else {
-            return Folding { way: Way::Mixed, room: Room::Nowhere };
+            return Folding { extent: Extent::Partial, fit: Fit::Nowhere };
         };
-        matching.look(set.profile, &fleet.classes);
-        let room = reach.room(fleet, matching, set, fold);
-        let folds =
-            |stamp: StampIx| room != Room::Nowhere && keeps_whole(fleet, fold.cluster, stamp, &set.size);
+        matching.update(set.profile, &fleet.classes);
+        let fit = free_fit.fit(fleet, matching, set, fold);
+        let folds = |attribution: AttributionIx| {
+            fit != Fit::Nowhere && keeps_whole(fleet, fold.cluster, attribution, &set.size)
+        };
         // Nearly always, and found without a look at the gangs.
-        if !set.shared && set.stamps.iter().all(|stamp| folds(*stamp)) {
+        if !set.shared && set.attributions.iter().all(|attribution| folds(*attribution)) {
             self.rows.push(set.fold);
-            return Folding { way: Way::Whole, room };
+            return Folding { extent: Extent::All, fit };
         }
-        let mut way = Way::Apart;
+        let mut extent = Extent::Separate;
         for (ix, row) in rows() {
-            if folds(row.stamp) {
-                way = Way::Mixed;
-                parts.entry(fold.stamp).or_default().push(row);
+            if folds(row.attribution) {
+                extent = Extent::Partial;
+                parts.entry(fold.attribution).or_default().push(row);
             } else {
                 let by_host = row.need.profile.same().is_some_and(|same| &*same.key == keys::HOSTNAME);
                 self.needs_hosts |= by_host && !symbols.distinct_hosts;
                 self.rows.push(ix);
             }
         }
-        Folding { way, room }
+        Folding { extent, fit }
     }
 }
 
 /// Whether no machine serves a gang of this stamp and size already as one of several.
-fn keeps_whole(fleet: &Fleet, cluster: ClusterIx, stamp: StampIx, size: &Lanes) -> bool {
-    !fleet.rosters.is_stamped(stamp)
-        || fleet.rosters.line(cluster, stamp).iter().all(|member| fleet.capacity_of(member).covers(size))
+fn keeps_whole(fleet: &Fleet, cluster: ClusterIx, attribution: AttributionIx, size: &ResourceVector) -> bool {
+    !fleet.membership.is_attributed(attribution)
+        || fleet
+            .membership
+            .attributed_to(cluster, attribution)
+            .iter()
+            .all(|member| fleet.capacity_of(member).covers(size))
 }
 
-impl Reach {
+impl FreeFitCache {
     /// Where some machine within reach of its cluster holds a whole gang of a set with this fold.
-    fn room(&mut self, fleet: &Fleet, matching: &Matching, set: &GangSet, fold: &Row) -> Room {
+    fn fit(&mut self, fleet: &Fleet, matching: &Matching, set: &GangSet, fold: &Row) -> Fit {
         let matches = matching.bits(set.profile);
         // Where such gangs are folded already, there is one.
-        let home =
-            || fleet.rosters.line(fold.cluster, fold.stamp).iter().chain(fleet.rosters.of(fold.cluster));
-        let is_within_reach = |member: &Member| {
-            fleet.rosters.terms(member).is_vacant()
-                || member.stamp == fold.stamp
-                || set.stamps.binary_search(&member.stamp).is_ok()
+        let members = || {
+            fleet
+                .membership
+                .attributed_to(fold.cluster, fold.attribution)
+                .iter()
+                .chain(fleet.membership.of(fold.cluster))
+        };
+        let is_available = |member: &Member| {
+            fleet.membership.info(member).is_vacant()
+                || member.attribution == fold.attribution
+                || set.attributions.binary_search(&member.attribution).is_ok()
         };
         let free = self.free.entry((set.fingerprint, set.size.clone()));
         if *free.or_insert_with(|| is_free(fleet, matching, set.profile, &set.size)) {
-            Room::Free
-        } else if home().any(|member| {
-            has(matches, member.class)
-                && fleet.capacity_of(member).covers(&set.size)
-                && is_within_reach(member)
+            Fit::Free
+        } else if members().any(|member| {
+            has(matches, member.class) && fleet.capacity_of(member).covers(&set.size) && is_available(member)
         }) {
-            Room::Home
+            Fit::Cluster
         } else {
-            Room::Nowhere
+            Fit::Nowhere
         }
     }
 
     /// Whether it knows of far more sizes than a demand of so many rows can have.
-    pub(crate) fn is_littered(&self, rows: usize) -> bool {
+    pub(crate) fn needs_compaction(&self, rows: usize) -> bool {
         self.free.len() > 2 * rows + 1024
     }
 
     /// Looks again after some classes got their first free machine or lost the last one. Gives the profiles and sizes
     /// for which the answer is another one now; those not given any more are forgotten.
-    pub(crate) fn review(
+    pub(crate) fn revalidate(
         &mut self,
         flipped: &[ClassIx],
         fleet: &Fleet,
         matching: &mut Matching,
-    ) -> KeyedSet<(Fingerprint, Lanes)> {
+    ) -> KeyedSet<(Fingerprint, ResourceVector)> {
         let mut changed = KeyedSet::default();
         if flipped.is_empty() {
             return changed;
         }
         self.free.retain(|(fingerprint, aggregate), free| {
             let Some(profile) = matching.find(*fingerprint) else { return false };
-            matching.look(profile, &fleet.classes);
+            matching.update(profile, &fleet.classes);
             let concerns = |class: &ClassIx| {
                 let class_is_free = fleet.classes.supply(*class).is_free();
                 class_is_free != *free
@@ -207,7 +227,7 @@ impl Reach {
 }
 
 /// Whether some free machine that matches is as large as this.
-fn is_free(fleet: &Fleet, matching: &Matching, profile: ProfileIx, aggregate: &Lanes) -> bool {
+fn is_free(fleet: &Fleet, matching: &Matching, profile: ProfileIx, aggregate: &ResourceVector) -> bool {
     matching.classes(profile).iter().any(|class| {
         fleet.classes.supply(*class).is_free() && fleet.classes.capacity(*class).covers(aggregate)
     })

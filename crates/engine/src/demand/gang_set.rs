@@ -8,10 +8,10 @@ use sha2::{Digest, Sha256};
 use super::merge::earliest;
 use super::row::{Row, precedence};
 use crate::base::hash::KeyedMap;
-use crate::base::index::{ProfileIx, RowIx, StampIx};
-use crate::model::attribution::Stamp;
+use crate::base::index::{AttributionIx, ProfileIx, RowIx};
+use crate::model::attribution::NeedAttribution;
 use crate::model::matching::{Matching, is_enforced};
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::model::symbols::Symbols;
 
 /// All gangs of one cluster with one profile and size.
@@ -21,11 +21,11 @@ pub(crate) struct GangSet {
     /// That of the profile.
     pub(crate) fingerprint: Fingerprint,
     /// What each of them wants.
-    pub(crate) size: Lanes,
+    pub(crate) size: ResourceVector,
     /// By arrival and group.
     pub(crate) gangs: Box<[RowIx]>,
     /// What machines bound for each of them are stamped with, in ascending order.
-    pub(crate) stamps: Box<[StampIx]>,
+    pub(crate) attributions: Box<[AttributionIx]>,
     /// What they become if all of them fold.
     pub(crate) fold: RowIx,
     /// Gangs of another profile fold into the same row.
@@ -37,45 +37,45 @@ pub(crate) struct GangSet {
 /// How a set of gangs folds, and why.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Folding {
-    pub(super) way: Way,
-    pub(super) room: Room,
+    pub(super) extent: Extent,
+    pub(super) fit: Fit,
 }
 
 /// Where there is a machine that holds a whole gang.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Room {
+pub(super) enum Fit {
     /// Among the free ones.
     Free,
     /// Only in its cluster.
-    Home,
+    Cluster,
     Nowhere,
 }
 
 /// Which gangs of a set fold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Way {
+pub(super) enum Extent {
     /// All into the fold of the set.
-    Whole,
+    All,
     /// None.
-    Apart,
+    Separate,
     /// Some, or into one with other sets.
-    Mixed,
+    Partial,
 }
 
 /// What all gangs of one profile and size fold into.
 #[derive(Debug)]
-struct Form {
+struct FoldTemplate {
     profile: Arc<Profile>,
     group: Group,
 }
 
 /// The forms of all folds, remembered because to make one takes two hashes.
 #[derive(Debug, Default)]
-pub(crate) struct Forms {
-    by_size: KeyedMap<(Fingerprint, Lanes), Form>,
+pub(crate) struct FoldTemplates {
+    by_size: KeyedMap<(Fingerprint, ResourceVector), FoldTemplate>,
 }
 
-impl Forms {
+impl FoldTemplates {
     /// What gangs of one cluster and size fold into. `gangs` are by arrival, fingerprint and group; none give none.
     pub(crate) fn fold(
         &mut self,
@@ -85,17 +85,17 @@ impl Forms {
     ) -> Option<Row> {
         let first = gangs.first()?;
         let size = (first.need.profile.fingerprint(), first.aggregate.clone());
-        let form = self.by_size.entry(size).or_insert_with(|| Form {
+        let template = self.by_size.entry(size).or_insert_with(|| FoldTemplate {
             profile: Arc::new(plain(&first.need.profile)),
             group: group(&first.need.aggregate),
         });
         let number = i64::try_from(gangs.len()).unwrap_or(i64::MAX);
         let arrival = gangs.iter().map(|gang| gang.need.arrival).fold(None, earliest);
         let fold = Need {
-            profile: form.profile.clone(),
+            profile: template.profile.clone(),
             aggregate: first.need.aggregate.scale(number),
             min_unit: first.need.aggregate.clone(),
-            group: form.group.clone(),
+            group: template.group.clone(),
             arrival: Some(arrival.unwrap_or_default()),
         };
         Some(Row {
@@ -103,7 +103,8 @@ impl Forms {
             arrival: arrival.unwrap_or_default(),
             cluster: first.cluster,
             profile: matching.retain(&fold.profile, symbols),
-            stamp: symbols.stamp(Stamp::of(fold.profile.fingerprint(), &fold.group).bytes()),
+            attribution: symbols
+                .attribution(NeedAttribution::of(fold.profile.fingerprint(), &fold.group).bytes()),
             aggregate: first.aggregate.times(number),
             min_unit: first.aggregate.clone(),
             gangs: Some(gangs.iter().map(|gang| gang.need.clone()).collect()),
@@ -167,7 +168,7 @@ mod tests {
     use crate::model::resource_vector::Dimensions;
 
     /// Forms of so many sizes of one profile.
-    fn forms(number: i64) -> Forms {
+    fn templates(number: i64) -> FoldTemplates {
         let mut dimensions = Dimensions::default();
         let profile = Arc::new(Profile::new(
             Vec::new(),
@@ -176,21 +177,21 @@ mod tests {
             bigfleet_types::PenaltyBucket::ZERO,
             bigfleet_types::PenaltyBucket::ZERO,
         ));
-        let mut forms = Forms::default();
+        let mut templates = FoldTemplates::default();
         for amount in 1..=number {
             let size = Resources::from_amounts([(bigfleet_types::ResourceName::new("cpu"), amount)]);
-            let form = Form { profile: profile.clone(), group: group(&size) };
-            forms.by_size.insert((profile.fingerprint(), dimensions.lanes(&size)), form);
+            let template = FoldTemplate { profile: profile.clone(), group: group(&size) };
+            templates.by_size.insert((profile.fingerprint(), dimensions.vector(&size)), template);
         }
-        forms
+        templates
     }
 
     #[test]
-    fn forms_are_forgotten_when_there_are_far_more_than_rows() {
+    fn templates_are_evicted_when_there_are_far_more_than_rows() {
         for (number, rows, kept) in [(1030, 3, 1030), (1031, 3, 0), (1031, 4, 1031), (0, 0, 0)] {
-            let mut forms = forms(number);
-            forms.bound(rows);
-            assert_eq!(forms.by_size.len(), kept, "{number} forms, {rows} rows");
+            let mut templates = templates(number);
+            templates.bound(rows);
+            assert_eq!(templates.by_size.len(), kept, "{number} forms, {rows} rows");
         }
     }
 }

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use bigfleet_types::placement::UnitDemand;
 use bigfleet_types::{ClusterId, Need, NeedKey, PenaltyBucket, UnixNanos};
 
-use crate::base::index::{ClusterIx, ProfileIx, StampIx};
-use crate::model::attribution::{Owner, OwnerName, Stamp};
+use crate::base::index::{AttributionIx, ClusterIx, ProfileIx};
+use crate::model::attribution::{NeedAttribution, Owner, OwnerName};
 use crate::model::matching::Matching;
-use crate::model::resource_vector::{Dimensions, LaneSet, Lanes};
+use crate::model::resource_vector::{DimensionSet, Dimensions, ResourceVector};
 use crate::model::symbols::Symbols;
 
 /// The order in which rows are served: replacement rows last, otherwise as [`Need::precedence`].
@@ -53,10 +53,10 @@ pub(crate) struct Row {
     pub(crate) cluster: ClusterIx,
     pub(crate) profile: ProfileIx,
     /// What machines bound for this Need are stamped with.
-    pub(crate) stamp: StampIx,
+    pub(crate) attribution: AttributionIx,
     /// Zero for a row that is served by units, as is `min_unit`.
-    pub(crate) aggregate: Lanes,
-    pub(crate) min_unit: Lanes,
+    pub(crate) aggregate: ResourceVector,
+    pub(crate) min_unit: ResourceVector,
     /// The gangs that were folded into this row, by arrival, fingerprint and group; none for a row that is as it came.
     pub(crate) gangs: Option<Arc<[Arc<Need>]>>,
     /// `None` for a plain row.
@@ -74,7 +74,7 @@ impl Row {
     }
 
     /// The lanes of the extended resources that it requests, and perhaps of others.
-    pub(crate) fn requested(&self, dimensions: &Dimensions) -> LaneSet {
+    pub(crate) fn requested(&self, dimensions: &Dimensions) -> DimensionSet {
         let Some(demand) = &self.units else {
             return dimensions.extended_in(&self.aggregate, &self.min_unit);
         };
@@ -85,8 +85,8 @@ impl Row {
     /// Takes in what the row wants now. Its key stays, and with it the profile.
     pub(super) fn set(&mut self, need: Arc<Need>, units: Option<Arc<UnitDemand>>, symbols: &mut Symbols) {
         if units.is_none() {
-            self.aggregate = symbols.dimensions.lanes(&need.aggregate);
-            self.min_unit = symbols.dimensions.lanes(&need.min_unit);
+            self.aggregate = symbols.dimensions.vector(&need.aggregate);
+            self.min_unit = symbols.dimensions.vector(&need.min_unit);
         }
         self.precedence = precedence(&need, units.as_deref());
         self.arrival = need.arrival.unwrap_or_default();
@@ -95,7 +95,7 @@ impl Row {
 
     /// That of the machines that are there for it.
     pub(crate) fn owner(&self) -> Owner {
-        Owner { cluster: self.cluster, stamp: self.stamp }
+        Owner { cluster: self.cluster, attribution: self.attribution }
     }
 
     pub(crate) fn key(&self, symbols: &Symbols) -> NeedKey {
@@ -103,7 +103,7 @@ impl Row {
     }
 
     /// What a machine of this capacity is worth to the Need: all that it has, or whole gangs if it serves a fold.
-    pub(crate) fn worth<'c>(&self, capacity: &'c Lanes) -> Cow<'c, Lanes> {
+    pub(crate) fn usable_capacity<'c>(&self, capacity: &'c ResourceVector) -> Cow<'c, ResourceVector> {
         if self.gangs.is_none() {
             Cow::Borrowed(capacity)
         } else {
@@ -120,14 +120,15 @@ pub(super) fn compile(
     symbols: &mut Symbols,
     matching: &mut Matching,
 ) -> Row {
-    let name = OwnerName { cluster, stamp: Stamp::of(need.profile.fingerprint(), &need.group) };
-    let Owner { cluster, stamp } = symbols.owner(&name);
+    let name =
+        OwnerName { cluster, attribution: NeedAttribution::of(need.profile.fingerprint(), &need.group) };
+    let Owner { cluster, attribution } = symbols.owner(&name);
     if need.profile.same().is_some() && units.is_none() {
-        symbols.mention_gang(stamp);
+        symbols.mention_gang(attribution);
     }
     let profile = matching.retain(&need.profile, symbols);
     let [aggregate, min_unit] = match units {
-        None => [&need.aggregate, &need.min_unit].map(|amounts| symbols.dimensions.lanes(amounts)),
+        None => [&need.aggregate, &need.min_unit].map(|amounts| symbols.dimensions.vector(amounts)),
         Some(_) => Default::default(),
     };
     Row {
@@ -135,7 +136,7 @@ pub(super) fn compile(
         arrival: need.arrival.unwrap_or_default(),
         cluster,
         profile,
-        stamp,
+        attribution,
         aggregate,
         min_unit,
         gangs: None,

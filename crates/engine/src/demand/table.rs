@@ -7,19 +7,19 @@ use bigfleet_types::placement::UnitDemand;
 use bigfleet_types::{ClusterId, Fingerprint, Group, Need, UnixNanos};
 use hashbrown::HashTable;
 
-use super::gang_set::{Folding, Forms, GangSet};
+use super::gang_set::{FoldTemplates, Folding, GangSet};
 use super::merge::merge;
 use super::row::{Row, compile};
 use crate::base::hash::{Keyed, KeyedMap, KeyedSet, Set};
 use crate::base::index::{ClusterIx, RowIx};
 use crate::base::prefetch;
 use crate::model::matching::Matching;
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::model::symbols::Symbols;
 
 /// What one cluster wants.
 #[derive(Debug, Default)]
-pub(crate) struct Wants {
+pub(crate) struct ClusterDemand {
     /// All rows as they came, by their keys.
     rows: HashTable<RowIx>,
     /// Those that are no gangs.
@@ -34,12 +34,12 @@ pub(crate) struct Wants {
 pub(crate) type Units = Option<Arc<UnitDemand>>;
 
 /// What rows are compiled with.
-pub(crate) type Tables<'a> = (&'a mut Forms, &'a mut Symbols, &'a mut Matching);
+pub(crate) type Tables<'a> = (&'a mut FoldTemplates, &'a mut Symbols, &'a mut Matching);
 
 /// All rows.
 #[derive(Debug, Default)]
 pub(crate) struct Demand {
-    clusters: KeyedMap<ClusterId, Wants>,
+    clusters: KeyedMap<ClusterId, ClusterDemand>,
     /// Rows as they came, and what gangs may fold into.
     rows: Vec<Option<Row>>,
     /// By row: another number than any row had before, whenever anything about the row changes.
@@ -63,18 +63,18 @@ impl Demand {
         at: UnixNanos,
         tables: Tables<'_>,
     ) -> bool {
-        let mut wants = self.clusters.remove(cluster).unwrap_or_default();
+        let mut cluster_demand = self.clusters.remove(cluster).unwrap_or_default();
         let needs = merge(rows);
         let located: Vec<_> =
-            needs.into_iter().map(|need| (self.place_of(&wants, &need), need, None)).collect();
+            needs.into_iter().map(|need| (self.place_of(&cluster_demand, &need), need, None)).collect();
         let staying: Set<RowIx> = located.iter().filter_map(|(ix, ..)| *ix).collect();
-        let mut gone = match wants.rows.len() - staying.len() {
+        let mut gone = match cluster_demand.rows.len() - staying.len() {
             0 => Vec::new(),
-            _ => wants.rows.iter().copied().filter(|ix| !staying.contains(ix)).collect(),
+            _ => cluster_demand.rows.iter().copied().filter(|ix| !staying.contains(ix)).collect(),
         };
         gone.sort_unstable();
-        self.take_out(&mut wants, &gone);
-        self.take_in(cluster, wants, located, gone, at, tables)
+        self.remove_keys(&mut cluster_demand, &gone);
+        self.insert_rows(cluster, cluster_demand, located, gone, at, tables)
     }
 
     /// Changes some rows of a cluster's demand, one per key, and takes out others. Says whether anything changed.
@@ -86,50 +86,52 @@ impl Demand {
         at: UnixNanos,
         tables: Tables<'_>,
     ) -> bool {
-        let mut wants = self.clusters.remove(cluster).unwrap_or_default();
-        let find = |(fingerprint, group): &(Fingerprint, Group)| self.find(&wants, *fingerprint, group);
+        let mut cluster_demand = self.clusters.remove(cluster).unwrap_or_default();
+        let find =
+            |(fingerprint, group): &(Fingerprint, Group)| self.find(&cluster_demand, *fingerprint, group);
         let mut gone: Vec<RowIx> = removed.iter().filter_map(find).collect();
         gone.sort_unstable();
         gone.dedup();
-        self.take_out(&mut wants, &gone);
+        self.remove_keys(&mut cluster_demand, &gone);
         let located: Vec<_> = changed
-            .map(|(need, units)| (self.place_of(&wants, &need), Arc::unwrap_or_clone(need), units))
+            .map(|(need, units)| (self.place_of(&cluster_demand, &need), Arc::unwrap_or_clone(need), units))
             .collect();
-        self.take_in(cluster, wants, located, gone, at, tables)
+        self.insert_rows(cluster, cluster_demand, located, gone, at, tables)
     }
 
     /// Takes rows out of the keys of a cluster.
-    fn take_out(&self, wants: &mut Wants, gone: &[RowIx]) {
+    fn remove_keys(&self, cluster_demand: &mut ClusterDemand, gone: &[RowIx]) {
         for ix in gone {
-            if let Ok(entry) = wants.rows.find_entry(self.hash(*ix), |other| other == ix) {
+            if let Ok(entry) = cluster_demand.rows.find_entry(self.hash(*ix), |other| other == ix) {
                 entry.remove();
             }
         }
     }
 
     /// Takes in rows, each with the place that it has if its key is known, after others were taken out.
-    fn take_in(
+    fn insert_rows(
         &mut self,
         cluster: &ClusterId,
-        mut wants: Wants,
+        mut cluster_demand: ClusterDemand,
         located: Vec<(Option<RowIx>, Need, Units)>,
         mut gone: Vec<RowIx>,
         at: UnixNanos,
-        (forms, symbols, matching): Tables<'_>,
+        (templates, symbols, matching): Tables<'_>,
     ) -> bool {
-        let before = wants.rows.len() + gone.len();
+        let before = cluster_demand.rows.len() + gone.len();
         let (mut fresh, mut touched): (Vec<RowIx>, Set<RowIx>) = (Vec::new(), gone.iter().copied().collect());
         // A row that changes between plain and by units may become a gang or cease to be one, so it is replaced whole.
         let mut replaced: Set<RowIx> = Set::default();
         for (place, mut need, units) in located {
-            let mut ix = place.filter(|ix| !replaced.contains(ix)).or_else(|| self.place_of(&wants, &need));
+            let mut ix =
+                place.filter(|ix| !replaced.contains(ix)).or_else(|| self.place_of(&cluster_demand, &need));
             let old = ix.and_then(|ix| self.row(ix));
             need.arrival = Some(need.arrival.or(old.map(|row| row.arrival)).unwrap_or(at));
             if old.is_some_and(|row| *row.need == need && row.units == units) {
                 continue;
             }
             if let Some(ix) = ix.take_if(|_| old.is_some_and(|row| row.units.is_some() != units.is_some())) {
-                self.take_out(&mut wants, &[ix]);
+                self.remove_keys(&mut cluster_demand, &[ix]);
                 replaced.insert(ix);
                 touched.insert(ix);
                 gone.push(ix);
@@ -143,7 +145,7 @@ impl Demand {
                     let hash = hash(need.profile.fingerprint(), &need.group);
                     let row = compile(Arc::new(need), units, cluster, symbols, matching);
                     let ix = self.insert(row);
-                    wants.rows.insert_unique(hash, ix, |ix| self.hash(*ix));
+                    cluster_demand.rows.insert_unique(hash, ix, |ix| self.hash(*ix));
                     fresh.push(ix);
                 }
             }
@@ -151,34 +153,34 @@ impl Demand {
         fresh.retain(|ix| !replaced.contains(ix));
         let anything = !(fresh.is_empty() && touched.is_empty());
         if anything {
-            self.wanted = self.wanted + wants.rows.len() - before;
-            let mut old = self.sort_out(&mut wants, &fresh, &touched, forms, symbols, matching);
+            self.wanted = self.wanted + cluster_demand.rows.len() - before;
+            let mut old = self.regroup(&mut cluster_demand, &fresh, &touched, templates, symbols, matching);
             old.extend(gone);
-            if wants.rows.is_empty() {
-                old.append(&mut wants.made);
+            if cluster_demand.rows.is_empty() {
+                old.append(&mut cluster_demand.made);
             }
             // What is new holds on to what it shares with the old before that goes.
             old.into_iter().for_each(|ix| self.withdraw(ix, matching));
-            forms.bound(self.rows.len());
+            templates.bound(self.rows.len());
         }
-        if !wants.rows.is_empty() {
-            self.clusters.insert(cluster.clone(), wants);
+        if !cluster_demand.rows.is_empty() {
+            self.clusters.insert(cluster.clone(), cluster_demand);
         }
         anything
     }
 
     /// Where the row with a Need's key is.
-    fn place_of(&self, wants: &Wants, need: &Need) -> Option<RowIx> {
-        self.find(wants, need.profile.fingerprint(), &need.group)
+    fn place_of(&self, cluster_demand: &ClusterDemand, need: &Need) -> Option<RowIx> {
+        self.find(cluster_demand, need.profile.fingerprint(), &need.group)
     }
 
     /// The row of a key.
-    fn find(&self, wants: &Wants, fingerprint: Fingerprint, group: &Group) -> Option<RowIx> {
-        let is_it = |ix: &RowIx| {
+    fn find(&self, cluster_demand: &ClusterDemand, fingerprint: Fingerprint, group: &Group) -> Option<RowIx> {
+        let is_match = |ix: &RowIx| {
             self.row(*ix)
                 .is_some_and(|row| row.need.profile.fingerprint() == fingerprint && row.need.group == *group)
         };
-        wants.rows.find(hash(fingerprint, group), is_it).copied()
+        cluster_demand.rows.find(hash(fingerprint, group), is_match).copied()
     }
 
     /// That of a row's key.
@@ -194,9 +196,13 @@ impl Demand {
         folds: Vec<Row>,
         matching: &mut Matching,
     ) -> Vec<RowIx> {
-        let Some(mut old) = self.clusters.get_mut(cluster).map(|wants| {
-            wants.sets.iter_mut().zip(foldings).for_each(|(set, folding)| set.folding = Some(folding));
-            std::mem::take(&mut wants.made)
+        let Some(mut old) = self.clusters.get_mut(cluster).map(|cluster_demand| {
+            cluster_demand
+                .sets
+                .iter_mut()
+                .zip(foldings)
+                .for_each(|(set, folding)| set.folding = Some(folding));
+            std::mem::take(&mut cluster_demand.made)
         }) else {
             return Vec::new();
         };
@@ -205,8 +211,8 @@ impl Demand {
         }
         let made: Vec<RowIx> = folds.into_iter().map(|fold| self.put(fold, &mut old, matching)).collect();
         old.into_iter().for_each(|ix| self.withdraw(ix, matching));
-        if let Some(wants) = self.clusters.get_mut(cluster) {
-            wants.made.clone_from(&made);
+        if let Some(cluster_demand) = self.clusters.get_mut(cluster) {
+            cluster_demand.made.clone_from(&made);
         }
         made
     }
@@ -214,8 +220,8 @@ impl Demand {
     /// Inserts a fold in the place of an old one of the same key, if there is one; that is not old any more. It is as it
     /// was if nothing about it changed.
     fn put(&mut self, fold: Row, old: &mut Vec<RowIx>, matching: &mut Matching) -> RowIx {
-        let is_it = |ix: &RowIx| self.row(*ix).is_some_and(|row| row.stamp == fold.stamp);
-        let Some(at) = old.iter().position(is_it) else { return self.insert(fold) };
+        let is_match = |ix: &RowIx| self.row(*ix).is_some_and(|row| row.attribution == fold.attribution);
+        let Some(at) = old.iter().position(is_match) else { return self.insert(fold) };
         let ix = old.swap_remove(at);
         // Of one key, and so of one profile.
         matching.release(fold.profile);
@@ -260,35 +266,35 @@ impl Demand {
 
     /// Tells gangs from plain rows, and brings equal gangs together with what they fold into, after `fresh` rows came and
     /// `touched` ones changed or went. Gives the folds that are no more.
-    fn sort_out(
+    fn regroup(
         &mut self,
-        wants: &mut Wants,
+        cluster_demand: &mut ClusterDemand,
         fresh: &[RowIx],
         touched: &Set<RowIx>,
-        forms: &mut Forms,
+        templates: &mut FoldTemplates,
         symbols: &mut Symbols,
         matching: &mut Matching,
     ) -> Vec<RowIx> {
-        let is_there = |demand: &Self, wants: &Wants, ix: RowIx| {
-            wants.rows.find(demand.hash(ix), |other| *other == ix).is_some()
+        let is_there = |demand: &Self, cluster_demand: &ClusterDemand, ix: RowIx| {
+            cluster_demand.rows.find(demand.hash(ix), |other| *other == ix).is_some()
         };
         if touched.iter().any(|ix| !self.is_gang(*ix, matching)) {
-            let mut plain = std::mem::take(&mut wants.plain);
-            plain.retain(|ix| !touched.contains(ix) || is_there(self, wants, *ix));
-            wants.plain = plain;
+            let mut plain = std::mem::take(&mut cluster_demand.plain);
+            plain.retain(|ix| !touched.contains(ix) || is_there(self, cluster_demand, *ix));
+            cluster_demand.plain = plain;
         }
-        wants.plain.extend(fresh.iter().filter(|ix| !self.is_gang(**ix, matching)));
+        cluster_demand.plain.extend(fresh.iter().filter(|ix| !self.is_gang(**ix, matching)));
 
         let mut gangs: Vec<RowIx> =
             fresh.iter().chain(touched).copied().filter(|ix| self.is_gang(*ix, matching)).collect();
         if gangs.is_empty() {
             return Vec::new();
         }
-        gangs.retain(|ix| is_there(self, wants, *ix));
+        gangs.retain(|ix| is_there(self, cluster_demand, *ix));
         let size = |demand: &Self, ix: RowIx| demand.row(ix).map(|row| (row.profile, row.aggregate.clone()));
         let sizes: KeyedSet<_> = gangs.iter().map(|ix| size(self, *ix)).collect();
         let mut folds = Vec::new();
-        let sets = std::mem::take(&mut wants.sets);
+        let sets = std::mem::take(&mut cluster_demand.sets);
         for set in sets {
             let concerned = set.gangs.iter().any(|ix| touched.contains(ix))
                 || set.gangs.first().is_some_and(|ix| sizes.contains(&size(self, *ix)));
@@ -296,11 +302,11 @@ impl Demand {
                 folds.push(set.fold);
                 gangs.extend(set.gangs.iter().filter(|ix| !touched.contains(*ix)));
             } else {
-                wants.sets.push(set);
+                cluster_demand.sets.push(set);
             }
         }
-        wants.sets.extend(self.gang_sets(gangs, &mut folds, forms, symbols, matching));
-        self.mark_shared(&mut wants.sets);
+        cluster_demand.sets.extend(self.gang_sets(gangs, &mut folds, templates, symbols, matching));
+        self.mark_shared(&mut cluster_demand.sets);
         folds
     }
 
@@ -313,15 +319,15 @@ impl Demand {
         &mut self,
         mut gangs: Vec<RowIx>,
         old: &mut Vec<RowIx>,
-        forms: &mut Forms,
+        templates: &mut FoldTemplates,
         symbols: &mut Symbols,
         matching: &mut Matching,
     ) -> Vec<GangSet> {
         let row_of = |ix: &RowIx| self.rows[ix.at()].as_ref();
         gangs.sort_unstable_by(|a, b| {
             let size = |ix| row_of(ix).map(|row| (row.need.profile.fingerprint(), &row.aggregate));
-            let turn = |ix| row_of(ix).map(|row| (row.arrival, &row.need.group));
-            size(a).cmp(&size(b)).then_with(|| turn(a).cmp(&turn(b)))
+            let tie_break = |ix| row_of(ix).map(|row| (row.arrival, &row.need.group));
+            size(a).cmp(&size(b)).then_with(|| tie_break(a).cmp(&tie_break(b)))
         });
         let equal = |a: &RowIx, b: &RowIx| {
             let size = |ix| row_of(ix).map(|row| (row.profile, &row.aggregate));
@@ -331,18 +337,19 @@ impl Demand {
         let mut sets = Vec::with_capacity(groups.len());
         for group in groups {
             let members: Vec<&Row> = group.iter().filter_map(|ix| self.rows[ix.at()].as_ref()).collect();
-            if let (Some(first), Some(fold)) = (members.first(), forms.fold(&members, symbols, matching)) {
+            if let (Some(first), Some(fold)) = (members.first(), templates.fold(&members, symbols, matching))
+            {
                 let (profile, size) = (first.profile, first.aggregate.clone());
                 let fingerprint = first.need.profile.fingerprint();
-                let mut stamps: Box<[_]> = members.iter().map(|row| row.stamp).collect();
-                stamps.sort_unstable();
+                let mut attributions: Box<[_]> = members.iter().map(|row| row.attribution).collect();
+                attributions.sort_unstable();
                 let fold = self.put(fold, old, matching);
                 sets.push(GangSet {
                     profile,
                     fingerprint,
                     size,
                     gangs: group,
-                    stamps,
+                    attributions,
                     fold,
                     shared: false,
                     folding: None,
@@ -354,11 +361,11 @@ impl Demand {
 
     /// Finds out which sets fold into the same row as another.
     fn mark_shared(&self, sets: &mut [GangSet]) {
-        let stamp = |set: &GangSet| self.row(set.fold).map(|row| row.stamp);
-        sets.sort_unstable_by_key(stamp);
+        let attribution = |set: &GangSet| self.row(set.fold).map(|row| row.attribution);
+        sets.sort_unstable_by_key(attribution);
         sets.iter_mut().for_each(|set| set.shared = false);
         for at in 1..sets.len() {
-            if stamp(&sets[at - 1]) == stamp(&sets[at]) {
+            if attribution(&sets[at - 1]) == attribution(&sets[at]) {
                 sets[at - 1].shared = true;
                 sets[at].shared = true;
             }
@@ -366,16 +373,22 @@ impl Demand {
     }
 
     /// Compiles every row anew, after `symbols` and `matching` were replaced.
-    pub(crate) fn recompile(&mut self, forms: &mut Forms, symbols: &mut Symbols, matching: &mut Matching) {
+    pub(crate) fn recompile(
+        &mut self,
+        templates: &mut FoldTemplates,
+        symbols: &mut Symbols,
+        matching: &mut Matching,
+    ) {
         self.withdrawn = 0;
         let mut clusters = Vec::from_iter(std::mem::take(&mut self.clusters));
         clusters.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
-        for (cluster, mut wants) in clusters {
-            for fold in wants.sets.drain(..).map(|set| set.fold).chain(wants.made.drain(..)) {
+        for (cluster, mut cluster_demand) in clusters {
+            for fold in cluster_demand.sets.drain(..).map(|set| set.fold).chain(cluster_demand.made.drain(..))
+            {
                 self.rows[fold.at()] = None;
                 self.free.push(fold);
             }
-            let mut fresh: Vec<RowIx> = wants.rows.iter().copied().collect();
+            let mut fresh: Vec<RowIx> = cluster_demand.rows.iter().copied().collect();
             fresh.sort_unstable();
             for ix in &fresh {
                 if let Some(row) = &mut self.rows[ix.at()] {
@@ -383,16 +396,18 @@ impl Demand {
                     self.renumber(*ix);
                 }
             }
-            wants.plain.clear();
-            self.sort_out(&mut wants, &fresh, &Set::default(), forms, symbols, matching);
-            self.clusters.insert(cluster, wants);
+            cluster_demand.plain.clear();
+            self.regroup(&mut cluster_demand, &fresh, &Set::default(), templates, symbols, matching);
+            self.clusters.insert(cluster, cluster_demand);
         }
     }
 
     /// The clusters that want gangs of some of these profiles and sizes, in ascending order.
-    pub(crate) fn with_gangs(&self, sizes: &KeyedSet<(Fingerprint, Lanes)>) -> Vec<ClusterIx> {
-        let is_it = |set: &&GangSet| sizes.contains(&(set.fingerprint, set.size.clone()));
-        let cluster = |wants: &Wants| Some(self.row(wants.sets.iter().find(is_it)?.fold)?.cluster);
+    pub(crate) fn with_gangs(&self, sizes: &KeyedSet<(Fingerprint, ResourceVector)>) -> Vec<ClusterIx> {
+        let is_match = |set: &&GangSet| sizes.contains(&(set.fingerprint, set.size.clone()));
+        let cluster = |cluster_demand: &ClusterDemand| {
+            Some(self.row(cluster_demand.sets.iter().find(is_match)?.fold)?.cluster)
+        };
         let mut clusters: Vec<ClusterIx> = self.clusters.values().filter_map(cluster).collect();
         clusters.sort_unstable();
         clusters
@@ -411,7 +426,7 @@ impl Demand {
     }
 
     /// What a cluster wants.
-    pub(crate) fn wants(&self, cluster: &ClusterId) -> Option<&Wants> {
+    pub(crate) fn of_cluster(&self, cluster: &ClusterId) -> Option<&ClusterDemand> {
         self.clusters.get(cluster)
     }
 
@@ -420,8 +435,8 @@ impl Demand {
     }
 
     /// Prefetches a row.
-    pub(crate) fn fetch(&self, ix: RowIx) {
-        prefetch::fetch(&self.rows[ix.at()]);
+    pub(crate) fn prefetch(&self, ix: RowIx) {
+        prefetch::value(&self.rows[ix.at()]);
     }
 
     /// The version of a row: whenever anything about it changes, and when another row takes its place, one that no row had.

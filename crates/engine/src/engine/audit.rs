@@ -5,13 +5,13 @@ use std::sync::Arc;
 use bigfleet_types::UnixNanos;
 
 use super::decide::Engine;
-use super::snapshot::Content;
-use super::snapshot_builder::{Inputs, Snapshot};
+use super::snapshot::Snapshot;
+use super::snapshot_builder::{Inputs, SnapshotBuilder};
 use crate::fleet::{Mark, Marks};
 use crate::model::decision::Decisions;
 use crate::model::event::Event;
 
-impl Content {
+impl Snapshot {
     /// Another engine that was told the same.
     #[must_use]
     pub fn engine(&self) -> Engine {
@@ -28,7 +28,7 @@ impl Content {
         for (machine, facts) in self.machines() {
             engine.apply(Event::Machine { machine: Arc::new(machine), facts });
         }
-        self.heard.iter().for_each(|cluster| engine.apply(Event::Heard(cluster.clone())));
+        self.reported.iter().for_each(|cluster| engine.apply(Event::Heard(cluster.clone())));
         engine
     }
 
@@ -37,7 +37,7 @@ impl Content {
     pub fn decide(&self, now: UnixNanos) -> (Decisions, Vec<Mark>) {
         let mut engine = self.engine();
         let decisions = engine.decide(now);
-        let marked = engine.content().marked(&engine.marks());
+        let marked = engine.snapshot().marked(&engine.marks());
         (decisions, marked)
     }
 }
@@ -46,51 +46,51 @@ impl Engine {
     /// A copy of all that was applied so far, and of since when machines are excess. It takes time in proportion to the
     /// fleet; [`Self::advance_snapshot`] spreads that time out.
     #[must_use]
-    pub fn content(&self) -> Content {
-        Snapshot::new(self.inputs()).finish(self.inputs())
+    pub fn snapshot(&self) -> Snapshot {
+        SnapshotBuilder::new(self.inputs()).finish(self.inputs())
     }
 
     /// Begins or continues a snapshot: copies up to `limit` each of new machines, changed machines, stamps and rows of
     /// demand, but a cluster's rows always together. Any other call may come between two of these. The engine notes every
     /// change until [`Self::take_snapshot`], so keep calling this while [`Self::is_snapshot_behind`].
     pub fn advance_snapshot(&mut self, limit: usize) {
-        self.snapshot = Some(self.advanced_snapshot(limit));
+        self.snapshot_builder = Some(self.advanced_snapshot(limit));
     }
 
     /// Whether a snapshot has begun and has something left to copy.
     #[must_use]
     pub fn is_snapshot_behind(&self) -> bool {
-        self.snapshot.as_ref().is_some_and(|snapshot| {
-            snapshot.numbering != self.symbols.numbering
-                || snapshot.machines.is_behind(&self.fleet)
-                || snapshot.stamps.len() < self.symbols.stamps().len()
-                || !snapshot.stale_clusters.is_empty()
+        self.snapshot_builder.as_ref().is_some_and(|builder| {
+            builder.epoch != self.symbols.epoch
+                || builder.machines.is_behind(&self.fleet)
+                || builder.attributions.len() < self.symbols.attributions().len()
+                || !builder.stale_clusters.is_empty()
         })
     }
 
-    /// Copies what is left and ends the snapshot. The result equals [`Self::content`] and [`Self::marks`]. Unless the
+    /// Copies what is left and ends the snapshot. The result equals [`Self::snapshot`] and [`Self::marks`]. Unless the
     /// snapshot is behind, this reads only one claim for each machine and a few pointers for each cluster.
-    pub fn take_snapshot(&mut self) -> (Content, Marks) {
-        let snapshot = self.advanced_snapshot(usize::MAX);
+    pub fn take_snapshot(&mut self) -> (Snapshot, Marks) {
+        let builder = self.advanced_snapshot(usize::MAX);
         self.fleet.written = None;
-        (snapshot.finish(self.inputs()), Marks { claimed: self.ledger.claims.by_slot(), since: None })
+        (builder.finish(self.inputs()), Marks { claimed: self.incremental.claims.by_slot(), since: None })
     }
 
-    fn advanced_snapshot(&mut self, limit: usize) -> Box<Snapshot> {
-        let valid = self.snapshot.take().filter(|snapshot| snapshot.numbering == self.symbols.numbering);
-        let mut snapshot = valid.unwrap_or_else(|| {
+    fn advanced_snapshot(&mut self, limit: usize) -> Box<SnapshotBuilder> {
+        let valid = self.snapshot_builder.take().filter(|builder| builder.epoch == self.symbols.epoch);
+        let mut builder = valid.unwrap_or_else(|| {
             self.fleet.written = Some(Vec::new());
-            Box::new(Snapshot::new(self.inputs()))
+            Box::new(SnapshotBuilder::new(self.inputs()))
         });
-        snapshot.advance(self.inputs(), limit);
-        snapshot.machines.refresh(&mut self.fleet, limit);
-        snapshot
+        builder.advance(self.inputs(), limit);
+        builder.machines.refresh(&mut self.fleet, limit);
+        builder
     }
 
     /// What the last decision left behind on machines. To be asked for before anything else is applied.
     #[must_use]
     pub fn marks(&self) -> Marks {
-        Marks { claimed: self.ledger.claims.by_slot(), since: Some(self.fleet.since()) }
+        Marks { claimed: self.incremental.claims.by_slot(), since: Some(self.fleet.since()) }
     }
 
     /// Overlooks that anything was applied since the last decision, as a mistake in keeping track would: the next decision
@@ -102,7 +102,7 @@ impl Engine {
     }
 
     fn inputs(&self) -> Inputs<'_> {
-        let Self { policy, symbols, fleet, demand, heard, .. } = self;
-        Inputs { policy, symbols, fleet, demand, heard }
+        let Self { policy, symbols, fleet, demand, reported, .. } = self;
+        Inputs { policy, symbols, fleet, demand, reported }
     }
 }

@@ -6,17 +6,17 @@ use std::sync::Arc;
 use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ClusterId, Fingerprint, Group, MachineId, Need, UnixNanos};
 
-use super::snapshot_builder::Snapshot;
+use super::snapshot_builder::SnapshotBuilder;
 use crate::allocate;
 use crate::base::index::ClusterIx;
-use crate::demand::{Demand, Forms};
+use crate::demand::{Demand, FoldTemplates};
 use crate::fleet::{Fleet, Handle, Transitions};
-use crate::incremental::Ledger;
+use crate::incremental::IncrementalState;
 use crate::model::decision::{Action, Decisions, Packing, Shared, Shortfall};
 use crate::model::event::Event;
 use crate::model::matching::Matching;
 use crate::model::policy::Policy;
-use crate::model::stats::{Effort, Phase};
+use crate::model::stats::{DecisionStats, Phase};
 use crate::model::symbols::Symbols;
 use crate::pack::Packer;
 use crate::pass::Pass;
@@ -31,24 +31,24 @@ pub struct Engine {
     pub(super) symbols: Symbols,
     pub(super) fleet: Fleet,
     pub(super) demand: Demand,
-    forms: Forms,
+    templates: FoldTemplates,
     pub(super) matching: Matching,
-    pub(super) heard: BTreeSet<ClusterId>,
+    pub(super) reported: BTreeSet<ClusterId>,
     /// The same by number, as of the last decision; empty when it has to be found again.
-    heard_by: Vec<bool>,
-    pub(super) ledger: Ledger,
-    last: Last,
+    reported_by_cluster: Vec<bool>,
+    pub(super) incremental: IncrementalState,
+    last: LastDecision,
     /// Machines were classed anew since the last decision.
-    classed_early: bool,
+    rebuilt_early: bool,
     /// How many texts and places there were in the first decision after the last fresh start.
     live_symbols: Option<usize>,
-    effort: Effort,
-    pub(super) snapshot: Option<Box<Snapshot>>,
+    stats: DecisionStats,
+    pub(super) snapshot_builder: Option<Box<SnapshotBuilder>>,
 }
 
 /// The last answer, but for the verdicts.
 #[derive(Debug, Default)]
-struct Last {
+struct LastDecision {
     actions: Shared<Action>,
     /// How many of the first are of Phases 1 and 2. The others are of Phase 3, as of the time that follows.
     served: usize,
@@ -67,16 +67,16 @@ impl Engine {
             symbols: Symbols::default(),
             fleet: Fleet::default(),
             demand: Demand::default(),
-            forms: Forms::default(),
+            templates: FoldTemplates::default(),
             matching: Matching::default(),
-            heard: BTreeSet::new(),
-            heard_by: Vec::new(),
-            ledger: Ledger::default(),
-            last: Last::default(),
-            classed_early: false,
+            reported: BTreeSet::new(),
+            reported_by_cluster: Vec::new(),
+            incremental: IncrementalState::default(),
+            last: LastDecision::default(),
+            rebuilt_early: false,
             live_symbols: None,
-            effort: Effort::default(),
-            snapshot: None,
+            stats: DecisionStats::default(),
+            snapshot_builder: None,
         }
     }
 
@@ -86,12 +86,12 @@ impl Engine {
             Event::Machine { machine, facts } => self.fleet.upsert(&machine, &facts, &mut self.symbols),
             Event::Removed(id) => self.fleet.remove(&id),
             Event::Demand { cluster, rows, at } => {
-                let tables = (&mut self.forms, &mut self.symbols, &mut self.matching);
+                let tables = (&mut self.templates, &mut self.symbols, &mut self.matching);
                 let changed = self.demand.replace(&cluster, rows, at, tables);
                 self.demand_applied(&cluster, changed);
             }
             Event::DemandChanged { cluster, changed, removed, at } => {
-                let tables = (&mut self.forms, &mut self.symbols, &mut self.matching);
+                let tables = (&mut self.templates, &mut self.symbols, &mut self.matching);
                 let changed = self.demand.change(
                     &cluster,
                     changed.into_iter().map(|need| (need, None)),
@@ -103,11 +103,11 @@ impl Engine {
             }
             Event::Heard(cluster) => {
                 let known = self.symbols.known_cluster(&cluster);
-                if self.heard.insert(cluster)
+                if self.reported.insert(cluster)
                     && let Some(known) = known
                 {
-                    self.heard_by.clear();
-                    self.ledger.stirred.push(known);
+                    self.reported_by_cluster.clear();
+                    self.incremental.dirty.push(known);
                     self.fleet.changes.none = false;
                 }
             }
@@ -123,7 +123,7 @@ impl Engine {
         removed: &[(Fingerprint, Group)],
         at: UnixNanos,
     ) {
-        let tables = (&mut self.forms, &mut self.symbols, &mut self.matching);
+        let tables = (&mut self.templates, &mut self.symbols, &mut self.matching);
         let changed = self.demand.change(&cluster, changed.into_iter(), removed, at, tables);
         self.demand_applied(&cluster, changed);
     }
@@ -149,29 +149,29 @@ impl Engine {
     /// Takes transitions, one after the other. Many at once take less time each, for their waits for memory overlap. That of a
     /// machine which was removed since changes nothing.
     pub fn apply_transitions(&mut self, transitions: &Transitions) {
-        self.fleet.take(transitions, &mut self.symbols);
+        self.fleet.apply_transitions(transitions, &mut self.symbols);
     }
 
     fn demand_applied(&mut self, cluster: &ClusterId, changed: bool) {
-        if let Some(snapshot) = &mut self.snapshot {
-            snapshot.stale_clusters.insert(cluster.clone());
+        if let Some(snapshot_builder) = &mut self.snapshot_builder {
+            snapshot_builder.stale_clusters.insert(cluster.clone());
         }
         // Classing half a million machines anew is better done before somebody waits for a decision, but not once for
         // every cluster that mentions a key of its own.
-        if self.symbols.classes_stale && !std::mem::replace(&mut self.classed_early, true) {
-            self.start_afresh(false);
+        if self.symbols.classes_stale && !std::mem::replace(&mut self.rebuilt_early, true) {
+            self.rebuild(false);
             self.fleet.settle();
-            self.matching.look_for_all(&self.fleet.classes);
+            self.matching.update_all(&self.fleet.classes);
         }
         let Some(cluster) = self.symbols.known_cluster(cluster).filter(|_| changed) else { return };
         self.fleet.changes.none = false;
         // While its rows are at hand. What became of its machines in the meantime follows in the next decision.
-        let tables = (&mut self.forms, &mut self.symbols, &mut self.matching);
+        let tables = (&mut self.templates, &mut self.symbols, &mut self.matching);
         if self.fleet.changes.is_everything()
             || tables.1.classes_stale
-            || self.ledger.refold(cluster, Some(&[]), &self.fleet, &mut self.demand, tables).is_err()
+            || self.incremental.refold(cluster, Some(&[]), &self.fleet, &mut self.demand, tables).is_err()
         {
-            self.forget();
+            self.invalidate();
         }
     }
 
@@ -195,13 +195,13 @@ impl Engine {
 
     /// [`Self::decide`] without regard to what was found before: the definition of all decisions. It leaves behind what
     /// any other does.
-    pub fn decide_afresh(&mut self, now: UnixNanos) -> Decisions {
-        self.forget();
+    pub fn decide_full(&mut self, now: UnixNanos) -> Decisions {
+        self.invalidate();
         self.decide(now)
     }
 
-    /// Forgets what was found before, so that the next decision looks at everything, as [`Self::decide_afresh`] does.
-    pub fn forget(&mut self) {
+    /// Forgets what was found before, so that the next decision looks at everything, as [`Self::decide_full`] does.
+    pub fn invalidate(&mut self) {
         self.fleet.changes.all();
     }
 
@@ -214,55 +214,71 @@ impl Engine {
         if explainer.is_some() {
             self.fleet.changes.all();
         }
-        if self.symbols.classes_stale || self.is_littered() || self.fleet.classes.mostly_empty() {
-            self.start_afresh(false);
+        if self.symbols.classes_stale || self.needs_compaction() || self.fleet.classes.mostly_empty() {
+            self.rebuild(false);
         }
-        self.classed_early = false;
+        self.rebuilt_early = false;
         if self.fleet.changes.none {
-            self.effort = Effort::default();
+            self.stats = DecisionStats::default();
             let decisions = self.repeat(now, ended);
             return (decisions, Explanation::default());
         }
-        let stirred = self.settle(ended);
+        let dirty = self.settle(ended);
         self.live_symbols.get_or_insert(self.symbols.size() + self.fleet.places());
-        self.hear();
-        let Self { fleet, demand, symbols, matching, ledger, policy, heard_by, .. } = self;
-        let (claims, lookout) = (std::mem::take(&mut ledger.claims), std::mem::take(&mut ledger.lookout));
-        let mut pass = Pass::new(fleet, demand, symbols, matching, claims, lookout);
-        let mut packer = Packer::new(std::mem::take(&mut ledger.memo));
-        let (carried, _) = ledger.for_allocation();
-        let mut found = allocate::run(&mut pass, &mut packer, carried, &stirred, explainer.is_some());
+        self.update_reported();
+        let Self { fleet, demand, symbols, matching, incremental, policy, reported_by_cluster, .. } = self;
+        let (claims, supply_cache) =
+            (std::mem::take(&mut incremental.claims), std::mem::take(&mut incremental.supply_cache));
+        let mut pass = Pass::new(fleet, demand, symbols, matching, claims, supply_cache);
+        let mut packer = Packer::new(std::mem::take(&mut incremental.plan_cache));
+        let (carried, _) = incremental.for_allocation();
+        let mut allocation = allocate::run(&mut pass, &mut packer, carried, &dirty, explainer.is_some());
         ended(Phase::Phase1);
         if let Some(explainer) = &mut explainer {
-            explainer.after_phase1(&pass, &found.outcomes);
+            explainer.after_phase1(&pass, &allocation.outcomes);
         }
-        ledger.taken = preempt::run(&mut pass, &mut packer, &mut found.outcomes, heard_by, policy);
+        incremental.taken =
+            preempt::run(&mut pass, &mut packer, &mut allocation.outcomes, reported_by_cluster, policy);
         ended(Phase::Phase2);
 
-        let actions = actions::of(&pass, &found.outcomes, &ledger.taken);
+        let actions = actions::of(&pass, &allocation.outcomes, &incremental.taken);
         let packed = packer.results(&pass);
-        let of_units = |packed| unit_verdict::write(&mut ledger.verdicts, &pass, &found.outcomes, packed);
+        let of_units =
+            |packed| unit_verdict::write(&mut incremental.verdicts, &pass, &allocation.outcomes, packed);
         let of_units = packed.iter().filter_map(of_units).collect();
         let shortfalls =
-            verdict::shortfalls(symbols, pass.rows.iter().copied().zip(&found.outcomes), of_units);
-        verdict::write(&mut ledger.verdicts, &pass, &found);
+            verdict::shortfalls(symbols, pass.rows.iter().copied().zip(&allocation.outcomes), of_units);
+        verdict::write(&mut incremental.verdicts, &pass, &allocation);
         if let Some(explainer) = &mut explainer {
-            explainer.after_phase2(&mut pass, &packer, &found.outcomes, &actions, heard_by, policy);
+            explainer.after_phase2(
+                &mut pass,
+                &packer,
+                &allocation.outcomes,
+                &actions,
+                reported_by_cluster,
+                policy,
+            );
         }
-        ledger.memo = packer.into_memo();
-        self.effort = Effort { needs: found.rows, machines: pass.looked_at() };
-        (ledger.claims, ledger.lookout) = pass.into_parts();
-        ledger.lookout.tidy();
-        let (carried, stirred) = ledger.for_allocation();
-        allocate::keep_open(found.outcomes, carried, stirred);
+        incremental.plan_cache = packer.into_cache();
+        self.stats = DecisionStats { needs: allocation.rows, machines: pass.examined() };
+        (incremental.claims, incremental.supply_cache) = pass.into_parts();
+        incremental.supply_cache.evict();
+        let (carried, dirty) = incremental.for_allocation();
+        allocate::keep_open(allocation.outcomes, carried, dirty);
         ended(Phase::Verdicts);
 
-        self.effort.machines += ledger.excess.update(fleet, &ledger.claims, &found.unclaimed, heard_by, now);
+        self.stats.machines += incremental.excess.update(
+            fleet,
+            &incremental.claims,
+            &allocation.unclaimed,
+            reported_by_cluster,
+            now,
+        );
         fleet.changes.clear();
         let served = actions.len();
         let (actions, shortfalls) = (actions.into(), shortfalls.into());
         let packings = packed.into_iter().map(|packed| packed.packing).collect();
-        self.last = Last { actions, served, shortfalls, packings, ..Last::default() };
+        self.last = LastDecision { actions, served, shortfalls, packings, ..LastDecision::default() };
         let decisions = self.repeat(now, ended);
         let explanation = explainer
             .map(|explainer| explainer.after_phase3(&self.fleet, &decisions.actions, served, &self.policy));
@@ -275,8 +291,8 @@ impl Engine {
         let is_same = last.at.is_some_and(|at| at <= now) && last.next_deadline.is_none_or(|due| now < due);
         if !is_same {
             let releases =
-                reclaim::run(&self.fleet, &self.symbols, self.ledger.for_reclaim(), &self.policy, now);
-            self.effort.machines += releases.looked_at;
+                reclaim::run(&self.fleet, &self.symbols, self.incremental.for_reclaim(), &self.policy, now);
+            self.stats.machines += releases.examined;
             last.at = Some(now);
             last.next_deadline = releases.next_deadline;
             let all = Arc::make_mut(&mut last.actions.0);
@@ -285,19 +301,19 @@ impl Engine {
         }
         ended(Phase::Phase3);
         let (actions, shortfalls) = (last.actions.clone(), last.shortfalls.clone());
-        Decisions { actions, verdicts: self.ledger.verdicts.clone(), shortfalls }
+        Decisions { actions, verdicts: self.incremental.verdicts.clone(), shortfalls }
     }
 
     /// How much the last decision looked at.
     #[must_use]
-    pub fn effort(&self) -> Effort {
-        self.effort
+    pub fn stats(&self) -> DecisionStats {
+        self.stats
     }
 
     /// The machines that some Need claimed in the last decision, sorted by id. To be asked for before anything else
     /// is applied.
     pub fn claimed(&self) -> impl Iterator<Item = MachineId> {
-        let slots = self.fleet.ids.in_order().filter(|slot| self.ledger.claims.has(**slot));
+        let slots = self.fleet.ids.in_order().filter(|slot| self.incremental.claims.has(**slot));
         slots.map(|slot| self.fleet.ids.id(*slot))
     }
 
@@ -315,8 +331,8 @@ impl Engine {
 
     /// Whether the cluster has spoken, so that its excess machines may be reclaimed.
     #[must_use]
-    pub fn heard(&self, cluster: &ClusterId) -> bool {
-        self.heard.contains(cluster)
+    pub fn has_reported(&self, cluster: &ClusterId) -> bool {
+        self.reported.contains(cluster)
     }
 
     /// When [`Self::decide`] should run again even if nothing is applied: the earliest time at which a hold or the
@@ -332,17 +348,19 @@ impl Engine {
             self.fleet.settle();
             self.symbols.settle();
             ended(Phase::Settle);
-            let Self { fleet, demand, forms, symbols, matching, ledger, policy, .. } = self;
-            if let Ok(stirred) = ledger.open(fleet, demand, (forms, symbols, matching), policy) {
+            let Self { fleet, demand, templates, symbols, matching, incremental, policy, .. } = self;
+            if let Ok(dirty) =
+                incremental.apply_changes(fleet, demand, (templates, symbols, matching), policy)
+            {
                 ended(Phase::Fold);
-                return stirred;
+                return dirty;
             }
-            self.start_afresh(true);
+            self.rebuild(true);
         }
     }
 
     /// Whether most texts and places may be dead: there are far more than before, and as much has come and gone.
-    fn is_littered(&self) -> bool {
+    fn needs_compaction(&self) -> bool {
         let Some(live) = self.live_symbols else { return false };
         let more = (self.symbols.size() + self.fleet.places()).saturating_sub(live);
         // One machine or row that goes leaves a cluster, a stamp, a place and a value.
@@ -352,28 +370,28 @@ impl Engine {
 
     /// Numbers all texts anew and classes all machines by the keys that requirements mention now; by host, too, if
     /// some gang wants one.
-    fn start_afresh(&mut self, by_host: bool) {
+    fn rebuild(&mut self, by_host: bool) {
         let mut symbols = Symbols::default();
         symbols.distinct_hosts = by_host;
-        symbols.numbering = self.symbols.numbering.wrapping_add(1);
+        symbols.epoch = self.symbols.epoch.wrapping_add(1);
         self.matching = Matching::default();
-        self.forms = Forms::default();
-        self.demand.recompile(&mut self.forms, &mut symbols, &mut self.matching);
-        self.fleet.refile(&self.symbols, &mut symbols);
+        self.templates = FoldTemplates::default();
+        self.demand.recompile(&mut self.templates, &mut symbols, &mut self.matching);
+        self.fleet.reindex(&self.symbols, &mut symbols);
         symbols.classes_stale = false;
         self.live_symbols = None;
         self.symbols = symbols;
-        self.heard_by.clear();
+        self.reported_by_cluster.clear();
         self.fleet.changes.all();
     }
 
     /// Brings up to date which cluster has spoken.
-    fn hear(&mut self) {
-        if self.heard_by.len() != self.symbols.cluster_count() {
-            self.heard_by.clear();
-            self.heard_by.resize(self.symbols.cluster_count(), false);
-            for cluster in self.heard.iter().filter_map(|id| self.symbols.known_cluster(id)) {
-                self.heard_by[cluster.at()] = true;
+    fn update_reported(&mut self) {
+        if self.reported_by_cluster.len() != self.symbols.cluster_count() {
+            self.reported_by_cluster.clear();
+            self.reported_by_cluster.resize(self.symbols.cluster_count(), false);
+            for cluster in self.reported.iter().filter_map(|id| self.symbols.known_cluster(id)) {
+                self.reported_by_cluster[cluster.at()] = true;
             }
         }
     }

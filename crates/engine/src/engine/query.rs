@@ -44,7 +44,7 @@ impl Engine {
         Some(Standing {
             claimed_by: row.map(|row| (row.key(&self.symbols), row.need.clone())),
             excess_since: self.fleet.excess_since(slot).filter(|_| is_configured),
-            taken: self.ledger.taken.has(slot),
+            taken: self.incremental.taken.has(slot),
             eligibility: self.fleet.eligibility(slot),
         })
     }
@@ -59,7 +59,7 @@ impl Engine {
 
     fn claiming_row(&self, slot: Slot) -> Option<&Row> {
         let cluster = self.fleet.cluster(slot);
-        let row = self.ledger.claims.claimer(slot).and_then(|ix| self.demand.row(ix));
+        let row = self.incremental.claims.claimer(slot).and_then(|ix| self.demand.row(ix));
         row.filter(|row| cluster.is_none_or(|cluster| cluster == row.cluster))
     }
 
@@ -71,8 +71,8 @@ impl Engine {
     #[must_use]
     pub fn cheapest_unclaimed(&self, need: &Need, most: usize) -> Vec<Alternative> {
         let Some(profile) = self.matching.find(need.profile.fingerprint()) else { return Vec::new() };
-        let lane = |(name, amount)| Some((self.symbols.dimensions.find(name)?, amount));
-        let wanted = need.min_unit.iter().filter(|(_, amount)| *amount > 0).map(lane);
+        let dimension = |(name, amount)| Some((self.symbols.dimensions.find(name)?, amount));
+        let wanted = need.min_unit.iter().filter(|(_, amount)| *amount > 0).map(dimension);
         let Some(wanted) = wanted.collect::<Option<Vec<(usize, i64)>>>() else { return Vec::new() };
         let tiers = [(PlaceIx::IDLE, ActionKind::Bootstrap), (PlaceIx::SPECULATIVE, ActionKind::Provision)];
         // Sorted by (cost, kind, id rank), one entry for each offering.
@@ -85,7 +85,7 @@ impl Engine {
                 let is_too_expensive =
                     best.len() == most && best.last().is_some_and(|((last, ..), _, _)| *last < cost);
                 if is_too_expensive
-                    || wanted.iter().any(|(lane, amount)| traits.capacity.get(*lane) < *amount)
+                    || wanted.iter().any(|(dimension, amount)| traits.capacity.get(*dimension) < *amount)
                 {
                     continue;
                 }
@@ -108,7 +108,7 @@ impl Engine {
 
     /// Pools are claimed from the front, so a binary search finds the boundary.
     fn first_unclaimed(&self, members: &[Slot]) -> Option<Slot> {
-        let is_claimed = |slot: &Slot| self.ledger.claims.has(*slot);
+        let is_claimed = |slot: &Slot| self.incremental.claims.has(*slot);
         let slot = members.get(members.partition_point(is_claimed))?;
         (!is_claimed(slot) && self.fleet.ids.is_named(*slot)).then_some(*slot)
     }

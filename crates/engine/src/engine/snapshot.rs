@@ -16,17 +16,17 @@ use crate::model::symbols::Texts;
 
 /// All that an engine was told, as of one moment.
 #[derive(Debug)]
-pub struct Content {
+pub struct Snapshot {
     pub(crate) policy: Policy,
     pub(crate) texts: Texts,
     pub(crate) fleet: Columns,
     pub(crate) demand: Vec<(ClusterId, Vec<Arc<Need>>)>,
     pub(crate) units: BTreeMap<NeedKey, Arc<UnitDemand>>,
     pub(crate) reports: BTreeMap<ClusterId, Arc<NodeReport>>,
-    pub(crate) heard: Vec<ClusterId>,
+    pub(crate) reported: Vec<ClusterId>,
 }
 
-impl Content {
+impl Snapshot {
     /// How decisions are weighed.
     #[must_use]
     pub fn policy(&self) -> &Policy {
@@ -59,8 +59,8 @@ impl Content {
 
     /// The clusters that have spoken, in no particular order.
     #[must_use]
-    pub fn heard(&self) -> &[ClusterId] {
-        &self.heard
+    pub fn reported_clusters(&self) -> &[ClusterId] {
+        &self.reported
     }
 
     /// Marks of the engine that this content is of, by machine. Nothing may have been applied to it in between.

@@ -1,4 +1,4 @@
-//! A [`Content`] that is copied in slices while the engine goes on deciding.
+//! A [`Snapshot`] that is copied in slices while the engine goes on deciding.
 //!
 //! Machines and clusters are copied in order. Those that change meanwhile are noted and copied again, so the copy equals the
 //! engine whenever nothing is left to copy. The engine holds the copy only until it is taken.
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bigfleet_types::placement::UnitDemand;
 use bigfleet_types::{ClusterId, Need, NeedKey};
 
-use super::snapshot::Content;
+use super::snapshot::Snapshot;
 use crate::base::dictionary::Strings;
 use crate::demand::Demand;
 use crate::fleet::{Columns, Fleet};
@@ -23,28 +23,28 @@ pub(super) struct Inputs<'e> {
     pub(super) symbols: &'e Symbols,
     pub(super) fleet: &'e Fleet,
     pub(super) demand: &'e Demand,
-    pub(super) heard: &'e BTreeSet<ClusterId>,
+    pub(super) reported: &'e BTreeSet<ClusterId>,
 }
 
 /// A copy in progress.
 #[derive(Debug)]
-pub(crate) struct Snapshot {
+pub(crate) struct SnapshotBuilder {
     /// The copy holds the engine's numbers, so it is void once they are reassigned.
-    pub(super) numbering: u32,
+    pub(super) epoch: u32,
     pub(super) machines: Columns,
-    pub(super) stamps: Strings,
+    pub(super) attributions: Strings,
     demand: BTreeMap<ClusterId, Vec<Arc<Need>>>,
     units: BTreeMap<NeedKey, Arc<UnitDemand>>,
     /// Clusters whose demand is yet to be copied, or has changed since.
     pub(crate) stale_clusters: BTreeSet<ClusterId>,
 }
 
-impl Snapshot {
+impl SnapshotBuilder {
     pub(super) fn new(inputs: Inputs<'_>) -> Self {
         Self {
-            numbering: inputs.symbols.numbering,
-            machines: Columns::with_room_for(inputs.fleet),
-            stamps: Strings::with_room_for(inputs.symbols.stamps()),
+            epoch: inputs.symbols.epoch,
+            machines: Columns::with_capacity_for(inputs.fleet),
+            attributions: Strings::with_capacity_for(inputs.symbols.attributions()),
             demand: BTreeMap::new(),
             units: BTreeMap::new(),
             stale_clusters: inputs.demand.cluster_ids().cloned().collect(),
@@ -54,8 +54,10 @@ impl Snapshot {
     /// Copies up to `limit` each of machines, stamps and rows that have not been copied yet.
     pub(super) fn advance(&mut self, inputs: Inputs<'_>, limit: usize) {
         self.machines.extend(inputs.fleet, limit);
-        let stamps = inputs.symbols.stamps();
-        (self.stamps.len()..stamps.len()).take(limit).for_each(|at| self.stamps.push(stamps.get(at)));
+        let attributions = inputs.symbols.attributions();
+        (self.attributions.len()..attributions.len())
+            .take(limit)
+            .for_each(|at| self.attributions.push(attributions.get(at)));
         let mut rows = 0;
         while rows < limit
             && let Some(cluster) = self.stale_clusters.pop_first()
@@ -76,18 +78,18 @@ impl Snapshot {
         rows.len()
     }
 
-    pub(super) fn finish(mut self, inputs: Inputs<'_>) -> Content {
+    pub(super) fn finish(mut self, inputs: Inputs<'_>) -> Snapshot {
         self.advance(inputs, usize::MAX);
         self.machines.copy_places(inputs.fleet);
         let reports = inputs.fleet.reports.iter();
-        Content {
+        Snapshot {
             policy: inputs.policy.clone(),
-            texts: inputs.symbols.texts_with(self.stamps),
+            texts: inputs.symbols.texts_with(self.attributions),
             fleet: self.machines,
             demand: self.demand.into_iter().collect(),
             units: self.units,
             reports: reports.map(|(ix, report)| (inputs.symbols.name(*ix).clone(), report.clone())).collect(),
-            heard: inputs.heard.iter().cloned().collect(),
+            reported: inputs.reported.iter().cloned().collect(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use bigfleet_types::MachineState;
 
-use super::membership::Shift;
+use super::membership::MembershipChange;
 use crate::base::index::{ClassIx, PoolIx, Slot};
 use crate::model::attribution::Owner;
 
@@ -14,7 +14,7 @@ pub(crate) struct Changes {
     /// Nothing at all changed.
     pub(crate) none: bool,
     /// Of rosters, in ascending order of clusters, once they are settled.
-    pub(crate) shifts: Vec<Shift>,
+    pub(crate) membership_changes: Vec<MembershipChange>,
     /// Pools with other members, closed ones included, once they are settled.
     pub(crate) pools: Vec<PoolIx>,
     /// Needs for which a machine began or ceased to drain.
@@ -39,7 +39,7 @@ impl Changes {
     /// Nothing counts as changed any more.
     pub(crate) fn clear(&mut self) {
         (self.listed, self.none) = (true, true);
-        self.shifts.clear();
+        self.membership_changes.clear();
         self.pools.clear();
         self.drains.clear();
         self.idle.clear();
@@ -57,8 +57,8 @@ impl Changes {
         }
     }
 
-    pub(crate) fn shifted(&mut self, shift: Shift) {
-        self.shifts.extend(self.listed.then_some(shift));
+    pub(crate) fn membership(&mut self, change: MembershipChange) {
+        self.membership_changes.extend(self.listed.then_some(change));
     }
 
     pub(crate) fn pool(&mut self, pool: PoolIx) {

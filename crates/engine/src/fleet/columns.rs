@@ -9,7 +9,7 @@ use super::ids::Names;
 use super::marks::{Mark, Marks};
 use super::record::{NEVER, Record};
 use super::table::Fleet;
-use crate::base::index::{ShapeIx, Slot, StampIx};
+use crate::base::index::{AttributionIx, ShapeIx, Slot};
 use crate::model::attribution::Owner;
 use crate::model::event::{Facts, PreemptedFor, Purpose};
 use crate::model::place::{Binding, Drain, Place};
@@ -36,9 +36,9 @@ impl Fleet {
 
 impl Columns {
     /// No machines, but room for those of `fleet`: growing would move the whole copy at once.
-    pub(crate) fn with_room_for(fleet: &Fleet) -> Self {
+    pub(crate) fn with_capacity_for(fleet: &Fleet) -> Self {
         Self {
-            names: fleet.ids.room_for_names(),
+            names: fleet.ids.capacity_for_names(),
             records: Vec::with_capacity(fleet.records.capacity()),
             shape_of: Vec::with_capacity(fleet.records.capacity()),
             hosts: BTreeMap::new(),
@@ -137,7 +137,7 @@ impl Columns {
         match self.place(slot) {
             Some(Place::Bound(binding)) => {
                 machine.cluster = Some(texts.cluster(owner.cluster).clone());
-                machine.attribution = attribution(&binding, owner.stamp, texts);
+                machine.attribution = attribution(&binding, owner.attribution, texts);
             }
             Some(Place::CreatingFor { .. }) => {
                 facts.created_for = key(owner, texts);
@@ -174,11 +174,11 @@ impl Columns {
 }
 
 /// Stamps that place a machine where it is.
-fn attribution(binding: &Binding, stamp: StampIx, texts: &Texts) -> Attribution {
+fn attribution(binding: &Binding, attribution: AttributionIx, texts: &Texts) -> Attribution {
     if !binding.attributed {
         return Attribution::default();
     }
-    let (fingerprint, group) = texts.stamp(stamp).unzip();
+    let (fingerprint, group) = texts.attribution(attribution).unzip();
     Attribution {
         priority: Some(binding.priority),
         interruption: Some(binding.interruption),
@@ -188,8 +188,8 @@ fn attribution(binding: &Binding, stamp: StampIx, texts: &Texts) -> Attribution 
     }
 }
 
-fn key(Owner { cluster, stamp }: Owner, texts: &Texts) -> Option<NeedKey> {
-    let (fingerprint, group) = texts.stamp(stamp)?;
+fn key(Owner { cluster, attribution }: Owner, texts: &Texts) -> Option<NeedKey> {
+    let (fingerprint, group) = texts.attribution(attribution)?;
     Some(NeedKey {
         cluster: texts.cluster(cluster).clone(),
         fingerprint: Fingerprint::parse(fingerprint)?,

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::base::buffers::lengthen;
+use crate::base::buffers::grow_column;
 use crate::base::index::Slot;
 use crate::base::sorted::merge_tail;
 
@@ -53,7 +53,7 @@ impl Order {
 
     /// Puts slots in, all of them below `slots`.
     pub(super) fn extend<'n>(&mut self, fresh: &[Slot], slots: usize, name: impl Fn(&Slot) -> &'n str) {
-        lengthen(&mut self.ranks, slots, 0);
+        grow_column(&mut self.ranks, slots, 0);
         let are_few = fresh.len() * BULK <= self.len;
         let inserted = fresh.iter().take_while(|slot| are_few && self.insert(**slot, &name)).count();
         if inserted < fresh.len() {

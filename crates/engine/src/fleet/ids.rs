@@ -72,7 +72,7 @@ pub(crate) struct Ids {
 
 impl Ids {
     /// No names, but room for a copy of these.
-    pub(crate) fn room_for_names(&self) -> Names {
+    pub(crate) fn capacity_for_names(&self) -> Names {
         let Names { texts, spans } = &self.names;
         Names { texts: String::with_capacity(texts.capacity()), spans: Vec::with_capacity(spans.capacity()) }
     }
@@ -88,10 +88,10 @@ impl Ids {
     }
 
     /// Prefetches the names of some slots that have one.
-    pub(crate) fn fetch(&self, slots: impl Iterator<Item = Slot> + Clone) {
+    pub(crate) fn prefetch(&self, slots: impl Iterator<Item = Slot> + Clone) {
         let Names { texts, spans } = &self.names;
-        slots.clone().for_each(|slot| prefetch::fetch(&spans[slot.at()]));
-        slots.for_each(|slot| prefetch::fetch_all(&texts.as_bytes()[spans[slot.at()].range()]));
+        slots.clone().for_each(|slot| prefetch::value(&spans[slot.at()]));
+        slots.for_each(|slot| prefetch::slice(&texts.as_bytes()[spans[slot.at()].range()]));
     }
 
     /// Names a slot, the next one or one that was vacated before the last settling.

@@ -10,14 +10,14 @@ use crate::model::place::{Drain, Place, Places};
 
 /// All that is told of a machine but its name, kind and owner.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Whereabouts {
+pub(super) struct Location {
     state: MachineState,
     eligibility: EligibilityBits,
     since: i64,
     pub(super) place: PlaceIx,
 }
 
-impl Whereabouts {
+impl Location {
     /// Those of a machine, with the number that its place has in `places`, and for whom it is there.
     pub(super) fn of<'a>(
         machine: &'a Machine,
@@ -46,11 +46,7 @@ impl Whereabouts {
 impl Record {
     /// The same with other whereabouts. Its pool is still the old one.
     #[inline(always)]
-    pub(super) fn moved(
-        self,
-        Whereabouts { state, eligibility, since, place }: Whereabouts,
-        owner: Owner,
-    ) -> Self {
+    pub(super) fn moved(self, Location { state, eligibility, since, place }: Location, owner: Owner) -> Self {
         // The clock of excess runs on while a machine stays Configured in its cluster.
         let stays =
             [self.state, state] == [MachineState::Configured; 2] && self.owner.cluster == owner.cluster;

@@ -2,7 +2,7 @@
 
 use bigfleet_types::{MachineId, UnixNanos};
 
-/// What a decision left behind on machines, in the numbers of its engine: see [`Content::marked`].
+/// What a decision left behind on machines, in the numbers of its engine: see [`Snapshot::marked`].
 #[derive(Debug)]
 pub struct Marks {
     /// By slot: whether some Need claims it.

@@ -4,26 +4,26 @@ use bigfleet_types::StampedPenalty;
 use bigfleet_types::placement::{NodeUsage, NodeUse};
 
 use crate::base::hash::KeyedMap;
-use crate::base::index::{CapacityIx, ClassIx, TermsIx};
+use crate::base::index::{CapacityIx, ClassIx, MemberInfoIx};
 use crate::model::class::Classes;
 use crate::model::cost::{KeepKey, keep_key};
 use crate::model::place::{Binding, Place};
 
 /// What credit asks of a machine besides its class and stamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Terms {
+pub(crate) struct MemberInfo {
     pub(crate) capacity: CapacityIx,
     pub(crate) keep: KeepKey,
     /// Not bound yet.
     pub(crate) creating: bool,
     pub(crate) creditable: bool,
     /// `None`: the machine may not be preempted.
-    pub(crate) preemptible: Option<Stake>,
+    pub(crate) preemptible: Option<Importance>,
     /// `None`: its cluster does not report it.
     pub(crate) node_use: Option<NodeUse>,
 }
 
-impl Terms {
+impl MemberInfo {
     /// Whether a plain row may credit the machine although it bears another stamp: no pod is known to run on it.
     pub(crate) fn is_vacant(&self) -> bool {
         matches!(self.node_use, None | Some(NodeUse::Empty))
@@ -32,14 +32,14 @@ impl Terms {
 
 /// What preemption asks of a machine's [`Binding`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Stake {
+pub(crate) struct Importance {
     pub(crate) priority: i32,
     pub(crate) interruption: StampedPenalty,
     pub(crate) reclamation: StampedPenalty,
     pub(crate) attributed: bool,
 }
 
-impl Stake {
+impl Importance {
     /// A report replaces the stamps.
     pub(crate) fn of(binding: Binding, usage: Option<NodeUsage>) -> Self {
         let Some(usage) = usage else {
@@ -60,13 +60,13 @@ impl Stake {
 
 /// All terms. They are only ever added; a fresh start drops those that nobody has.
 #[derive(Debug, Default)]
-pub(super) struct AllTerms {
-    all: Vec<Terms>,
-    numbers: KeyedMap<Terms, TermsIx>,
+pub(super) struct MemberInfoTable {
+    all: Vec<MemberInfo>,
+    numbers: KeyedMap<MemberInfo, MemberInfoIx>,
 }
 
-impl AllTerms {
-    pub(super) fn get(&self, ix: TermsIx) -> &Terms {
+impl MemberInfoTable {
+    pub(super) fn get(&self, ix: MemberInfoIx) -> &MemberInfo {
         &self.all[ix.at()]
     }
 
@@ -77,10 +77,10 @@ impl AllTerms {
         usage: Option<NodeUsage>,
         class: ClassIx,
         classes: &Classes,
-    ) -> TermsIx {
+    ) -> MemberInfoIx {
         let (class, binding) = (classes.get(class), place.binding());
         let node_use = binding.and(usage).map(|usage| usage.node_use);
-        let terms = Terms {
+        let info = MemberInfo {
             capacity: class.capacity,
             keep: keep_key(place, node_use, class.price),
             creating: binding.is_none(),
@@ -88,12 +88,12 @@ impl AllTerms {
                 && !matches!(node_use, Some(NodeUse::Drained | NodeUse::Failed)),
             preemptible: binding
                 .filter(|binding| binding.preemptible && node_use != Some(NodeUse::Failed))
-                .map(|binding| Stake::of(binding, usage)),
+                .map(|binding| Importance::of(binding, usage)),
             node_use,
         };
-        *self.numbers.entry(terms).or_insert_with(|| {
-            self.all.push(terms);
-            TermsIx::new(self.all.len() - 1)
+        *self.numbers.entry(info).or_insert_with(|| {
+            self.all.push(info);
+            MemberInfoIx::new(self.all.len() - 1)
         })
     }
 }

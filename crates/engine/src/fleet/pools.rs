@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::record::Record;
-use crate::base::buffers::emptied;
+use crate::base::buffers::recycled;
 use crate::base::hash::{Map, Set};
 use crate::base::index::{ClassIx, PlaceIx, PoolIx, Slot};
 use crate::base::prefetch;
@@ -24,7 +24,7 @@ pub(crate) struct Pool {
 
 impl Pool {
     /// Whether its machines are for any Need that matches.
-    pub(crate) fn is_for_the_taking(&self) -> bool {
+    pub(crate) fn is_shared(&self) -> bool {
         tier(self.place).is_some()
     }
 
@@ -142,12 +142,12 @@ impl Pools {
     /// Writes their pools into the records, which are by [`Slot`], of the machines that need one. [`Self::settle`] has to follow.
     pub(crate) fn admit(&mut self, records: &mut [Record]) {
         let mut moved = std::mem::take(&mut self.moved);
-        for some in moved.chunks_mut(prefetch::MANY) {
-            some.iter().for_each(|(_, slot)| prefetch::fetch(&records[slot.at()]));
+        for some in moved.chunks_mut(prefetch::BATCH) {
+            some.iter().for_each(|(_, slot)| prefetch::value(&records[slot.at()]));
             some.iter()
                 .map(|(_, slot)| &records[slot.at()])
                 .filter_map(|record| self.free[tier(record.place)?].get(record.class.at()))
-                .for_each(prefetch::fetch);
+                .for_each(prefetch::value);
             for (ix, slot) in some.iter_mut().filter(|(ix, _)| *ix == PoolIx::NONE) {
                 let record = &mut records[slot.at()];
                 if record.is_pooled() {
@@ -166,11 +166,11 @@ impl Pools {
         moved.sort_unstable();
         moved.dedup();
         let by_pool: Vec<_> = moved.chunk_by(|a, b| a.0 == b.0).collect();
-        for some in by_pool.chunks(prefetch::MANY) {
-            some.iter().for_each(|moved| prefetch::fetch(self.get(moved[0].0)));
+        for some in by_pool.chunks(prefetch::BATCH) {
+            some.iter().for_each(|moved| prefetch::value(self.get(moved[0].0)));
             for moved in some {
-                prefetch::fetch_all(self.get(moved[0].0).members());
-                prefetch::fetch(&records[moved[0].1.at()]);
+                prefetch::slice(self.get(moved[0].0).members());
+                prefetch::value(&records[moved[0].1.at()]);
             }
             for moved in some {
                 let ix = moved[0].0;
@@ -193,7 +193,7 @@ impl Pools {
                 settled(ix);
             }
         }
-        self.moved = emptied(moved);
+        self.moved = recycled(moved);
     }
 }
 

@@ -4,30 +4,30 @@ use crate::base::index::{ClassIx, ClusterIx};
 use crate::base::prefetch;
 
 /// A stamped priority and a cluster, and how many such machines there are.
-type Tenant = ((i32, ClusterIx), u32);
+type Entry = ((i32, ClusterIx), u32);
 
 /// By class, the lowest priority first.
 #[derive(Debug, Default)]
-pub(crate) struct Tenants(Vec<Vec<Tenant>>);
+pub(crate) struct PreemptibleIndex(Vec<Vec<Entry>>);
 
-impl Tenants {
+impl PreemptibleIndex {
     /// The clusters with machines of a class that are stamped with a lower priority. Perhaps repeatedly.
     pub(crate) fn below(&self, class: ClassIx, priority: i32) -> impl Iterator<Item = ClusterIx> {
-        let tenants = self.0.get(class.at()).into_iter().flatten();
-        tenants.map_while(move |((stamped, cluster), _)| (*stamped < priority).then_some(*cluster))
+        let entries = self.0.get(class.at()).into_iter().flatten();
+        entries.map_while(move |((own, cluster), _)| (*own < priority).then_some(*cluster))
     }
 
     /// Prefetches where those of a class are.
-    pub(super) fn fetch(&self, class: ClassIx) {
-        self.0.get(class.at()).into_iter().for_each(prefetch::fetch);
+    pub(super) fn prefetch(&self, class: ClassIx) {
+        self.0.get(class.at()).into_iter().for_each(prefetch::value);
     }
 
     /// Prefetches those of a class.
-    pub(super) fn fetch_list(&self, class: ClassIx) {
+    pub(super) fn prefetch_list(&self, class: ClassIx) {
         self.0
             .get(class.at())
             .into_iter()
-            .for_each(|tenants| prefetch::fetch_all(&tenants[..tenants.len().min(64)]));
+            .for_each(|entries| prefetch::slice(&entries[..entries.len().min(64)]));
     }
 
     /// Counts machines that came or went.
@@ -35,14 +35,14 @@ impl Tenants {
         if class.at() >= self.0.len() {
             self.0.resize_with(class.at() + 1, Vec::new);
         }
-        let (tenants, key) = (&mut self.0[class.at()], (priority, cluster));
-        let at = tenants.binary_search_by_key(&key, |(key, _)| *key).unwrap_or_else(|at| {
-            tenants.insert(at, (key, 0));
+        let (entries, key) = (&mut self.0[class.at()], (priority, cluster));
+        let at = entries.binary_search_by_key(&key, |(key, _)| *key).unwrap_or_else(|at| {
+            entries.insert(at, (key, 0));
             at
         });
-        tenants[at].1 = tenants[at].1.saturating_add_signed(change);
-        if tenants[at].1 == 0 {
-            tenants.remove(at);
+        entries[at].1 = entries[at].1.saturating_add_signed(change);
+        if entries[at].1 == 0 {
+            entries.remove(at);
         }
     }
 }

@@ -32,7 +32,7 @@ impl Fleet {
             self.changes.none = false;
         }
         // Machines that are not on the roster yet get their entries when they enter it.
-        if self.rosters.of(cluster).is_empty() {
+        if self.membership.of(cluster).is_empty() {
             return;
         }
         let mut rest = old.nodes.iter().peekable();
@@ -52,7 +52,7 @@ impl Fleet {
 
     fn touch_reported(&mut self, cluster: ClusterIx, id: &MachineId) {
         if let Some(slot) = self.ids.find(id.as_str()).filter(|slot| self.cluster(*slot) == Some(cluster)) {
-            self.rosters.touch(self.owner(slot), slot);
+            self.membership.touch(self.owner(slot), slot);
             self.changes.none = false;
         }
     }

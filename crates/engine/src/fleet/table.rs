@@ -7,8 +7,8 @@ use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars
 
 use super::changes::Changes;
 use super::ids::Ids;
-use super::location::Whereabouts;
-use super::membership::{Member, Reports, Rosters, Sources};
+use super::location::Location;
+use super::membership::{Member, Membership, Reports, Sources};
 use super::pools::Pools;
 use super::record::{EligibilityBits, NEVER, Record};
 use crate::base::hash::Map;
@@ -18,7 +18,7 @@ use crate::model::attribution::Owner;
 use crate::model::class::Classes;
 use crate::model::event::{Eligibility, Facts};
 use crate::model::place::{Binding, Place, Places};
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::model::shape::{Shapes, hostname};
 use crate::model::symbols::Symbols;
 
@@ -40,7 +40,7 @@ pub(crate) struct Fleet {
     /// How often a machine left its class and place since the last fresh start.
     pub(crate) moves: usize,
     pub(crate) classes: Classes,
-    pub(crate) rosters: Rosters,
+    pub(crate) membership: Membership,
     pub(crate) pools: Pools,
     pub(crate) reports: Reports,
     /// Since the last decision.
@@ -53,8 +53,8 @@ impl Fleet {
     /// Adds a machine or replaces all that was known of it.
     pub(crate) fn upsert(&mut self, machine: &Machine, facts: &Facts, symbols: &mut Symbols) {
         let known = self.ids.find(machine.id.as_str());
-        known.into_iter().for_each(|slot| self.fetch(slot));
-        let (to, name) = Whereabouts::of(machine, facts, &mut self.places);
+        known.into_iter().for_each(|slot| self.prefetch(slot));
+        let (to, name) = Location::of(machine, facts, &mut self.places);
         let owner = name.map_or(Owner::NOBODY, |name| symbols.owner(&name));
         let shape = self.shapes.of(machine, known.map(|slot| self.shape_of[slot.at()]));
         let host = hostname(machine).map(|host| &**host).filter(|host| *host != machine.id.as_str());
@@ -77,12 +77,12 @@ impl Fleet {
             None => drop(self.hosts.remove(&slot)),
         }
         self.shape_of[slot.at()] = shape;
-        self.file(slot, record, symbols);
+        self.classify(slot, record, symbols);
     }
 
     /// Replaces the record of a machine that stays in its class.
     #[inline(always)]
-    pub(super) fn relocate(&mut self, slot: Slot, to: Whereabouts, owner: Owner) {
+    pub(super) fn relocate(&mut self, slot: Slot, to: Location, owner: Owner) {
         let record = self.records[slot.at()].moved(to, owner);
         if record != self.records[slot.at()] {
             self.leave_place(slot);
@@ -100,22 +100,22 @@ impl Fleet {
             let record = &mut self.records[slot.at()];
             *record = Record { generation: record.generation.wrapping_add(1), ..Record::vacant() };
             self.retired.push(slot);
-            self.note_write(slot);
+            self.log_write(slot);
         }
     }
 
     /// Files every machine anew, after classes changed their meaning and numbers went from `old` to `new`.
-    pub(crate) fn refile(&mut self, old: &Symbols, new: &mut Symbols) {
+    pub(crate) fn reindex(&mut self, old: &Symbols, new: &mut Symbols) {
         self.changes.all();
         self.classes = Classes::default();
         self.moves = 0;
-        self.shapes.forget_classes();
-        (self.pools, self.rosters) = Default::default();
+        self.shapes.invalidate_classes();
+        (self.pools, self.membership) = Default::default();
         self.renumber(old, new);
         self.reports = self.reports.drain().map(|(ix, report)| (new.cluster(old.name(ix)), report)).collect();
         for slot in (0..self.ids.slots()).map(Slot::new) {
             if self.ids.is_named(slot) {
-                self.file(slot, self.records[slot.at()], new);
+                self.classify(slot, self.records[slot.at()], new);
             }
         }
     }
@@ -139,7 +139,7 @@ impl Fleet {
         self.pools.settle(records, ranks, |pool| self.changes.pool(pool));
         let (places, classes, ids, reports) = (&self.places, &self.classes, &self.ids, &self.reports);
         let sources = Sources { records, ranks, places, classes, ids, reports };
-        self.rosters.settle(&sources, |shift| self.changes.shifted(shift));
+        self.membership.settle(&sources, |change| self.changes.membership(change));
         self.free.append(&mut self.retired);
     }
 
@@ -154,7 +154,7 @@ impl Fleet {
     }
 
     /// Enters the machine of a slot, whose shape and host are known, into its class and into the place of a record.
-    fn file(&mut self, slot: Slot, record: Record, symbols: &mut Symbols) {
+    fn classify(&mut self, slot: Slot, record: Record, symbols: &mut Symbols) {
         let host = match self.hosts.get(&slot) {
             Some(host) => symbols.host(host),
             None => symbols.host(self.ids.text(slot)),
@@ -174,14 +174,14 @@ impl Fleet {
     #[inline(always)]
     fn join_place(&mut self, slot: Slot, record: Record) {
         let record = Record { pool: PoolIx::NONE, ..record };
-        self.note(slot, record, 1);
+        self.log_move(slot, record, 1);
         self.records[slot.at()] = record;
-        self.note_write(slot);
+        self.log_write(slot);
     }
 
     /// Has to follow every change of a record, except of its pool, which no snapshot reads.
     #[inline(always)]
-    fn note_write(&mut self, slot: Slot) {
+    fn log_write(&mut self, slot: Slot) {
         if let Some(written) = &mut self.written {
             written.push(slot);
         }
@@ -190,19 +190,19 @@ impl Fleet {
     /// Takes the machine of a slot out of its place. Its record has to be replaced next.
     #[inline(always)]
     fn leave_place(&mut self, slot: Slot) {
-        self.note(slot, self.records[slot.at()], -1);
+        self.log_move(slot, self.records[slot.at()], -1);
         self.moves += 1;
     }
 
     /// Notes that a machine came to where its record says (1), or is about to leave (-1).
     #[inline(always)]
-    fn note(&mut self, slot: Slot, record: Record, change: i32) {
+    fn log_move(&mut self, slot: Slot, record: Record, change: i32) {
         let Record { state, eligibility, class, place, owner, pool, .. } = record;
         self.changes.machine(slot, state, owner);
         if record.is_pooled() {
             self.pools.touch(pool, slot);
         } else if place != PlaceIx::NONE {
-            self.rosters.touch(owner, slot);
+            self.membership.touch(owner, slot);
         }
         // A withheld machine is no supply; a Configured one is never withheld.
         let is_supply = state == MachineState::Configured || eligibility != EligibilityBits::WITHHELD;
@@ -232,8 +232,8 @@ impl Fleet {
     }
 
     /// Prefetches it.
-    pub(crate) fn fetch_rank(&self, slot: Slot) {
-        prefetch::fetch(&self.ids.ranks()[slot.at()]);
+    pub(crate) fn prefetch_rank(&self, slot: Slot) {
+        prefetch::value(&self.ids.ranks()[slot.at()]);
     }
 
     pub(crate) fn state(&self, slot: Slot) -> MachineState {
@@ -253,13 +253,13 @@ impl Fleet {
         self.pools.get(pool).class
     }
 
-    pub(crate) fn capacity(&self, slot: Slot) -> &Lanes {
+    pub(crate) fn capacity(&self, slot: Slot) -> &ResourceVector {
         self.classes.capacity(self.class(slot))
     }
 
     /// The same for a machine on a roster, without a look at its record or class.
-    pub(crate) fn capacity_of(&self, member: &Member) -> &Lanes {
-        self.classes.amounts(self.rosters.terms(member).capacity)
+    pub(crate) fn capacity_of(&self, member: &Member) -> &ResourceVector {
+        self.classes.amounts(self.membership.info(member).capacity)
     }
 
     pub(crate) fn pool(&self, slot: Slot) -> PoolIx {
@@ -305,8 +305,8 @@ impl Fleet {
     }
 
     /// Prefetches the record of a machine.
-    pub(crate) fn fetch(&self, slot: Slot) {
-        prefetch::fetch(&self.records[slot.at()]);
+    pub(crate) fn prefetch(&self, slot: Slot) {
+        prefetch::value(&self.records[slot.at()]);
     }
 
     pub(crate) fn eligibility(&self, slot: Slot) -> Eligibility {
@@ -327,7 +327,7 @@ impl Fleet {
     pub(crate) fn start_excess(&mut self, slot: Slot, now: UnixNanos) -> UnixNanos {
         if self.records[slot.at()].since == NEVER {
             self.records[slot.at()].since = now.0;
-            self.note_write(slot);
+            self.log_write(slot);
         }
         UnixNanos(self.records[slot.at()].since)
     }
@@ -340,18 +340,18 @@ impl Fleet {
         excess: &[Slot],
         is_not_excess: impl Fn(Slot) -> bool,
     ) {
-        let Some(listed) = self.rosters.excess_mut(cluster).filter(|listed| *listed != excess) else {
+        let Some(listed) = self.membership.excess_mut(cluster).filter(|listed| *listed != excess) else {
             return;
         };
         let mut listed = std::mem::take(listed);
         for slot in listed.drain(..) {
             if is_not_excess(slot) || self.node_use(slot) == Some(NodeUse::Busy) {
                 self.records[slot.at()].since = NEVER;
-                self.note_write(slot);
+                self.log_write(slot);
             }
         }
         listed.extend(excess);
-        if let Some(place) = self.rosters.excess_mut(cluster) {
+        if let Some(place) = self.membership.excess_mut(cluster) {
             *place = listed;
         }
     }
@@ -385,11 +385,12 @@ mod tests {
         for host in ["host-1", "host-2", "m-1", "host-1"] {
             machine.labels.insert(keys::HOSTNAME.into(), host.into());
             fleet.upsert(&machine, &Facts::default(), &mut symbols);
-            let mut columns = Columns::with_room_for(&fleet);
+            let mut columns = Columns::with_capacity_for(&fleet);
             columns.extend(&fleet, 1);
-            let (told, _) = columns.machines(&symbols.texts_with(symbols.stamps().clone())).next().unwrap();
-            assert_eq!(&*told.instance_type, "small", "{host}");
-            let known = told.attribute(keys::HOSTNAME);
+            let (coverage, _) =
+                columns.machines(&symbols.texts_with(symbols.attributions().clone())).next().unwrap();
+            assert_eq!(&*coverage.instance_type, "small", "{host}");
+            let known = coverage.attribute(keys::HOSTNAME);
             assert_eq!(known, Some(host));
         }
         let classes = (0..fleet.classes.len()).map(|at| fleet.classes.supply(ClassIx::new(at)).idle);

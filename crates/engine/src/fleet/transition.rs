@@ -3,7 +3,7 @@
 use bigfleet_types::{Machine, MachineId};
 use smallvec::SmallVec;
 
-use super::location::Whereabouts;
+use super::location::Location;
 use super::table::Fleet;
 use crate::base::dictionary::{AT_ONCE, Strings};
 use crate::base::index::{PlaceIx, Slot};
@@ -29,13 +29,13 @@ pub struct Transitions {
     places: Places,
     /// By position: the texts of the owner, copied while they were at hand. They are read only where no hint holds.
     clusters: Strings,
-    stamps: Strings,
+    attributions: Strings,
 }
 
 #[derive(Debug, Clone)]
 struct Transition {
     machine: Handle,
-    to: Whereabouts,
+    to: Location,
     /// `None`: the machine is for nobody.
     owner: Option<Hint>,
 }
@@ -54,12 +54,12 @@ impl Transitions {
     /// `cause`: the action of the same engine that is being carried out on the machine, if any. It only saves time: where the record
     /// names another Need than the action, the record holds.
     pub fn push(&mut self, handle: Handle, machine: &Machine, facts: &Facts, cause: Option<&Action>) {
-        let (to, name) = Whereabouts::of(machine, facts, &mut self.places);
+        let (to, name) = Location::of(machine, facts, &mut self.places);
         self.clusters.push(name.as_ref().map_or(&[], |name| name.cluster.as_str().as_bytes()));
-        self.stamps.push(name.as_ref().map_or(&[], |name| name.stamp.bytes()));
-        let is_obeyed = |action: &&Action| action.need_key.as_ref().map(OwnerName::of_need) == name;
+        self.attributions.push(name.as_ref().map_or(&[], |name| name.attribution.bytes()));
+        let is_followed = |action: &&Action| action.need_key.as_ref().map(OwnerName::of_need) == name;
         let owner =
-            name.is_some().then(|| cause.filter(is_obeyed).map(|action| action.hint).unwrap_or_default());
+            name.is_some().then(|| cause.filter(is_followed).map(|action| action.hint).unwrap_or_default());
         self.all.push(Transition { machine: handle, to, owner });
     }
 
@@ -80,7 +80,7 @@ impl Transitions {
         self.all.clear();
         self.places.clear();
         self.clusters.clear();
-        self.stamps.clear();
+        self.attributions.clear();
     }
 }
 
@@ -90,25 +90,25 @@ impl Fleet {
     }
 
     /// Brings the records of some machines into the cache, and the supplies of their classes.
-    fn fetch_for(&self, some: &[Transition]) {
+    fn prefetch_for(&self, some: &[Transition]) {
         let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
-        records.clone().for_each(prefetch::fetch);
+        records.clone().for_each(prefetch::value);
         self.classes.read_supplies(records.map(|record| record.class));
     }
 
     /// Takes transitions in order.
-    pub(crate) fn take(
+    pub(crate) fn apply_transitions(
         &mut self,
-        Transitions { all, places, clusters, stamps }: &Transitions,
+        Transitions { all, places, clusters, attributions }: &Transitions,
         symbols: &mut Symbols,
     ) {
         let ours: SmallVec<[PlaceIx; 32]> =
             places.all().iter().map(|place| self.places.number(Some(place))).collect();
         for (start, some) in (0..).step_by(AT_ONCE).zip(all.chunks(AT_ONCE)) {
-            self.fetch_for(some);
+            self.prefetch_for(some);
             let unknown: SmallVec<[usize; AT_ONCE]> =
                 (start..start + some.len()).filter(|at| all[*at].owner(symbols).is_none()).collect();
-            let mut looked_up = symbols.owners(clusters, stamps, &unknown);
+            let mut looked_up = symbols.owners(clusters, attributions, &unknown);
 
             for transition @ Transition { machine: Handle { slot, generation }, to, .. } in some {
                 if let Some(owner) = transition.owner(symbols).or_else(|| looked_up.next())
@@ -131,7 +131,7 @@ mod tests {
     use crate::ActionKind;
 
     #[test]
-    fn a_transition_that_obeys_its_cause_needs_no_look_up_until_all_is_numbered_anew() {
+    fn a_hint_replaces_the_lookup_until_the_next_rebuild() {
         let key = NeedKey {
             cluster: ClusterId::trusted("a"),
             fingerprint: Fingerprint([7; 16]),
@@ -153,7 +153,7 @@ mod tests {
         let facts = Facts { created_for: Some(key), ..Facts::default() };
         transitions.push(Handle { slot: Slot::new(0), generation: 0 }, &machine, &facts, Some(&cause));
         assert_eq!(transitions.all[0].owner(&symbols), Some(owner));
-        symbols.numbering += 1;
+        symbols.epoch += 1;
         assert_eq!(transitions.all[0].owner(&symbols), None);
     }
 }

@@ -3,45 +3,46 @@
 use bigfleet_types::{ClusterId, Fingerprint, Group, Machine, NeedKey};
 use smallvec::SmallVec;
 
-use crate::base::index::{ClusterIx, StampIx};
+use crate::base::index::{AttributionIx, ClusterIx};
 
 /// The Need for which a machine is bound, created or drained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Owner {
     pub(crate) cluster: ClusterIx,
-    pub(crate) stamp: StampIx,
+    pub(crate) attribution: AttributionIx,
 }
 
 impl Owner {
     /// That of all other machines.
-    pub(crate) const NOBODY: Self = Self { cluster: ClusterIx::NONE, stamp: StampIx::NONE };
+    pub(crate) const NOBODY: Self = Self { cluster: ClusterIx::NONE, attribution: AttributionIx::NONE };
 }
 
 /// An [`Owner`] in texts.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct OwnerName<'a> {
     pub(crate) cluster: &'a ClusterId,
-    pub(crate) stamp: Stamp,
+    pub(crate) attribution: NeedAttribution,
 }
 
 impl<'a> OwnerName<'a> {
     pub(crate) fn of_need(key: &'a NeedKey) -> Self {
-        Self { cluster: &key.cluster, stamp: Stamp::of(key.fingerprint, &key.group) }
+        Self { cluster: &key.cluster, attribution: NeedAttribution::of(key.fingerprint, &key.group) }
     }
 
     /// A stamp without a group is one whose group is empty.
     pub(crate) fn of_bound(Machine { cluster, attribution, .. }: &'a Machine) -> Option<Self> {
         let group = attribution.group.as_deref().unwrap_or("");
-        let stamp = attribution.fingerprint.as_ref().map(|text| Stamp::join(text.as_bytes(), group));
-        Some(Self { cluster: cluster.as_ref()?, stamp: stamp.unwrap_or_default() })
+        let attribution =
+            attribution.fingerprint.as_ref().map(|text| NeedAttribution::join(text.as_bytes(), group));
+        Some(Self { cluster: cluster.as_ref()?, attribution: attribution.unwrap_or_default() })
     }
 }
 
 /// Fingerprint and group in one byte string. The empty one is no stamp at all.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Stamp(SmallVec<[u8; 96]>);
+pub(crate) struct NeedAttribution(SmallVec<[u8; 96]>);
 
-impl Stamp {
+impl NeedAttribution {
     /// No UTF-8 text has this byte.
     const SEPARATOR: u8 = 0xFF;
 
@@ -69,14 +70,14 @@ impl Stamp {
 
 #[cfg(test)]
 mod tests {
-    use super::Stamp;
+    use super::NeedAttribution;
 
     proptest::proptest! {
         #[test]
-        fn a_stamp_keeps_any_two_texts_apart(fingerprint in "[ÿa\\x00]{0,3}", group in "[ÿa\\x00]{0,3}|.{99}") {
-            let stamp = Stamp::join(fingerprint.as_bytes(), &group);
-            assert_eq!(Stamp::split(stamp.bytes()), Some((&*fingerprint, &*group)));
-            assert_eq!(Stamp::split(Stamp::default().bytes()), None);
+        fn an_attribution_keeps_any_two_texts_apart(fingerprint in "[ÿa\\x00]{0,3}", group in "[ÿa\\x00]{0,3}|.{99}") {
+            let attribution = NeedAttribution::join(fingerprint.as_bytes(), &group);
+            assert_eq!(NeedAttribution::split(attribution.bytes()), Some((&*fingerprint, &*group)));
+            assert_eq!(NeedAttribution::split(NeedAttribution::default().bytes()), None);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys};
 use smallvec::SmallVec;
 
-use super::resource_vector::Lanes;
+use super::resource_vector::ResourceVector;
 use super::shape::Shape;
 use super::symbols::Symbols;
 use crate::base::hash::KeyedMap;
@@ -21,7 +21,7 @@ pub(crate) struct Traits {
     /// How one is paid for.
     pub(crate) capacity_type: CapacityType,
     /// What one machine offers.
-    pub(crate) capacity: Lanes,
+    pub(crate) capacity: ResourceVector,
     /// What one machine costs an hour.
     pub(crate) price: NanoDollars,
     /// How likely it is interrupted.
@@ -47,7 +47,7 @@ impl Traits {
             instance_type: symbols.value(&shape.instance_type),
             zone: symbols.value(&shape.zone),
             capacity_type: shape.capacity_type,
-            capacity: symbols.dimensions.lanes(&shape.capacity),
+            capacity: symbols.dimensions.vector(&shape.capacity),
             price: shape.price,
             probability: shape.probability,
             attributes,
@@ -108,8 +108,8 @@ pub(crate) struct Classes {
     supplies: Vec<Supply>,
     /// Those of the traits, by key and class.
     attributes: Vec<Vec<ValueIx>>,
-    capacities: Vec<Lanes>,
-    by_capacity: KeyedMap<Lanes, CapacityIx>,
+    capacities: Vec<ResourceVector>,
+    by_capacity: KeyedMap<ResourceVector, CapacityIx>,
     empty: usize,
     populated_version: u64,
 }
@@ -186,12 +186,12 @@ impl Classes {
         &self.all[ix.at()]
     }
 
-    pub(crate) fn capacity(&self, ix: ClassIx) -> &Lanes {
+    pub(crate) fn capacity(&self, ix: ClassIx) -> &ResourceVector {
         self.amounts(self.all[ix.at()].capacity)
     }
 
     /// What one machine of this capacity offers.
-    pub(crate) fn amounts(&self, ix: CapacityIx) -> &Lanes {
+    pub(crate) fn amounts(&self, ix: CapacityIx) -> &ResourceVector {
         &self.capacities[ix.at()]
     }
 

@@ -106,16 +106,16 @@ struct Entry {
     same: Option<KeyIx>,
     spread: SpreadRules,
     needs: usize,
-    looked_at: usize,
+    classes_seen: usize,
     bits: Vec<u64>,
     matching: Vec<ClassIx>,
 }
 
 impl Entry {
     #[cold]
-    fn look(&mut self, classes: &Classes) {
+    fn update(&mut self, classes: &Classes) {
         self.bits.resize(classes.len().div_ceil(64), 0);
-        for position in self.looked_at..classes.len() {
+        for position in self.classes_seen..classes.len() {
             let class = ClassIx::new(position);
             let traits = &classes.get(class).traits;
             if self.terms.iter().all(|term| term.meets(traits)) {
@@ -123,7 +123,7 @@ impl Entry {
                 self.matching.push(class);
             }
         }
-        self.looked_at = classes.len();
+        self.classes_seen = classes.len();
     }
 }
 
@@ -155,7 +155,7 @@ impl Matching {
             same: profile.same().map(|requirement| symbols.mention_key(&requirement.key)),
             spread: spread_rules(profile, symbols),
             needs: 1,
-            looked_at: 0,
+            classes_seen: 0,
             bits: Vec::new(),
             matching: Vec::new(),
         };
@@ -192,17 +192,17 @@ impl Matching {
     }
 
     /// Looks at the classes that are new since the last time, and gives [`Self::bits`]. Answers below hold for these.
-    pub(crate) fn look(&mut self, ix: ProfileIx, classes: &Classes) -> &[u64] {
+    pub(crate) fn update(&mut self, ix: ProfileIx, classes: &Classes) -> &[u64] {
         let Some(entry) = &mut self.entries[ix.at()] else { return &[] };
-        if entry.looked_at < classes.len() {
-            entry.look(classes);
+        if entry.classes_seen < classes.len() {
+            entry.update(classes);
         }
         &entry.bits
     }
 
-    /// [`Self::look`] for all profiles.
-    pub(crate) fn look_for_all(&mut self, classes: &Classes) {
-        self.entries.iter_mut().flatten().for_each(|entry| entry.look(classes));
+    /// [`Self::update`] for all profiles.
+    pub(crate) fn update_all(&mut self, classes: &Classes) {
+        self.entries.iter_mut().flatten().for_each(|entry| entry.update(classes));
     }
 
     /// The first requirement, by its place in the profile, that a class does not meet.
@@ -246,7 +246,7 @@ mod tests {
 
     /// Example 11, on the definition and on the memo.
     #[test]
-    fn ex11_matching_table() {
+    fn the_definition_and_the_cache_agree_on_every_operator() {
         let mut machine = Machine::new(MachineId::trusted("m"), MachineState::Idle);
         machine.instance_type = "m5".into();
         machine.zone = "z1".into();
@@ -286,7 +286,7 @@ mod tests {
                 (Symbols::default(), Matching::default(), Classes::default());
             let ix = matching.retain(&profile, &mut symbols);
             let class = crate::model::class::class_of(&machine, &mut classes, &mut symbols);
-            matching.look(ix, &classes);
+            matching.update(ix, &classes);
             assert_eq!(matching.matches(ix, class), *expected, "memo of {profile:?}");
         }
     }

@@ -14,26 +14,26 @@ pub(crate) struct Dimensions {
 
 impl Dimensions {
     /// The lanes of a vector; new names get new lanes.
-    pub(crate) fn lanes(&mut self, resources: &Resources) -> Lanes {
-        let mut lanes = SmallVec::new();
+    pub(crate) fn vector(&mut self, resources: &Resources) -> ResourceVector {
+        let mut vector = SmallVec::new();
         for (name, amount) in resources.iter() {
-            let lane = self.lane(name);
-            if lane >= lanes.len() {
-                lanes.resize(lane + 1, 0);
+            let dimension = self.dimension(name);
+            if dimension >= vector.len() {
+                vector.resize(dimension + 1, 0);
             }
-            lanes[lane] = amount;
+            vector[dimension] = amount;
         }
-        Lanes(lanes)
+        ResourceVector(vector)
     }
 
-    fn lane(&mut self, name: &ResourceName) -> usize {
-        if let Some(lane) = self.numbers.get(name) {
-            return *lane;
+    fn dimension(&mut self, name: &ResourceName) -> usize {
+        if let Some(dimension) = self.numbers.get(name) {
+            return *dimension;
         }
-        let lane = self.names.len();
-        self.numbers.insert(name.clone(), lane);
+        let dimension = self.names.len();
+        self.numbers.insert(name.clone(), dimension);
         self.names.push((name.clone(), is_extended(name.as_str())));
-        lane
+        dimension
     }
 
     /// The lane of a name that was met before.
@@ -42,19 +42,26 @@ impl Dimensions {
     }
 
     /// The vector that lanes stand for.
-    pub(crate) fn resources(&self, lanes: &Lanes) -> Resources {
-        Resources::from_amounts(lanes.positive().map(|lane| (self.names[lane].0.clone(), lanes.get(lane))))
+    pub(crate) fn resources(&self, vector: &ResourceVector) -> Resources {
+        Resources::from_amounts(
+            vector.positive().map(|dimension| (self.names[dimension].0.clone(), vector.get(dimension))),
+        )
     }
 
     /// The lanes of extended resources with a positive amount in either vector, ascending.
-    pub(crate) fn extended_in(&self, a: &Lanes, b: &Lanes) -> LaneSet {
+    pub(crate) fn extended_in(&self, a: &ResourceVector, b: &ResourceVector) -> DimensionSet {
         let width = a.0.len().max(b.0.len());
-        (0..width).filter(|lane| self.names[*lane].1 && (a.get(*lane) > 0 || b.get(*lane) > 0)).collect()
+        (0..width)
+            .filter(|dimension| self.names[*dimension].1 && (a.get(*dimension) > 0 || b.get(*dimension) > 0))
+            .collect()
     }
 
     /// How many kinds of extended resources a capacity offers beyond the requested ones.
-    pub(crate) fn unrequested(&self, capacity: &Lanes, requested: &[usize]) -> usize {
-        capacity.positive().filter(|lane| self.names[*lane].1 && !requested.contains(lane)).count()
+    pub(crate) fn unrequested(&self, capacity: &ResourceVector, requested: &[usize]) -> usize {
+        capacity
+            .positive()
+            .filter(|dimension| self.names[*dimension].1 && !requested.contains(dimension))
+            .count()
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -62,43 +69,43 @@ impl Dimensions {
     }
 }
 
-/// A whole in the fixed point of [`Lanes::coverage`].
+/// A whole in the fixed point of [`ResourceVector::coverage`].
 const WHOLE: i64 = 1_000_000_000;
 
 /// A few lane numbers, ascending.
-pub(crate) type LaneSet = SmallVec<[usize; 2]>;
+pub(crate) type DimensionSet = SmallVec<[usize; 2]>;
 
 /// A vector of amounts in internal units; lanes beyond its end are zero. The last lane of a vector fresh from
-/// [`Dimensions::lanes`] is positive, so that equal vectors are equal values.
+/// [`Dimensions::vector`] is positive, so that equal vectors are equal values.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub(crate) struct Lanes(SmallVec<[i64; 4]>);
+pub(crate) struct ResourceVector(SmallVec<[i64; 4]>);
 
-impl Clone for Lanes {
+impl Clone for ResourceVector {
     /// All at once, as a derived one would not.
     fn clone(&self) -> Self {
         Self(SmallVec::from_slice(&self.0))
     }
 }
 
-impl FromIterator<i64> for Lanes {
+impl FromIterator<i64> for ResourceVector {
     fn from_iter<I: IntoIterator<Item = i64>>(amounts: I) -> Self {
         Self(amounts.into_iter().collect())
     }
 }
 
-impl Lanes {
+impl ResourceVector {
     /// All amounts, by lane.
     pub(crate) fn amounts(&self) -> &[i64] {
         &self.0
     }
 
-    pub(crate) fn get(&self, lane: usize) -> i64 {
-        self.0.get(lane).copied().unwrap_or(0)
+    pub(crate) fn get(&self, dimension: usize) -> i64 {
+        self.0.get(dimension).copied().unwrap_or(0)
     }
 
     /// The lanes with a positive amount.
     pub(crate) fn positive(&self) -> impl Iterator<Item = usize> {
-        self.0.iter().enumerate().filter(|(_, amount)| **amount > 0).map(|(lane, _)| lane)
+        self.0.iter().enumerate().filter(|(_, amount)| **amount > 0).map(|(dimension, _)| dimension)
     }
 
     /// Whether no amount is positive.
@@ -108,7 +115,7 @@ impl Lanes {
 
     /// Whether every positive amount of `want` is met.
     pub(crate) fn covers(&self, want: &Self) -> bool {
-        want.0.iter().enumerate().all(|(lane, amount)| *amount <= 0 || self.get(lane) >= *amount)
+        want.0.iter().enumerate().all(|(dimension, amount)| *amount <= 0 || self.get(dimension) >= *amount)
     }
 
     /// Whether this capacity would lessen what is missing in at least one lane.
@@ -140,14 +147,14 @@ impl Lanes {
 
     /// How many whole units fit; as many as can be said when a unit is nothing.
     pub(crate) fn whole_units(&self, unit: &Self) -> i64 {
-        unit.positive().map(|lane| self.get(lane) / unit.get(lane)).min().unwrap_or(i64::MAX)
+        unit.positive().map(|dimension| self.get(dimension) / unit.get(dimension)).min().unwrap_or(i64::MAX)
     }
 
     /// The sum over the lanes of `deficit` of the share that this covers, in 10^-9; `capped` counts no lane for more
     /// than the whole of it.
     pub(crate) fn coverage(&self, deficit: &Self, capped: bool) -> i128 {
-        let shares = deficit.positive().map(|lane| {
-            let (have, want) = (self.get(lane), deficit.get(lane));
+        let shares = deficit.positive().map(|dimension| {
+            let (have, want) = (self.get(dimension), deficit.get(dimension));
             match have.checked_mul(WHOLE) {
                 _ if capped && have >= want => i128::from(WHOLE),
                 Some(have) => i128::from(have / want),
@@ -159,8 +166,8 @@ impl Lanes {
 
     /// The smallest share of a lane of `deficit`, in thousandths, at most 1000.
     pub(crate) fn per_mille(&self, deficit: &Self) -> u16 {
-        let share = |lane| {
-            let (have, want) = (self.get(lane), deficit.get(lane));
+        let share = |dimension| {
+            let (have, want) = (self.get(dimension), deficit.get(dimension));
             match have.checked_mul(1000) {
                 _ if have >= want => 1000,
                 Some(have) => have / want,
@@ -186,7 +193,7 @@ impl Lanes {
 pub(crate) struct Sum(SmallVec<[i128; 4]>);
 
 impl Sum {
-    pub(crate) fn add(&mut self, capacity: &Lanes) {
+    pub(crate) fn add(&mut self, capacity: &ResourceVector) {
         if self.0.len() < capacity.0.len() {
             self.0.resize(capacity.0.len(), 0);
         }
@@ -196,9 +203,10 @@ impl Sum {
     }
 
     /// Takes a part off again when the rest still covers `want`; says whether it did.
-    pub(crate) fn spare(&mut self, part: &Lanes, want: &Lanes) -> bool {
-        let rest = |lane: usize| self.0.get(lane).copied().unwrap_or(0) - i128::from(part.get(lane));
-        if !want.positive().all(|lane| rest(lane) >= i128::from(want.get(lane))) {
+    pub(crate) fn spare(&mut self, part: &ResourceVector, want: &ResourceVector) -> bool {
+        let rest =
+            |dimension: usize| self.0.get(dimension).copied().unwrap_or(0) - i128::from(part.get(dimension));
+        if !want.positive().all(|dimension| rest(dimension) >= i128::from(want.get(dimension))) {
             return false;
         }
         for (sum, amount) in self.0.iter_mut().zip(&part.0) {

@@ -105,8 +105,8 @@ pub(crate) struct Shapes {
 impl Shapes {
     /// The shape of a machine, which has to join a new one. `before`: what shape it had, which mostly stays.
     pub(crate) fn of(&mut self, machine: &Machine, before: Option<ShapeIx>) -> ShapeIx {
-        let is_it = |ix: &ShapeIx| self.get(*ix).is_some_and(|shape| shape.is_of(machine));
-        before.or(self.last).filter(is_it).unwrap_or_else(|| {
+        let is_match = |ix: &ShapeIx| self.get(*ix).is_some_and(|shape| shape.is_of(machine));
+        before.or(self.last).filter(is_match).unwrap_or_else(|| {
             let found = self.find(machine);
             *self.last.insert(found)
         })
@@ -186,7 +186,7 @@ impl Shapes {
     }
 
     /// Forgets which classes the shapes are of.
-    pub(crate) fn forget_classes(&mut self) {
+    pub(crate) fn invalidate_classes(&mut self) {
         self.all.iter_mut().flatten().for_each(|shape| shape.class = None);
     }
 

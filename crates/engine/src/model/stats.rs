@@ -41,7 +41,7 @@ impl Phase {
 
 /// How much one decision looked at. The same events give the same numbers on every machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Effort {
+pub struct DecisionStats {
     /// Needs, after folding, that were credited anew or bid for free machines.
     pub needs: u64,
     /// Times that a phase looked at a single machine.

@@ -4,7 +4,7 @@ use crate::base::index::ClusterIx;
 
 /// Where a row is in the ledger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Seat {
+pub(crate) struct RowHandle {
     pub(crate) cluster: ClusterIx,
     /// Its number there, which it keeps as long as it is wanted.
     pub(crate) at: u32,
@@ -21,20 +21,20 @@ pub(crate) enum Round {
 
 /// One round of one row of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Turn(u32);
+pub(crate) struct Step(u32);
 
-impl Turn {
+impl Step {
     /// After all turns: a machine with this claim is there for everybody.
     pub(crate) const NOBODY: Self = Self(0);
     /// Before all turns: a machine with this claim is there for nobody.
     pub(crate) const TAKEN: Self = Self(1);
 
-    pub(crate) fn of(seat: u32, round: Round) -> Self {
-        Self(2 * (seat + 1) + round as u32)
+    pub(crate) fn of(row: u32, round: Round) -> Self {
+        Self(2 * (row + 1) + round as u32)
     }
 
     /// Whose turn it is, if it is that of a row.
-    pub(crate) fn seat(self) -> Option<u32> {
+    pub(crate) fn row(self) -> Option<u32> {
         (self.0 / 2).checked_sub(1)
     }
 
@@ -48,7 +48,7 @@ impl Turn {
     }
 
     /// How long a table by turn is for so many seats.
-    pub(crate) fn count(seats: usize) -> usize {
-        2 * (seats + 1)
+    pub(crate) fn count(rows: usize) -> usize {
+        2 * (rows + 1)
     }
 }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use bigfleet_types::ClusterId;
 
-use super::attribution::{Owner, OwnerName, Stamp};
+use super::attribution::{NeedAttribution, Owner, OwnerName};
 use super::resource_vector::Dimensions;
 use crate::base::dictionary::{Dictionary, Strings};
 use crate::base::hash::{KeyedMap, Set};
-use crate::base::index::{ClusterIx, KeyIx, StampIx, ValueIx};
+use crate::base::index::{AttributionIx, ClusterIx, KeyIx, ValueIx};
 
 /// A table of texts.
 #[derive(Debug, Default)]
@@ -56,7 +56,7 @@ impl Interner {
 #[derive(Debug)]
 pub(crate) struct Texts {
     names: Vec<ClusterId>,
-    stamps: Strings,
+    attributions: Strings,
 }
 
 impl Texts {
@@ -65,8 +65,8 @@ impl Texts {
     }
 
     /// Fingerprint and group.
-    pub(crate) fn stamp(&self, stamp: StampIx) -> Option<(&str, &str)> {
-        Stamp::split(self.stamps.get(stamp.at()))
+    pub(crate) fn attribution(&self, attribution: AttributionIx) -> Option<(&str, &str)> {
+        NeedAttribution::split(self.attributions.get(attribution.at()))
     }
 }
 
@@ -75,14 +75,14 @@ impl Texts {
 #[derive(Debug)]
 pub(crate) struct Symbols {
     /// How often all was numbered anew before.
-    pub(crate) numbering: u32,
+    pub(crate) epoch: u32,
     clusters: Dictionary,
     names: Vec<ClusterId>,
     keys: Interner,
     key_texts: Vec<Arc<str>>,
     values: Interner,
-    stamps: Dictionary,
-    /// By [`StampIx`]: it is or was that of some gang.
+    attributions: Dictionary,
+    /// By [`AttributionIx`]: it is or was that of some gang.
     of_gangs: Vec<bool>,
     hosts: Set<ValueIx>,
     /// Some gang wants one host: classes tell all hostnames apart.
@@ -98,16 +98,16 @@ impl Default for Symbols {
     fn default() -> Self {
         let mut values = Interner::with_reserved(2);
         values.intern("");
-        let mut stamps = Dictionary::default();
-        stamps.intern(Stamp::default().bytes());
+        let mut attributions = Dictionary::default();
+        attributions.intern(NeedAttribution::default().bytes());
         Self {
-            numbering: 0,
+            epoch: 0,
             clusters: Dictionary::default(),
             names: Vec::new(),
             keys: Interner::default(),
             key_texts: Vec::new(),
             values,
-            stamps,
+            attributions,
             of_gangs: Vec::new(),
             hosts: Set::default(),
             distinct_hosts: false,
@@ -120,24 +120,24 @@ impl Default for Symbols {
 
 impl Symbols {
     pub(crate) fn owner(&mut self, name: &OwnerName<'_>) -> Owner {
-        Owner { cluster: self.cluster(name.cluster), stamp: self.stamp(name.stamp.bytes()) }
+        Owner { cluster: self.cluster(name.cluster), attribution: self.attribution(name.attribution.bytes()) }
     }
 
     /// The same for some positions of two lists.
     pub(crate) fn owners(
         &mut self,
         clusters: &Strings,
-        stamps: &Strings,
+        attributions: &Strings,
         some: &[usize],
     ) -> impl Iterator<Item = Owner> + use<> {
-        let (clusters, stamps) =
-            (self.clusters.intern_all(clusters, some), self.stamps.intern_all(stamps, some));
+        let (clusters, attributions) =
+            (self.clusters.intern_all(clusters, some), self.attributions.intern_all(attributions, some));
         let new = (self.names.len()..self.clusters.len()).map(|at| self.clusters.texts().get(at));
         self.names.extend(new.map(|name| ClusterId::trusted(String::from_utf8_lossy(name))));
         clusters
             .into_iter()
-            .zip(stamps)
-            .map(|(cluster, stamp)| Owner { cluster: cluster.into(), stamp: stamp.into() })
+            .zip(attributions)
+            .map(|(cluster, attribution)| Owner { cluster: cluster.into(), attribution: attribution.into() })
     }
 
     pub(crate) fn cluster(&mut self, id: &ClusterId) -> ClusterIx {
@@ -200,30 +200,30 @@ impl Symbols {
         value.filter(|value| self.hosts.contains(value)).unwrap_or(ValueIx::OTHER_HOST)
     }
 
-    /// The number of the bytes of a [`Stamp`].
-    pub(crate) fn stamp(&mut self, bytes: &[u8]) -> StampIx {
-        StampIx::from(self.stamps.intern(bytes))
+    /// The number of the bytes of a [`NeedAttribution`].
+    pub(crate) fn attribution(&mut self, bytes: &[u8]) -> AttributionIx {
+        AttributionIx::from(self.attributions.intern(bytes))
     }
 
     /// Notes the stamp of a gang.
-    pub(crate) fn mention_gang(&mut self, stamp: StampIx) {
-        self.of_gangs.resize(self.stamps.len(), false);
-        self.of_gangs[stamp.at()] = true;
+    pub(crate) fn mention_gang(&mut self, attribution: AttributionIx) {
+        self.of_gangs.resize(self.attributions.len(), false);
+        self.of_gangs[attribution.at()] = true;
     }
 
     /// Whether a stamp is or was that of some gang.
-    pub(crate) fn is_of_gang(&self, stamp: StampIx) -> bool {
-        self.of_gangs.get(stamp.at()) == Some(&true)
+    pub(crate) fn is_of_gang(&self, attribution: AttributionIx) -> bool {
+        self.of_gangs.get(attribution.at()) == Some(&true)
     }
 
-    /// By [`StampIx`]. The list only grows.
-    pub(crate) fn stamps(&self) -> &Strings {
-        self.stamps.texts()
+    /// By [`AttributionIx`]. The list only grows.
+    pub(crate) fn attributions(&self) -> &Strings {
+        self.attributions.texts()
     }
 
-    /// The texts behind clusters and stamps, given a copy of [`Self::stamps`].
-    pub(crate) fn texts_with(&self, stamps: Strings) -> Texts {
-        Texts { names: self.names.clone(), stamps }
+    /// The texts behind clusters and stamps, given a copy of [`Self::attributions`].
+    pub(crate) fn texts_with(&self, attributions: Strings) -> Texts {
+        Texts { names: self.names.clone(), attributions }
     }
 
     pub(crate) fn name(&self, cluster: ClusterIx) -> &ClusterId {
@@ -231,17 +231,17 @@ impl Symbols {
     }
 
     /// Gives the numbers of what `old` numbers so.
-    pub(crate) fn renumbered(&mut self, Owner { cluster, stamp }: Owner, old: &Self) -> Owner {
+    pub(crate) fn renumbered(&mut self, Owner { cluster, attribution }: Owner, old: &Self) -> Owner {
         Owner {
             cluster: self.cluster(old.name(cluster)),
-            stamp: self.stamp(old.stamps.texts().get(stamp.at())),
+            attribution: self.attribution(old.attributions.texts().get(attribution.at())),
         }
     }
 
     /// How many texts are kept, for the decision to start afresh.
     pub(crate) fn size(&self) -> usize {
         self.values.len()
-            + self.stamps.len()
+            + self.attributions.len()
             + self.names.len()
             + self.key_texts.len()
             + self.dimensions.len()

@@ -6,7 +6,7 @@
 use super::bin::{Bin, Load};
 use super::cluster::Cluster;
 use super::tiers::Tier;
-use crate::model::step::Turn;
+use crate::model::step::Step;
 use crate::pass::Pass;
 
 impl Cluster<'_> {
@@ -25,7 +25,7 @@ impl Cluster<'_> {
         };
         let mut targets: Vec<Bin> = self.bins.iter().filter(|bin| is_target(bin)).cloned().collect();
         for member in &self.joining {
-            if member.claim.get() == Turn::NOBODY && !self.replacements.contains(&member.stamp) {
+            if member.claim.get() == Step::NOBODY && !self.replacements.contains(&member.attribution) {
                 let offer = self.offers.of(pass, member.class).clone();
                 targets.push(Bin::new(member.slot, member.class, Tier::Joining, usize::MAX, offer));
             }

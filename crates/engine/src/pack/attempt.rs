@@ -6,12 +6,12 @@ use std::collections::BinaryHeap;
 use smallvec::SmallVec;
 
 use super::bin::Bin;
-use super::cache::Memo;
+use super::cache::PlanCache;
 use super::job::Job;
 use super::offer::Offers;
 use super::plan::{Plan, Pods};
-use super::source::{Gone, Source};
-use super::tiers::{Stock, Tier};
+use super::source::{Availability, Source};
+use super::tiers::{Inventory, Tier};
 use crate::base::index::Slot;
 
 /// Machines to pack into, and the result so far.
@@ -35,19 +35,21 @@ impl Attempt<'_> {
     /// Packs the pods that a job has left without preempting, and gives those that remain. `number` is that of the job.
     pub(super) fn pack(
         &mut self,
-        gone: Gone<'_, '_>,
+        availability: Availability<'_, '_>,
         offers: &mut Offers<'_>,
-        memo: &mut Memo,
+        plan_cache: &mut PlanCache,
         (number, job): (usize, &Job<'_>),
     ) -> Pods {
         let mut left = job.left.clone();
         if job.is_replacement() {
             // The machine bought for it stays its machine, whatever room appears elsewhere.
             let is_own = |source: &Source<'_>| (source.tier, source.rank) == (Tier::Joining, 0);
-            left = self.take_from(gone, offers, memo, (number, job), &left, is_own);
+            left = self.take_from(availability, offers, plan_cache, (number, job), &left, is_own);
         }
         self.share(number, job, &mut left);
-        self.take_from(gone, offers, memo, (number, job), &left, |source| source.tier != Tier::Victim)
+        self.take_from(availability, offers, plan_cache, (number, job), &left, |source| {
+            source.tier != Tier::Victim
+        })
     }
 
     /// Puts pods into the room that is left on machines already taken.
@@ -68,9 +70,9 @@ impl Attempt<'_> {
 
     fn take_from(
         &mut self,
-        gone: Gone<'_, '_>,
+        availability: Availability<'_, '_>,
         offers: &mut Offers<'_>,
-        memo: &mut Memo,
+        plan_cache: &mut PlanCache,
         (number, job): (usize, &Job<'_>),
         pods: &Pods,
         is_allowed: impl Fn(&Source<'_>) -> bool,
@@ -79,7 +81,7 @@ impl Attempt<'_> {
             return pods.clone();
         }
         let kinds = job.catalog.kinds.len();
-        let (mut stock, mut usable) = (Stock::default(), SmallVec::<[_; 8]>::new());
+        let (mut inventory, mut usable) = (Inventory::default(), SmallVec::<[_; 8]>::new());
         for (at, source) in self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)) {
             let Some(kind) = job.kind(source.class) else { continue };
             let limit = job
@@ -87,21 +89,21 @@ impl Attempt<'_> {
                 .max_effective_cost
                 .filter(|_| matches!(source.tier, Tier::Idle | Tier::Speculative));
             if limit.is_none_or(|limit| job.catalog.kinds[kind].cost.is_within(limit.nano())) {
-                let stock = &mut stock[source.tier as usize];
-                stock.resize(kinds, 0);
-                stock[kind] += source.free;
+                let inventory = &mut inventory[source.tier as usize];
+                inventory.resize(kinds, 0);
+                inventory[kind] += source.free;
                 usable.push((kind, at));
             }
         }
-        let plan = memo.plan(&job.catalog, stock, pods);
+        let plan = plan_cache.plan(&job.catalog, inventory, pods);
         let used = plan.used(kinds);
         usable.retain(|(kind, _)| used[*kind] > 0);
         usable.sort_unstable();
         for equals in usable.chunk_by(|a, b| a.0 == b.0) {
             let kind = equals[0].0;
-            let mut queue = self.queue(gone, equals.iter().map(|(_, at)| *at));
-            let picks = (0..used[kind]).map_while(|_| self.pop(gone, &mut queue)).collect();
-            self.open(gone, offers, (number, job), (&plan, kind), picks);
+            let mut queue = self.queue(availability, equals.iter().map(|(_, at)| *at));
+            let picks = (0..used[kind]).map_while(|_| self.pop(availability, &mut queue)).collect();
+            self.open(availability, offers, (number, job), (&plan, kind), picks);
         }
         plan.left.clone()
     }
@@ -109,21 +111,22 @@ impl Attempt<'_> {
     /// Packs pods into victims, the least harmful first, and gives those that remain.
     pub(super) fn preempt(
         &mut self,
-        gone: Gone<'_, '_>,
+        availability: Availability<'_, '_>,
         offers: &mut Offers<'_>,
         (number, job): (usize, &Job<'_>),
         pods: &Pods,
     ) -> Pods {
         let catalog = &job.catalog;
         let kind_of = |source: &Source<'_>| job.kind(source.class).filter(|_| source.tier == Tier::Victim);
-        let (mut plan, mut stock, mut picked) = (Plan::none(pods), vec![0; catalog.kinds.len()], Vec::new());
+        let (mut plan, mut inventory, mut picked) =
+            (Plan::none(pods), vec![0; catalog.kinds.len()], Vec::new());
         // The next pass plans over these machines as a set, so victims are added until such a plan holds the pods.
         loop {
             let (mut left, before) = (plan.left.clone(), picked.len());
             let helps =
                 |source: &Source<'_>| kind_of(source).is_some_and(|kind| catalog.holds_any(kind, &left));
             let useful: Vec<usize> = (0..self.sources.len()).filter(|at| helps(&self.sources[*at])).collect();
-            let mut queue = self.queue(gone, useful.into_iter());
+            let mut queue = self.queue(availability, useful.into_iter());
             while let Some(Reverse((.., at))) = queue.peek().copied()
                 && left.iter().any(|pods| *pods > 0)
             {
@@ -132,22 +135,22 @@ impl Attempt<'_> {
                     queue.pop();
                     continue;
                 };
-                picked.extend(self.pop(gone, &mut queue).map(|pick| (kind, pick)));
-                stock[kind] += 1;
+                picked.extend(self.pop(availability, &mut queue).map(|pick| (kind, pick)));
+                inventory[kind] += 1;
                 let pods = catalog.fill(&catalog.order, kind, &left);
                 left.iter_mut().zip(pods).for_each(|(left, pods)| *left -= pods);
             }
             if picked.len() == before {
                 break;
             }
-            plan = catalog.plan(&stock, pods);
+            plan = catalog.plan(&inventory, pods);
         }
         for (kind, used) in
-            plan.used(stock.len()).into_iter().enumerate().filter(|(kind, _)| stock[*kind] > 0)
+            plan.used(inventory.len()).into_iter().enumerate().filter(|(kind, _)| inventory[*kind] > 0)
         {
             let mut of_kind = picked.iter().filter(|(other, _)| *other == kind).map(|(_, pick)| *pick);
             let picks = (0..used).map_while(|_| of_kind.next()).collect();
-            self.open(gone, offers, (number, job), (&plan, kind), picks);
+            self.open(availability, offers, (number, job), (&plan, kind), picks);
             // Victims that the others made superfluous remain for the next job of the gang.
             for (slot, at) in of_kind {
                 let Source { class, tier, rank, .. } = self.sources[at];
@@ -158,27 +161,31 @@ impl Attempt<'_> {
     }
 
     /// Some sources by their first machine.
-    fn queue(&mut self, gone: Gone<'_, '_>, sources: impl Iterator<Item = usize>) -> BinaryHeap<Head> {
-        sources.filter_map(|at| self.head(gone, at)).collect()
+    fn queue(
+        &mut self,
+        availability: Availability<'_, '_>,
+        sources: impl Iterator<Item = usize>,
+    ) -> BinaryHeap<Head> {
+        sources.filter_map(|at| self.head(availability, at)).collect()
     }
 
-    fn head(&mut self, gone: Gone<'_, '_>, at: usize) -> Option<Head> {
+    fn head(&mut self, availability: Availability<'_, '_>, at: usize) -> Option<Head> {
         let source = &mut self.sources[at];
-        let slot = source.peek(gone)?;
-        Some(Reverse((source.tier, source.rank, gone.pass.fleet.rank(slot), slot, at)))
+        let slot = source.peek(availability)?;
+        Some(Reverse((source.tier, source.rank, availability.pass.fleet.rank(slot), slot, at)))
     }
 
-    fn pop(&mut self, gone: Gone<'_, '_>, queue: &mut BinaryHeap<Head>) -> Option<Pick> {
+    fn pop(&mut self, availability: Availability<'_, '_>, queue: &mut BinaryHeap<Head>) -> Option<Pick> {
         let Reverse((.., slot, at)) = queue.pop()?;
         self.sources[at].advance();
-        queue.extend(self.head(gone, at));
+        queue.extend(self.head(availability, at));
         Some((slot, at))
     }
 
     /// Loads machines with the batches of one kind. They are dealt by id, so the room left on each does not depend on its tier.
     fn open(
         &mut self,
-        Gone { pass, .. }: Gone<'_, '_>,
+        Availability { pass, .. }: Availability<'_, '_>,
         offers: &mut Offers<'_>,
         (number, job): (usize, &Job<'_>),
         (plan, kind): (&Plan, usize),

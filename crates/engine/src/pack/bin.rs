@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use super::job::Job;
 use super::tiers::Tier;
 use crate::base::index::{ClassIx, Slot};
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 
 /// Pods of one unit of one job of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,13 +24,13 @@ pub(super) struct Bin {
     /// The job that took it.
     pub(super) owner: usize,
     /// The offer less all pods. DaemonSets run once per machine, so only the largest overhead of its jobs counts.
-    room: Lanes,
-    overhead: Lanes,
+    room: ResourceVector,
+    overhead: ResourceVector,
     pub(super) loads: SmallVec<[Load; 2]>,
 }
 
 impl Bin {
-    pub(super) fn new(slot: Slot, class: ClassIx, tier: Tier, owner: usize, offer: Lanes) -> Self {
+    pub(super) fn new(slot: Slot, class: ClassIx, tier: Tier, owner: usize, offer: ResourceVector) -> Self {
         let (overhead, loads) = Default::default();
         Self { slot, class, tier, owner, room: offer, overhead, loads }
     }

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 
 use super::groups::{Groups, Layout};
 use super::plan::{Catalog, Kind, Plan, Pods, Shape};
-use super::tiers::{self, Stock};
+use super::tiers::{self, Inventory};
 use crate::base::hash::KeyedMap;
 use crate::base::index::{KeyIx, ProfileIx};
 use crate::model::matching::Serial;
@@ -47,16 +47,16 @@ pub(super) type Contents = (SmallVec<[Shape; 1]>, SmallVec<[Kind; 4]>);
 
 /// All kept results.
 #[derive(Debug, Default)]
-pub(crate) struct Memo {
+pub(crate) struct PlanCache {
     groups: Recent<Selection, Groups>,
     layouts: Recent<(Selection, KeyIx), Layout>,
     catalogs: Recent<Contents, Catalog>,
     /// By the id of the catalog.
-    plans: Recent<(u64, Stock, Pods), Plan>,
+    plans: Recent<(u64, Inventory, Pods), Plan>,
     last_catalog: u64,
 }
 
-impl Memo {
+impl PlanCache {
     /// The matching of the profiles has to be up to date.
     pub(super) fn groups(&mut self, pass: &Pass<'_>, profiles: &[ProfileIx]) -> Arc<Groups> {
         self.groups.get(selection(pass, profiles), |_| Groups::new(pass, profiles))
@@ -80,12 +80,13 @@ impl Memo {
     }
 
     /// The result of [`tiers::plan`].
-    pub(super) fn plan(&mut self, catalog: &Catalog, mut stock: Stock, pods: &Pods) -> Arc<Plan> {
+    pub(super) fn plan(&mut self, catalog: &Catalog, mut inventory: Inventory, pods: &Pods) -> Arc<Plan> {
         // No plan takes more machines than it has pods, so a change in ample supply does not change the key.
         let most = pods.iter().fold(0u64, |sum, pods| sum.saturating_add(*pods));
-        stock.iter_mut().flatten().for_each(|machines| *machines = most.min(*machines));
-        self.plans
-            .get((catalog.id, stock, pods.clone()), |(_, stock, pods)| tiers::plan(catalog, stock, pods))
+        inventory.iter_mut().flatten().for_each(|machines| *machines = most.min(*machines));
+        self.plans.get((catalog.id, inventory, pods.clone()), |(_, inventory, pods)| {
+            tiers::plan(catalog, inventory, pods)
+        })
     }
 
     /// Drops what the pass did not use.
@@ -106,36 +107,37 @@ fn selection(pass: &Pass<'_>, profiles: &[ProfileIx]) -> Selection {
 mod tests {
     use std::sync::Arc;
 
-    use super::Memo;
+    use super::PlanCache;
     use crate::pack::cost::Cost;
     use crate::pack::plan::{Kind, Plan, Pods, Shape};
-    use crate::pack::tiers::{Stock, Tier};
+    use crate::pack::tiers::{Inventory, Tier};
 
     /// Plans ten pods of which two fit a machine.
-    fn plan(memo: &mut Memo, machines: u64) -> Arc<Plan> {
+    fn plan(plan_cache: &mut PlanCache, machines: u64) -> Arc<Plan> {
         let shape = Shape { request: [1].into_iter().collect(), limit: u64::MAX };
         let kind = Kind { cost: Cost::default(), offer: [2].into_iter().collect() };
-        let (catalog, mut stock) = (memo.catalog(([shape].into(), vec![kind].into())), Stock::default());
-        stock[Tier::Idle as usize].push(machines);
-        let plan = memo.plan(&catalog, stock, &Pods::from_slice(&[10]));
-        memo.end_pass();
+        let (catalog, mut inventory) =
+            (plan_cache.catalog(([shape].into(), vec![kind].into())), Inventory::default());
+        inventory[Tier::Idle as usize].push(machines);
+        let plan = plan_cache.plan(&catalog, inventory, &Pods::from_slice(&[10]));
+        plan_cache.end_pass();
         plan
     }
 
     #[test]
     fn a_plan_is_reused_until_supply_limits_it() {
-        let mut memo = Memo::default();
-        let first = plan(&mut memo, 500);
-        assert!(Arc::ptr_eq(&first, &plan(&mut memo, 499)));
-        assert_eq!((first.unserved(), plan(&mut memo, 4).unserved()), (0, 2));
+        let mut plan_cache = PlanCache::default();
+        let first = plan(&mut plan_cache, 500);
+        assert!(Arc::ptr_eq(&first, &plan(&mut plan_cache, 499)));
+        assert_eq!((first.unserved(), plan(&mut plan_cache, 4).unserved()), (0, 2));
     }
 
     #[test]
     fn what_a_pass_does_not_use_is_dropped() {
-        let mut memo = Memo::default();
-        let plan = Arc::downgrade(&plan(&mut memo, 500));
+        let mut plan_cache = PlanCache::default();
+        let plan = Arc::downgrade(&plan(&mut plan_cache, 500));
         assert!(plan.upgrade().is_some());
-        memo.end_pass();
+        plan_cache.end_pass();
         assert!(plan.upgrade().is_none());
     }
 }

@@ -3,18 +3,18 @@
 use smallvec::SmallVec;
 
 use super::bin::Bin;
-use super::cache::Memo;
+use super::cache::PlanCache;
 use super::job::Job;
 use super::offer::Offers;
-use super::shared_supply::Market;
-use super::tiers::{Stock, Tier};
+use super::shared_supply::SharedSupply;
+use super::tiers::{Inventory, Tier};
 use crate::base::hash::{KeyedMap, Map, Set};
-use crate::base::index::{ClusterIx, Slot, StampIx};
+use crate::base::index::{AttributionIx, ClusterIx, Slot};
 use crate::demand::Mode;
 use crate::fleet::Member;
-use crate::model::step::{Round, Seat};
+use crate::model::step::{Round, RowHandle};
 use crate::pass::Pass;
-use crate::state::Book;
+use crate::state::ClusterState;
 
 /// The packing of one cluster.
 pub(super) struct Cluster<'a> {
@@ -28,64 +28,76 @@ pub(super) struct Cluster<'a> {
     /// Its creditable, unreported machines, by id.
     pub(super) joining: Vec<&'a Member>,
     /// The stamps of its rows that may still need their joining machines: plain ones, and those that are not packed yet.
-    pub(super) unserved: Set<StampIx>,
+    pub(super) unserved: Set<AttributionIx>,
     /// Those of replacement rows.
-    pub(super) replacements: Set<StampIx>,
+    pub(super) replacements: Set<AttributionIx>,
     /// Joining machines that the later row they were acquired for does not need.
     pub(super) surplus: Set<Slot>,
     pub(super) bins: Vec<Bin>,
 }
 
 impl<'a> Cluster<'a> {
-    pub(super) fn new(pass: &mut Pass<'a>, market: &mut Market, book: &Book, cluster: ClusterIx) -> Self {
+    pub(super) fn new(
+        pass: &mut Pass<'a>,
+        shared_supply: &mut SharedSupply,
+        state: &ClusterState,
+        cluster: ClusterIx,
+    ) -> Self {
         let (fleet, demand) = (pass.fleet, pass.demand);
-        let seats =
-            book.turns.iter().filter(|turn| turn.round() == Round::Second).filter_map(|turn| turn.seat());
-        let briefs = seats.map(|at| (Seat { cluster, at }, &book.briefs[at as usize]));
+        let handles =
+            state.steps.iter().filter(|step| step.round() == Round::Second).filter_map(|step| step.row());
+        let row_states = handles.map(|at| (RowHandle { cluster, at }, &state.row_states[at as usize]));
         // Most rows of a cluster have no pending pod.
-        let briefs: Vec<_> = briefs.filter(|(_, brief)| brief.mode != Mode::NoUnits).collect();
-        let packed = briefs.iter().copied().filter(|(_, brief)| brief.mode.is_packed());
-        let demands = packed.clone().filter_map(|(_, brief)| demand.row(brief.ix)?.units.as_deref());
+        let row_states: Vec<_> =
+            row_states.filter(|(_, row_state)| row_state.mode != Mode::NoUnits).collect();
+        let packed = row_states.iter().copied().filter(|(_, row_state)| row_state.mode.is_packed());
+        let demands = packed.clone().filter_map(|(_, row_state)| demand.row(row_state.ix)?.units.as_deref());
         let mut offers = Offers::new(demands, fleet.reports.get(&cluster).map(|report| &**report));
 
         let mut jobs = Vec::with_capacity(packed.clone().count());
         let (mut members, mut leaders) =
             (Vec::<SmallVec<_>>::with_capacity(jobs.capacity()), KeyedMap::default());
-        for (seat, brief) in packed {
-            let Some(mut job) = Job::new(pass, (market, &mut offers), seat, brief.ix, jobs.len()) else {
+        for (handle, row_state) in packed {
+            let Some(mut job) =
+                Job::new(pass, (shared_supply, &mut offers), handle, row_state.ix, jobs.len())
+            else {
                 continue;
             };
             let group = &job.row.need.group;
-            if let Some(key) = pass.matching.same(brief.profile).filter(|_| !group.as_str().is_empty()) {
+            if let Some(key) = pass.matching.same(row_state.profile).filter(|_| !group.as_str().is_empty()) {
                 job.leader =
-                    *leaders.entry((group, key, brief.mode == Mode::Replacement)).or_insert(job.leader);
+                    *leaders.entry((group, key, row_state.mode == Mode::Replacement)).or_insert(job.leader);
             }
             members.push(SmallVec::new());
             members[job.leader].push(jobs.len());
             jobs.push(job);
         }
         let is_joining = |member: &&Member| {
-            let terms = fleet.rosters.terms(member);
-            terms.creditable && terms.node_use.is_none()
+            let info = fleet.membership.info(member);
+            info.creditable && info.node_use.is_none()
         };
-        let mut joining: Vec<&Member> = fleet.rosters.of(cluster).iter().filter(is_joining).collect();
+        let mut joining: Vec<&Member> = fleet.membership.of(cluster).iter().filter(is_joining).collect();
         joining.sort_unstable_by_key(|member| fleet.rank(member.slot));
-        pass.looked(fleet.rosters.of(cluster).len());
-        let stamps = |wanted: fn(Mode) -> bool| {
-            briefs.iter().filter(|(_, brief)| wanted(brief.mode)).map(|(_, brief)| brief.stamp).collect()
+        pass.count_examined(fleet.membership.of(cluster).len());
+        let attributions = |wanted: fn(Mode) -> bool| {
+            row_states
+                .iter()
+                .filter(|(_, row_state)| wanted(row_state.mode))
+                .map(|(_, row_state)| row_state.attribution)
+                .collect()
         };
         let cluster = Self {
             offers,
-            numbers: jobs.iter().enumerate().map(|(number, job)| (job.seat.at, number)).collect(),
+            numbers: jobs.iter().enumerate().map(|(number, job)| (job.handle.at, number)).collect(),
             jobs,
             members,
             joining,
-            unserved: stamps(|_| true),
-            replacements: stamps(|mode| mode == Mode::Replacement),
+            unserved: attributions(|_| true),
+            replacements: attributions(|mode| mode == Mode::Replacement),
             surplus: Set::default(),
             bins: Vec::new(),
         };
-        Self { surplus: cluster.find_surplus(&mut market.memo), ..cluster }
+        Self { surplus: cluster.find_surplus(&mut shared_supply.plan_cache), ..cluster }
     }
 
     /// The joining machine of a slot.
@@ -96,20 +108,23 @@ impl<'a> Cluster<'a> {
     }
 
     /// The joining machines that the row they were acquired for does not need, even if it gets room on no other.
-    fn find_surplus(&self, memo: &mut Memo) -> Set<Slot> {
+    fn find_surplus(&self, plan_cache: &mut PlanCache) -> Set<Slot> {
         let mut surplus = Set::default();
-        let mut lines: Map<StampIx, Vec<&Member>> = Map::default();
+        let mut by_attribution: Map<AttributionIx, Vec<&Member>> = Map::default();
         for member in self.joining.iter().filter(|_| self.jobs.len() > 1) {
-            lines.entry(member.stamp).or_default().push(member);
+            by_attribution.entry(member.attribution).or_default().push(member);
         }
         for job in self.jobs.iter().skip(1).filter(|job| !job.is_gang() && !job.is_replacement()) {
-            let Some(line) = lines.get(&job.row.stamp) else { continue };
-            let (kinds, mut stock) = (job.catalog.kinds.len(), Stock::default());
-            let joining = &mut stock[Tier::Joining as usize];
+            let Some(own_machines) = by_attribution.get(&job.row.attribution) else { continue };
+            let (kinds, mut inventory) = (job.catalog.kinds.len(), Inventory::default());
+            let joining = &mut inventory[Tier::Joining as usize];
             joining.resize(kinds, 0);
-            line.iter().filter_map(|member| job.kind(member.class)).for_each(|kind| joining[kind] += 1);
-            let mut needed = memo.plan(&job.catalog, stock, &job.left).used(kinds);
-            for member in line {
+            own_machines
+                .iter()
+                .filter_map(|member| job.kind(member.class))
+                .for_each(|kind| joining[kind] += 1);
+            let mut needed = plan_cache.plan(&job.catalog, inventory, &job.left).used(kinds);
+            for member in own_machines {
                 match job.kind(member.class).filter(|kind| needed[*kind] > 0) {
                     Some(kind) => needed[kind] -= 1,
                     None => drop(surplus.insert(member.slot)),

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::attempt::Attempt;
-use super::cache::Memo;
+use super::cache::PlanCache;
 use super::cluster::Cluster;
 use super::cost::Cost;
-use super::shared_supply::Market;
-use super::source::{Gone, Source};
+use super::shared_supply::SharedSupply;
+use super::source::{Availability, Source};
 use super::tiers::{TIERS, Tier};
 use crate::base::index::{ClassIx, KeyIx};
 
@@ -18,14 +18,14 @@ use crate::base::index::{ClassIx, KeyIx};
 type Rank = ((usize, usize), [Cost; TIERS], usize);
 
 /// The tier, harm and cost of one machine. They sort like the rank of a packing that takes only this machine.
-type Floor = (Tier, usize, Cost);
+type LowerBound = (Tier, usize, Cost);
 
 /// That of room which is already paid for.
-fn free_of_charge() -> Floor {
+fn free_of_charge() -> LowerBound {
     (Tier::Joining, 0, Cost::default())
 }
 
-fn rank_of((tier, harm, cost): Floor) -> Rank {
+fn rank_of((tier, harm, cost): LowerBound) -> Rank {
     let mut rank = Rank::default();
     match tier {
         Tier::Victim => rank.0 = (harm, 1),
@@ -55,7 +55,7 @@ struct Choice<'a, 's> {
 
 /// The search for the domain of one gang.
 struct Search<'g, 'a, 's> {
-    gone: Gone<'g, 'a>,
+    availability: Availability<'g, 'a>,
     /// The jobs in the order of packing.
     jobs: SmallVec<[usize; 2]>,
     /// `None`: a domain is a single host.
@@ -68,16 +68,16 @@ impl<'a> Cluster<'a> {
     /// Packs a gang if some domain holds it. With `may_wait` it also uses the victims among the sources.
     pub(super) fn pack_gang<'s>(
         &mut self,
-        gone: Gone<'_, 'a>,
-        market: &mut Market,
+        availability: Availability<'_, 'a>,
+        shared_supply: &mut SharedSupply,
         jobs: &[usize],
         sources: Vec<Source<'s>>,
         may_wait: bool,
     ) where
         'a: 's,
     {
-        let key = self.jobs[jobs[0]].domain_key(gone.pass);
-        let mut search = Search { gone, jobs: jobs.into(), key, may_wait, best: None };
+        let key = self.jobs[jobs[0]].domain_key(availability.pass);
+        let mut search = Search { availability, jobs: jobs.into(), key, may_wait, best: None };
         // Pods without devices could otherwise fill the only machines that have some.
         search.jobs.sort_by_key(|job| {
             !(0..self.jobs[*job].left.len()).any(|unit| self.jobs[*job].needs_device(unit))
@@ -85,11 +85,12 @@ impl<'a> Cluster<'a> {
         let helps = |at: &usize| jobs.iter().any(|job| self.bins[*at].may_help(&self.jobs[*job]));
         let bins: SmallVec<[usize; 4]> = (0..self.bins.len()).filter(helps).collect();
         if let Some(key) = key {
-            self.search_domains(&mut search, market, key, &bins, sources);
+            self.search_domains(&mut search, shared_supply, key, &bins, sources);
         } else {
             // The machines of a source are alike, so its first one stands for all.
-            let firsts: Vec<_> = sources.into_iter().filter_map(|source| source.first(gone)).collect();
-            self.compare(&mut search, &mut market.memo, &bins, &firsts);
+            let firsts: Vec<_> =
+                sources.into_iter().filter_map(|source| source.first(availability)).collect();
+            self.compare(&mut search, &mut shared_supply.plan_cache, &bins, &firsts);
         }
         let Some(Choice { name: (_, name), attempt, places, .. }) = search.best else { return };
         let (name, mut bins) = (Arc::<str>::from(name), attempt.bins.into_iter());
@@ -105,16 +106,16 @@ impl<'a> Cluster<'a> {
     fn search_domains<'s>(
         &mut self,
         search: &mut Search<'_, 'a, 's>,
-        market: &mut Market,
+        shared_supply: &mut SharedSupply,
         key: KeyIx,
         bins: &[usize],
         mut sources: Vec<Source<'s>>,
     ) where
         'a: 's,
     {
-        let (pass, profiles) = (search.gone.pass, self.profiles(&search.jobs));
+        let (pass, profiles) = (search.availability.pass, self.profiles(&search.jobs));
         let (layout, of_pool) =
-            (market.domains(pass, &profiles, key).layout.clone(), search.gone.pool_source());
+            (shared_supply.domains(pass, &profiles, key).layout.clone(), search.availability.pool_source());
         let shared = |at: usize| layout.pools(pass, at).filter_map(|(_, tier, pool)| of_pool(pool, tier, 1));
         let classes =
             sources.iter().map(|source| source.class).chain(bins.iter().map(|at| self.bins[*at].class));
@@ -123,7 +124,7 @@ impl<'a> Cluster<'a> {
         own.sort_unstable();
         own.dedup();
         sources.extend(own.iter().copied().flat_map(shared));
-        self.compare(search, &mut market.memo, bins, &sources);
+        self.compare(search, &mut shared_supply.plan_cache, bins, &sources);
 
         // No other domain can do in Phase 2 what it could not before, and each of them costs something.
         let is_free = |best: &Choice<'_, '_>| (best.rank.0, best.rank.1) == Default::default();
@@ -134,19 +135,21 @@ impl<'a> Cluster<'a> {
         }
         let pods = search.jobs.iter().fold(0u64, |sum, job| sum.saturating_add(self.jobs[*job].pods_left()));
         sources.clear();
-        sources.extend(market.domains(pass, &profiles, key).distinct(pass, &own, pods).flat_map(shared));
-        self.compare(search, &mut market.memo, &[], &sources);
+        sources
+            .extend(shared_supply.domains(pass, &profiles, key).distinct(pass, &own, pods).flat_map(shared));
+        self.compare(search, &mut shared_supply.plan_cache, &[], &sources);
     }
 
     /// Tries the domains of some bins and sources, the most promising first, until no other can be better than the best.
     fn compare<'s>(
         &mut self,
         search: &mut Search<'_, 'a, 's>,
-        memo: &mut Memo,
+        plan_cache: &mut PlanCache,
         bins: &[usize],
         sources: &[Source<'s>],
     ) {
-        let (gone, fleet, symbols) = (search.gone, search.gone.pass.fleet, search.gone.pass.symbols);
+        let (availability, fleet, symbols) =
+            (search.availability, search.availability.pass.fleet, search.availability.pass.symbols);
         let host = |slot| (fleet.rank(slot), fleet.host(slot));
         let domain =
             |class: ClassIx, key| Some((0, &**symbols.value_text(fleet.classes.domain(class, key)?)?));
@@ -158,11 +161,11 @@ impl<'a> Cluster<'a> {
         let of_source = |(at, source): (usize, &Source<'_>)| {
             let name = match search.key {
                 Some(key) => domain(source.class, key)?,
-                None => host(source.clone().peek(gone)?),
+                None => host(source.clone().peek(availability)?),
             };
-            Some((name, self.floor(&search.jobs, source)?, Part::Source(at)))
+            Some((name, self.lower_bound(&search.jobs, source)?, Part::Source(at)))
         };
-        let mut parts: Vec<(Name<'a>, Floor, Part)> = Vec::with_capacity(bins.len() + sources.len());
+        let mut parts: Vec<(Name<'a>, LowerBound, Part)> = Vec::with_capacity(bins.len() + sources.len());
         parts.extend(bins.iter().filter_map(of_bin).chain(sources.iter().enumerate().filter_map(of_source)));
         parts.sort_unstable();
         let mut domains: SmallVec<[_; 8]> = parts.chunk_by(|a, b| a.0 == b.0).collect();
@@ -170,8 +173,8 @@ impl<'a> Cluster<'a> {
 
         for parts in domains {
             // A packing takes at least one machine or some room, so it ranks no better than the best of these alone.
-            let (name, floor) = (parts[0].0, rank_of(parts[0].1));
-            if search.best.as_ref().is_some_and(|best| (best.rank, best.name) < (floor, name)) {
+            let (name, lower_bound) = (parts[0].0, rank_of(parts[0].1));
+            if search.best.as_ref().is_some_and(|best| (best.rank, best.name) < (lower_bound, name)) {
                 return;
             }
             let (mut attempt, mut places) = (Attempt::default(), SmallVec::new());
@@ -185,11 +188,12 @@ impl<'a> Cluster<'a> {
                 }
             }
             (attempt.inherited, attempt.may_wait) = (attempt.bins.len(), search.may_wait);
-            if !search.jobs.iter().all(|number| self.serves(gone, memo, &mut attempt, *number)) {
+            if !search.jobs.iter().all(|number| self.serves(availability, plan_cache, &mut attempt, *number))
+            {
                 continue;
             }
             let rank = self.rank(&attempt);
-            debug_assert!(floor <= rank);
+            debug_assert!(lower_bound <= rank);
             if search.best.as_ref().is_none_or(|best| (rank, name) < (best.rank, best.name)) {
                 search.best = Some(Choice { rank, name, attempt, places });
             }
@@ -197,7 +201,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// The least that one machine of a source adds to the rank; `None` if it holds no pod of these jobs.
-    fn floor(&self, jobs: &[usize], source: &Source<'_>) -> Option<Floor> {
+    fn lower_bound(&self, jobs: &[usize], source: &Source<'_>) -> Option<LowerBound> {
         let costs = jobs.iter().map(|job| &self.jobs[*job]).filter_map(|job| {
             let kind = job.kind(source.class).filter(|kind| job.is_helped_by(*kind))?;
             Some(job.catalog.kinds[kind].cost)
@@ -212,15 +216,15 @@ impl<'a> Cluster<'a> {
     /// Packs one job of a gang, and says whether all its pods have a machine.
     fn serves(
         &mut self,
-        gone: Gone<'_, '_>,
-        memo: &mut Memo,
+        availability: Availability<'_, '_>,
+        plan_cache: &mut PlanCache,
         attempt: &mut Attempt<'_>,
         number: usize,
     ) -> bool {
         let job = (number, &self.jobs[number]);
-        let mut left = attempt.pack(gone, &mut self.offers, memo, job);
+        let mut left = attempt.pack(availability, &mut self.offers, plan_cache, job);
         if attempt.may_wait {
-            left = attempt.preempt(gone, &mut self.offers, job, &left);
+            left = attempt.preempt(availability, &mut self.offers, job, &left);
         }
         left.iter().all(|pods| *pods == 0)
     }

@@ -10,17 +10,17 @@ use super::cost::Cost;
 use super::groups::Groups;
 use super::offer::Offers;
 use super::plan::{Catalog, Kind, Pods, Shape};
-use super::shared_supply::Market;
+use super::shared_supply::SharedSupply;
 use crate::base::index::{ClassIx, KeyIx, RowIx};
 use crate::demand::Row;
 use crate::model::cost::acquire_key;
-use crate::model::resource_vector::Lanes;
-use crate::model::step::Seat;
+use crate::model::resource_vector::ResourceVector;
+use crate::model::step::RowHandle;
 use crate::pass::Pass;
 
 /// A row, the kinds of machines that match it, and how far it got.
 pub(super) struct Job<'a> {
-    pub(super) seat: Seat,
+    pub(super) handle: RowHandle,
     pub(super) ix: RowIx,
     pub(super) row: &'a Row,
     pub(super) demand: &'a UnitDemand,
@@ -28,7 +28,7 @@ pub(super) struct Job<'a> {
     groups: Arc<Groups>,
     /// By group.
     kinds: SmallVec<[usize; 4]>,
-    pub(super) overhead: Lanes,
+    pub(super) overhead: ResourceVector,
     /// The pods without a machine so far.
     pub(super) left: Pods,
     /// The first job of its gang, or its own number. That job packs all of them.
@@ -43,18 +43,18 @@ impl<'a> Job<'a> {
     /// The job of a row that has units, as the leader of a gang of its own.
     pub(super) fn new(
         pass: &mut Pass<'a>,
-        (market, offers): (&mut Market, &mut Offers<'_>),
-        seat: Seat,
+        (shared_supply, offers): (&mut SharedSupply, &mut Offers<'_>),
+        handle: RowHandle,
         ix: RowIx,
         number: usize,
     ) -> Option<Self> {
         let row = pass.demand.row(ix)?;
         let (demand, classes) = (row.units.as_deref()?, &pass.fleet.classes);
-        pass.matching.look(row.profile, classes);
-        let (overhead, dimensions) = (offers.lanes(&demand.overhead), &pass.symbols.dimensions);
+        pass.matching.update(row.profile, classes);
+        let (overhead, dimensions) = (offers.vector(&demand.overhead), &pass.symbols.dimensions);
         let requested = row.requested(dimensions);
 
-        let groups = market.groups(pass, row.profile);
+        let groups = shared_supply.groups(pass, row.profile);
         let mut kind = |ix: &ClassIx| {
             let key = acquire_key(classes.get(*ix), row.need.profile.interruption(), &requested, dimensions);
             let mut offer = offers.of(pass, *ix).clone();
@@ -72,11 +72,11 @@ impl<'a> Job<'a> {
             limit: if unit.max_per_machine == 0 { u64::MAX } else { unit.max_per_machine.into() },
         };
         Some(Self {
-            seat,
+            handle,
             ix,
             row,
             demand,
-            catalog: market.memo.catalog((demand.units.iter().map(shape).collect(), sorted)),
+            catalog: shared_supply.plan_cache.catalog((demand.units.iter().map(shape).collect(), sorted)),
             groups,
             kinds,
             overhead,

@@ -5,7 +5,7 @@ use bigfleet_types::{ResourceName, Resources, is_extended};
 
 use crate::base::hash::Map;
 use crate::base::index::{CapacityIx, ClassIx, ValueIx};
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::pass::Pass;
 
 pub(super) const PODS: &str = "pods";
@@ -17,9 +17,9 @@ pub(super) struct Offers<'a> {
     names: Vec<ResourceName>,
     report: Option<&'a NodeReport>,
     /// By lane: the smallest reservation known in the cluster.
-    reserved: Lanes,
+    reserved: ResourceVector,
     /// By instance type and declared capacity.
-    known: Map<(ValueIx, CapacityIx), Lanes>,
+    known: Map<(ValueIx, CapacityIx), ResourceVector>,
 }
 
 impl<'a> Offers<'a> {
@@ -47,37 +47,40 @@ impl<'a> Offers<'a> {
         self.report.is_some()
     }
 
-    pub(super) fn lanes(&self, resources: &Resources) -> Lanes {
+    pub(super) fn vector(&self, resources: &Resources) -> ResourceVector {
         self.names.iter().map(|name| resources.get(name.as_str())).collect()
     }
 
     /// What one pod takes: its requests, and one `pods` slot unless it names some.
-    pub(super) fn request(&self, resources: &Resources) -> Lanes {
+    pub(super) fn request(&self, resources: &Resources) -> ResourceVector {
         let amount = |name: &str| resources.get(name).max(i64::from(name == PODS));
         self.names.iter().map(|name| amount(name.as_str())).collect()
     }
 
     /// The amounts of those resources that `wanted` has.
-    pub(super) fn resources(&self, amounts: &Lanes, wanted: &Resources) -> Resources {
+    pub(super) fn resources(&self, amounts: &ResourceVector, wanted: &Resources) -> Resources {
         let named = self.names.iter().cloned().zip(amounts.amounts().iter().copied());
         Resources::from_amounts(named.filter(|(name, _)| wanted.get(name.as_str()) > 0))
     }
 
     /// What a machine of a class offers before a row's overhead.
-    pub(super) fn of(&mut self, pass: &Pass<'_>, class: ClassIx) -> &Lanes {
+    pub(super) fn of(&mut self, pass: &Pass<'_>, class: ClassIx) -> &ResourceVector {
         let class = pass.fleet.classes.get(class);
         self.known.entry((class.traits.instance_type, class.capacity)).or_insert_with(|| {
             let instance_type = pass.symbols.value_text(class.traits.instance_type);
             let reported = self.report.zip(instance_type).and_then(|(report, name)| report.types.get(name));
-            let offer = |(lane, resource): (usize, &ResourceName)| {
+            let offer = |(dimension, resource): (usize, &ResourceName)| {
                 let name = resource.as_str();
-                let lane_of_class = pass.symbols.dimensions.find(resource);
-                let declared = match (lane_of_class.map_or(0, |at| class.traits.capacity.get(at)), name) {
+                let dimension_of_class = pass.symbols.dimensions.find(resource);
+                let declared = match (dimension_of_class.map_or(0, |at| class.traits.capacity.get(at)), name)
+                {
                     (0, PODS) => DEFAULT_PODS,
                     (0, "ephemeral-storage") => i64::MAX,
                     (declared, _) => declared,
                 };
-                let Some(reported) = reported else { return (declared - self.reserved.get(lane)).max(0) };
+                let Some(reported) = reported else {
+                    return (declared - self.reserved.get(dimension)).max(0);
+                };
                 let allocatable = match reported.allocatable.get(name) {
                     // Device plugins register after the node has joined.
                     0 if is_extended(name) || matches!(name, PODS | "ephemeral-storage") => declared,

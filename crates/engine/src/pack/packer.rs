@@ -1,32 +1,32 @@
 //! Packing: rows with units get machines for whole pods. Each pass deals the machines out again, because earlier
-//! rows may have taken others, but it reuses the plans whose inputs are unchanged (`memo.rs`).
+//! rows may have taken others, but it reuses the plans whose inputs are unchanged (`plan_cache.rs`).
 //!
 //! A row is packed in its turn among all rows of the fleet: into the room left on machines that earlier rows of its cluster
 //! took, then into machines tier by tier (`tiers.rs`), chosen by cost (`plan.rs`). Phase 2 adds victims for what is left.
 
 use super::attempt::Attempt;
 use super::bin::Bin;
-use super::cache::Memo;
+use super::cache::PlanCache;
 use super::cluster::Cluster;
 use super::result::{Footprint, Machines, Packed};
-use super::shared_supply::Market;
-use super::source::{Gone, Source};
+use super::shared_supply::SharedSupply;
+use super::source::{Availability, Source};
 use super::tiers::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, ClusterIx, Slot};
 use crate::fleet::Member;
-use crate::model::step::{Round, Seat, Turn};
+use crate::model::step::{Round, RowHandle, Step};
 use crate::pass::Pass;
-use crate::state::{Book, Taken};
+use crate::state::{ClusterState, PreemptionSet};
 
 /// The packings of one pass.
 pub(crate) struct Packer<'a> {
     clusters: Map<ClusterIx, Cluster<'a>>,
-    market: Market,
+    shared_supply: SharedSupply,
 }
 
 /// Preemptible machines of one class, by id, and their place in the order of harm, from 1 on.
-pub(crate) type VictimGroup<'v> = (ClassIx, usize, &'v [Slot]);
+pub(crate) type VictimList<'v> = (ClassIx, usize, &'v [Slot]);
 
 /// What Phase 2 takes for a row.
 pub(crate) struct Preempted {
@@ -38,15 +38,15 @@ pub(crate) struct Preempted {
 }
 
 impl<'a> Packer<'a> {
-    /// `memo` is what the pass before left.
-    pub(crate) fn new(memo: Memo) -> Self {
-        Self { clusters: Map::default(), market: Market::new(memo) }
+    /// `plan_cache` is what the pass before left.
+    pub(crate) fn new(plan_cache: PlanCache) -> Self {
+        Self { clusters: Map::default(), shared_supply: SharedSupply::new(plan_cache) }
     }
 
     /// What outlives the pass.
-    pub(crate) fn into_memo(mut self) -> Memo {
-        self.market.memo.end_pass();
-        self.market.memo
+    pub(crate) fn into_cache(mut self) -> PlanCache {
+        self.shared_supply.plan_cache.end_pass();
+        self.shared_supply.plan_cache
     }
 
     /// Packs the row of a turn, with its gang if it is the first of one. Claims machines of pools, and gives those of the
@@ -54,34 +54,35 @@ impl<'a> Packer<'a> {
     pub(crate) fn pack(
         &mut self,
         pass: &mut Pass<'a>,
-        book: &Book,
-        seat: Seat,
+        state: &ClusterState,
+        handle: RowHandle,
         outcome: usize,
     ) -> Vec<&'a Member> {
         let cluster = self
             .clusters
-            .entry(seat.cluster)
-            .or_insert_with(|| Cluster::new(pass, &mut self.market, book, seat.cluster));
-        let number = cluster.numbers[&seat.at];
+            .entry(handle.cluster)
+            .or_insert_with(|| Cluster::new(pass, &mut self.shared_supply, state, handle.cluster));
+        let number = cluster.numbers[&handle.at];
         cluster.jobs[number].outcome = outcome;
         let (jobs, before) = (cluster.members[number].clone(), cluster.bins.len());
         if jobs.is_empty() {
             return Vec::new();
         }
-        let gone = Gone { pass, taken: &Taken::default() };
-        let (mut sources, is_open) = (Vec::new(), book.open_to(Turn::of(seat.at, Round::Second)));
-        cluster.add_sources(gone, &mut self.market, &jobs, is_open, &mut sources);
+        let availability = Availability { pass, taken: &PreemptionSet::default() };
+        let (mut sources, is_open) = (Vec::new(), state.open_to(Step::of(handle.at, Round::Second)));
+        cluster.add_sources(availability, &mut self.shared_supply, &jobs, is_open, &mut sources);
         if cluster.jobs[number].is_gang() {
-            cluster.pack_gang(gone, &mut self.market, &jobs, sources, false);
+            cluster.pack_gang(availability, &mut self.shared_supply, &jobs, sources, false);
         } else {
             let mut attempt = Attempt { sources, inherited: before, ..Attempt::default() };
             attempt.bins = std::mem::take(&mut cluster.bins);
             let job = (number, &cluster.jobs[number]);
-            cluster.jobs[number].left = attempt.pack(gone, &mut cluster.offers, &mut self.market.memo, job);
+            cluster.jobs[number].left =
+                attempt.pack(availability, &mut cluster.offers, &mut self.shared_supply.plan_cache, job);
             cluster.bins = attempt.bins;
         }
         for job in &jobs {
-            cluster.unserved.remove(&cluster.jobs[*job].row.stamp);
+            cluster.unserved.remove(&cluster.jobs[*job].row.attribution);
         }
 
         let mut credited = Vec::new();
@@ -120,11 +121,11 @@ impl<'a> Packer<'a> {
         pass: &mut Pass<'a>,
         mut ended: impl FnMut(&mut Pass<'a>, usize, Machines, Vec<&'a Member>),
     ) {
-        self.market.rewind();
+        self.shared_supply.rewind();
         for cluster in self.clusters.values_mut() {
             cluster.absorb(pass);
             for (job, machines) in cluster.jobs.iter().zip(cluster.machines()) {
-                let claimer = Turn::of(cluster.jobs[job.leader].seat.at, Round::Second);
+                let claimer = Step::of(cluster.jobs[job.leader].handle.at, Round::Second);
                 let members = machines.joining.iter().filter_map(|slot| cluster.member(pass, *slot));
                 let more = members.filter(|member| member.claim.get() != claimer).collect();
                 ended(pass, job.outcome, machines, more);
@@ -133,23 +134,23 @@ impl<'a> Packer<'a> {
     }
 
     /// Whether the row of a seat has unserved pods that a victim could hold, and may preempt for them.
-    pub(crate) fn is_unmet(&self, seat: Seat) -> bool {
-        let cluster = &self.clusters[&seat.cluster];
-        let job = &cluster.jobs[cluster.numbers[&seat.at]];
+    pub(crate) fn is_unmet(&self, handle: RowHandle) -> bool {
+        let cluster = &self.clusters[&handle.cluster];
+        let job = &cluster.jobs[cluster.numbers[&handle.at]];
         !job.is_replacement() && (0..job.catalog.kinds.len()).any(|kind| job.is_helped_by(kind))
     }
 
     /// The lowest priority in the gang that the row of a seat leads, or its own; `None` if an earlier row preempts for it.
-    pub(crate) fn preemptor(&self, seat: Seat) -> Option<i32> {
-        let cluster = self.clusters.get(&seat.cluster)?;
-        let jobs = cluster.members[*cluster.numbers.get(&seat.at)?].iter().map(|job| &cluster.jobs[*job]);
+    pub(crate) fn preemptor(&self, handle: RowHandle) -> Option<i32> {
+        let cluster = self.clusters.get(&handle.cluster)?;
+        let jobs = cluster.members[*cluster.numbers.get(&handle.at)?].iter().map(|job| &cluster.jobs[*job]);
         jobs.map(|job| job.row.need.profile.priority()).min()
     }
 
     /// Tells whether a class holds an unserved pod of the row of a seat, or of its gang.
-    pub(crate) fn wants(&self, seat: Seat) -> impl Fn(ClassIx) -> bool {
-        let cluster = &self.clusters[&seat.cluster];
-        let jobs = cluster.members[cluster.numbers[&seat.at]].iter().map(|job| &cluster.jobs[*job]);
+    pub(crate) fn is_useful(&self, handle: RowHandle) -> impl Fn(ClassIx) -> bool {
+        let cluster = &self.clusters[&handle.cluster];
+        let jobs = cluster.members[cluster.numbers[&handle.at]].iter().map(|job| &cluster.jobs[*job]);
         move |class| jobs.clone().any(|job| job.kind(class).is_some_and(|kind| job.is_helped_by(kind)))
     }
 
@@ -157,12 +158,13 @@ impl<'a> Packer<'a> {
     pub(crate) fn preempt(
         &mut self,
         pass: &Pass<'a>,
-        taken: &Taken,
-        seat: Seat,
-        victims: &[VictimGroup<'_>],
+        taken: &PreemptionSet,
+        handle: RowHandle,
+        victims: &[VictimList<'_>],
     ) -> Vec<Preempted> {
-        let Some(cluster) = self.clusters.get_mut(&seat.cluster) else { return Vec::new() };
-        let (gone, number, before) = (Gone { pass, taken }, cluster.numbers[&seat.at], cluster.bins.len());
+        let Some(cluster) = self.clusters.get_mut(&handle.cluster) else { return Vec::new() };
+        let (availability, number, before) =
+            (Availability { pass, taken }, cluster.numbers[&handle.at], cluster.bins.len());
         let mut sources: Vec<Source<'_>> = victims
             .iter()
             .map(|(class, harm, slots)| Source::new(*class, Tier::Victim, *harm, (*slots).into()))
@@ -170,14 +172,15 @@ impl<'a> Packer<'a> {
         if cluster.jobs[number].is_gang() {
             let jobs = cluster.members[number].clone();
             let is_open = |member: &Member| !pass.is_claimed(member.slot);
-            cluster.add_sources(gone, &mut self.market, &jobs, is_open, &mut sources);
-            cluster.pack_gang(gone, &mut self.market, &jobs, sources, true);
+            cluster.add_sources(availability, &mut self.shared_supply, &jobs, is_open, &mut sources);
+            cluster.pack_gang(availability, &mut self.shared_supply, &jobs, sources, true);
         } else {
             let mut attempt = Attempt { sources, inherited: before, may_wait: true, ..Attempt::default() };
             attempt.bins = std::mem::take(&mut cluster.bins);
             let (job, mut left) = (&cluster.jobs[number], cluster.jobs[number].left.clone());
             attempt.share(number, job, &mut left);
-            cluster.jobs[number].left = attempt.preempt(gone, &mut cluster.offers, (number, job), &left);
+            cluster.jobs[number].left =
+                attempt.preempt(availability, &mut cluster.offers, (number, job), &left);
             cluster.bins = attempt.bins;
         }
         let preempted = |bin: &Bin| Preempted {
@@ -189,9 +192,9 @@ impl<'a> Packer<'a> {
     }
 
     /// That of the row of a seat, if it has units.
-    pub(crate) fn footprint(&self, seat: Seat) -> Option<Footprint> {
-        let cluster = self.clusters.get(&seat.cluster)?;
-        let number = *cluster.numbers.get(&seat.at)?;
+    pub(crate) fn footprint(&self, handle: RowHandle) -> Option<Footprint> {
+        let cluster = self.clusters.get(&handle.cluster)?;
+        let number = *cluster.numbers.get(&handle.at)?;
         let (job, bins) = (&cluster.jobs[number], cluster.bins.iter());
         let holders =
             job.classes().filter(|(_, kind)| (0..job.left.len()).any(|unit| job.catalog.holds(*kind, unit)));

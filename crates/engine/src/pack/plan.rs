@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use smallvec::SmallVec;
 
 use super::cost::Cost;
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 
 /// Numbers of pods, by shape.
 pub(super) type Pods = SmallVec<[u64; 4]>;
@@ -20,19 +20,19 @@ const TAIL: usize = 8;
 /// The pods of one unit.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Shape {
-    pub(super) request: Lanes,
+    pub(super) request: ResourceVector,
     /// How many may share a machine.
     pub(super) limit: u64,
 }
 
 impl Shape {
     /// How many fit into some room.
-    pub(super) fn fit(&self, room: &Lanes) -> u64 {
+    pub(super) fn fit(&self, room: &ResourceVector) -> u64 {
         room.whole_units(&self.request).unsigned_abs().min(self.limit)
     }
 
     /// Takes so many off some room.
-    pub(super) fn occupy(&self, room: &mut Lanes, pods: u64) {
+    pub(super) fn occupy(&self, room: &mut ResourceVector, pods: u64) {
         room.subtract(&self.request.times(i64::try_from(pods).unwrap_or(i64::MAX)));
     }
 }
@@ -41,7 +41,7 @@ impl Shape {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Kind {
     pub(super) cost: Cost,
-    pub(super) offer: Lanes,
+    pub(super) offer: ResourceVector,
 }
 
 /// Machines of one kind that each hold the same pods.
@@ -137,9 +137,9 @@ impl Catalog {
     }
 
     /// The cheapest plan found within a stock, which is by kind. Planning again on exactly its machines gives the same plan.
-    pub(super) fn plan(&self, stock: &[u64], pods: &[u64]) -> Plan {
-        let mut plan = self.search(stock, pods);
-        let mut searched = SmallVec::<[u64; 8]>::from_slice(stock);
+    pub(super) fn plan(&self, inventory: &[u64], pods: &[u64]) -> Plan {
+        let mut plan = self.search(inventory, pods);
+        let mut searched = SmallVec::<[u64; 8]>::from_slice(inventory);
         loop {
             let used = plan.used(self.kinds.len());
             if used == searched || plan.batches.len() <= 1 {
@@ -165,10 +165,10 @@ impl Catalog {
         pods
     }
 
-    fn search(&self, stock: &[u64], pods: &[u64]) -> Plan {
+    fn search(&self, inventory: &[u64], pods: &[u64]) -> Plan {
         let available: Vec<usize> =
-            (0..stock.len()).filter(|kind| stock[*kind] > 0 && self.holds_any(*kind, pods)).collect();
-        let plan = self.improved(&self.order, &available, stock, pods);
+            (0..inventory.len()).filter(|kind| inventory[*kind] > 0 && self.holds_any(*kind, pods)).collect();
+        let plan = self.improved(&self.order, &available, inventory, pods);
         if !available.iter().any(|kind| self.holds_any(*kind, &plan.left)) {
             return plan;
         }
@@ -178,18 +178,18 @@ impl Catalog {
         if order == self.order {
             return plan;
         }
-        let other = self.improved(&order, &available, stock, pods);
+        let other = self.improved(&order, &available, inventory, pods);
         let is_better = other.left.iter().zip(&plan.left).all(|(other, first)| other <= first);
         if is_better && other.left != plan.left { other } else { plan }
     }
 
     /// The greedy plan, or a cheaper one that shares its first steps and finishes on a single kind.
-    fn improved(&self, order: &[usize], available: &[usize], stock: &[u64], pods: &[u64]) -> Plan {
-        let (mut prefix, mut stock) = (Plan::none(pods), stock.to_vec());
-        while let Some((kind, pods)) = self.best_fill(order, available, &stock, &prefix.left) {
+    fn improved(&self, order: &[usize], available: &[usize], inventory: &[u64], pods: &[u64]) -> Plan {
+        let (mut prefix, mut inventory) = (Plan::none(pods), inventory.to_vec());
+        while let Some((kind, pods)) = self.best_fill(order, available, &inventory, &prefix.left) {
             // The last of equal machines is a step of its own, so that it can be merged with the remainder.
-            let machines = (prefix.repeats(&pods) - 1).clamp(1, stock[kind]);
-            stock[kind] -= machines;
+            let machines = (prefix.repeats(&pods) - 1).clamp(1, inventory[kind]);
+            inventory[kind] -= machines;
             prefix.push(Batch { kind, machines, pods });
         }
         let possible: Vec<bool> =
@@ -198,16 +198,17 @@ impl Catalog {
         let (steps, mut best) = (prefix.batches.len(), prefix.clone());
         let mut lowest = is_complete.then(|| self.cost(&best));
         while let Some(undone) = prefix.pop() {
-            stock[undone.kind] += undone.machines;
+            inventory[undone.kind] += undone.machines;
             let (step, spent) = (prefix.batches.len(), self.cost(&prefix));
             let rest: Pods =
                 prefix.left.iter().zip(&possible).map(|(left, is)| left * u64::from(*is)).collect();
             let (total, most) =
                 (self.total(&rest), if step == 0 || step + TAIL >= steps { u64::MAX } else { 1 });
-            for kind in available.iter().copied().filter(|kind| stock[*kind] > 0) {
+            for kind in available.iter().copied().filter(|kind| inventory[*kind] > 0) {
                 let is_cheaper =
                     |machines| lowest.is_none_or(|lowest| spent + self.kinds[kind].cost * machines < lowest);
-                let is_allowed = |machines: u64| machines <= stock[kind].min(most) && is_cheaper(machines);
+                let is_allowed =
+                    |machines: u64| machines <= inventory[kind].min(most) && is_cheaper(machines);
                 if !self.fewest(kind, &rest, &total).is_some_and(is_allowed) {
                     continue;
                 }
@@ -227,10 +228,11 @@ impl Catalog {
         &self,
         order: &[usize],
         available: &[usize],
-        stock: &[u64],
+        inventory: &[u64],
         left: &[u64],
     ) -> Option<(usize, Pods)> {
-        let useful = available.iter().copied().filter(|kind| stock[*kind] > 0 && self.holds_any(*kind, left));
+        let useful =
+            available.iter().copied().filter(|kind| inventory[*kind] > 0 && self.holds_any(*kind, left));
         useful.map(|kind| (kind, self.fill(order, kind, left))).min_by_key(|(kind, pods)| {
             let cost = self.kinds[*kind].cost;
             let value: f64 = pods.iter().zip(&self.values).map(|(pods, value)| *pods as f64 * value).sum();
@@ -249,8 +251,8 @@ impl Catalog {
     }
 
     /// What some pods request together.
-    fn total(&self, pods: &[u64]) -> Lanes {
-        let mut total = Lanes::default();
+    fn total(&self, pods: &[u64]) -> ResourceVector {
+        let mut total = ResourceVector::default();
         for (shape, pods) in self.shapes.iter().zip(pods) {
             total.add(&shape.request.times(i64::try_from(*pods).unwrap_or(i64::MAX)));
         }
@@ -258,14 +260,15 @@ impl Catalog {
     }
 
     /// A lower bound of the machines of a kind that hold some pods; `None` if one of them does not fit.
-    fn fewest(&self, kind: usize, pods: &[u64], total: &Lanes) -> Option<u64> {
+    fn fewest(&self, kind: usize, pods: &[u64], total: &ResourceVector) -> Option<u64> {
         let mut fewest = 0;
         for (pods, alone) in pods.iter().zip(&self.alone[kind]).filter(|(pods, _)| **pods > 0) {
             fewest = (*alone > 0).then(|| pods.div_ceil(*alone))?.max(fewest);
         }
         let offer = &self.kinds[kind].offer;
-        let by_lane = |lane| total.get(lane).unsigned_abs().div_ceil(offer.get(lane).unsigned_abs());
-        Some(total.positive().map(by_lane).fold(fewest, u64::max))
+        let by_dimension =
+            |dimension| total.get(dimension).unsigned_abs().div_ceil(offer.get(dimension).unsigned_abs());
+        Some(total.positive().map(by_dimension).fold(fewest, u64::max))
     }
 
     fn cost(&self, plan: &Plan) -> Cost {

@@ -12,7 +12,7 @@ use super::tiers::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, Slot};
 use crate::model::decision::{Packing, Placed, UnitPacking, Unserved};
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::pass::Pass;
 
 /// The machines that a row claims in Phase 1.
@@ -109,7 +109,7 @@ impl Cluster<'_> {
         });
         let mut largest = Resources::EMPTY;
         if reason == Some(Unserved::TooLarge) {
-            let mut amounts = Lanes::default();
+            let mut amounts = ResourceVector::default();
             kinds.iter().for_each(|kind| amounts.raise(&kind.offer));
             largest = self.offers.resources(&amounts, &unit.resources);
         }

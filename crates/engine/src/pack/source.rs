@@ -6,7 +6,7 @@ use super::tiers::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, PoolIx, Slot};
 use crate::pass::Pass;
-use crate::state::Taken;
+use crate::state::PreemptionSet;
 
 /// Available machines of one tier, and of one class or of classes that are alike for the jobs at hand.
 #[derive(Debug, Clone)]
@@ -25,10 +25,10 @@ pub(super) struct Source<'s> {
 
 /// Tells which machines of a source are no longer available.
 #[derive(Clone, Copy)]
-pub(super) struct Gone<'g, 'a> {
+pub(super) struct Availability<'g, 'a> {
     pub(super) pass: &'g Pass<'a>,
     /// Empty in Phase 1.
-    pub(super) taken: &'g Taken,
+    pub(super) taken: &'g PreemptionSet,
 }
 
 impl<'s> Source<'s> {
@@ -37,11 +37,11 @@ impl<'s> Source<'s> {
     }
 
     /// The available machine with the smallest id.
-    pub(super) fn peek(&mut self, Gone { pass, taken }: Gone<'_, '_>) -> Option<Slot> {
+    pub(super) fn peek(&mut self, Availability { pass, taken }: Availability<'_, '_>) -> Option<Slot> {
         // A claim on a bound machine may be that of a later turn or, on a victim, that of its own cluster.
         let is_pooled = !matches!(self.tier, Tier::Joining | Tier::Borrowed | Tier::Victim);
-        let is_gone = |slot: &&Slot| is_pooled && pass.is_claimed(**slot) || taken.has(**slot);
-        self.next += self.slots[self.next..].iter().take_while(is_gone).count();
+        let is_unavailable = |slot: &&Slot| is_pooled && pass.is_claimed(**slot) || taken.has(**slot);
+        self.next += self.slots[self.next..].iter().take_while(is_unavailable).count();
         self.slots.get(self.next).copied().filter(|_| self.free > 0)
     }
 
@@ -52,13 +52,13 @@ impl<'s> Source<'s> {
     }
 
     /// A source of its first machine only.
-    pub(super) fn first(mut self, gone: Gone<'_, '_>) -> Option<Self> {
-        let slot = self.peek(gone)?;
+    pub(super) fn first(mut self, availability: Availability<'_, '_>) -> Option<Self> {
+        let slot = self.peek(availability)?;
         Some(Self::new(self.class, self.tier, self.rank, vec![slot].into()))
     }
 }
 
-impl<'a> Gone<'_, 'a> {
+impl<'a> Availability<'_, 'a> {
     /// Gives the source of a pool, if one of its machines is available.
     pub(super) fn pool_source(self) -> impl Fn(PoolIx, Tier, usize) -> Option<Source<'a>> {
         let (pass, mut reserved) = (self.pass, Map::<PoolIx, u64>::default());

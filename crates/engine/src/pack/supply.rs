@@ -5,11 +5,11 @@ use smallvec::SmallVec;
 use super::cluster::Cluster;
 use super::groups::Profiles;
 use super::job::Job;
-use super::shared_supply::Market;
-use super::source::{Gone, Source};
+use super::shared_supply::SharedSupply;
+use super::source::{Availability, Source};
 use super::tiers::Tier;
 use crate::base::hash::Map;
-use crate::base::index::{ClassIx, PoolIx, Slot, StampIx};
+use crate::base::index::{AttributionIx, ClassIx, PoolIx, Slot};
 use crate::fleet::Member;
 use crate::model::place::{Drain, Place};
 use crate::pass::Pass;
@@ -19,8 +19,8 @@ impl<'a> Cluster<'a> {
     /// that takes them domain by domain. `is_open`: whether no earlier turn claims a joining machine.
     pub(super) fn add_sources<'s>(
         &self,
-        gone: Gone<'_, 'a>,
-        market: &mut Market,
+        availability: Availability<'_, 'a>,
+        shared_supply: &mut SharedSupply,
         numbers: &[usize],
         is_open: impl Fn(&Member) -> bool,
         sources: &mut Vec<Source<'s>>,
@@ -28,14 +28,15 @@ impl<'a> Cluster<'a> {
         'a: 's,
     {
         let jobs: SmallVec<[&Job<'_>; 2]> = numbers.iter().map(|job| &self.jobs[*job]).collect();
-        let of_pool = gone.pool_source();
-        sources.extend(self.joining_sources(gone, &jobs, is_open));
+        let of_pool = availability.pool_source();
+        sources.extend(self.joining_sources(availability, &jobs, is_open));
         sources.extend(
-            self.drains(gone.pass, &jobs).filter_map(|(pool, rank)| of_pool(pool, Tier::Draining, rank)),
+            self.drains(availability.pass, &jobs)
+                .filter_map(|(pool, rank)| of_pool(pool, Tier::Draining, rank)),
         );
-        if jobs[0].domain_key(gone.pass).is_none() {
+        if jobs[0].domain_key(availability.pass).is_none() {
             let most = if jobs[0].is_gang() { 1 } else { jobs[0].pods_left() };
-            sources.extend(market.first(gone, &self.profiles(numbers), most));
+            sources.extend(shared_supply.first(availability, &self.profiles(numbers), most));
         }
     }
 
@@ -48,25 +49,27 @@ impl<'a> Cluster<'a> {
     }
 
     /// How a machine that is there for a stamp ranks for some jobs; `None`: another row may still need it.
-    fn rank_of(&self, jobs: &[&Job<'_>], stamp: StampIx) -> Option<usize> {
-        if jobs.iter().any(|job| job.row.stamp == stamp) {
+    fn rank_of(&self, jobs: &[&Job<'_>], attribution: AttributionIx) -> Option<usize> {
+        if jobs.iter().any(|job| job.row.attribution == attribution) {
             return Some(0);
         }
-        (!self.unserved.contains(&stamp)).then_some(1)
+        (!self.unserved.contains(&attribution)).then_some(1)
     }
 
     fn joining_sources(
         &self,
-        gone: Gone<'_, '_>,
+        availability: Availability<'_, '_>,
         jobs: &[&Job<'_>],
         is_open: impl Fn(&Member) -> bool,
     ) -> Vec<Source<'static>> {
         let mut found: Map<(ClassIx, Tier, usize), Vec<Slot>> = Map::default();
-        for member in self.joining.iter().filter(|member| is_open(member) && !gone.taken.has(member.slot)) {
-            let (tier, rank) = match self.rank_of(jobs, member.stamp) {
+        for member in
+            self.joining.iter().filter(|member| is_open(member) && !availability.taken.has(member.slot))
+        {
+            let (tier, rank) = match self.rank_of(jobs, member.attribution) {
                 _ if jobs.iter().all(|job| job.kind(member.class).is_none()) => continue,
                 Some(0) => (Tier::Joining, 0),
-                _ if self.replacements.contains(&member.stamp) => continue,
+                _ if self.replacements.contains(&member.attribution) => continue,
                 Some(rank) => (Tier::Joining, rank),
                 None if self.surplus.contains(&member.slot) => (Tier::Joining, 1),
                 None => (Tier::Borrowed, 1),
@@ -86,7 +89,9 @@ impl<'a> Cluster<'a> {
             let pool = fleet.pools.get(*ix);
             let rank = match fleet.place_of(*ix) {
                 Place::Draining(Drain::Unknown) => 2,
-                _ if pool.owner.cluster == jobs[0].row.cluster => self.rank_of(jobs, pool.owner.stamp)?,
+                _ if pool.owner.cluster == jobs[0].row.cluster => {
+                    self.rank_of(jobs, pool.owner.attribution)?
+                }
                 _ => return None,
             };
             jobs.iter().any(|job| job.kind(pool.class).is_some()).then_some((*ix, rank))

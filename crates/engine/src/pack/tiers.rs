@@ -22,26 +22,26 @@ pub(super) enum Tier {
     Borrowed,
     /// Preempted in an earlier pass.
     Draining,
-    /// To be preempted. Victims are chosen by harm, so they are in no [`Stock`].
+    /// To be preempted. Victims are chosen by harm, so they are in no [`Inventory`].
     Victim,
 }
 
-/// How many tiers a [`Stock`] has.
+/// How many tiers a [`Inventory`] has.
 pub(super) const TIERS: usize = Tier::Victim as usize;
 
 /// By tier and kind: how many machines are available. An empty list stands for none.
-pub(super) type Stock = [SmallVec<[u64; 4]>; TIERS];
+pub(super) type Inventory = [SmallVec<[u64; 4]>; TIERS];
 
 /// How often a set of machines is extended before the attempt to hold all pods is given up.
 const TOP_UPS: usize = 8;
 
 /// The plan that takes least from the late tiers.
-pub(super) fn plan(catalog: &Catalog, stock: &Stock, pods: &[u64]) -> Plan {
+pub(super) fn plan(catalog: &Catalog, inventory: &Inventory, pods: &[u64]) -> Plan {
     let kinds = catalog.kinds.len();
     // All machines of the tiers so far, and those of them that a plan should use before it takes any other.
     let (mut all, mut held) = (vec![0; kinds], vec![0; kinds]);
     let mut best = Plan::none(pods);
-    for more in stock {
+    for more in inventory {
         add(&mut all, more);
         if !more.iter().enumerate().any(|(kind, more)| *more > 0 && catalog.holds_any(kind, &best.left)) {
             continue;
@@ -50,7 +50,7 @@ pub(super) fn plan(catalog: &Catalog, stock: &Stock, pods: &[u64]) -> Plan {
         let used = best.used(kinds);
         if used.iter().zip(&held).any(|(used, held)| used < held) {
             let other = top_up(catalog, held.clone(), &all, pods);
-            if rank(catalog, stock, &other) < rank(catalog, stock, &best) {
+            if rank(catalog, inventory, &other) < rank(catalog, inventory, &best) {
                 best = other;
             }
         }
@@ -88,11 +88,11 @@ fn extend(catalog: &Catalog, mut plan: Plan, all: &[u64]) -> Plan {
 }
 
 /// Lower is better: unserved pods, then the cost in each tier, the last tier first. Joining machines are free.
-fn rank(catalog: &Catalog, stock: &Stock, plan: &Plan) -> (u128, [Cost; TIERS]) {
+fn rank(catalog: &Catalog, inventory: &Inventory, plan: &Plan) -> (u128, [Cost; TIERS]) {
     let mut costs = [Cost::default(); TIERS];
     for (kind, mut used) in plan.used(catalog.kinds.len()).into_iter().enumerate() {
-        for (tier, stock) in stock.iter().enumerate() {
-            let taken = used.min(stock.get(kind).copied().unwrap_or(0));
+        for (tier, inventory) in inventory.iter().enumerate() {
+            let taken = used.min(inventory.get(kind).copied().unwrap_or(0));
             used -= taken;
             if tier != Tier::Joining as usize {
                 costs[TIERS - 1 - tier] = costs[TIERS - 1 - tier] + catalog.kinds[kind].cost * taken;

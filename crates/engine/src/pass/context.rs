@@ -9,9 +9,9 @@ use std::collections::BinaryHeap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::domain_capacity::{Terrain, Wish};
+use super::domain_capacity::{DomainCapacityIndex, GangShape};
 use super::order::Order;
-use super::supply_cache::Lookout;
+use super::supply_cache::SupplyCache;
 use super::view::{SupplyView, Tier};
 use crate::base::hash::KeyedMap;
 use crate::base::index::{ClassIx, KeyIx, PoolIx, ProfileIx, RowIx, Slot, ValueIx};
@@ -19,7 +19,7 @@ use crate::demand::{Demand, Row};
 use crate::fleet::Fleet;
 use crate::model::cost::{AcquireKey, acquire_key};
 use crate::model::matching::Matching;
-use crate::model::resource_vector::{LaneSet, Lanes};
+use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::model::symbols::Symbols;
 use crate::state::{Claim, Claims};
 
@@ -35,18 +35,18 @@ pub(crate) struct Pass<'a> {
     /// Who claims now.
     claimer: Claim,
     /// How often a single machine was looked at.
-    looked_at: u64,
+    examined: u64,
     /// By profile and floor.
-    pub(crate) universes: RefCell<KeyedMap<(ProfileIx, Lanes), Universe>>,
+    pub(crate) eligible_domains: RefCell<KeyedMap<(ProfileIx, ResourceVector), EligibleDomains>>,
     /// Kept from one pass to the next.
-    pub(crate) lookout: Lookout,
+    pub(crate) supply_cache: SupplyCache,
     /// The pools to which a free machine was given back, in the order of events.
-    given_back: Vec<PoolIx>,
+    released: Vec<PoolIx>,
 }
 
 /// What a visitor did with a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum Visit {
     /// Claimed it; go on.
     Claimed,
     /// Does not want it, nor any other of its pool.
@@ -62,7 +62,7 @@ impl<'a> Pass<'a> {
         symbols: &'a Symbols,
         matching: &'a mut Matching,
         claims: Claims,
-        lookout: Lookout,
+        supply_cache: SupplyCache,
     ) -> Self {
         Self {
             fleet,
@@ -72,29 +72,29 @@ impl<'a> Pass<'a> {
             matching,
             claims,
             claimer: Claim::NOBODY,
-            looked_at: 0,
-            universes: RefCell::default(),
-            lookout,
-            given_back: Vec::new(),
+            examined: 0,
+            eligible_domains: RefCell::default(),
+            supply_cache,
+            released: Vec::new(),
         }
     }
 
     /// The same pass before anything was claimed.
-    pub(crate) fn anew(&mut self) -> Pass<'_> {
-        let (claims, lookout) = (Claims::none(self.fleet), Lookout::default());
-        let mut pass = Pass::new(self.fleet, self.demand, self.symbols, self.matching, claims, lookout);
+    pub(crate) fn without_claims(&mut self) -> Pass<'_> {
+        let (claims, supply_cache) = (Claims::none(self.fleet), SupplyCache::default());
+        let mut pass = Pass::new(self.fleet, self.demand, self.symbols, self.matching, claims, supply_cache);
         pass.rows.clone_from(&self.rows);
         pass
     }
 
     /// What outlives the pass.
-    pub(crate) fn into_parts(self) -> (Claims, Lookout) {
-        (self.claims, self.lookout)
+    pub(crate) fn into_parts(self) -> (Claims, SupplyCache) {
+        (self.claims, self.supply_cache)
     }
 
     /// How often a single machine was looked at so far.
-    pub(crate) fn looked_at(&self) -> u64 {
-        self.looked_at
+    pub(crate) fn examined(&self) -> u64 {
+        self.examined
     }
 
     /// From now on claims are those of this row.
@@ -134,19 +134,19 @@ impl<'a> Pass<'a> {
     }
 
     /// Notes that so many machines were looked at.
-    pub(crate) fn looked(&mut self, machines: usize) {
-        self.looked_at += machines as u64;
+    pub(crate) fn count_examined(&mut self, machines: usize) {
+        self.examined += machines as u64;
     }
 
     /// Claims a machine whose pool is at hand.
     pub(crate) fn claim_in(&mut self, slot: Slot, ix: PoolIx) {
-        self.fleet.fetch(slot);
+        self.fleet.prefetch(slot);
         self.claims.take(slot, ix, self.claimer);
-        self.lookout.note(&self.fleet.pools, ix);
+        self.supply_cache.pool_changed(&self.fleet.pools, ix);
     }
 
-    fn is_for_the_taking(&self, pool: PoolIx) -> bool {
-        self.fleet.pools.get(pool).is_for_the_taking()
+    fn is_shared(&self, pool: PoolIx) -> bool {
+        self.fleet.pools.get(pool).is_shared()
     }
 
     /// Which free machines a pool has, if any.
@@ -156,24 +156,24 @@ impl<'a> Pass<'a> {
     }
 
     /// The pools to which a free machine was given back so far.
-    pub(crate) fn given_back(&self) -> &[PoolIx] {
-        &self.given_back
+    pub(crate) fn released(&self) -> &[PoolIx] {
+        &self.released
     }
 
     /// Gives a claim back, for the Needs that follow.
     pub(crate) fn unclaim(&mut self, slot: Slot) {
         let ix = self.fleet.pool(slot);
-        self.claims.give_back(self.fleet, slot, ix);
-        if self.is_for_the_taking(ix) {
-            self.given_back.push(ix);
+        self.claims.release(self.fleet, slot, ix);
+        if self.is_shared(ix) {
+            self.released.push(ix);
         }
-        self.lookout.note(&self.fleet.pools, ix);
+        self.supply_cache.pool_changed(&self.fleet.pools, ix);
     }
 
     /// The first unclaimed machine of a pool.
     pub(crate) fn head(&mut self, ix: PoolIx) -> Option<Slot> {
         let (head, passed) = self.claims.head(self.fleet, ix);
-        self.looked(passed + 1);
+        self.count_examined(passed + 1);
         head
     }
 
@@ -182,7 +182,7 @@ impl<'a> Pass<'a> {
     pub(crate) fn walk<K: Ord>(
         &mut self,
         pools: &[(K, PoolIx)],
-        mut visit: impl FnMut(&mut Self, Slot, PoolIx) -> Step,
+        mut visit: impl FnMut(&mut Self, Slot, PoolIx) -> Visit,
     ) -> bool {
         for equals in pools.chunk_by(|a, b| a.0 == b.0) {
             let stopped = match equals {
@@ -196,12 +196,12 @@ impl<'a> Pass<'a> {
         false
     }
 
-    fn walk_pool(&mut self, pool: PoolIx, visit: &mut impl FnMut(&mut Self, Slot, PoolIx) -> Step) -> bool {
+    fn walk_pool(&mut self, pool: PoolIx, visit: &mut impl FnMut(&mut Self, Slot, PoolIx) -> Visit) -> bool {
         while let Some(slot) = self.head(pool) {
             match visit(self, slot, pool) {
-                Step::Claimed => {}
-                Step::SkipPool => return false,
-                Step::Stop => return true,
+                Visit::Claimed => {}
+                Visit::SkipPool => return false,
+                Visit::Stop => return true,
             }
         }
         false
@@ -210,7 +210,7 @@ impl<'a> Pass<'a> {
     fn walk_merged<K>(
         &mut self,
         pools: &[(K, PoolIx)],
-        visit: &mut impl FnMut(&mut Self, Slot, PoolIx) -> Step,
+        visit: &mut impl FnMut(&mut Self, Slot, PoolIx) -> Visit,
     ) -> bool {
         let mut heads = BinaryHeap::with_capacity(pools.len());
         for (_, pool) in pools {
@@ -218,11 +218,11 @@ impl<'a> Pass<'a> {
         }
         while let Some(Reverse((_, slot, pool))) = heads.pop() {
             match visit(self, slot, pool) {
-                Step::Claimed => {
+                Visit::Claimed => {
                     heads.extend(self.head(pool).map(|next| Reverse((self.fleet.rank(next), next, pool))));
                 }
-                Step::SkipPool => {}
-                Step::Stop => return true,
+                Visit::SkipPool => {}
+                Visit::Stop => return true,
             }
         }
         false
@@ -237,7 +237,7 @@ impl<'a> Pass<'a> {
     pub(crate) fn acquisition_key(
         &self,
         row: &Row,
-        requested: &LaneSet,
+        requested: &DimensionSet,
         pool: PoolIx,
     ) -> Option<(Tier, AcquireKey)> {
         let tier = self.tier(pool)?;
@@ -250,22 +250,30 @@ impl<'a> Pass<'a> {
     }
 
     /// The classes that match a row, in acquisition order.
-    pub(crate) fn acquisition_order(&mut self, row: &Row, requested: &LaneSet) -> Arc<Order<AcquireKey>> {
-        let (lookout, supply) = self.split();
-        lookout.acquisition_order(supply, row, requested)
+    pub(crate) fn acquisition_order(
+        &mut self,
+        row: &Row,
+        requested: &DimensionSet,
+    ) -> Arc<Order<AcquireKey>> {
+        let (supply_cache, supply) = self.split();
+        supply_cache.acquisition_order(supply, row, requested)
     }
 
     /// The free capacity in each domain of `key` for gangs of a shape, given the claims so far.
-    pub(crate) fn domain_capacity(&mut self, wish: Wish<'_>, key: KeyIx) -> (&mut Terrain, SupplyView<'_>) {
-        let (lookout, supply) = self.split();
-        (lookout.domain_capacity(supply, wish, key), supply)
+    pub(crate) fn domain_capacity(
+        &mut self,
+        shape: GangShape<'_>,
+        key: KeyIx,
+    ) -> (&mut DomainCapacityIndex, SupplyView<'_>) {
+        let (supply_cache, supply) = self.split();
+        (supply_cache.domain_capacity(supply, shape, key), supply)
     }
 
-    fn split(&mut self) -> (&mut Lookout, SupplyView<'_>) {
-        let Self { fleet, symbols, matching, claims, lookout, .. } = self;
-        (lookout, SupplyView { fleet, symbols, matching, claims })
+    fn split(&mut self) -> (&mut SupplyCache, SupplyView<'_>) {
+        let Self { fleet, symbols, matching, claims, supply_cache, .. } = self;
+        (supply_cache, SupplyView { fleet, symbols, matching, claims })
     }
 }
 
 /// By rule: the domains of a Need's free machines.
-pub(crate) type Universe = Rc<[Box<[ValueIx]>]>;
+pub(crate) type EligibleDomains = Rc<[Box<[ValueIx]>]>;

@@ -9,84 +9,84 @@ use std::collections::BTreeSet;
 use smallvec::SmallVec;
 
 use super::change_log::ChangeLog;
-use super::offer::{Best, Offer, Rank, TOLD, Told};
+use super::offer::{BestDomains, Coverage, MAX_CANDIDATES, Offer, Rank};
 use super::view::{SupplyView, Tier};
 use crate::base::hash::{KeyedMap, Map};
 use crate::base::index::{ClassIx, KeyIx, PoolIx, ProfileIx, ValueIx};
 use crate::demand::Row;
 use crate::model::cost::{AcquireKey, acquire_key};
 use crate::model::matching::Serial;
-use crate::model::resource_vector::{LaneSet, Lanes};
+use crate::model::resource_vector::{DimensionSet, ResourceVector};
 
 /// What tells terrains apart: the profile, the floor, and the lanes in which machines are to help.
-pub(crate) type Sight = (Serial, Lanes, LaneSet);
+pub(crate) type CacheKey = (Serial, ResourceVector, DimensionSet);
 
 /// What of a gang matters to how it sees the fleet.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Wish<'w> {
+pub(crate) struct GangShape<'w> {
     pub(crate) profile: ProfileIx,
-    pub(crate) min_unit: &'w Lanes,
-    pub(crate) aggregate: &'w Lanes,
+    pub(crate) min_unit: &'w ResourceVector,
+    pub(crate) aggregate: &'w ResourceVector,
 }
 
-impl<'w> Wish<'w> {
+impl<'w> GangShape<'w> {
     pub(crate) fn of(row: &'w Row) -> Self {
         Self { profile: row.profile, min_unit: &row.min_unit, aggregate: &row.aggregate }
     }
 }
 
 /// For how many deficits views are kept.
-const VIEWS: usize = 256;
+const MAX_DEFICITS: usize = 256;
 
 /// One domain.
 #[derive(Debug)]
 struct Domain {
     value: ValueIx,
     classes: SmallVec<[ClassIx; 2]>,
-    look: usize,
+    group: usize,
 }
 
 /// Domains that offer the same.
 #[derive(Debug)]
-struct Look {
+struct DomainGroup {
     offer: Offer,
     /// Positions of domains, which are in the order of their texts.
     domains: BTreeSet<usize>,
     /// Tells apart the looks that had the same place in the list.
-    age: u64,
+    generation: u64,
 }
 
 /// A look with the eyes of a gang of some size.
 #[derive(Debug, Clone)]
-struct View {
-    age: u64,
+struct Score {
+    generation: u64,
     rank: Rank,
     per_mille: u16,
 }
 
 /// All looks with the eyes of a gang of some size.
 #[derive(Debug, Default)]
-struct Views {
-    of_looks: Vec<View>,
-    best_covered: Best,
+struct Scores {
+    by_group: Vec<Score>,
+    best_covered: BestDomains,
     /// After how many changes of the terrain they were made.
     as_of: u64,
 }
 
 /// All domains of one sight.
 #[derive(Debug, Default)]
-pub(crate) struct Terrain {
+pub(crate) struct DomainCapacityIndex {
     /// In the order of their texts.
     domains: Vec<Domain>,
     of_value: Map<ValueIx, usize>,
     of_class: Map<ClassIx, usize>,
     /// How many of the classes that match the profile were looked at.
     seen: usize,
-    looks: Vec<Look>,
+    groups: Vec<DomainGroup>,
     by_offer: KeyedMap<Offer, usize>,
     unused: Vec<usize>,
-    ages: u64,
-    views: KeyedMap<Lanes, Views>,
+    last_generation: u64,
+    scores: KeyedMap<ResourceVector, Scores>,
     /// How often some domain came to look otherwise.
     changes: u64,
     /// How many of the notes were read.
@@ -94,32 +94,32 @@ pub(crate) struct Terrain {
 }
 
 /// The domain of a class, if its machines help.
-fn domain(supply: SupplyView<'_>, wish: Wish<'_>, key: KeyIx, class: ClassIx) -> Option<ValueIx> {
+fn domain(supply: SupplyView<'_>, shape: GangShape<'_>, key: KeyIx, class: ClassIx) -> Option<ValueIx> {
     let capacity = supply.fleet.classes.capacity(class);
-    let helps = capacity.covers(wish.min_unit) && capacity.reduces(wish.aggregate);
+    let helps = capacity.covers(shape.min_unit) && capacity.reduces(shape.aggregate);
     supply.fleet.classes.domain(class, key).filter(|_| helps)
 }
 
-impl Terrain {
-    pub(super) fn survey(supply: SupplyView<'_>, log: &ChangeLog, wish: Wish<'_>, key: KeyIx) -> Self {
-        let classes = supply.matching.classes(wish.profile);
-        let mut terrain = Self { read: log.end(), seen: classes.len(), ..Self::default() };
+impl DomainCapacityIndex {
+    pub(super) fn build(supply: SupplyView<'_>, log: &ChangeLog, shape: GangShape<'_>, key: KeyIx) -> Self {
+        let classes = supply.matching.classes(shape.profile);
+        let mut index = Self { read: log.end(), seen: classes.len(), ..Self::default() };
         let mut found: Map<ValueIx, SmallVec<[ClassIx; 2]>> = Map::default();
         for class in classes {
-            if let Some(value) = domain(supply, wish, key, *class) {
+            if let Some(value) = domain(supply, shape, key, *class) {
                 found.entry(value).or_default().push(*class);
             }
         }
-        let domain = |(value, classes)| Domain { value, classes, look: usize::MAX };
-        terrain.domains = found.into_iter().map(domain).collect();
-        terrain.domains.sort_unstable_by_key(|domain| supply.symbols.value_text(domain.value));
-        for position in 0..terrain.domains.len() {
-            let domain = &terrain.domains[position];
-            terrain.of_value.insert(domain.value, position);
-            terrain.of_class.extend(domain.classes.iter().map(|class| (*class, position)));
-            terrain.look_at(supply, position);
+        let domain = |(value, classes)| Domain { value, classes, group: usize::MAX };
+        index.domains = found.into_iter().map(domain).collect();
+        index.domains.sort_unstable_by_key(|domain| supply.symbols.value_text(domain.value));
+        for position in 0..index.domains.len() {
+            let domain = &index.domains[position];
+            index.of_value.insert(domain.value, position);
+            index.of_class.extend(domain.classes.iter().map(|class| (*class, position)));
+            index.update_domain(supply, position);
         }
-        terrain
+        index
     }
 
     /// Looks again at the domains in which something was claimed or given back, came or went. `false`: there is a new
@@ -128,34 +128,34 @@ impl Terrain {
         &mut self,
         supply: SupplyView<'_>,
         log: &ChangeLog,
-        wish: Wish<'_>,
+        shape: GangShape<'_>,
         key: KeyIx,
     ) -> bool {
         let mut changed: SmallVec<[usize; 16]> = SmallVec::new();
-        let classes = supply.matching.classes(wish.profile);
+        let classes = supply.matching.classes(shape.profile);
         for class in classes.get(self.seen..).unwrap_or_default() {
-            let Some(value) = domain(supply, wish, key, *class) else { continue };
+            let Some(value) = domain(supply, shape, key, *class) else { continue };
             let Some(position) = self.of_value.get(&value).copied() else { return false };
             self.domains[position].classes.push(*class);
             self.of_class.insert(*class, position);
             changed.push(position);
         }
         self.seen = classes.len();
-        let notes = log.since(self.read);
-        changed.extend(notes.iter().filter_map(|class| self.of_class.get(class).copied()));
+        let unread = log.since(self.read);
+        changed.extend(unread.iter().filter_map(|class| self.of_class.get(class).copied()));
         self.read = log.end();
         changed.sort_unstable();
         changed.dedup();
-        changed.into_iter().for_each(|position| self.look_at(supply, position));
+        changed.into_iter().for_each(|position| self.update_domain(supply, position));
         true
     }
 
     /// Whether all notes up to there were read.
-    pub(crate) fn has_read(&self, notes: u64) -> bool {
-        self.read >= notes
+    pub(crate) fn has_read(&self, position: u64) -> bool {
+        self.read >= position
     }
 
-    fn look_at(&mut self, supply: SupplyView<'_>, position: usize) {
+    fn update_domain(&mut self, supply: SupplyView<'_>, position: usize) {
         let mut offer = Offer::default();
         for class in &self.domains[position].classes {
             for tier in [Tier::Unowned, Tier::Idle, Tier::Speculative] {
@@ -163,42 +163,43 @@ impl Terrain {
                 offer.add_free(supply.fleet.classes.capacity(*class), free.unwrap_or(0), tier);
             }
         }
-        let before = self.domains[position].look;
-        if let Some(look) = self.looks.get_mut(before) {
-            if look.offer == offer {
+        let before = self.domains[position].group;
+        if let Some(group) = self.groups.get_mut(before) {
+            if group.offer == offer {
                 return;
             }
-            look.domains.remove(&position);
-            if look.domains.is_empty() {
-                self.by_offer.remove(&look.offer);
+            group.domains.remove(&position);
+            if group.domains.is_empty() {
+                self.by_offer.remove(&group.offer);
                 self.unused.push(before);
             }
             self.changes += 1;
         }
-        self.domains[position].look = usize::MAX;
+        self.domains[position].group = usize::MAX;
         if offer.count == 0 {
             return;
         }
         self.changes += 1;
-        let look = match self.by_offer.get(&offer) {
-            Some(look) => *look,
-            None => self.open(offer),
+        let group = match self.by_offer.get(&offer) {
+            Some(group) => *group,
+            None => self.add_group(offer),
         };
-        self.domains[position].look = look;
-        self.looks[look].domains.insert(position);
+        self.domains[position].group = group;
+        self.groups[group].domains.insert(position);
     }
 
-    fn open(&mut self, offer: Offer) -> usize {
-        self.ages += 1;
-        let look = Look { offer: offer.clone(), domains: BTreeSet::new(), age: self.ages };
+    fn add_group(&mut self, offer: Offer) -> usize {
+        self.last_generation += 1;
+        let group =
+            DomainGroup { offer: offer.clone(), domains: BTreeSet::new(), generation: self.last_generation };
         let place = match self.unused.pop() {
             Some(place) => {
-                self.looks[place] = look;
+                self.groups[place] = group;
                 place
             }
             None => {
-                self.looks.push(look);
-                self.looks.len() - 1
+                self.groups.push(group);
+                self.groups.len() - 1
             }
         };
         self.by_offer.insert(offer, place);
@@ -208,63 +209,65 @@ impl Terrain {
     /// What is free in one domain.
     pub(crate) fn free(&self, value: ValueIx) -> Option<&Offer> {
         let domain = &self.domains[*self.of_value.get(&value)?];
-        self.looks.get(domain.look).map(|look| &look.offer)
+        self.groups.get(domain.group).map(|group| &group.offer)
     }
 
     /// Brings the views for a deficit up to date.
-    fn prepare(&mut self, deficit: &Lanes) {
-        if self.views.len() > VIEWS {
-            self.views.clear();
+    fn prepare(&mut self, deficit: &ResourceVector) {
+        if self.scores.len() > MAX_DEFICITS {
+            self.scores.clear();
         }
-        let Views { of_looks: views, best_covered, as_of } = self.views.entry(deficit.clone()).or_default();
+        let Scores { by_group: scores, best_covered, as_of } =
+            self.scores.entry(deficit.clone()).or_default();
         if std::mem::replace(as_of, self.changes) == self.changes {
             return;
         }
-        let view = |look: &Look| View {
-            age: look.age,
-            rank: look.offer.rank(deficit),
-            per_mille: look.offer.total.per_mille(deficit),
+        let score = |group: &DomainGroup| Score {
+            generation: group.generation,
+            rank: group.offer.rank(deficit),
+            per_mille: group.offer.total.per_mille(deficit),
         };
-        let mut first: SmallVec<[(Reverse<u16>, usize); TOLD]> = SmallVec::new();
-        for (place, look) in self.looks.iter().enumerate() {
-            match views.get_mut(place) {
-                Some(known) if known.age == look.age => {}
-                Some(known) => *known = view(look),
-                None => views.push(view(look)),
+        let mut first: SmallVec<[(Reverse<u16>, usize); MAX_CANDIDATES]> = SmallVec::new();
+        for (place, group) in self.groups.iter().enumerate() {
+            match scores.get_mut(place) {
+                Some(known) if known.generation == group.generation => {}
+                Some(known) => *known = score(group),
+                None => scores.push(score(group)),
             }
-            for covered in look.domains.iter().map(|at| (Reverse(views[place].per_mille), *at)) {
-                if first.get(TOLD - 1).is_some_and(|last| *last < covered) {
+            for covered in group.domains.iter().map(|at| (Reverse(scores[place].per_mille), *at)) {
+                if first.get(MAX_CANDIDATES - 1).is_some_and(|last| *last < covered) {
                     break;
                 }
-                first.truncate(TOLD - 1);
+                first.truncate(MAX_CANDIDATES - 1);
                 first.insert(first.partition_point(|other| *other < covered), covered);
             }
         }
-        let told = |(Reverse(per_mille), at): (_, usize)| Told { value: self.domains[at].value, per_mille };
-        *best_covered = first.into_iter().map(told).collect();
+        let coverage =
+            |(Reverse(per_mille), at): (_, usize)| Coverage { value: self.domains[at].value, per_mille };
+        *best_covered = first.into_iter().map(coverage).collect();
     }
 
     /// The best domain for a deficit, but for those left out.
     pub(crate) fn best(
         &mut self,
-        deficit: &Lanes,
+        deficit: &ResourceVector,
         is_left_out: impl Fn(ValueIx) -> bool,
     ) -> Option<(Rank, ValueIx)> {
         self.prepare(deficit);
         let mut best: Option<(&Rank, Reverse<usize>)> = None;
-        for (look, view) in self.looks.iter().zip(&self.views[deficit].of_looks) {
-            if best.is_none_or(|(rank, _)| *rank <= view.rank) {
-                let first = look.domains.iter().find(|at| !is_left_out(self.domains[**at].value));
-                best = best.max(first.map(|first| (&view.rank, Reverse(*first))));
+        for (group, score) in self.groups.iter().zip(&self.scores[deficit].by_group) {
+            if best.is_none_or(|(rank, _)| *rank <= score.rank) {
+                let first = group.domains.iter().find(|at| !is_left_out(self.domains[**at].value));
+                best = best.max(first.map(|first| (&score.rank, Reverse(*first))));
             }
         }
         best.map(|(rank, Reverse(at))| (*rank, self.domains[at].value))
     }
 
     /// The domains that cover most of a deficit.
-    pub(crate) fn best_covered(&mut self, deficit: &Lanes) -> Best {
+    pub(crate) fn best_covered(&mut self, deficit: &ResourceVector) -> BestDomains {
         self.prepare(deficit);
-        self.views[deficit].best_covered.clone()
+        self.scores[deficit].best_covered.clone()
     }
 
     /// The classes of a domain whose machines help.
@@ -298,10 +301,10 @@ impl Terrain {
 }
 
 #[cfg(test)]
-impl Terrain {
+impl DomainCapacityIndex {
     /// One without domains that read so many notes.
-    pub(crate) fn that_read(notes: u64) -> Self {
-        Self { read: notes, ..Self::default() }
+    pub(crate) fn with_position(position: u64) -> Self {
+        Self { read: position, ..Self::default() }
     }
 }
 
@@ -311,13 +314,13 @@ mod tests {
 
     /// Gangs of ever new sizes ask for ever new views.
     #[test]
-    fn views_are_forgotten_when_they_are_too_many() {
+    fn scores_are_evicted_when_they_are_too_many() {
         let mut dimensions = crate::model::resource_vector::Dimensions::default();
-        let mut terrain = Terrain::default();
-        for (asked, kept) in (1..=VIEWS + 1).chain(1..3).enumerate() {
+        let mut index = DomainCapacityIndex::default();
+        for (asked, kept) in (1..=MAX_DEFICITS + 1).chain(1..3).enumerate() {
             let size = [(bigfleet_types::ResourceName::new("cpu"), 1 + i64::try_from(asked).unwrap_or(0))];
-            terrain.best_covered(&dimensions.lanes(&bigfleet_types::Resources::from_amounts(size)));
-            assert_eq!(terrain.views.len(), kept);
+            index.best_covered(&dimensions.vector(&bigfleet_types::Resources::from_amounts(size)));
+            assert_eq!(index.scores.len(), kept);
         }
     }
 }

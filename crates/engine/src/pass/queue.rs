@@ -11,21 +11,21 @@ use std::sync::Arc;
 
 use bigfleet_types::NanoDollars;
 
-use super::context::{Pass, Step};
+use super::context::{Pass, Visit};
 use super::order::{Order, SpreadKey};
 use super::view::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, PoolIx, ProfileIx, Slot};
 use crate::fleet::Fleet;
 use crate::model::cost::AcquireKey;
-use crate::model::resource_vector::LaneSet;
+use crate::model::resource_vector::DimensionSet;
 
 /// The free pools of classes in order.
 #[derive(Debug)]
 pub(crate) struct Queue<K> {
     order: Arc<Order<K>>,
     /// By place of the group. Only those that some walk reached.
-    lines: Map<usize, Line>,
+    heaps: Map<usize, PoolHeap>,
     /// How many of the pools to which something was given back are looked at already.
     read: usize,
 }
@@ -35,18 +35,18 @@ type Bound = Reverse<(u32, PoolIx)>;
 
 /// What does not help a Need which asks for one machine after the other.
 #[derive(Debug, Default)]
-pub(crate) struct Aside {
+pub(crate) struct Skipped {
     /// With the places of their groups.
     pools: Vec<(usize, Bound)>,
     /// So many of the first groups have nothing else left.
-    spent: usize,
+    exhausted: usize,
 }
 
 /// The pools of one key that may have something left. Perhaps repeatedly.
 #[derive(Debug)]
-struct Line(BinaryHeap<Bound>);
+struct PoolHeap(BinaryHeap<Bound>);
 
-impl Line {
+impl PoolHeap {
     /// The pools of a tier of some classes.
     fn of(fleet: &Fleet, classes: &[ClassIx], tier: Tier) -> Self {
         let firsts: Vec<_> =
@@ -73,7 +73,7 @@ impl Line {
 
 impl<K: Ord> Queue<K> {
     pub(crate) fn new(pass: &Pass<'_>, order: Arc<Order<K>>) -> Self {
-        Self { order, lines: Map::default(), read: pass.given_back().len() }
+        Self { order, heaps: Map::default(), read: pass.released().len() }
     }
 
     /// Looks again at pools to which something was given back. Call it before each Need. `key`: that of a pool, if it
@@ -83,13 +83,13 @@ impl<K: Ord> Queue<K> {
         pass: &mut Pass<'a>,
         key: impl Fn(&Pass<'a>, PoolIx) -> Option<(Tier, K)>,
     ) {
-        while let Some(pool) = pass.given_back().get(self.read).copied() {
+        while let Some(pool) = pass.released().get(self.read).copied() {
             self.read += 1;
             if let Some(key) = key(pass, pool)
                 && let Ok(at) = self.order.groups.binary_search_by(|(other, _)| other.cmp(&key))
-                && let Some(line) = self.lines.get_mut(&at)
+                && let Some(heap) = self.heaps.get_mut(&at)
             {
-                line.0.extend(pass.head(pool).map(|slot| Reverse((pass.fleet.rank(slot), pool))));
+                heap.0.extend(pass.head(pool).map(|slot| Reverse((pass.fleet.rank(slot), pool))));
             }
         }
     }
@@ -98,53 +98,54 @@ impl<K: Ord> Queue<K> {
     pub(crate) fn walk<'a>(
         &mut self,
         pass: &mut Pass<'a>,
-        mut visit: impl FnMut(&mut Pass<'a>, Slot, PoolIx) -> Step,
+        mut visit: impl FnMut(&mut Pass<'a>, Slot, PoolIx) -> Visit,
     ) {
         let mut skipped = Vec::new();
         for (position, ((tier, _), range)) in self.order.groups.iter().enumerate() {
             let classes = &self.order.classes[range.clone()];
-            let line = self.lines.entry(position).or_insert_with(|| Line::of(pass.fleet, classes, *tier));
-            while let Some((slot, pool)) = line.first(pass) {
+            let heap = self.heaps.entry(position).or_insert_with(|| PoolHeap::of(pass.fleet, classes, *tier));
+            while let Some((slot, pool)) = heap.first(pass) {
                 match visit(pass, slot, pool) {
-                    Step::Claimed => {}
-                    Step::SkipPool => skipped.extend(line.0.pop()),
-                    Step::Stop => return line.0.extend(skipped),
+                    Visit::Claimed => {}
+                    Visit::SkipPool => skipped.extend(heap.0.pop()),
+                    Visit::Stop => return heap.0.extend(skipped),
                 }
             }
-            line.0.extend(skipped.drain(..));
+            heap.0.extend(skipped.drain(..));
         }
     }
 
     /// The machine with the smallest id in the first pools of equal keys that have one. `allows` is asked for a class
-    /// of each key, `helps` for each pool. One that does not help goes `aside`, until it is taken back.
+    /// of each key, `helps` for each pool. One that does not help goes `skipped`, until it is taken back.
     pub(crate) fn first(
         &mut self,
         pass: &mut Pass<'_>,
         allows: impl Fn(&Pass<'_>, ClassIx) -> bool,
         helps: impl Fn(&Pass<'_>, ClassIx) -> bool,
-        aside: &mut Aside,
+        skipped: &mut Skipped,
     ) -> Option<(Slot, PoolIx)> {
-        for (position, ((tier, _), range)) in self.order.groups.iter().enumerate().skip(aside.spent) {
+        for (position, ((tier, _), range)) in self.order.groups.iter().enumerate().skip(skipped.exhausted) {
             let classes = &self.order.classes[range.clone()];
             if allows(pass, classes[0]) {
-                let line = self.lines.entry(position).or_insert_with(|| Line::of(pass.fleet, classes, *tier));
-                while let Some((slot, pool)) = line.first(pass) {
+                let heap =
+                    self.heaps.entry(position).or_insert_with(|| PoolHeap::of(pass.fleet, classes, *tier));
+                while let Some((slot, pool)) = heap.first(pass) {
                     if helps(pass, pass.fleet.class_of(pool)) {
                         return Some((slot, pool));
                     }
-                    aside.pools.extend(line.0.pop().map(|bound| (position, bound)));
+                    skipped.pools.extend(heap.0.pop().map(|bound| (position, bound)));
                 }
-                aside.spent += usize::from(aside.spent == position);
+                skipped.exhausted += usize::from(skipped.exhausted == position);
             }
         }
         None
     }
 
     /// Takes back what did not help a Need, when that asks for no more.
-    pub(crate) fn take_back(&mut self, aside: Aside) {
-        for (position, pool) in aside.pools {
-            if let Some(line) = self.lines.get_mut(&position) {
-                line.0.push(pool);
+    pub(crate) fn restore(&mut self, skipped: Skipped) {
+        for (position, pool) in skipped.pools {
+            if let Some(heap) = self.heaps.get_mut(&position) {
+                heap.0.push(pool);
             }
         }
     }
@@ -153,9 +154,9 @@ impl<K: Ord> Queue<K> {
 /// The queues of one pass. Rows with the same profile and requested devices share one.
 #[derive(Default)]
 pub(crate) struct Queues {
-    pub(crate) plain: Map<(ProfileIx, LaneSet), Queue<AcquireKey>>,
+    pub(crate) plain: Map<(ProfileIx, DimensionSet), Queue<AcquireKey>>,
     /// For rows with an enforced spread.
-    pub(crate) spread: Map<(ProfileIx, LaneSet), Queue<SpreadKey>>,
+    pub(crate) spread: Map<(ProfileIx, DimensionSet), Queue<SpreadKey>>,
     /// For machines that are being created for an unknown Need.
     pub(crate) unowned: Map<ProfileIx, Queue<NanoDollars>>,
 }

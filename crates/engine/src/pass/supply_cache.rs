@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hashbrown::hash_map::Entry;
 
 use super::change_log::ChangeLog;
-use super::domain_capacity::{Sight, Terrain, Wish};
+use super::domain_capacity::{CacheKey, DomainCapacityIndex, GangShape};
 use super::order::{Order, SpreadKey};
 use super::view::{SupplyView, Tier};
 use crate::base::hash::{KeyedMap, Map};
@@ -14,20 +14,20 @@ use crate::demand::Row;
 use crate::fleet::Pools;
 use crate::model::cost::{AcquireKey, acquire_key};
 use crate::model::matching::Serial;
-use crate::model::resource_vector::LaneSet;
+use crate::model::resource_vector::DimensionSet;
 
 /// How many orders, and how many terrains, are kept.
 const KEPT: usize = 1 << 10;
 
 /// All of it.
 #[derive(Debug, Default)]
-pub(crate) struct Lookout {
+pub(crate) struct SupplyCache {
     /// By profile, minimum unit and requested dimensions.
-    terrains: KeyedMap<Sight, Terrain>,
+    indexes: KeyedMap<CacheKey, DomainCapacityIndex>,
     /// By profile and requested devices.
-    orders: Map<(Serial, LaneSet), Matched<AcquireKey>>,
+    orders: Map<(Serial, DimensionSet), Matched<AcquireKey>>,
     /// The same for profiles with an enforced spread.
-    pub(crate) spread_orders: Map<(Serial, LaneSet), Matched<SpreadKey>>,
+    pub(crate) spread_orders: Map<(Serial, DimensionSet), Matched<SpreadKey>>,
     log: ChangeLog,
 }
 
@@ -40,26 +40,26 @@ pub(crate) struct Matched<K> {
     pub(crate) order: Arc<Order<K>>,
 }
 
-impl Lookout {
+impl SupplyCache {
     /// Notes that machines of a pool are in other hands than before, if they are for the taking.
-    pub(crate) fn note(&mut self, pools: &Pools, ix: PoolIx) {
+    pub(crate) fn pool_changed(&mut self, pools: &Pools, ix: PoolIx) {
         let pool = pools.get(ix);
-        if pool.is_for_the_taking() && !self.terrains.is_empty() {
+        if pool.is_shared() && !self.indexes.is_empty() {
             self.log.push(pool.class);
         }
     }
 
     /// Drops what nobody asked for in a long time. Call it after each pass.
-    pub(crate) fn tidy(&mut self) {
+    pub(crate) fn evict(&mut self) {
         if self.orders.len() > KEPT {
             self.orders.clear();
             self.spread_orders.clear();
         }
-        if self.terrains.len() > KEPT {
-            self.terrains.clear();
+        if self.indexes.len() > KEPT {
+            self.indexes.clear();
         }
         if let Some(oldest) = self.log.trim() {
-            self.terrains.retain(|_, terrain| terrain.has_read(oldest));
+            self.indexes.retain(|_, index| index.has_read(oldest));
         }
     }
 
@@ -68,7 +68,7 @@ impl Lookout {
         &mut self,
         supply: SupplyView<'_>,
         row: &Row,
-        requested: &LaneSet,
+        requested: &DimensionSet,
     ) -> Arc<Order<AcquireKey>> {
         let key = (supply.matching.serial(row.profile), requested.clone());
         let classes = supply.matching.classes(row.profile);
@@ -98,19 +98,19 @@ impl Lookout {
     pub(super) fn domain_capacity(
         &mut self,
         supply: SupplyView<'_>,
-        wish: Wish<'_>,
+        shape: GangShape<'_>,
         key: KeyIx,
-    ) -> &mut Terrain {
-        let serial = supply.matching.serial(wish.profile);
-        match self.terrains.entry((serial, wish.min_unit.clone(), wish.aggregate.positive().collect())) {
+    ) -> &mut DomainCapacityIndex {
+        let serial = supply.matching.serial(shape.profile);
+        match self.indexes.entry((serial, shape.min_unit.clone(), shape.aggregate.positive().collect())) {
             Entry::Occupied(entry) => {
-                let terrain = entry.into_mut();
-                if !terrain.catch_up(supply, &self.log, wish, key) {
-                    *terrain = Terrain::survey(supply, &self.log, wish, key);
+                let index = entry.into_mut();
+                if !index.catch_up(supply, &self.log, shape, key) {
+                    *index = DomainCapacityIndex::build(supply, &self.log, shape, key);
                 }
-                terrain
+                index
             }
-            Entry::Vacant(entry) => entry.insert(Terrain::survey(supply, &self.log, wish, key)),
+            Entry::Vacant(entry) => entry.insert(DomainCapacityIndex::build(supply, &self.log, shape, key)),
         }
     }
 }
@@ -119,43 +119,43 @@ impl Lookout {
 mod tests {
     use super::*;
 
-    fn sight(number: usize) -> Sight {
-        (0, Default::default(), LaneSet::from_slice(&[number]))
+    fn cache_key(number: usize) -> CacheKey {
+        (0, Default::default(), DimensionSet::from_slice(&[number]))
     }
 
     #[test]
-    fn half_of_the_notes_are_dropped_when_they_are_too_many_and_who_did_not_read_those_looks_anew() {
-        const NOTES: usize = ChangeLog::LIMIT;
-        for (more, kept, stay) in [(0, NOTES, 3), (1, NOTES / 2, 2)] {
-            let mut lookout = Lookout::default();
-            (0..NOTES + more).for_each(|at| lookout.log.push(ClassIx::new(at)));
-            let noted = lookout.log.end();
-            assert_eq!(noted, (NOTES + more) as u64);
-            let cut = noted - (NOTES / 2) as u64;
-            for (number, read) in [noted, cut, cut - 1].into_iter().enumerate() {
-                lookout.terrains.insert(sight(number), Terrain::that_read(read));
+    fn trimming_the_log_evicts_the_indexes_that_are_behind_it() {
+        const LIMIT: usize = ChangeLog::LIMIT;
+        for (more, kept, stay) in [(0, LIMIT, 3), (1, LIMIT / 2, 2)] {
+            let mut supply_cache = SupplyCache::default();
+            (0..LIMIT + more).for_each(|at| supply_cache.log.push(ClassIx::new(at)));
+            let end = supply_cache.log.end();
+            assert_eq!(end, (LIMIT + more) as u64);
+            let cut = end - (LIMIT / 2) as u64;
+            for (number, read) in [end, cut, cut - 1].into_iter().enumerate() {
+                supply_cache.indexes.insert(cache_key(number), DomainCapacityIndex::with_position(read));
             }
-            lookout.tidy();
-            assert_eq!((lookout.log.since(0).len(), lookout.log.end()), (kept, noted));
-            let expected: Vec<ClassIx> = (NOTES / 2 + more..NOTES + more).map(ClassIx::new).collect();
-            assert_eq!(lookout.log.since(cut), expected, "those that are left keep their numbers");
-            let stays = |number| lookout.terrains.contains_key(&sight(number));
+            supply_cache.evict();
+            assert_eq!((supply_cache.log.since(0).len(), supply_cache.log.end()), (kept, end));
+            let expected: Vec<ClassIx> = (LIMIT / 2 + more..LIMIT + more).map(ClassIx::new).collect();
+            assert_eq!(supply_cache.log.since(cut), expected, "those that are left keep their numbers");
+            let stays = |number| supply_cache.indexes.contains_key(&cache_key(number));
             assert_eq!((0..3).filter(|number| stays(*number)).count(), stay);
             assert!(stays(0) && stays(1));
         }
     }
 
     #[test]
-    fn orders_and_terrains_are_forgotten_when_they_are_too_many() {
+    fn orders_and_indexes_are_evicted_when_they_are_too_many() {
         for (number, kept) in [(KEPT, KEPT), (KEPT + 1, 0)] {
-            let mut lookout = Lookout::default();
+            let mut supply_cache = SupplyCache::default();
             for at in 0..number {
-                lookout.terrains.insert(sight(at), Terrain::default());
+                supply_cache.indexes.insert(cache_key(at), DomainCapacityIndex::default());
                 let none = Matched { number: 0, order: Arc::new(Order::of([])) };
-                lookout.orders.insert((0, LaneSet::from_slice(&[at])), none);
+                supply_cache.orders.insert((0, DimensionSet::from_slice(&[at])), none);
             }
-            lookout.tidy();
-            assert_eq!((lookout.terrains.len(), lookout.orders.len()), (kept, kept));
+            supply_cache.evict();
+            assert_eq!((supply_cache.indexes.len(), supply_cache.orders.len()), (kept, kept));
         }
     }
 }

@@ -5,8 +5,8 @@ use crate::base::index::{PoolIx, Slot};
 use crate::demand::Row;
 use crate::fleet::Fleet;
 use crate::model::place::{Drain, Place};
-use crate::model::resource_vector::Lanes;
-use crate::pass::{Pass, Step};
+use crate::model::resource_vector::ResourceVector;
+use crate::pass::{Pass, Visit};
 
 /// Whose drains come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +30,12 @@ pub(super) fn part(row: &Row, is_gang: bool, fleet: &Fleet, pool: PoolIx) -> Opt
 }
 
 /// Takes what drains for the row off its deficit; no other row counts on the same machines. Gives them.
-pub(super) fn count_on(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome, deficit: &mut Lanes) -> Vec<Slot> {
+pub(super) fn count_on(
+    pass: &mut Pass<'_>,
+    row: &Row,
+    outcome: &Outcome,
+    deficit: &mut ResourceVector,
+) -> Vec<Slot> {
     let is_gang = outcome.choice.is_some();
     let domain = outcome.choice.as_ref().and_then(|choice| choice.domain);
     let mut counted = Vec::new();
@@ -49,17 +54,17 @@ pub(super) fn count_on(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome, defici
     }
     pools.sort_unstable();
     pass.walk(&pools, |pass, slot, pool| {
-        let worth = row.worth(pass.fleet.classes.capacity(pass.fleet.class_of(pool)));
+        let usable = row.usable_capacity(pass.fleet.classes.capacity(pass.fleet.class_of(pool)));
         if deficit.is_zero() {
-            return Step::Stop;
+            return Visit::Stop;
         }
-        if !worth.reduces(deficit) {
-            return Step::SkipPool;
+        if !usable.reduces(deficit) {
+            return Visit::SkipPool;
         }
-        deficit.subtract(&worth);
+        deficit.subtract(&usable);
         pass.claim_in(slot, pool);
         counted.push(slot);
-        Step::Claimed
+        Visit::Claimed
     });
     counted
 }

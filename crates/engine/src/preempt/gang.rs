@@ -1,7 +1,7 @@
 //! Gangs preempt all or nothing, and move to another domain where that is cheaper than not to start at all.
 
 use super::drains;
-use super::infeasible::Hopeless;
+use super::infeasible::InfeasibleGangs;
 use super::victims::{Pick, Victims};
 use crate::allocate::Outcome;
 use crate::base::hash::Map;
@@ -9,9 +9,9 @@ use crate::base::index::{ClassIx, KeyIx, PlaceIx, Slot, ValueIx};
 use crate::demand::Row;
 use crate::model::place::Place;
 use crate::model::policy::Policy;
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Domain, Pass};
-use crate::state::Taken;
+use crate::state::PreemptionSet;
 
 /// A domain that preemption would complete.
 struct Move {
@@ -26,9 +26,9 @@ pub(super) fn preempt(
     pass: &mut Pass<'_>,
     row: &Row,
     outcome: &mut Outcome,
-    deficit: Lanes,
+    deficit: ResourceVector,
     victims: &mut Victims,
-    taken: &mut Taken,
+    taken: &mut PreemptionSet,
     policy: &Policy,
 ) {
     let recorded = outcome.choice.as_ref().and_then(|choice| choice.domain);
@@ -36,32 +36,33 @@ pub(super) fn preempt(
         let Pick { slots, left } = victims.pick(pass, row, recorded, None, deficit.clone(), taken, policy);
         if left.is_zero() {
             victims.take(pass, &slots, taken);
-            outcome.relief_mut().victims = slots;
+            outcome.preemption_mut().victims = slots;
             return;
         }
     }
     let Some(key) = pass.matching.same(row.profile) else { return };
     // The domain recorded was tried with what the gang lacks there, and not with what it might have instead.
     let kind = (row.cluster, row.profile, row.min_unit.clone(), recorded.map(|domain| domain.value));
-    if deficit == row.aggregate && has_nothing(pass, row) && victims.hopeless.is(&kind, row) {
-        outcome.relief_mut().unresolved = Some(deficit);
+    if deficit == row.aggregate && has_nothing(pass, row) && victims.infeasible.is(&kind, row) {
+        outcome.preemption_mut().unresolved = Some(deficit);
         return;
     }
     match best_move(pass, row, key, recorded, victims, taken, policy) {
         Some(best) => {
-            victims.hopeless = Hopeless::default();
+            victims.infeasible = InfeasibleGangs::default();
             carry_out(pass, row, outcome, best, victims, taken);
         }
         None => {
-            victims.hopeless.add(kind, row);
-            outcome.relief_mut().unresolved = Some(deficit);
+            victims.infeasible.add(kind, row);
+            outcome.preemption_mut().unresolved = Some(deficit);
         }
     }
 }
 
 /// Whether no machine is bound, being created or draining for the gang.
 fn has_nothing(pass: &Pass<'_>, row: &Row) -> bool {
-    !pass.fleet.rosters.is_stamped(row.stamp) && pass.fleet.pools.draining_for(row.owner()).next().is_none()
+    !pass.fleet.membership.is_attributed(row.attribution)
+        && pass.fleet.pools.draining_for(row.owner()).next().is_none()
 }
 
 fn best_move(
@@ -70,20 +71,21 @@ fn best_move(
     key: KeyIx,
     recorded: Option<Domain>,
     victims: &mut Victims,
-    taken: &Taken,
+    taken: &PreemptionSet,
     policy: &Policy,
 ) -> Option<Move> {
-    let mut had = had(pass, row, key, taken);
+    let mut available = available(pass, row, key, taken);
     for class in pass.matching.classes(row.profile) {
         // A domain of which the gang has nothing yet is one, too.
         if let Some(value) = pass.fleet.classes.domain(*class, key) {
-            had.entry(value).or_default();
+            available.entry(value).or_default();
         }
     }
-    let others = had.into_iter().filter(|(value, _)| Some(*value) != recorded.map(|domain| domain.value));
+    let others =
+        available.into_iter().filter(|(value, _)| Some(*value) != recorded.map(|domain| domain.value));
     let moves = others.filter_map(|(value, have)| {
         let mut gap = row.aggregate.clone();
-        have.iter().for_each(|slot| gap.subtract(&row.worth(pass.fleet.capacity(*slot))));
+        have.iter().for_each(|slot| gap.subtract(&row.usable_capacity(pass.fleet.capacity(*slot))));
         let pick = victims.pick(pass, row, Some(Domain { key, value }), None, gap, taken, policy);
         pick.left.is_zero().then_some(Move { value, have, victims: pick.slots })
     });
@@ -94,13 +96,13 @@ fn best_move(
 }
 
 /// What is the gang's for the taking, by domain.
-fn had(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &Taken) -> Map<ValueIx, Vec<Slot>> {
+fn available(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &PreemptionSet) -> Map<ValueIx, Vec<Slot>> {
     let fleet = pass.fleet;
-    let mut had: Map<ValueIx, Vec<Slot>> = Map::default();
-    let mut look = |class: ClassIx, slots: &[Slot], is_free: &dyn Fn(Slot) -> bool| {
+    let mut available: Map<ValueIx, Vec<Slot>> = Map::default();
+    let mut collect = |class: ClassIx, slots: &[Slot], is_free: &dyn Fn(Slot) -> bool| {
         if let Some(value) = fleet.classes.domain(class, key) {
             let free = slots.iter().copied().filter(|slot| is_free(*slot) && !taken.has(*slot));
-            had.entry(value).or_default().extend(free);
+            available.entry(value).or_default().extend(free);
         }
     };
     let unclaimed = |slot: Slot| !pass.is_claimed(slot);
@@ -109,28 +111,28 @@ fn had(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &Taken) -> Map<ValueIx, Ve
         let by = pass.claimant(slot).map(|by| by.precedence);
         by.is_none_or(|by| by > row.precedence)
     };
-    for member in fleet.rosters.of(row.cluster) {
-        let terms = fleet.rosters.terms(member);
-        let usable = member.stamp == row.stamp
-            || !terms.creating && terms.is_vacant() && pass.suits(row, member.class);
-        if terms.creditable && usable && pass.matching.matches(row.profile, member.class) {
-            look(member.class, &[member.slot], &outranked);
+    for member in fleet.membership.of(row.cluster) {
+        let info = fleet.membership.info(member);
+        let usable = member.attribution == row.attribution
+            || !info.creating && info.is_vacant() && pass.suits(row, member.class);
+        if info.creditable && usable && pass.matching.matches(row.profile, member.class) {
+            collect(member.class, &[member.slot], &outranked);
         }
     }
     for class in pass.matching.classes(row.profile).iter().filter(|class| pass.suits(row, **class)) {
         for place in [PlaceIx::IDLE, PlaceIx::SPECULATIVE] {
             if let Some(ix) = fleet.pools.find(*class, place) {
-                look(*class, fleet.pools.get(ix).members(), &unclaimed);
+                collect(*class, fleet.pools.get(ix).members(), &unclaimed);
             }
         }
     }
     for ix in fleet.pools.draining() {
         let pool = fleet.pools.get(*ix);
         if pass.suits(row, pool.class) && drains::part(row, true, fleet, *ix).is_some() {
-            look(pool.class, pool.members(), &unclaimed);
+            collect(pool.class, pool.members(), &unclaimed);
         }
     }
-    had
+    available
 }
 
 /// Keeps the new domain for the gang and gives back what it acquired in the old one.
@@ -140,7 +142,7 @@ fn carry_out(
     outcome: &mut Outcome,
     to: Move,
     victims: &Victims,
-    taken: &mut Taken,
+    taken: &mut PreemptionSet,
 ) {
     for slot in &to.have {
         if matches!(pass.fleet.place(*slot), Some(Place::Draining(_))) {
@@ -148,13 +150,13 @@ fn carry_out(
         }
     }
     taken.reserved.extend(&to.have);
-    outcome.relief_mut().reserved = to.have;
+    outcome.preemption_mut().reserved = to.have;
     victims.take(pass, &to.victims, taken);
     outcome.acquired.drain(..).for_each(|slot| pass.unclaim(slot));
     outcome.residual = row.aggregate.clone();
     outcome
         .credited
         .iter()
-        .for_each(|slot| outcome.residual.subtract(&row.worth(pass.fleet.capacity(*slot))));
-    outcome.relief_mut().victims = to.victims;
+        .for_each(|slot| outcome.residual.subtract(&row.usable_capacity(pass.fleet.capacity(*slot))));
+    outcome.preemption_mut().victims = to.victims;
 }

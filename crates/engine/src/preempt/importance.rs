@@ -4,25 +4,29 @@ use bigfleet_types::placement::NodeUse;
 
 use crate::base::index::Slot;
 use crate::demand::Row;
-use crate::fleet::Stake;
+use crate::fleet::Importance;
 use crate::pass::Pass;
 
 /// A stake raised to that of the row that claims the machine. Penalties are raised only on a reported machine.
-pub(super) fn raised(mut stake: Stake, is_reported: bool, claiming: Option<&Row>) -> Stake {
+pub(super) fn raised(mut importance: Importance, is_reported: bool, claiming: Option<&Row>) -> Importance {
     if let Some(profile) = claiming.map(|row| &row.need.profile) {
-        stake.priority = stake.priority.max(profile.priority());
+        importance.priority = importance.priority.max(profile.priority());
         if is_reported {
-            stake.interruption = stake.interruption.max(profile.interruption().into());
-            stake.reclamation = stake.reclamation.max(profile.reclamation().into());
+            importance.interruption = importance.interruption.max(profile.interruption().into());
+            importance.reclamation = importance.reclamation.max(profile.reclamation().into());
         }
     }
-    stake
+    importance
 }
 
 /// The reported or stamped stake of a bound machine, raised to that of the row that claims it.
-pub(crate) fn effective_stake(pass: &Pass<'_>, slot: Slot, claiming: Option<&Row>) -> Option<Stake> {
+pub(crate) fn effective_importance(
+    pass: &Pass<'_>,
+    slot: Slot,
+    claiming: Option<&Row>,
+) -> Option<Importance> {
     let usage = pass.fleet.usage(slot);
-    Some(raised(Stake::of(pass.fleet.binding(slot)?, usage), usage.is_some(), claiming))
+    Some(raised(Importance::of(pass.fleet.binding(slot)?, usage), usage.is_some(), claiming))
 }
 
 /// Whether pods are reported on a node.

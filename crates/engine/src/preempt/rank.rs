@@ -9,7 +9,7 @@ use super::importance::{occupancy, raised};
 use super::score::{grace, score};
 use crate::base::index::Slot;
 use crate::demand::Row;
-use crate::fleet::{Fleet, Stake};
+use crate::fleet::{Fleet, Importance};
 use crate::model::policy::VictimPolicy;
 
 /// A machine that may be preempted. The smallest is the least harmful.
@@ -36,13 +36,15 @@ impl VictimRank {
         (priority, interruption): (i32, PenaltyBucket),
     ) -> Option<Self> {
         let usage = fleet.usage(slot);
-        let stake = raised(Stake::of(fleet.binding(slot)?, usage), true, claiming);
+        let importance = raised(Importance::of(fleet.binding(slot)?, usage), true, claiming);
         let in_gang = claiming.is_some_and(|row| row.need.profile.same().is_some());
-        let is_lower = stake.priority < priority && stake.interruption < StampedPenalty::from(interruption);
-        let points = score(policy, priority, stake.priority, stake.interruption, stake.reclamation);
+        let is_lower =
+            importance.priority < priority && importance.interruption < StampedPenalty::from(interruption);
+        let points =
+            score(policy, priority, importance.priority, importance.interruption, importance.reclamation);
         (is_lower && !in_gang).then(|| Self {
             order: (Reverse(points), occupancy(usage.map(|usage| usage.node_use))),
-            grace: grace(priority, stake.priority),
+            grace: grace(priority, importance.priority),
         })
     }
 }

@@ -5,27 +5,27 @@ use super::{drains, score};
 use crate::allocate::Outcome;
 use crate::base::index::Slot;
 use crate::demand::Row;
-use crate::fleet::{Fleet, Stake};
+use crate::fleet::{Fleet, Importance};
 use crate::model::policy::Policy;
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Domain, Pass};
-use crate::state::Taken;
+use crate::state::PreemptionSet;
 
 /// The victims that one row had to pick from.
-pub(crate) struct Again {
+pub(crate) struct Replay {
     victims: Victims,
     /// What the rows in front of it took.
-    taken: Taken,
+    taken: PreemptionSet,
     /// Where a gang preempts.
     domain: Option<Domain>,
-    deficit: Lanes,
+    deficit: ResourceVector,
 }
 
-impl Again {
+impl Replay {
     /// `pass` has the claims of Phase 1.
-    pub(crate) fn new(pass: &Pass<'_>, outcomes: &[Outcome], position: usize, heard: &[bool]) -> Self {
+    pub(crate) fn new(pass: &Pass<'_>, outcomes: &[Outcome], position: usize, reported: &[bool]) -> Self {
         let (row, outcome) = (pass.rows[position], &outcomes[position]);
-        let mut taken = Taken::default();
+        let mut taken = PreemptionSet::default();
         for before in &outcomes[..position] {
             taken.victims.extend(before.victims().iter().map(|slot| (*slot, 0)));
             taken.reserved.extend(before.reserved());
@@ -39,8 +39,8 @@ impl Again {
         let moves = domain.is_some() && domain != recorded;
         let mut deficit = if moves { row.aggregate.clone() } else { outcome.residual.clone() };
         let have = if moves { outcome.reserved() } else { outcome.drains() };
-        have.iter().for_each(|slot| deficit.subtract(&row.worth(pass.fleet.capacity(*slot))));
-        Self { victims: Victims::of(pass, [row].into_iter(), heard), taken, domain, deficit }
+        have.iter().for_each(|slot| deficit.subtract(&row.usable_capacity(pass.fleet.capacity(*slot))));
+        Self { victims: Victims::of(pass, [row].into_iter(), reported), taken, domain, deficit }
     }
 
     /// Whom the row would preempt without these machines.
@@ -49,11 +49,11 @@ impl Again {
         pass: &Pass<'_>,
         position: usize,
         outcome: &Outcome,
-        barred: &[Slot],
+        excluded: &[Slot],
         policy: &Policy,
     ) -> Vec<Slot> {
         let row = pass.rows[position];
-        let was_free: Vec<Slot> = barred.iter().copied().filter(|slot| !self.taken.has(*slot)).collect();
+        let was_free: Vec<Slot> = excluded.iter().copied().filter(|slot| !self.taken.has(*slot)).collect();
         self.taken.reserved.extend(&was_free);
         let deficit = self.deficit.clone();
         let pick = if self.domain.is_some() {
@@ -76,7 +76,7 @@ pub(crate) fn may_count_on(row: &Row, is_gang: bool, fleet: &Fleet, slot: Slot) 
 }
 
 /// How good a victim a machine with this effective stake is.
-pub(crate) fn score_of(stake: Stake, row: &Row, policy: &Policy) -> i128 {
-    let Stake { priority, interruption, reclamation, .. } = stake;
+pub(crate) fn score_of(importance: Importance, row: &Row, policy: &Policy) -> i128 {
+    let Importance { priority, interruption, reclamation, .. } = importance;
     score::score(&policy.victims, row.need.profile.priority(), priority, interruption, reclamation)
 }

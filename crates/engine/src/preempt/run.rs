@@ -9,23 +9,23 @@ use crate::allocate::Outcome;
 use crate::model::policy::Policy;
 use crate::pack::Packer;
 use crate::pass::Pass;
-use crate::state::Taken;
+use crate::state::PreemptionSet;
 
-/// Runs the phase for those rows of the pass that lack something. `heard` is by cluster: it has spoken.
+/// Runs the phase for those rows of the pass that lack something. `reported` is by cluster: it has spoken.
 pub(crate) fn run<'a>(
     pass: &mut Pass<'a>,
     packer: &mut Packer<'a>,
     outcomes: &mut [Outcome],
-    heard: &[bool],
+    reported: &[bool],
     policy: &Policy,
-) -> Taken {
-    let mut taken = Taken::default();
+) -> PreemptionSet {
+    let mut taken = PreemptionSet::default();
     let is_unmet = |outcome: &Outcome| match outcome.is_packed {
-        true => packer.is_unmet(outcome.seat),
+        true => packer.is_unmet(outcome.handle),
         false => !outcome.residual.is_zero(),
     };
     let unmet: Vec<usize> = (0..outcomes.len()).filter(|at| is_unmet(&outcomes[*at])).collect();
-    let mut victims = Victims::of(pass, unmet.iter().map(|at| pass.rows[*at]), heard);
+    let mut victims = Victims::of(pass, unmet.iter().map(|at| pass.rows[*at]), reported);
     pass.serve_nobody();
     for at in unmet {
         if outcomes[at].is_packed {
@@ -36,7 +36,7 @@ pub(crate) fn run<'a>(
         let mut deficit = outcome.residual.clone();
         let drains = drains::count_on(pass, row, outcome, &mut deficit);
         if !drains.is_empty() {
-            outcome.relief_mut().drains = drains;
+            outcome.preemption_mut().drains = drains;
         }
         if deficit.is_zero() {
             continue;
@@ -46,11 +46,11 @@ pub(crate) fn run<'a>(
         } else {
             let pick = victims.pick_plain(pass, row, outcome, deficit, &taken, policy);
             victims.take(pass, &pick.slots, &mut taken);
-            let relief = outcome.relief_mut();
-            relief.victims = pick.slots;
-            relief.unresolved = (!pick.left.is_zero()).then_some(pick.left);
+            let preemption = outcome.preemption_mut();
+            preemption.victims = pick.slots;
+            preemption.unresolved = (!pick.left.is_zero()).then_some(pick.left);
         }
     }
-    pass.looked(victims.looked);
+    pass.count_examined(victims.examined);
     taken
 }

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ex43_grace_by_gap() {
+    fn grace_shrinks_with_the_priority_gap() {
         let table = [
             (1_000_000, 0, 10),
             (1_000_000, 99_999, 10),
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn ex44_scores() {
+    fn scores_are_exact_in_nano_points() {
         let dollars =
             |d: f64| NanoDollars::from_dollars(d).map_or(StampedPenalty::Infinite, StampedPenalty::Finite);
         let score = |gap, int, rec| score(&VictimPolicy::default(), gap, 0, dollars(int), dollars(rec));

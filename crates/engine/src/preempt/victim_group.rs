@@ -26,21 +26,30 @@ pub(super) struct Kind {
 }
 
 impl Kind {
-    /// That of a machine, if it may be preempted. One that lost its stamps is nobody's prey before its cluster has `spoken`.
-    pub(super) fn of(pass: &Pass<'_>, member: &Member, cluster: ClusterIx, spoken: bool) -> Option<Self> {
-        let stake =
-            pass.fleet.rosters.terms(member).preemptible.filter(|stake| stake.attributed || spoken)?;
-        let (claiming, node_use) = (pass.claimant(member.slot), pass.fleet.rosters.terms(member).node_use);
-        let stake = raised(stake, node_use.is_some(), claiming);
+    /// That of a machine, if it may be preempted. One that lost its stamps is nobody's prey before its cluster has `has_reported`.
+    pub(super) fn of(
+        pass: &Pass<'_>,
+        member: &Member,
+        cluster: ClusterIx,
+        has_reported: bool,
+    ) -> Option<Self> {
+        let importance = pass
+            .fleet
+            .membership
+            .info(member)
+            .preemptible
+            .filter(|importance| importance.attributed || has_reported)?;
+        let (claiming, node_use) = (pass.claimant(member.slot), pass.fleet.membership.info(member).node_use);
+        let importance = raised(importance, node_use.is_some(), claiming);
         let occupancy = occupancy(node_use);
         Some(Self {
             class: member.class,
             cluster,
-            priority: stake.priority,
-            interruption: stake.interruption,
-            reclamation: stake.reclamation,
+            priority: importance.priority,
+            interruption: importance.interruption,
+            reclamation: importance.reclamation,
             occupancy,
-            excess: claiming.is_none() && spoken && !has_pods(node_use),
+            excess: claiming.is_none() && has_reported && !has_pods(node_use),
         })
     }
 
@@ -53,7 +62,7 @@ impl Kind {
 
 /// Victims of one kind, in the order of ids.
 #[derive(Debug)]
-pub(super) struct Heap {
+pub(super) struct VictimGroup {
     pub(super) kind: Kind,
     pub(super) slots: Vec<Slot>,
     /// Every slot before this one is taken.

@@ -7,21 +7,21 @@ use std::collections::{BTreeSet, BinaryHeap};
 
 use smallvec::SmallVec;
 
-use super::victim_group::{Heap, Order};
+use super::victim_group::{Order, VictimGroup};
 use crate::allocate::Spread;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, ClusterIx, Slot, ValueIx};
 use crate::demand::Row;
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 use crate::pass::Pass;
-use crate::state::Taken;
+use crate::state::PreemptionSet;
 
 /// Where a class lies, by rule of the spread.
 pub(super) type Domains = SmallVec<[Option<ValueIx>; 1]>;
 
 /// Heaps in order.
 #[derive(Debug)]
-pub(super) struct Hunt {
+pub(super) struct VictimQueue {
     chunks: Vec<Chunk>,
     /// All before this one are used up.
     first: usize,
@@ -34,30 +34,30 @@ struct Chunk {
     /// That of any heap.
     class: ClassIx,
     /// By rank of the first machine that was not taken when the heap was last looked at.
-    line: BTreeSet<(u32, usize)>,
+    by_rank: BTreeSet<(u32, usize)>,
     /// How many heaps of the line are in each cluster.
     clusters: Map<ClusterIx, usize>,
 }
 
-impl Hunt {
+impl VictimQueue {
     pub(super) fn new(
         mut found: Vec<(Order, Domains, usize)>,
-        heaps: &[Heap],
+        groups: &[VictimGroup],
         rank: impl Fn(Slot) -> u32,
     ) -> Self {
         found.sort_unstable();
         let mut chunks = Vec::new();
         for equals in found.chunk_by(|a, b| (a.0, &a.1) == (b.0, &b.1)) {
             let mut clusters: Map<ClusterIx, usize> = Map::default();
-            let mut line = BTreeSet::new();
+            let mut by_rank = BTreeSet::new();
             for (.., at) in equals {
-                if let Some(slot) = heaps[*at].slots.get(heaps[*at].next) {
-                    *clusters.entry(heaps[*at].kind.cluster).or_default() += 1;
-                    line.insert((rank(*slot), *at));
+                if let Some(slot) = groups[*at].slots.get(groups[*at].next) {
+                    *clusters.entry(groups[*at].kind.cluster).or_default() += 1;
+                    by_rank.insert((rank(*slot), *at));
                 }
             }
             let (order, _, any) = &equals[0];
-            chunks.push(Chunk { order: *order, class: heaps[*any].kind.class, line, clusters });
+            chunks.push(Chunk { order: *order, class: groups[*any].kind.class, by_rank, clusters });
         }
         Self { chunks, first: 0 }
     }
@@ -67,14 +67,14 @@ impl Hunt {
 pub(super) struct Search<'s, 'a> {
     pass: &'s Pass<'a>,
     row: &'s Row,
-    taken: &'s Taken,
-    heaps: &'s mut [Heap],
+    taken: &'s PreemptionSet,
+    groups: &'s mut [VictimGroup],
     /// The chunks looked at, by position.
     open: Map<usize, Opened>,
     /// The chunks before this one have nothing that helps.
     from: usize,
     /// How many heaps and machines were looked at.
-    pub(super) looked: usize,
+    pub(super) examined: usize,
 }
 
 /// A chunk that the search looks at.
@@ -87,28 +87,33 @@ struct Opened {
 }
 
 impl<'s, 'a> Search<'s, 'a> {
-    pub(super) fn new(pass: &'s Pass<'a>, row: &'s Row, taken: &'s Taken, heaps: &'s mut [Heap]) -> Self {
-        Self { pass, row, taken, heaps, open: Map::default(), from: 0, looked: 0 }
+    pub(super) fn new(
+        pass: &'s Pass<'a>,
+        row: &'s Row,
+        taken: &'s PreemptionSet,
+        groups: &'s mut [VictimGroup],
+    ) -> Self {
+        Self { pass, row, taken, groups, open: Map::default(), from: 0, examined: 0 }
     }
 
     /// The next victim: of the first chunks of equal order that have one, that with the smallest id.
     pub(super) fn next(
         &mut self,
-        hunt: &mut Hunt,
+        queue: &mut VictimQueue,
         spread: Option<&Spread>,
-        left: &Lanes,
+        left: &ResourceVector,
     ) -> Option<(Slot, ClassIx)> {
-        while hunt.chunks.get(hunt.first).is_some_and(|chunk| chunk.line.is_empty())
-            && !self.open.contains_key(&hunt.first)
+        while queue.chunks.get(queue.first).is_some_and(|chunk| chunk.by_rank.is_empty())
+            && !self.open.contains_key(&queue.first)
         {
-            hunt.first += 1;
+            queue.first += 1;
         }
-        let mut from = self.from.max(hunt.first);
-        while let Some(order) = hunt.chunks.get(from).map(|chunk| chunk.order) {
+        let mut from = self.from.max(queue.first);
+        while let Some(order) = queue.chunks.get(from).map(|chunk| chunk.order) {
             let mut best: Option<(u32, usize)> = None;
             let mut at = from;
-            self.looked += 1;
-            while let Some(chunk) = hunt.chunks.get_mut(at).filter(|chunk| chunk.order == order) {
+            self.examined += 1;
+            while let Some(chunk) = queue.chunks.get_mut(at).filter(|chunk| chunk.order == order) {
                 let allowed = spread.is_none_or(|spread| spread.allows(self.pass, chunk.class));
                 if allowed && let Some(rank) = self.head(chunk, at, left) {
                     best = Some(best.map_or((rank, at), |other| other.min((rank, at))));
@@ -127,38 +132,38 @@ impl<'s, 'a> Search<'s, 'a> {
     }
 
     /// The rank of the first machine of a chunk that is in another cluster and helps.
-    fn head(&mut self, chunk: &mut Chunk, at: usize, left: &Lanes) -> Option<u32> {
+    fn head(&mut self, chunk: &mut Chunk, at: usize, left: &ResourceVector) -> Option<u32> {
         let own = chunk.clusters.get(&self.row.cluster).copied().unwrap_or(0);
-        if chunk.line.len() <= own && !self.open.contains_key(&at) {
+        if chunk.by_rank.len() <= own && !self.open.contains_key(&at) {
             return None;
         }
         let Opened { heads, out } = self.open.entry(at).or_default();
         loop {
-            while let Some((bound, heap)) = chunk.line.first().copied()
+            while let Some((bound, group)) = chunk.by_rank.first().copied()
                 && heads.peek().is_none_or(|Reverse((rank, ..))| bound <= *rank)
             {
-                chunk.line.pop_first();
-                self.looked += 1;
-                let Heap { slots, next, kind } = &mut self.heaps[heap];
+                chunk.by_rank.pop_first();
+                self.examined += 1;
+                let VictimGroup { slots, next, kind } = &mut self.groups[group];
                 let rest = slots.get(*next..).unwrap_or_default();
                 *next += rest.iter().take_while(|slot| self.taken.has(**slot)).count();
                 let Some(slot) = slots.get(*next) else {
                     // Used up for good.
-                    chunk.clusters.entry(kind.cluster).and_modify(|heaps| *heaps -= 1);
+                    chunk.clusters.entry(kind.cluster).and_modify(|groups| *groups -= 1);
                     continue;
                 };
-                out.push(heap);
+                out.push(group);
                 if kind.cluster != self.row.cluster {
-                    heads.push(Reverse((self.pass.fleet.rank(*slot), heap, *next)));
+                    heads.push(Reverse((self.pass.fleet.rank(*slot), group, *next)));
                 }
             }
-            let Reverse((rank, heap, _)) = *heads.peek()?;
-            let capacity = self.pass.fleet.classes.capacity(self.heaps[heap].kind.class);
-            if self.row.worth(capacity).reduces(left) {
+            let Reverse((rank, group, _)) = *heads.peek()?;
+            let capacity = self.pass.fleet.classes.capacity(self.groups[group].kind.class);
+            if self.row.usable_capacity(capacity).reduces(left) {
                 return Some(rank);
             }
             // What is missing only shrinks: the heap helps no more.
-            self.looked += 1;
+            self.examined += 1;
             heads.pop();
         }
     }
@@ -166,24 +171,24 @@ impl<'s, 'a> Search<'s, 'a> {
     /// Takes the head of a chunk.
     fn take(&mut self, at: usize) -> Option<(Slot, ClassIx)> {
         let heads = &mut self.open.get_mut(&at)?.heads;
-        let Reverse((_, heap, place)) = heads.pop()?;
-        let Heap { slots, kind, .. } = &self.heaps[heap];
+        let Reverse((_, group, place)) = heads.pop()?;
+        let VictimGroup { slots, kind, .. } = &self.groups[group];
         let after = slots.get(place + 1..).unwrap_or_default();
         if let Some(further) = after.iter().position(|slot| !self.taken.has(*slot)) {
             let next = place + 1 + further;
-            heads.push(Reverse((self.pass.fleet.rank(slots[next]), heap, next)));
+            heads.push(Reverse((self.pass.fleet.rank(slots[next]), group, next)));
         }
         Some((slots[place], kind.class))
     }
 
     /// Puts the heaps back that were looked at.
-    pub(super) fn finish(self, hunt: &mut Hunt) {
+    pub(super) fn finish(self, queue: &mut VictimQueue) {
         for (at, opened) in self.open {
-            let ranked = opened.out.into_iter().map(|heap| {
-                let Heap { slots, next, .. } = &self.heaps[heap];
-                (self.pass.fleet.rank(slots[*next]), heap)
+            let ranked = opened.out.into_iter().map(|group| {
+                let VictimGroup { slots, next, .. } = &self.groups[group];
+                (self.pass.fleet.rank(slots[*next]), group)
             });
-            hunt.chunks[at].line.extend(ranked);
+            queue.chunks[at].by_rank.extend(ranked);
         }
     }
 }

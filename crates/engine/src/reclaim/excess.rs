@@ -26,31 +26,31 @@ pub(crate) struct Excess {
 }
 
 impl Excess {
-    /// Starts the clocks of what is unclaimed and stops those of all others in the same clusters. `heard` is by cluster: demand
+    /// Starts the clocks of what is unclaimed and stops those of all others in the same clusters. `reported` is by cluster: demand
     /// that is not known makes no machine excess. Says at how many machines it looked.
     pub(crate) fn update(
         &mut self,
         fleet: &mut Fleet,
         claims: &Claims,
         Unclaimed { clusters, slots }: &Unclaimed,
-        heard: &[bool],
+        reported: &[bool],
         now: UnixNanos,
     ) -> u64 {
-        self.by_cluster.resize(heard.len(), None);
-        let (mut looked_at, mut excess) = (0, Vec::new());
-        for some in clusters.chunks(prefetch::MANY) {
+        self.by_cluster.resize(reported.len(), None);
+        let (mut examined, mut excess) = (0, Vec::new());
+        for some in clusters.chunks(prefetch::BATCH) {
             for (cluster, range) in some {
-                prefetch::fetch_all(fleet.rosters.excess(*cluster));
-                slots[range.clone()].iter().take(prefetch::MANY).for_each(|slot| fleet.fetch(*slot));
+                prefetch::slice(fleet.membership.excess(*cluster));
+                slots[range.clone()].iter().take(prefetch::BATCH).for_each(|slot| fleet.prefetch(*slot));
             }
             for (cluster, range) in some {
-                let spoken = heard[cluster.at()];
-                let unclaimed = if spoken { &slots[range.clone()] } else { &[] };
-                looked_at += unclaimed.len() as u64;
+                let has_reported = reported[cluster.at()];
+                let unclaimed = if has_reported { &slots[range.clone()] } else { &[] };
+                examined += unclaimed.len() as u64;
                 excess.clear();
                 excess
                     .extend(unclaimed.iter().filter(|slot| fleet.state(**slot) == MachineState::Configured));
-                fleet.set_excess(*cluster, &excess, |slot| !spoken || claims.has(slot));
+                fleet.set_excess(*cluster, &excess, |slot| !has_reported || claims.has(slot));
                 let waits = |slot: &Slot| {
                     let since = fleet.start_excess(*slot, now);
                     let since = if goes_at_once(fleet, *slot) { AT_ONCE } else { since };
@@ -59,7 +59,7 @@ impl Excess {
                 self.set(*cluster, excess.iter().filter_map(waits).min());
             }
         }
-        looked_at
+        examined
     }
 
     fn set(&mut self, cluster: ClusterIx, earliest: Option<UnixNanos>) {

@@ -28,7 +28,7 @@ pub(super) fn hold(fleet: &Fleet, slot: Slot, policy: &Policy) -> Option<(UnixNa
 
 impl Holds {
     /// Looks at all machines.
-    pub(crate) fn start_over(&mut self, fleet: &Fleet, policy: &Policy) {
+    pub(crate) fn reset(&mut self, fleet: &Fleet, policy: &Policy) {
         let idle = fleet.pools.all().filter(|pool| matches!(pool.place, PlaceIx::IDLE | PlaceIx::HELD));
         let held = idle
             .filter(|pool| policy.idle_hold(fleet.classes.get(pool.class).traits.capacity_type).is_some());

@@ -13,7 +13,7 @@ use crate::fleet::Fleet;
 use crate::model::decision::{Action, ActionKind, Hint};
 use crate::model::policy::Policy;
 use crate::model::symbols::Symbols;
-use crate::state::{Claims, Taken};
+use crate::state::{Claims, PreemptionSet};
 
 /// What the phase found.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ pub(crate) struct Releases {
     /// The earliest time after this pass at which more would go, if nothing else changed.
     pub(crate) next_deadline: Option<UnixNanos>,
     /// At how many machines the phase looked.
-    pub(crate) looked_at: u64,
+    pub(crate) examined: u64,
 }
 
 impl Releases {
@@ -42,7 +42,7 @@ impl Releases {
 #[derive(Clone, Copy)]
 pub(crate) struct Candidates<'s> {
     pub(crate) claims: &'s Claims,
-    pub(crate) taken: &'s Taken,
+    pub(crate) taken: &'s PreemptionSet,
     pub(crate) excess: &'s Excess,
     pub(crate) holds: &'s Holds,
 }
@@ -66,8 +66,8 @@ pub(crate) fn run(
         {
             break;
         }
-        let slots = fleet.rosters.excess(cluster);
-        releases.looked_at += slots.len() as u64;
+        let slots = fleet.membership.excess(cluster);
+        releases.examined += slots.len() as u64;
         for slot in slots {
             // A clock that does not seem to run was started at the very time that means never.
             let since = fleet.excess_since(*slot).unwrap_or(UnixNanos(i64::MIN));
@@ -80,7 +80,7 @@ pub(crate) fn run(
         }
     }
     for slot in holds.in_order() {
-        releases.looked_at += 1;
+        releases.examined += 1;
         let Some((since, hold)) = holds::hold(fleet, slot, policy) else { continue };
         if claims.has(slot) || taken.has(slot) {
             continue;

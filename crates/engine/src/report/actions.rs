@@ -11,16 +11,16 @@ use crate::demand::Row;
 use crate::model::decision::{Action, ActionKind, Hint};
 use crate::pass::Pass;
 use crate::preempt;
-use crate::state::Taken;
+use crate::state::PreemptionSet;
 
 /// All acquisitions of the rows of a pass, whose outcomes these are, then all preemptions.
-pub(crate) fn of(pass: &Pass<'_>, outcomes: &[Outcome], taken: &Taken) -> Vec<Action> {
+pub(crate) fn of(pass: &Pass<'_>, outcomes: &[Outcome], taken: &PreemptionSet) -> Vec<Action> {
     let mut actions = Vec::with_capacity(outcomes.iter().map(|outcome| outcome.acquired.len()).sum());
-    for (rows, outcomes) in pass.rows.chunks(prefetch::MANY).zip(outcomes.chunks(prefetch::MANY)) {
-        let slots = outcomes.iter().flat_map(|outcome| &outcome.acquired).copied().take(2 * prefetch::MANY);
-        rows.iter().for_each(|row| prefetch::fetch_shared(&*row.need));
-        slots.clone().for_each(|slot| pass.fleet.fetch(slot));
-        pass.fleet.ids.fetch(slots);
+    for (rows, outcomes) in pass.rows.chunks(prefetch::BATCH).zip(outcomes.chunks(prefetch::BATCH)) {
+        let slots = outcomes.iter().flat_map(|outcome| &outcome.acquired).copied().take(2 * prefetch::BATCH);
+        rows.iter().for_each(|row| prefetch::shared(&*row.need));
+        slots.clone().for_each(|slot| pass.fleet.prefetch(slot));
+        pass.fleet.ids.prefetch(slots);
         rows.iter().zip(outcomes).for_each(|(row, outcome)| acquisitions(pass, row, outcome, &mut actions));
     }
     let preemptors = pass.rows.iter().zip(outcomes).filter(|(_, outcome)| !outcome.victims().is_empty());
@@ -50,7 +50,13 @@ fn acquisitions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, actions: &mut Vec
 }
 
 /// The preemptions that a row ordered.
-fn preemptions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, taken: &Taken, actions: &mut Vec<Action>) {
+fn preemptions(
+    pass: &Pass<'_>,
+    row: &Row,
+    outcome: &Outcome,
+    taken: &PreemptionSet,
+    actions: &mut Vec<Action>,
+) {
     let preemptor = row.need.profile.priority();
     let action = |slot: &Slot| {
         Some(Action {

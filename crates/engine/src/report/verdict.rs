@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bigfleet_types::{MachineState, Resources};
 
-use crate::allocate::{Choice, Found, Outcome};
+use crate::allocate::{Allocation, Choice, Outcome};
 use crate::base::hash::KeyedMap;
 use crate::base::index::{ClassIx, ProfileIx};
 use crate::base::prefetch;
@@ -12,8 +12,8 @@ use crate::demand::Row;
 use crate::model::decision::{
     Candidate, Gangs, MatchingSupply, Preemption, SameVerdict, Shortfall, UnmetReason, Verdict, Verdicts,
 };
-use crate::model::resource_vector::{LaneSet, Lanes};
-use crate::model::step::Seat;
+use crate::model::resource_vector::{DimensionSet, ResourceVector};
+use crate::model::step::RowHandle;
 use crate::model::symbols::Symbols;
 use crate::pass::Pass;
 
@@ -41,36 +41,40 @@ pub(crate) fn blank(row: &Row, symbols: &Symbols) -> Verdict {
 }
 
 /// Writes down what a pass found. A verdict that stays as it is stays the same value in memory.
-pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, found: &Found) {
-    for served in found.served.chunks(prefetch::MANY) {
-        verdicts.fetch_all(served.iter().map(|(seat, _)| *seat));
-        for (seat, claimed) in served {
-            Finding::served(*claimed).write(verdicts, *seat);
+pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, allocation: &Allocation) {
+    for served in allocation.served.chunks(prefetch::BATCH) {
+        verdicts.prefetch_all(served.iter().map(|(handle, _)| *handle));
+        for (handle, claimed) in served {
+            Finding::served(*claimed).write(verdicts, *handle);
         }
     }
-    for told in found.told.chunks(prefetch::MANY) {
-        verdicts.fetch_all(told.iter().map(|(seat, _)| *seat));
-        let known = told.iter().filter_map(|(seat, _)| verdicts.get(*seat)?.same.as_ref());
-        known.for_each(|same| prefetch::fetch_all(&same.candidates));
-        told.iter().for_each(|(seat, choice)| tell(verdicts, *seat, choice, pass.symbols));
+    for choices in allocation.choices.chunks(prefetch::BATCH) {
+        verdicts.prefetch_all(choices.iter().map(|(handle, _)| *handle));
+        let known = choices.iter().filter_map(|(handle, _)| verdicts.get(*handle)?.same.as_ref());
+        known.for_each(|same| prefetch::slice(&same.candidates));
+        choices.iter().for_each(|(handle, choice)| write_domain(verdicts, *handle, choice, pass.symbols));
     }
-    for (ix, best) in &found.posted {
-        let candidates = best.iter().filter_map(|told| {
-            let (domain, per_mille) = (pass.symbols.value_text(told.value)?.clone(), told.per_mille);
+    for (ix, best) in &allocation.published {
+        let candidates = best.iter().filter_map(|coverage| {
+            let (domain, per_mille) = (pass.symbols.value_text(coverage.value)?.clone(), coverage.per_mille);
             Some(Candidate { domain, per_mille, satisfiable: per_mille == 1000 })
         });
-        verdicts.post(*ix, candidates.collect());
+        verdicts.publish(*ix, candidates.collect());
     }
-    let mut judge = Judge::default();
-    for (rows, outcomes) in pass.rows.chunks(prefetch::MANY).zip(found.outcomes.chunks(prefetch::MANY)) {
+    let mut evaluator = Evaluator::default();
+    for (rows, outcomes) in pass.rows.chunks(prefetch::BATCH).zip(allocation.outcomes.chunks(prefetch::BATCH))
+    {
         outcomes
             .iter()
             .filter_map(|outcome| outcome.acquired.first())
-            .for_each(|slot| pass.fleet.fetch(*slot));
-        verdicts.fetch_all(outcomes.iter().map(|outcome| outcome.seat));
+            .for_each(|slot| pass.fleet.prefetch(*slot));
+        verdicts.prefetch_all(outcomes.iter().map(|outcome| outcome.handle));
         for (row, outcome) in rows.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_open()) {
-            judge.of(pass, row, outcome).write(verdicts, outcome.seat);
-            outcome.choice.iter().for_each(|choice| tell(verdicts, outcome.seat, choice, pass.symbols));
+            evaluator.of(pass, row, outcome).write(verdicts, outcome.handle);
+            outcome
+                .choice
+                .iter()
+                .for_each(|choice| write_domain(verdicts, outcome.handle, choice, pass.symbols));
         }
     }
 }
@@ -106,9 +110,9 @@ impl Finding {
         }
     }
 
-    pub(super) fn write(self, verdicts: &mut Verdicts, seat: Seat) {
-        if verdicts.get(seat).is_some_and(|known| Self::read(known) != self)
-            && let Some(verdict) = verdicts.edit(seat)
+    pub(super) fn write(self, verdicts: &mut Verdicts, handle: RowHandle) {
+        if verdicts.get(handle).is_some_and(|known| Self::read(known) != self)
+            && let Some(verdict) = verdicts.edit(handle)
         {
             verdict.satisfied = self.reason == UnmetReason::Unspecified;
             [verdict.claimed, verdict.bootstraps, verdict.provisions] = self.machines;
@@ -121,11 +125,11 @@ impl Finding {
 
 /// Judges rows that credit does not cover, and counts supply once for all that see the same.
 #[derive(Debug, Default)]
-struct Judge {
-    supply: KeyedMap<(ProfileIx, Lanes, LaneSet), MatchingSupply>,
+struct Evaluator {
+    supply: KeyedMap<(ProfileIx, ResourceVector, DimensionSet), MatchingSupply>,
 }
 
-impl Judge {
+impl Evaluator {
     fn of(&mut self, pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> Finding {
         let supply = (!outcome.residual.is_zero()).then(|| self.supply(pass, row));
         let dimensions = &pass.symbols.dimensions;
@@ -140,7 +144,7 @@ impl Judge {
     }
 
     fn supply(&mut self, pass: &Pass<'_>, row: &Row) -> MatchingSupply {
-        let demanded: LaneSet = row.aggregate.positive().collect();
+        let demanded: DimensionSet = row.aggregate.positive().collect();
         let key = (row.profile, row.min_unit.clone(), demanded);
         if let Some(supply) = self.supply.get(&key) {
             return *supply;
@@ -177,7 +181,7 @@ pub(super) fn machines(pass: &Pass<'_>, outcome: &Outcome) -> [u32; 3] {
 
 pub(super) fn preemption(pass: &Pass<'_>, outcome: &Outcome) -> Option<Preemption> {
     (!outcome.victims().is_empty()).then(|| {
-        let mut freed = Lanes::default();
+        let mut freed = ResourceVector::default();
         outcome.victims().iter().for_each(|slot| freed.add(pass.fleet.capacity(*slot)));
         Preemption {
             victims: count(outcome.victims().len()),
@@ -187,7 +191,7 @@ pub(super) fn preemption(pass: &Pass<'_>, outcome: &Outcome) -> Option<Preemptio
 }
 
 /// Says in the verdict of a row what it wants now.
-pub(crate) fn renew(verdict: &mut Verdict, row: &Row) {
+pub(crate) fn update_demand(verdict: &mut Verdict, row: &Row) {
     verdict.need = row.need.clone();
     if let Some(needs) = &row.gangs {
         verdict.gangs.satisfied = needs.len();
@@ -210,11 +214,14 @@ fn reason(outcome: &Outcome, supply: Option<MatchingSupply>) -> UnmetReason {
 }
 
 /// Writes down where a gang goes.
-fn tell(verdicts: &mut Verdicts, seat: Seat, choice: &Choice, symbols: &Symbols) {
-    verdicts.subscribe(seat, choice.bulletin);
+fn write_domain(verdicts: &mut Verdicts, handle: RowHandle, choice: &Choice, symbols: &Symbols) {
+    verdicts.subscribe(handle, choice.shared_list);
     let domain = choice.domain.and_then(|domain| symbols.value_text(domain.value));
-    let told = || {
-        choice.candidates.iter().filter_map(|told| Some((symbols.value_text(told.value)?, told.per_mille)))
+    let named = || {
+        choice
+            .candidates
+            .iter()
+            .filter_map(|coverage| Some((symbols.value_text(coverage.value)?, coverage.per_mille)))
     };
     // Each text is kept once.
     let is_there = |known: &SameVerdict| {
@@ -223,10 +230,10 @@ fn tell(verdicts: &mut Verdicts, seat: Seat, choice: &Choice, symbols: &Symbols)
     };
     let stays = |known: &SameVerdict| {
         let candidates = known.candidates.iter().map(|known| (Arc::as_ptr(&known.domain), known.per_mille));
-        is_there(known) && candidates.eq(told().map(|(text, per_mille)| (Arc::as_ptr(text), per_mille)))
+        is_there(known) && candidates.eq(named().map(|(text, per_mille)| (Arc::as_ptr(text), per_mille)))
     };
-    if !verdicts.get(seat).and_then(|verdict| verdict.same.as_ref()).is_some_and(stays)
-        && let Some(verdict) = verdicts.edit(seat)
+    if !verdicts.get(handle).and_then(|verdict| verdict.same.as_ref()).is_some_and(stays)
+        && let Some(verdict) = verdicts.edit(handle)
     {
         let same = verdict.same.get_or_insert_with(|| SameVerdict {
             domain: None,
@@ -238,7 +245,7 @@ fn tell(verdicts: &mut Verdicts, seat: Seat, choice: &Choice, symbols: &Symbols)
         }
         // Most candidates stay, and their texts are not counted down and up again.
         let candidates = &mut same.candidates;
-        for (at, (text, per_mille)) in told().enumerate() {
+        for (at, (text, per_mille)) in named().enumerate() {
             let known = (at..candidates.len()).find(|other| Arc::ptr_eq(&candidates[*other].domain, text));
             let from = known.unwrap_or_else(|| {
                 candidates.truncate(choice.candidates.len() - 1);

@@ -2,11 +2,11 @@
 
 use smallvec::SmallVec;
 
-use crate::model::resource_vector::Lanes;
+use crate::model::resource_vector::ResourceVector;
 
 /// One resource of a row on its way.
 #[derive(Debug, Clone, Copy, PartialEq)]
-struct Lane {
+struct Progress {
     wanted: i64,
     /// What the machines so far offer, up to the one that covers the lane.
     taken: i64,
@@ -14,7 +14,7 @@ struct Lane {
     before: i64,
 }
 
-impl Lane {
+impl Progress {
     fn room_for(&self, amount: i64) -> i64 {
         if self.taken < self.wanted && amount > 0 { (self.wanted - self.taken - 1) / amount + 1 } else { 0 }
     }
@@ -22,17 +22,17 @@ impl Lane {
 
 /// What a row lacks.
 #[derive(Debug, Default)]
-pub(crate) struct Gap {
-    lanes: Vec<Lane>,
+pub(crate) struct Deficit {
+    dimensions: Vec<Progress>,
     /// How many are not covered.
     open: usize,
 }
 
-impl Gap {
+impl Deficit {
     /// Begins anew, with nothing taken.
-    pub(crate) fn reset(&mut self, wanted: &Lanes) {
-        self.lanes.clear();
-        self.lanes.extend(wanted.amounts().iter().map(|wanted| Lane {
+    pub(crate) fn reset(&mut self, wanted: &ResourceVector) {
+        self.dimensions.clear();
+        self.dimensions.extend(wanted.amounts().iter().map(|wanted| Progress {
             wanted: *wanted,
             taken: 0,
             before: -1,
@@ -45,58 +45,60 @@ impl Gap {
     }
 
     /// Takes a machine of this worth, by lane, if it lessens what is missing. Says whether it does.
-    pub(crate) fn take(&mut self, worth: &[i64]) -> bool {
+    pub(crate) fn take(&mut self, usable: &[i64]) -> bool {
         let mut helps = false;
-        for (lane, amount) in self.lanes.iter_mut().zip(worth) {
-            if lane.taken < lane.wanted && *amount > 0 {
+        for (progress, amount) in self.dimensions.iter_mut().zip(usable) {
+            if progress.taken < progress.wanted && *amount > 0 {
                 helps = true;
-                (lane.before, lane.taken) = (lane.taken, lane.taken.saturating_add(*amount));
-                self.open -= usize::from(lane.taken >= lane.wanted);
+                (progress.before, progress.taken) = (progress.taken, progress.taken.saturating_add(*amount));
+                self.open -= usize::from(progress.taken >= progress.wanted);
             }
         }
         helps
     }
 
     /// How many machines of this worth would each lessen what is missing.
-    pub(crate) fn room_for(&self, worth: &[i64]) -> usize {
-        let numbers = self.lanes.iter().zip(worth).map(|(lane, amount)| lane.room_for(*amount));
+    pub(crate) fn room_for(&self, usable: &[i64]) -> usize {
+        let numbers = self.dimensions.iter().zip(usable).map(|(progress, amount)| progress.room_for(*amount));
         usize::try_from(numbers.max().unwrap_or(0)).unwrap_or(usize::MAX)
     }
 
     /// [`Self::take`], so many times.
-    pub(crate) fn take_many(&mut self, worth: &[i64], number: usize) {
+    pub(crate) fn take_many(&mut self, usable: &[i64], number: usize) {
         let Some(but_one) = number.checked_sub(1).and_then(|number| i64::try_from(number).ok()) else {
             return;
         };
-        for (lane, amount) in self.lanes.iter_mut().zip(worth) {
-            lane.taken += amount * (lane.room_for(*amount) - 1).clamp(0, but_one);
+        for (progress, amount) in self.dimensions.iter_mut().zip(usable) {
+            progress.taken += amount * (progress.room_for(*amount) - 1).clamp(0, but_one);
         }
-        self.take(worth);
+        self.take(usable);
     }
 
-    pub(crate) fn missing(&self) -> Lanes {
-        self.lanes.iter().map(|lane| (lane.wanted - lane.taken).max(0)).collect()
+    pub(crate) fn missing(&self) -> ResourceVector {
+        self.dimensions.iter().map(|progress| (progress.wanted - progress.taken).max(0)).collect()
     }
 
     /// `None`: the row is not covered.
-    pub(crate) fn leeway(&self) -> Option<Leeway> {
-        self.is_closed().then(|| Leeway(self.lanes.iter().map(|lane| (lane.before, lane.taken)).collect()))
+    pub(crate) fn bounds(&self) -> Option<DemandBounds> {
+        self.is_closed().then(|| {
+            DemandBounds(self.dimensions.iter().map(|progress| (progress.before, progress.taken)).collect())
+        })
     }
 }
 
 /// Bounds of what a row wants, by lane: more than the first amount, and at most the second. Along the machines that it takes,
 /// each lane is covered by the same one for all amounts between them, so the walk passes and takes the same ones.
 #[derive(Debug)]
-pub(crate) struct Leeway(SmallVec<[(i64, i64); 4]>);
+pub(crate) struct DemandBounds(SmallVec<[(i64, i64); 4]>);
 
-impl Leeway {
+impl DemandBounds {
     /// Whether a row that wants so much takes the same machines.
-    pub(crate) fn allows(&self, wanted: &Lanes) -> bool {
+    pub(crate) fn allows(&self, wanted: &ResourceVector) -> bool {
         let amounts = wanted.amounts();
-        let lanes = 0..self.0.len().max(amounts.len());
-        lanes.into_iter().all(|lane| {
-            let (more_than, at_most) = self.0.get(lane).copied().unwrap_or((-1, 0));
-            let amount = wanted.get(lane);
+        let dimensions = 0..self.0.len().max(amounts.len());
+        dimensions.into_iter().all(|progress| {
+            let (more_than, at_most) = self.0.get(progress).copied().unwrap_or((-1, 0));
+            let amount = wanted.get(progress);
             more_than < amount && amount <= at_most
         })
     }
@@ -106,20 +108,20 @@ impl Leeway {
 mod tests {
     use super::*;
 
-    fn lanes(amounts: &[i64]) -> Lanes {
+    fn vector(amounts: &[i64]) -> ResourceVector {
         amounts.iter().copied().collect()
     }
 
-    fn leeway(wanted: &[i64], machines: &[&[i64]]) -> Option<Leeway> {
-        let mut gap = Gap::default();
-        gap.reset(&lanes(wanted));
-        assert!(machines.iter().all(|machine| gap.take(machine)));
-        gap.leeway()
+    fn bounds(wanted: &[i64], machines: &[&[i64]]) -> Option<DemandBounds> {
+        let mut deficit = Deficit::default();
+        deficit.reset(&dimensions(wanted));
+        assert!(machines.iter().all(|machine| deficit.take(machine)));
+        deficit.bounds()
     }
 
     #[test]
-    fn a_row_takes_the_same_machines_while_each_lane_ends_at_the_same_one() {
-        let leeway = leeway(&[9, 17], &[&[4, 16], &[4, 16], &[8]]).expect("it is covered");
+    fn a_row_takes_the_same_machines_within_its_bounds() {
+        let bounds = bounds(&[9, 17], &[&[4, 16], &[4, 16], &[8]]).expect("it is covered");
         for (wanted, allowed) in [
             (&[9, 17][..], true),
             (&[16, 32], true),
@@ -131,37 +133,37 @@ mod tests {
             (&[16, 32, 1], false),
             (&[16, 32, 0], true),
         ] {
-            assert_eq!(leeway.allows(&lanes(wanted)), allowed, "{wanted:?}");
+            assert_eq!(bounds.allows(&dimensions(wanted)), allowed, "{wanted:?}");
         }
     }
 
     proptest::proptest! {
         #[test]
-        fn machines_of_one_worth_count_as_if_each_came_alone(wanted: [u8; 3], runs: [([u8; 3], u8); 3]) {
-            let (mut alone, mut together) = (Gap::default(), Gap::default());
-            alone.reset(&lanes(&wanted.map(i64::from)));
-            together.reset(&lanes(&wanted.map(i64::from)));
-            for (worth, number) in runs {
-                let (worth, number) = (worth.map(|amount| i64::from(amount % 12)), usize::from(number % 40));
-                let taken = (0..number).filter(|_| alone.take(&worth)).count();
-                assert_eq!(together.room_for(&worth).min(number), taken);
-                together.take_many(&worth, taken);
-                assert_eq!((&alone.lanes, alone.open), (&together.lanes, together.open));
+        fn equal_machines_count_as_if_each_came_alone(wanted: [u8; 3], runs: [([u8; 3], u8); 3]) {
+            let (mut alone, mut together) = (Deficit::default(), Deficit::default());
+            alone.reset(&dimensions(&wanted.map(i64::from)));
+            together.reset(&dimensions(&wanted.map(i64::from)));
+            for (usable, number) in runs {
+                let (usable, number) = (usable.map(|amount| i64::from(amount % 12)), usize::from(number % 40));
+                let taken = (0..number).filter(|_| alone.take(&usable)).count();
+                assert_eq!(together.room_for(&usable).min(number), taken);
+                together.take_many(&usable, taken);
+                assert_eq!((&alone.dimensions, alone.open), (&together.dimensions, together.open));
             }
         }
     }
 
     #[test]
-    fn what_is_not_covered_has_no_leeway() {
-        assert!(leeway(&[9, 17], &[&[8, 32]]).is_none());
-        assert!(leeway(&[1], &[]).is_none());
-        let nothing = leeway(&[], &[]).expect("nothing is covered by nothing");
-        assert!(nothing.allows(&lanes(&[0])) && !nothing.allows(&lanes(&[1])));
+    fn an_uncovered_row_has_no_bounds() {
+        assert!(bounds(&[9, 17], &[&[8, 32]]).is_none());
+        assert!(bounds(&[1], &[]).is_none());
+        let nothing = bounds(&[], &[]).expect("nothing is covered by nothing");
+        assert!(nothing.allows(&dimensions(&[0])) && !nothing.allows(&dimensions(&[1])));
     }
 
     #[test]
     fn amounts_at_the_end_of_the_number_range_are_covered_in_sum() {
-        let leeway = leeway(&[i64::MAX], &[&[i64::MAX - 1], &[i64::MAX]]).expect("it is covered");
-        assert!(leeway.allows(&lanes(&[i64::MAX])) && !leeway.allows(&lanes(&[i64::MAX - 1])));
+        let bounds = bounds(&[i64::MAX], &[&[i64::MAX - 1], &[i64::MAX]]).expect("it is covered");
+        assert!(bounds.allows(&dimensions(&[i64::MAX])) && !bounds.allows(&dimensions(&[i64::MAX - 1])));
     }
 }

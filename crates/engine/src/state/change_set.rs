@@ -6,73 +6,73 @@
 use smallvec::SmallVec;
 
 use crate::base::bits::ClassBits;
-use crate::base::index::{ClassIx, StampIx};
+use crate::base::index::{AttributionIx, ClassIx};
 
 /// For what a turn is taken again. Each includes those before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Minds {
+pub(crate) enum Trigger {
     /// Nothing: the second turn of a row that the first one settles.
-    Nothing,
+    Never,
     /// One more machine with the row's stamp.
-    Own,
+    OwnAdded,
     /// One more that matches. Those that it passed were of no use to it.
-    More,
+    MatchAdded,
     /// One less that matches, too: a gang compares all that there is.
-    Any,
+    MatchChanged,
     /// It is taken in the next walk, whatever happens.
-    Due,
+    Always,
 }
 
 /// The news of one cluster.
 #[derive(Debug, Default)]
-pub(crate) struct News {
+pub(crate) struct ChangeSet {
     /// All turns are due, so nothing is noted.
-    pub(crate) is_all: bool,
-    /// Those of `more`, in ascending order.
-    stamps: SmallVec<[StampIx; 4]>,
-    more: ClassBits,
-    less: ClassBits,
+    pub(crate) all_invalid: bool,
+    /// Those of `added`, in ascending order.
+    attributions: SmallVec<[AttributionIx; 4]>,
+    added: ClassBits,
+    removed: ClassBits,
 }
 
-impl News {
+impl ChangeSet {
     /// Later turns may find a machine that they did not find, or find it in another part of the walk.
-    pub(crate) fn more(&mut self, class: ClassIx, stamp: StampIx) {
-        if !self.is_all {
-            self.more.insert(class);
-            self.own(stamp);
+    pub(crate) fn added(&mut self, class: ClassIx, attribution: AttributionIx) {
+        if !self.all_invalid {
+            self.added.insert(class);
+            self.attribution_changed(attribution);
         }
     }
 
     /// Later turns may miss a machine that they found.
-    pub(crate) fn less(&mut self, class: ClassIx) {
-        if !self.is_all {
-            self.less.insert(class);
+    pub(crate) fn removed(&mut self, class: ClassIx) {
+        if !self.all_invalid {
+            self.removed.insert(class);
         }
     }
 
     /// Something happened that concerns only the rows of a stamp.
-    pub(crate) fn own(&mut self, stamp: StampIx) {
-        if let Err(at) = self.stamps.binary_search(&stamp) {
-            self.stamps.insert(at, stamp);
+    pub(crate) fn attribution_changed(&mut self, attribution: AttributionIx) {
+        if let Err(at) = self.attributions.binary_search(&attribution) {
+            self.attributions.insert(at, attribution);
         }
     }
 
     /// Whether a turn of a row with this stamp is taken. `matches`: the classes that match the row, 64 in a word.
-    pub(crate) fn concern<'m>(
+    pub(crate) fn invalidates<'m>(
         &self,
-        minds: Minds,
-        stamp: StampIx,
+        trigger: Trigger,
+        attribution: AttributionIx,
         matches: impl FnOnce() -> &'m [u64],
     ) -> bool {
-        match minds {
-            Minds::Nothing => false,
-            Minds::Due => true,
-            _ if self.stamps.binary_search(&stamp).is_ok() => true,
-            Minds::Own => false,
-            Minds::More => self.more.meets(matches()),
-            Minds::Any => {
+        match trigger {
+            Trigger::Never => false,
+            Trigger::Always => true,
+            _ if self.attributions.binary_search(&attribution).is_ok() => true,
+            Trigger::OwnAdded => false,
+            Trigger::MatchAdded => self.added.meets(matches()),
+            Trigger::MatchChanged => {
                 let matches = matches();
-                self.more.meets(matches) || self.less.meets(matches)
+                self.added.meets(matches) || self.removed.meets(matches)
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::base::buffers::lengthen;
+use crate::base::buffers::grow_column;
 use crate::base::index::{ClusterIx, PoolIx, RowIx, Slot};
 use crate::fleet::Fleet;
 
@@ -53,7 +53,7 @@ impl Claims {
     pub(crate) fn none(fleet: &Fleet) -> Self {
         let by_pool = (0..fleet.pools.len()).map(|at| Left::all(fleet, PoolIx::new(at))).collect();
         let mut by_slot = Vec::new();
-        lengthen(&mut by_slot, fleet.slots(), Claim::NOBODY);
+        grow_column(&mut by_slot, fleet.slots(), Claim::NOBODY);
         Self { by_slot, by_pool, pooled: Vec::new() }
     }
 
@@ -117,7 +117,7 @@ impl Claims {
     }
 
     /// Gives a machine back to its pool.
-    pub(crate) fn give_back(&mut self, fleet: &Fleet, slot: Slot, pool: PoolIx) {
+    pub(crate) fn release(&mut self, fleet: &Fleet, slot: Slot, pool: PoolIx) {
         self.set(slot, Claim::NOBODY);
         self.pooled.push((slot, pool));
         let Left { free, cursor } = &mut self.by_pool[pool.at()];
@@ -130,13 +130,13 @@ impl Claims {
     /// The first unclaimed machine of a pool, and how many were passed on the way to it.
     pub(crate) fn head(&mut self, fleet: &Fleet, pool: PoolIx) -> (Option<Slot>, usize) {
         let Left { free, cursor } = &mut self.by_pool[pool.at()];
-        let ahead = &fleet.pools.get(pool).members()[*cursor as usize..];
-        let passed = match ahead.len() - *free as usize {
+        let rest = &fleet.pools.get(pool).members()[*cursor as usize..];
+        let passed = match rest.len() - *free as usize {
             0 => 0,
-            _ => ahead.iter().take_while(|slot| self.by_slot[slot.at()] != Claim::NOBODY).count(),
+            _ => rest.iter().take_while(|slot| self.by_slot[slot.at()] != Claim::NOBODY).count(),
         };
         *cursor = cursor.saturating_add(u32::try_from(passed).unwrap_or(u32::MAX));
-        (ahead.get(passed).copied(), passed)
+        (rest.get(passed).copied(), passed)
     }
 }
 

@@ -5,14 +5,14 @@ use crate::base::index::Slot;
 
 /// What the phase took out of the others' hands.
 #[derive(Debug, Default)]
-pub(crate) struct Taken {
+pub(crate) struct PreemptionSet {
     /// Machines that are preempted, with their effective priority.
     pub(crate) victims: Map<Slot, i32>,
     /// Machines kept for gangs that move.
     pub(crate) reserved: Set<Slot>,
 }
 
-impl Taken {
+impl PreemptionSet {
     pub(crate) fn is_empty(&self) -> bool {
         self.victims.is_empty() && self.reserved.is_empty()
     }

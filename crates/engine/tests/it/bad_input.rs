@@ -9,7 +9,7 @@ use crate::dsl::{M, N, cluster, demand, engine, machine, need, secs};
 fn effort(machines: &[M], demands: &[(&str, &[N])]) -> u64 {
     let mut engine = engine(Policy::default(), machines, demands);
     engine.decide(secs(0));
-    engine.effort().machines
+    engine.stats().machines
 }
 
 /// Idle machines, each alone in its rack.
@@ -64,14 +64,14 @@ fn a_thousand_new_label_keys_from_one_cluster() {
         engine.apply(demand("a", &wants(round)));
         let decisions = engine.decide(secs(0));
         assert_eq!(decisions.actions.len(), if round == 0 { 300 } else { 0 });
-        efforts.push(engine.effort().machines);
+        efforts.push(engine.stats().machines);
     }
     assert!(efforts[0] <= 20 * (300 + 1000), "{efforts:?}");
     assert!(efforts[1..].iter().all(|effort| *effort == efforts[1]), "{efforts:?}");
     // Back at the beginning: as if nothing had been.
     engine.apply(demand("a", &wants(0)));
     assert_eq!(engine.decide(secs(0)).actions.len(), 300);
-    assert_eq!(engine.effort().machines, efforts[0]);
+    assert_eq!(engine.stats().machines, efforts[0]);
 }
 
 /// Nothing wanted, nothing needed of a machine, nothing offered, and numbers at their ends.

@@ -1,13 +1,13 @@
 //! How much a decision looks at: no more than what may have changed, and every look counts.
 
-use bigfleet_engine::{Effort, Engine, Policy};
+use bigfleet_engine::{DecisionStats, Engine, Policy};
 use bigfleet_types::{CapacityType, MachineState, Operator, WhenUnsatisfiable, keys};
 
 use crate::dsl::{M, demand, engine, gpu, gpu_need, gpus, machine, need, reclaim_after, secs};
 
 fn effort(engine: &mut Engine, at: i64) -> (u64, u64) {
     engine.decide(secs(at));
-    let Effort { needs, machines } = engine.effort();
+    let DecisionStats { needs, machines } = engine.stats();
     (needs, machines)
 }
 
@@ -35,17 +35,17 @@ fn a_need_that_changes_within_its_machines_has_no_turn() {
     let fleet = gpus(4, "c", |m| m.configured("a").of(&changes.build()));
     let mut engine = engine(Policy::default(), &fleet, &[("a", &[changes, leans.clone()])]);
     engine.decide(secs(0));
-    assert_eq!(engine.effort().needs, 2);
+    assert_eq!(engine.stats().needs, 2);
     for (amount, turns) in [(18, 0), (24, 0), (17, 0), (16, 2), (15, 0), (17, 2), (8, 2), (0, 2), (1, 2)] {
         let wants = need(5, &format!("nvidia.com/gpu={amount}"));
         engine.apply(demand("a", &[wants.clone(), leans.clone()]));
         let decisions = engine.decide(secs(0));
-        assert_eq!(engine.effort().needs, turns, "{amount}");
+        assert_eq!(engine.stats().needs, turns, "{amount}");
         let verdict =
             decisions.verdicts.iter().find(|verdict| verdict.need.group == wants.build().group).unwrap();
         assert_eq!(verdict.need.aggregate, wants.build().aggregate);
         assert_eq!((verdict.satisfied, verdict.claimed), (true, u32::div_ceil(amount, 8)), "{amount}");
-        assert_eq!(decisions, engine.decide_afresh(secs(0)));
+        assert_eq!(decisions, engine.decide_full(secs(0)));
     }
 }
 
@@ -68,8 +68,8 @@ fn a_machine_created_for_nobody_known_concerns_only_those_who_count_on_it() {
     ] {
         engine.apply(event);
         let decisions = engine.decide(secs(0));
-        assert_eq!(engine.effort().needs, turns, "{what}");
-        assert_eq!(decisions, engine.decide_afresh(secs(0)), "{what}");
+        assert_eq!(engine.stats().needs, turns, "{what}");
+        assert_eq!(decisions, engine.decide_full(secs(0)), "{what}");
     }
 }
 

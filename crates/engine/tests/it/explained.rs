@@ -31,7 +31,7 @@ proptest! {
         let (mut asked, mut silent) = (case.engine(), case.engine());
         let (decisions, explanation) = asked.decide_explained(NOW, &Question::default());
         prop_assert_eq!(&decisions, &silent.decide(NOW));
-        prop_assert_eq!(asked.effort(), silent.effort());
+        prop_assert_eq!(asked.stats(), silent.stats());
         prop_assert_eq!(asked.decide(secs(5)), silent.decide(secs(5)));
         prop_assert_eq!(explanation.actions.len(), decisions.actions.len());
         prop_assert_eq!(explanation.needs.len(), decisions.verdicts.len());

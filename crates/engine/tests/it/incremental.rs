@@ -119,7 +119,7 @@ fn want(engine: &mut Engine, name: &str, rows: &[&Need]) {
 
 /// Decides as an engine does that knows nothing of before.
 fn decides_as_afresh(engine: &mut Engine) {
-    let (afresh, _) = engine.content().decide(secs(1));
+    let (afresh, _) = engine.snapshot().decide(secs(1));
     assert_eq!(engine.decide(secs(1)), afresh);
 }
 
@@ -258,8 +258,8 @@ fn many_transitions_at_once_say_what_their_records_say() {
         by_handle.apply_transitions(&all);
         all.clear();
         assert!(all.is_empty());
-        assert!(by_handle.content().machines().eq(by_record.content().machines()), "round {round}");
-        assert_eq!(by_handle.decide(secs(0)), by_record.decide_afresh(secs(0)));
+        assert!(by_handle.snapshot().machines().eq(by_record.snapshot().machines()), "round {round}");
+        assert_eq!(by_handle.decide(secs(0)), by_record.decide_full(secs(0)));
     }
 }
 
@@ -297,9 +297,9 @@ fn the_record_of_a_transition_holds_and_not_its_cause() {
                 engine.apply(demand("a", std::slice::from_ref(&key)));
             }
             engine.apply_transitions(&one);
-            let known: Vec<_> = engine.content().machines().collect();
+            let known: Vec<_> = engine.snapshot().machines().collect();
             engine.apply(m.event());
-            assert_eq!(known, engine.content().machines().collect::<Vec<_>>(), "{at}, {is_numbered_anew}");
+            assert_eq!(known, engine.snapshot().machines().collect::<Vec<_>>(), "{at}, {is_numbered_anew}");
         }
     }
 }

@@ -25,7 +25,7 @@ fn ex51_excess_goes_once_the_cluster_has_spoken() {
     let both = [gpu("x").configured("a"), gpu("y").configured("b")];
     let mut engine = engine(Policy::default(), &both, &[("b", &[])]);
     assert_eq!(lines(&engine.decide(secs(0))), ["Reclaim y b"]);
-    assert!(engine.heard(&cluster("b")) && !engine.heard(&cluster("a")));
+    assert!(engine.has_reported(&cluster("b")) && !engine.has_reported(&cluster("a")));
 }
 
 #[test]

@@ -87,12 +87,12 @@ pub struct Hint(Option<(u32, Owner)>);
 
 impl Hint {
     pub(crate) fn new(owner: Owner, symbols: &Symbols) -> Self {
-        Self(Some((symbols.numbering, owner)))
+        Self(Some((symbols.epoch, owner)))
     }
 
     /// Whom it names, unless all was numbered anew since.
     pub(crate) fn owner(self, symbols: &Symbols) -> Option<Owner> {
-        self.0.filter(|(numbering, _)| *numbering == symbols.numbering).map(|(_, owner)| owner)
+        self.0.filter(|(epoch, _)| *epoch == symbols.epoch).map(|(_, owner)| owner)
     }
 }
 

@@ -6,10 +6,10 @@ use std::cmp::Reverse;
 use super::verdict::{Candidate, SameVerdict, Verdict};
 
 /// A verdict that names only the gang's own domains, with the best of a bulletin among them.
-pub(super) fn completed(abridged: &Verdict, bulletin: &[Candidate]) -> Verdict {
+pub(super) fn merged(abridged: &Verdict, shared_list: &[Candidate]) -> Verdict {
     let mut verdict = abridged.clone();
     if let Some(SameVerdict { candidates, .. }) = &mut verdict.same {
-        for free in bulletin {
+        for free in shared_list {
             // What is free in one of its own is counted there.
             if candidates.iter().all(|own| own.domain != free.domain) {
                 candidates.push(free.clone());

@@ -5,11 +5,11 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
-use super::shared_candidates::completed;
+use super::shared_candidates::merged;
 use super::verdict::{Candidate, Verdict};
-use crate::base::index::BulletinIx;
+use crate::base::index::SharedListIx;
 use crate::base::prefetch;
-use crate::model::step::Seat;
+use crate::model::step::RowHandle;
 
 /// One verdict per Need after folding. As a slice they are in precedence order, which whoever reads them first pays for; a copy
 /// is cheap and stays as it is.
@@ -17,12 +17,12 @@ use crate::model::step::Seat;
 /// [`Self::changes`] and [`Self::unordered`] make nothing, and give them *abridged*: of a gang that the machines of its cluster cover,
 /// the candidates may be only those where it has a claim on something. All else is as in the slice.
 #[derive(Clone, Default)]
-pub struct Verdicts(Arc<Kept>);
+pub struct Verdicts(Arc<Inner>);
 
 #[derive(Default)]
-struct Kept {
+struct Inner {
     by_cluster: Vec<Arc<List>>,
-    bulletins: Vec<Arc<[Candidate]>>,
+    shared_lists: Vec<Arc<[Candidate]>>,
     ordered: OnceLock<Vec<Arc<Verdict>>>,
 }
 
@@ -33,15 +33,15 @@ type List = Vec<Entry>;
 struct Entry {
     verdict: Option<Arc<Verdict>>,
     /// What completes it, if it is abridged.
-    bulletin: Option<BulletinIx>,
+    shared_list: Option<SharedListIx>,
 }
 
-impl Clone for Kept {
+impl Clone for Inner {
     /// To be changed, so the order is not worth a copy.
     fn clone(&self) -> Self {
         Self {
             by_cluster: self.by_cluster.clone(),
-            bulletins: self.bulletins.clone(),
+            shared_lists: self.shared_lists.clone(),
             ordered: OnceLock::new(),
         }
     }
@@ -83,61 +83,61 @@ impl Verdicts {
         self.0.by_cluster.iter().flat_map(|list| list.iter())
     }
 
-    fn entry(&self, seat: Seat) -> Option<&Entry> {
-        self.0.by_cluster.get(seat.cluster.at())?.get(seat.at as usize)
+    fn entry(&self, handle: RowHandle) -> Option<&Entry> {
+        self.0.by_cluster.get(handle.cluster.at())?.get(handle.at as usize)
     }
 
     /// The verdict of a row.
-    pub(crate) fn get(&self, seat: Seat) -> Option<&Verdict> {
-        self.entry(seat)?.verdict.as_deref()
+    pub(crate) fn get(&self, handle: RowHandle) -> Option<&Verdict> {
+        self.entry(handle)?.verdict.as_deref()
     }
 
     /// Prefetches it.
-    pub(crate) fn fetch(&self, seat: Seat) {
-        self.get(seat).into_iter().for_each(prefetch::fetch_shared);
+    pub(crate) fn prefetch(&self, handle: RowHandle) {
+        self.get(handle).into_iter().for_each(prefetch::shared);
     }
 
     /// Prefetches those of some rows, and the way to them step by step.
-    pub(crate) fn fetch_all(&self, seats: impl Iterator<Item = Seat> + Clone) {
-        let list = |seat: Seat| self.0.by_cluster.get(seat.cluster.at()).map(|list| &**list);
-        seats.clone().filter_map(list).for_each(prefetch::fetch_shared);
-        seats.clone().filter_map(|seat| self.entry(seat)).for_each(prefetch::fetch);
-        seats.for_each(|seat| self.fetch(seat));
+    pub(crate) fn prefetch_all(&self, handles: impl Iterator<Item = RowHandle> + Clone) {
+        let list = |handle: RowHandle| self.0.by_cluster.get(handle.cluster.at()).map(|list| &**list);
+        handles.clone().filter_map(list).for_each(prefetch::shared);
+        handles.clone().filter_map(|handle| self.entry(handle)).for_each(prefetch::value);
+        handles.for_each(|handle| self.prefetch(handle));
     }
 
     /// The verdict of a row, to be changed. Whoever has a copy keeps the old one.
-    pub(crate) fn edit(&mut self, seat: Seat) -> Option<&mut Verdict> {
-        self.entry_mut(seat).verdict.as_mut().map(Arc::make_mut)
+    pub(crate) fn edit(&mut self, handle: RowHandle) -> Option<&mut Verdict> {
+        self.entry_mut(handle).verdict.as_mut().map(Arc::make_mut)
     }
 
     /// A row came to a seat, or left it.
-    pub(crate) fn replace(&mut self, seat: Seat, verdict: Option<Verdict>) {
-        *self.entry_mut(seat) = Entry { verdict: verdict.map(Arc::new), bulletin: None };
+    pub(crate) fn replace(&mut self, handle: RowHandle, verdict: Option<Verdict>) {
+        *self.entry_mut(handle) = Entry { verdict: verdict.map(Arc::new), shared_list: None };
     }
 
     /// Says what completes the verdict of a gang from now on, if anything.
-    pub(crate) fn subscribe(&mut self, seat: Seat, bulletin: Option<BulletinIx>) {
-        if self.entry(seat).is_some_and(|entry| entry.bulletin != bulletin) {
-            self.entry_mut(seat).bulletin = bulletin;
+    pub(crate) fn subscribe(&mut self, handle: RowHandle, shared_list: Option<SharedListIx>) {
+        if self.entry(handle).is_some_and(|entry| entry.shared_list != shared_list) {
+            self.entry_mut(handle).shared_list = shared_list;
         }
     }
 
     /// Says what a bulletin names from now on.
-    pub(crate) fn post(&mut self, ix: BulletinIx, best: Arc<[Candidate]>) {
-        let bulletins = &mut self.kept_mut().bulletins;
-        bulletins.resize_with(bulletins.len().max(ix.at() + 1), Arc::default);
-        bulletins[ix.at()] = best;
+    pub(crate) fn publish(&mut self, ix: SharedListIx, best: Arc<[Candidate]>) {
+        let shared_lists = &mut self.inner_mut().shared_lists;
+        shared_lists.resize_with(shared_lists.len().max(ix.at() + 1), Arc::default);
+        shared_lists[ix.at()] = best;
     }
 
-    fn kept_mut(&mut self) -> &mut Kept {
-        let kept = Arc::make_mut(&mut self.0);
-        kept.ordered.take();
-        kept
+    fn inner_mut(&mut self) -> &mut Inner {
+        let inner = Arc::make_mut(&mut self.0);
+        inner.ordered.take();
+        inner
     }
 
-    fn entry_mut(&mut self, seat: Seat) -> &mut Entry {
-        let (cluster, place) = (seat.cluster.at(), seat.at as usize);
-        let by_cluster = &mut self.kept_mut().by_cluster;
+    fn entry_mut(&mut self, handle: RowHandle) -> &mut Entry {
+        let (cluster, place) = (handle.cluster.at(), handle.at as usize);
+        let by_cluster = &mut self.inner_mut().by_cluster;
         if cluster >= by_cluster.len() {
             by_cluster.resize_with(cluster + 1, Arc::default);
         }
@@ -149,8 +149,8 @@ impl Verdicts {
     }
 
     fn ordered(&self) -> Vec<Arc<Verdict>> {
-        let all = self.entries().filter_map(|Entry { verdict, bulletin }| match bulletin {
-            Some(ix) => Some(Arc::new(completed(verdict.as_ref()?, &self.0.bulletins[ix.at()]))),
+        let all = self.entries().filter_map(|Entry { verdict, shared_list }| match shared_list {
+            Some(ix) => Some(Arc::new(merged(verdict.as_ref()?, &self.0.shared_lists[ix.at()]))),
             None => verdict.clone(),
         });
         let mut keyed: Vec<_> = all.map(|v| ((v.need.precedence(), v.arrival), v)).collect();
@@ -190,9 +190,12 @@ impl FromIterator<Arc<Verdict>> for Verdicts {
     fn from_iter<I: IntoIterator<Item = Arc<Verdict>>>(verdicts: I) -> Self {
         let ordered: Vec<_> = verdicts.into_iter().collect();
         let by_cluster = vec![Arc::new(
-            ordered.iter().map(|verdict| Entry { verdict: Some(verdict.clone()), bulletin: None }).collect(),
+            ordered
+                .iter()
+                .map(|verdict| Entry { verdict: Some(verdict.clone()), shared_list: None })
+                .collect(),
         )];
-        Self(Arc::new(Kept { by_cluster, bulletins: Vec::new(), ordered: ordered.into() }))
+        Self(Arc::new(Inner { by_cluster, shared_lists: Vec::new(), ordered: ordered.into() }))
     }
 }
 

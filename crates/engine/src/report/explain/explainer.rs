@@ -50,7 +50,7 @@ impl<'q> Explainer<'q> {
         packer: &Packer<'_>,
         outcomes: &[Outcome],
         actions: &[Action],
-        heard: &[bool],
+        reported: &[bool],
         policy: &Policy,
     ) {
         let asked: Vec<bool> =
@@ -60,9 +60,9 @@ impl<'q> Explainer<'q> {
             pass.rows.clone().into_iter().enumerate().filter(|(position, _)| asked[*position])
         {
             // Nobody looked for a Need that wants nothing.
-            pass.matching.look(row.profile, &pass.fleet.classes);
-            let footprint = packer.footprint(outcomes[position].seat);
-            let fates = fates::Fates::new(pass, &self.claims, outcomes, heard, position, footprint);
+            pass.matching.update(row.profile, &pass.fleet.classes);
+            let footprint = packer.footprint(outcomes[position].handle);
+            let fates = fates::Fates::new(pass, &self.claims, outcomes, reported, position, footprint);
             self.explanation.needs.push(NeedExplanation { verdict: places[position], ..fates.explain() });
         }
         self.explanation.needs.sort_by_key(|need| need.verdict);
@@ -72,7 +72,7 @@ impl<'q> Explainer<'q> {
                     && self.question.is_about_machine_of(action.cluster.as_ref())
         };
         self.explanation.actions =
-            reasons::explain(pass, &self.claims, outcomes, actions, heard, policy, &is_about);
+            reasons::explain(pass, &self.claims, outcomes, actions, reported, policy, &is_about);
     }
 
     /// Explains what goes, which are the actions from `start` on.

@@ -14,21 +14,22 @@ use crate::demand::{Mode, Row};
 use crate::model::cost::{AcquireKey, acquire_key};
 use crate::model::event::Eligibility;
 use crate::model::place::{Binding, Place};
-use crate::model::resource_vector::{LaneSet, Lanes};
+use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::pack::Footprint;
 use crate::pass::{Domain, Pass};
 use crate::preempt;
 
 /// How far machines of a class get: they could serve, are too small, or do not match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Standing {
+enum Suitability {
     Fits,
-    BelowFloor,
+    BelowMinUnit,
     Mismatch,
 }
 
 /// Sorts classes; machines with equal keys look the same to the Need.
-type ClassKey = (Standing, AcquireKey, [Arc<str>; 2], u8, Vec<(String, String)>, Vec<Option<Arc<str>>>, u32);
+type ClassKey =
+    (Suitability, AcquireKey, [Arc<str>; 2], u8, Vec<(String, String)>, Vec<Option<Arc<str>>>, u32);
 
 /// By rule and number of the state.
 type FatesOfClass = BTreeMap<(Rule, u8), Fate>;
@@ -37,7 +38,7 @@ type FatesOfClass = BTreeMap<(Rule, u8), Fate>;
 pub(super) struct Fates<'p, 'a> {
     pass: &'p Pass<'a>,
     claims: &'p [Option<usize>],
-    heard: &'p [bool],
+    reported: &'p [bool],
     position: usize,
     row: &'a Row,
     outcome: &'p Outcome,
@@ -46,12 +47,12 @@ pub(super) struct Fates<'p, 'a> {
     /// What Phase 2 took for Needs that go first.
     taken_before: Set<Slot>,
     /// All that was wanted of Phase 1, after a raise to the floor.
-    wanted: Lanes,
+    wanted: ResourceVector,
     /// What Phase 1 left, before anything was withdrawn.
-    left: Lanes,
+    left: ResourceVector,
     /// What drains did not cover of that.
-    deficit: Lanes,
-    requested: LaneSet,
+    deficit: ResourceVector,
+    requested: DimensionSet,
     /// The keys that the Need mentions and that are not told anyway.
     labels: Vec<(Arc<str>, KeyIx)>,
     /// `None` unless the Need has units.
@@ -63,7 +64,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         pass: &'p Pass<'a>,
         claims: &'p [Option<usize>],
         outcomes: &'p [Outcome],
-        heard: &'p [bool],
+        reported: &'p [bool],
         position: usize,
         footprint: Option<Footprint>,
     ) -> Self {
@@ -99,9 +100,12 @@ impl<'p, 'a> Fates<'p, 'a> {
             claims[slot.at()] == Some(position)
                 && matches!(pass.fleet.state(**slot), MachineState::Idle | MachineState::Speculative)
         });
-        acquired.for_each(|slot| left.subtract(&row.worth(pass.fleet.capacity(*slot))));
+        acquired.for_each(|slot| left.subtract(&row.usable_capacity(pass.fleet.capacity(*slot))));
         let mut deficit = left.clone();
-        outcome.drains().iter().for_each(|slot| deficit.subtract(&row.worth(pass.fleet.capacity(*slot))));
+        outcome
+            .drains()
+            .iter()
+            .for_each(|slot| deficit.subtract(&row.usable_capacity(pass.fleet.capacity(*slot))));
         let before = outcomes[..position].iter();
         let mentioned = pass.symbols.mentioned_keys();
         let asked: std::collections::BTreeSet<&Arc<str>> = {
@@ -109,16 +113,16 @@ impl<'p, 'a> Fates<'p, 'a> {
             let spread = profile.spread().iter().map(|term| &term.topology_key);
             profile.requirements().iter().map(|requirement| &requirement.key).chain(spread).collect()
         };
-        let told =
+        let shown =
             [keys::INSTANCE_TYPE, keys::INSTANCE_TYPE_BETA, keys::ZONE, keys::ZONE_BETA, keys::CAPACITY_TYPE];
-        let labels = asked.into_iter().filter(|key| !told.contains(&&***key)).filter_map(|key| {
+        let labels = asked.into_iter().filter(|key| !shown.contains(&&***key)).filter_map(|key| {
             let at = mentioned.iter().position(|known| known == key)?;
             Some((key.clone(), KeyIx::new(at)))
         });
         Self {
             pass,
             claims,
-            heard,
+            reported,
             position,
             row,
             outcome,
@@ -135,12 +139,12 @@ impl<'p, 'a> Fates<'p, 'a> {
 
     pub(super) fn explain(&self) -> NeedExplanation {
         let fleet = self.pass.fleet;
-        let mut standings: Map<ClassIx, (Option<usize>, ClassKey)> = Map::default();
+        let mut suitabilities: Map<ClassIx, (Option<usize>, ClassKey)> = Map::default();
         let mut classes: BTreeMap<ClassKey, (ClassIx, FatesOfClass)> = BTreeMap::new();
         let mut rivals: BTreeMap<usize, u32> = BTreeMap::new();
         for slot in fleet.ids.in_order() {
             let (class, state) = (fleet.class(*slot), fleet.state(*slot));
-            let (failing, key) = standings.entry(class).or_insert_with(|| self.class_key(class));
+            let (failing, key) = suitabilities.entry(class).or_insert_with(|| self.class_key(class));
             let rule = self.rule(*slot, *failing);
             if matches!(rule, Rule::Claimed | Rule::PriorityNotLower)
                 && let Some(by) = self.claims[slot.at()]
@@ -183,14 +187,14 @@ impl<'p, 'a> Fates<'p, 'a> {
     fn class_key(&self, ix: ClassIx) -> (Option<usize>, ClassKey) {
         let class = self.pass.fleet.classes.get(ix);
         let failing = self.pass.matching.failing(self.row.profile, &class.traits);
-        let standing = if failing.is_some() {
-            Standing::Mismatch
+        let suitability = if failing.is_some() {
+            Suitability::Mismatch
         } else if class.traits.capacity.covers(&self.row.min_unit)
             && self.footprint.as_ref().is_none_or(|footprint| footprint.classes.contains_key(&ix))
         {
-            Standing::Fits
+            Suitability::Fits
         } else {
-            Standing::BelowFloor
+            Suitability::BelowMinUnit
         };
         let interruption = self.row.need.profile.interruption();
         let cost = acquire_key(class, interruption, &self.requested, &self.pass.symbols.dimensions);
@@ -199,7 +203,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         let labels = shape.labels.into_iter().map(|(_, value)| value).collect();
         let names = [shape.instance_type, shape.zone];
         let chance = shape.interruption_probability.nano();
-        (failing, (standing, cost, names, shape.capacity_type as u8, capacity, labels, chance))
+        (failing, (suitability, cost, names, shape.capacity_type as u8, capacity, labels, chance))
     }
 
     fn shape(&self, ix: ClassIx) -> Shape {
@@ -263,7 +267,7 @@ impl<'p, 'a> Fates<'p, 'a> {
 
     /// Why Phase 1 left a machine that it could have claimed.
     fn phase1(&self, slot: Slot, place: Place) -> Rule {
-        let worth = self.row.worth(self.pass.fleet.capacity(slot));
+        let usable = self.row.usable_capacity(self.pass.fleet.capacity(slot));
         let is_free = matches!(place, Place::Idle | Place::Speculative);
         // Only what is acquired has to make up for the floor.
         let wanted = if is_free { &self.wanted } else { &self.row.aggregate };
@@ -271,13 +275,13 @@ impl<'p, 'a> Fates<'p, 'a> {
             Rule::Claimed
         } else if self.row.aggregate.is_zero() {
             Rule::NotNeeded
-        } else if !worth.reduces(wanted) {
+        } else if !usable.reduces(wanted) {
             Rule::NoProgress
         } else if self.is_in_other_domain(slot, self.outcome.choice.as_ref().and_then(|c| c.domain)) {
             Rule::OtherDomain
         } else if self.left.is_zero() {
             Rule::NotNeeded
-        } else if !is_free || !worth.reduces(&self.left) {
+        } else if !is_free || !usable.reduces(&self.left) {
             Rule::NoProgress
         } else if self.outcome.choice.is_some() {
             Rule::GangIncomplete
@@ -302,14 +306,14 @@ impl<'p, 'a> Fates<'p, 'a> {
     /// What protects a machine of another cluster.
     fn not_preempted(&self, slot: Slot, binding: Binding) -> Option<Rule> {
         let claimant = self.claims[slot.at()].map(|by| self.pass.rows[by]);
-        let stake = preempt::effective_stake(self.pass, slot, claimant)?;
+        let importance = preempt::effective_importance(self.pass, slot, claimant)?;
         if binding.configuring {
             Some(Rule::BoundElsewhere)
         } else if !binding.preemptible {
             Some(Rule::Withheld)
-        } else if stake.priority >= self.row.need.profile.priority() {
+        } else if importance.priority >= self.row.need.profile.priority() {
             Some(Rule::PriorityNotLower)
-        } else if !stake.attributed && !self.heard[self.pass.fleet.owner(slot).cluster.at()] {
+        } else if !importance.attributed && !self.reported[self.pass.fleet.owner(slot).cluster.at()] {
             Some(Rule::ClusterSilent)
         } else {
             self.taken_before.contains(&slot).then_some(Rule::TakenInPhase2)
@@ -322,7 +326,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         if self.left.is_zero() || binding.configuring {
             return Rule::BoundElsewhere;
         }
-        let worth = self.row.worth(pass.fleet.capacity(slot));
+        let usable = self.row.usable_capacity(pass.fleet.capacity(slot));
         let is_gang = self.outcome.choice.is_some();
         let target = self.outcome.victims().first().and_then(|victim| {
             let key = pass.matching.same(self.row.profile)?;
@@ -337,12 +341,12 @@ impl<'p, 'a> Fates<'p, 'a> {
             Rule::GangIncomplete
         } else if self.is_in_other_domain(slot, target) {
             Rule::OtherDomain
-        } else if !worth.reduces(if is_gang { &self.row.aggregate } else { &self.deficit }) {
+        } else if !usable.reduces(if is_gang { &self.row.aggregate } else { &self.deficit }) {
             Rule::NoProgress
         } else {
             match self.outcome.unresolved() {
                 None => Rule::NotNeeded,
-                Some(unresolved) if worth.reduces(unresolved) => Rule::Skew,
+                Some(unresolved) if usable.reduces(unresolved) => Rule::Skew,
                 Some(_) => Rule::NoProgress,
             }
         }
@@ -351,7 +355,7 @@ impl<'p, 'a> Fates<'p, 'a> {
     /// Why a draining machine does not count.
     fn draining(&self, slot: Slot) -> Rule {
         let is_gang = self.outcome.choice.is_some();
-        let worth = self.row.worth(self.pass.fleet.capacity(slot));
+        let usable = self.row.usable_capacity(self.pass.fleet.capacity(slot));
         if !preempt::may_count_on(self.row, is_gang, self.pass.fleet, slot) {
             Rule::ForAnotherNeed
         } else if self.left.is_zero() {
@@ -360,7 +364,7 @@ impl<'p, 'a> Fates<'p, 'a> {
             Rule::OtherDomain
         } else if self.pass.is_claimed(slot) {
             Rule::TakenInPhase2
-        } else if !worth.reduces(&self.left) {
+        } else if !usable.reduces(&self.left) {
             Rule::NoProgress
         } else {
             Rule::NotNeeded

@@ -11,7 +11,7 @@ use crate::fleet::Fleet;
 use crate::model::decision::{Action, ActionKind};
 use crate::model::policy::Policy;
 use crate::pass::Pass;
-use crate::preempt::{self, Again};
+use crate::preempt::{self, Replay};
 
 /// Explains the actions that serve a Need and are asked about, by the position of the row and the action.
 pub(super) fn explain(
@@ -19,12 +19,12 @@ pub(super) fn explain(
     claims: &[Option<usize>],
     outcomes: &[Outcome],
     actions: &[Action],
-    heard: &[bool],
+    reported: &[bool],
     policy: &Policy,
     is_about: &dyn Fn(usize, &Action) -> bool,
 ) -> Vec<ActionExplanation> {
     let rows = pass.rows.clone();
-    let mut again = pass.anew();
+    let mut replay = pass.without_claims();
     let mut claimed: Vec<(usize, Slot)> = Vec::new();
     claimed.extend((0..).zip(claims).filter_map(|(at, by)| Some(((*by)?, Slot::new(at)))));
     claimed.sort_unstable();
@@ -33,38 +33,39 @@ pub(super) fn explain(
     let mut number = 0;
     // As in a decision: first all acquisitions, each row after the claims of those in front of it ...
     for (position, outcome) in outcomes.iter().enumerate() {
-        let mut instead = Instead::default();
+        let mut by_class = ByClass::default();
         for slot in &outcome.acquired {
             if is_about(position, &actions[number]) {
-                let next = instead
-                    .of(again.fleet.class(*slot), || alternatives(&mut again, position, outcome, *slot));
+                let next = by_class
+                    .of(replay.fleet.class(*slot), || alternatives(&mut replay, position, outcome, *slot));
                 let why = Why::Acquired { next };
-                let cost = cost(&again, rows[position], again.fleet.class(*slot));
+                let cost = cost(&replay, rows[position], replay.fleet.class(*slot));
                 explained.push(ActionExplanation { action: number, cost, why });
             }
             number += 1;
         }
         while let Some((by, slot)) = claimed.next_if(|(by, _)| *by <= position) {
-            again.serve(outcomes[by].ix);
-            again.claim(slot);
+            replay.serve(outcomes[by].ix);
+            replay.claim(slot);
         }
     }
     // ... then all preemptions, after all claims.
-    again.serve_nobody();
+    replay.serve_nobody();
     for (position, outcome) in outcomes.iter().enumerate() {
-        let mut search: Option<Again> = None;
-        let mut instead = Instead::default();
+        let mut search: Option<Replay> = None;
+        let mut by_class = ByClass::default();
         for slot in outcome.victims() {
             if is_about(position, &actions[number]) {
-                let search = search.get_or_insert_with(|| Again::new(&again, outcomes, position, heard));
-                let class = again.fleet.class(*slot);
+                let search = search.get_or_insert_with(|| Replay::new(&replay, outcomes, position, reported));
+                let class = replay.fleet.class(*slot);
                 let next =
-                    instead.of(class, || next_victims(&again, search, position, outcomes, *slot, policy));
-                let next = next.into_iter().filter_map(|slot| victim(&again, position, slot, heard, policy));
+                    by_class.of(class, || next_victims(&replay, search, position, outcomes, *slot, policy));
+                let next =
+                    next.into_iter().filter_map(|slot| victim(&replay, position, slot, reported, policy));
                 let next = next.collect();
-                let why = victim(&again, position, *slot, heard, policy)
+                let why = victim(&replay, position, *slot, reported, policy)
                     .map(|victim| Why::Preempted { victim, next });
-                let cost = cost(&again, rows[position], class);
+                let cost = cost(&replay, rows[position], class);
                 explained.extend(why.map(|why| ActionExplanation { action: number, cost, why }));
             }
             number += 1;
@@ -74,15 +75,15 @@ pub(super) fn explain(
 }
 
 /// The answers for one row by class: machines of one class are replaced by the same.
-struct Instead<T>(Map<ClassIx, T>);
+struct ByClass<T>(Map<ClassIx, T>);
 
-impl<T> Default for Instead<T> {
+impl<T> Default for ByClass<T> {
     fn default() -> Self {
         Self(Map::default())
     }
 }
 
-impl<T: Clone> Instead<T> {
+impl<T: Clone> ByClass<T> {
     fn of(&mut self, class: ClassIx, find: impl FnOnce() -> T) -> T {
         self.0.entry(class).or_insert_with(find).clone()
     }
@@ -92,7 +93,7 @@ impl<T: Clone> Instead<T> {
 fn alternatives(pass: &mut Pass<'_>, position: usize, outcome: &Outcome, without: Slot) -> Vec<Alternative> {
     let row = pass.rows[position];
     pass.serve_nobody();
-    let mut barred = vec![without];
+    let mut excluded = vec![without];
     pass.claim(without);
     let mut found: Vec<Slot> = Vec::new();
     while found.len() < RUNNERS_UP {
@@ -102,10 +103,10 @@ fn alternatives(pass: &mut Pass<'_>, position: usize, outcome: &Outcome, without
             break;
         }
         new.iter().for_each(|slot| pass.claim(*slot));
-        barred.extend(&new);
+        excluded.extend(&new);
         found.extend(new);
     }
-    barred.into_iter().for_each(|slot| pass.unclaim(slot));
+    excluded.into_iter().for_each(|slot| pass.unclaim(slot));
     found.truncate(RUNNERS_UP);
     let alternative = |slot: Slot| Alternative {
         machine: pass.fleet.ids.id(slot),
@@ -121,39 +122,45 @@ fn alternatives(pass: &mut Pass<'_>, position: usize, outcome: &Outcome, without
 /// Whom a row would preempt, one by one, if the first and those found so far were not there.
 fn next_victims(
     pass: &Pass<'_>,
-    search: &mut Again,
+    search: &mut Replay,
     position: usize,
     outcomes: &[Outcome],
     without: Slot,
     policy: &Policy,
 ) -> Vec<Slot> {
     let outcome = &outcomes[position];
-    let mut barred = vec![without];
+    let mut excluded = vec![without];
     let mut found: Vec<Slot> = Vec::new();
     while found.len() < RUNNERS_UP {
-        let picked = search.pick(pass, position, outcome, &barred, policy);
+        let picked = search.pick(pass, position, outcome, &excluded, policy);
         let new: Vec<Slot> = picked.into_iter().filter(|slot| !outcome.victims().contains(slot)).collect();
         if new.is_empty() {
             break;
         }
-        barred.extend(&new);
+        excluded.extend(&new);
         found.extend(new);
     }
     found.truncate(RUNNERS_UP);
     found
 }
 
-fn victim(pass: &Pass<'_>, position: usize, slot: Slot, heard: &[bool], policy: &Policy) -> Option<Victim> {
+fn victim(
+    pass: &Pass<'_>,
+    position: usize,
+    slot: Slot,
+    reported: &[bool],
+    policy: &Policy,
+) -> Option<Victim> {
     let claimed_by = pass.claimant(slot);
-    let spoken = pass.fleet.cluster(slot).is_some_and(|cluster| heard[cluster.at()]);
-    let stake = preempt::effective_stake(pass, slot, claimed_by)?;
+    let has_reported = pass.fleet.cluster(slot).is_some_and(|cluster| reported[cluster.at()]);
+    let importance = preempt::effective_importance(pass, slot, claimed_by)?;
     Some(Victim {
         machine: pass.fleet.ids.id(slot),
         cluster: pass.fleet.cluster(slot).map(|cluster| pass.symbols.name(cluster).clone()),
-        priority: stake.priority,
+        priority: importance.priority,
         claimed_by: claimed_by.map(|by| by.key(pass.symbols)),
-        excess: claimed_by.is_none() && spoken && !preempt::has_pods(pass.fleet.node_use(slot)),
-        score: preempt::score_of(stake, pass.rows[position], policy),
+        excess: claimed_by.is_none() && has_reported && !preempt::has_pods(pass.fleet.node_use(slot)),
+        score: preempt::score_of(importance, pass.rows[position], policy),
     })
 }
 

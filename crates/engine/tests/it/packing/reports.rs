@@ -110,6 +110,6 @@ fn an_equal_report_costs_the_next_decision_nothing() {
     let mut scene = Scene::new(&[node("m")]);
     set_use(&mut scene, Busy).want("a", &row(0, ""), &[pods(1, "cpu=1")]).decide();
     set_use(&mut scene, Busy).want("a", &row(0, ""), &[pods(1, "cpu=1")]).decide();
-    assert_eq!(scene.engine.effort(), bigfleet_engine::Effort::default());
+    assert_eq!(scene.engine.stats(), bigfleet_engine::DecisionStats::default());
     assert_eq!(scene.engine.packings().len(), 1);
 }

@@ -24,7 +24,7 @@ fn a_row_without_units_is_satisfied_and_keeps_nothing() {
     assert_eq!(scene.want("a", &web, &[]).decide(), ["Reclaim m0 a"]);
     assert!(verdict(&scene.last, "a", &web).satisfied && scene.engine.packings().is_empty());
     scene.apply("a", &web.aggregate(vector("cpu=1")), Some(units(&[]))).decide();
-    assert_eq!(scene.engine.effort().needs, 0);
+    assert_eq!(scene.engine.stats().needs, 0);
 }
 
 #[test]

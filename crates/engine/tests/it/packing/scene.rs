@@ -103,7 +103,7 @@ impl Scene {
 
     /// The actions of a decision.
     pub(super) fn decide(&mut self) -> Vec<String> {
-        let mut copy = self.engine.content().engine();
+        let mut copy = self.engine.snapshot().engine();
         self.last = self.engine.decide(self.now);
         assert_eq!(self.last, copy.decide(self.now));
         assert_eq!(self.engine.packings(), copy.packings());
