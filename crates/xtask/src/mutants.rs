@@ -1,7 +1,7 @@
-//! `cargo xtask mutants`: does a test notice when a phase of the engine is changed?
+//! `cargo xtask mutants`: checks that the tests detect mutations of the engine's phases.
 //!
-//! cargo-mutants knows the changes. To build the engine anew for each takes hours, so one build has all of them, and the
-//! environment says which is on. Only those outside of functions, which are few, have a build each.
+//! cargo-mutants lists the mutants. One build per mutant would take hours, so a single build contains all of them and an
+//! environment variable selects one. Only the few mutants outside functions need their own build.
 
 mod known;
 mod list;
@@ -20,18 +20,28 @@ use self::trial::{Outcome, Trials};
 use self::workshop::Workshop;
 use crate::workspace::cargo;
 
-/// How to get the tool.
+/// The command that installs cargo-mutants.
 const INSTALL: &str = "cargo install --locked cargo-mutants";
 
-/// The files that are changed: folding, cost, the three phases and who rests in them.
-const FILES: [&str; 7] = [
-    "crates/engine/src/phase*.rs",
-    "crates/engine/src/phase1/*.rs",
-    "crates/engine/src/phase2/*.rs",
-    "crates/engine/src/phase3/*.rs",
-    "crates/engine/src/ledger/news.rs",
-    "crates/engine/src/fold.rs",
-    "crates/engine/src/cost.rs",
+/// The files to mutate: folding, cost, the three phases, and their caches.
+const FILES: [&str; 17] = [
+    "crates/engine/src/allocate/*.rs",
+    "crates/engine/src/preempt/*.rs",
+    "crates/engine/src/reclaim/*.rs",
+    "crates/engine/src/pass/change_log.rs",
+    "crates/engine/src/pass/domain_capacity.rs",
+    "crates/engine/src/pass/offer.rs",
+    "crates/engine/src/pass/order.rs",
+    "crates/engine/src/pass/queue.rs",
+    "crates/engine/src/pass/supply_cache.rs",
+    "crates/engine/src/state/bounds.rs",
+    "crates/engine/src/state/change_set.rs",
+    "crates/engine/src/state/preemption_set.rs",
+    "crates/engine/src/state/request.rs",
+    "crates/engine/src/demand/fold.rs",
+    "crates/engine/src/demand/gang_set.rs",
+    "crates/engine/src/model/cost.rs",
+    "crates/engine/src/model/decision/shared_candidates.rs",
 ];
 
 fn mutants() -> Command {
@@ -39,13 +49,15 @@ fn mutants() -> Command {
     for file in FILES {
         command.args(["--file", file]);
     }
+    // Removing an assertion changes no result.
+    command.args(["--exclude", "checks.rs"]);
     command
 }
 
-/// Tries `sample` of the changes that cargo-mutants knows; which, follows from `seed`.
+/// Tests `sample` mutants, chosen by `seed`.
 ///
-/// Fails when cargo-mutants is missing, when a change went unnoticed that `mutants/equivalent.txt` does not explain, and
-/// when a test noticed one that it says makes no difference.
+/// Fails if cargo-mutants is missing, if a mutant survives that `mutants/equivalent.txt` does not list, or if a test
+/// kills one that it lists.
 pub(crate) fn run(sample: usize, seed: u64) -> Result<()> {
     let list = mutants().args(["--list", "--json"]).output().context("cannot start cargo")?;
     if !list.status.success() {
@@ -55,7 +67,7 @@ pub(crate) fn run(sample: usize, seed: u64) -> Result<()> {
     let all = list::read(&String::from_utf8_lossy(&list.stdout))?;
     let known = Known::read()?;
     for name in known.stale(&all) {
-        println!("not in the list (any more), though equivalent.txt explains it: {name}");
+        println!("equivalent.txt names a mutant that no longer exists: {name}");
     }
     let chosen = choose(&all, sample, seed);
     println!("{} of {} mutants, seed {seed}", chosen.len(), all.len());
@@ -69,7 +81,7 @@ pub(crate) fn run(sample: usize, seed: u64) -> Result<()> {
     for (number, mutant) in numbered.iter().filter(|(number, _)| !unviable.contains(number)) {
         report.add(mutant, &trials.run(*number)?, &known);
     }
-    // What is in no function cannot be switched on. Last, for each is built instead of all others in its file.
+    // Mutants outside functions cannot be selected at run time. They go last, because each replaces the woven file.
     for mutant in alone {
         if workshop.alter(mutant)? {
             report.add(mutant, &trials.run(0)?, &known);
@@ -107,7 +119,7 @@ impl Report {
                     self.misjudged.push(format!("{} ({by})", mutant.name));
                 }
             }
-            // One that is explained may cost time, and nothing else.
+            // An equivalent mutant may be slower, so its timeout is not a failure.
             Outcome::TimedOut if equivalent => self.explained += 1,
             Outcome::TimedOut => {
                 self.timed_out += 1;
@@ -126,10 +138,16 @@ impl Report {
             self.survived.len()
         );
         if !self.misjudged.is_empty() {
-            bail!("these are said to make no difference, and a test noticed: {}", self.misjudged.join("; "));
+            bail!(
+                "a test killed these mutants; remove them from equivalent.txt: {}",
+                self.misjudged.join("; ")
+            );
         }
         if !self.survived.is_empty() {
-            bail!("no test noticed {} of the changes, listed above as SURVIVED", self.survived.len());
+            bail!(
+                "{} mutants survived (listed above as SURVIVED); add tests that kill them",
+                self.survived.len()
+            );
         }
         Ok(())
     }
@@ -143,7 +161,7 @@ fn choose(all: &[Mutant], sample: usize, seed: u64) -> Vec<&Mutant> {
     keyed.into_iter().take(sample).map(|(_, mutant)| mutant).collect()
 }
 
-/// FNV-1a, begun with the seed. No line numbers are part of a name, so an edit elsewhere draws nothing anew.
+/// Seeded FNV-1a. Names contain no line numbers, so unrelated edits do not change the sample.
 fn hash(seed: u64, text: &str) -> u64 {
     let start = 0xcbf2_9ce4_8422_2325 ^ seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     text.bytes().fold(start, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))

@@ -1,4 +1,4 @@
-//! Changes that make no difference, with the reasons.
+//! The list of equivalent mutants, which cannot change any result.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::list::Mutant;
 
 const TEXT: &str = include_str!("equivalent.txt");
 
-/// Their names.
+/// The names of the equivalent mutants.
 pub(super) struct Known(BTreeSet<String>);
 
 impl Known {
@@ -38,7 +38,7 @@ impl Known {
         self.0.contains(name)
     }
 
-    /// The names that cargo-mutants does not list (any more).
+    /// The names that cargo-mutants no longer lists.
     pub(super) fn stale(&self, all: &[Mutant]) -> Vec<&str> {
         let listed: BTreeSet<&str> = all.iter().map(|mutant| &*mutant.name).collect();
         self.0.iter().map(|name| &**name).filter(|name| !listed.contains(name)).collect()

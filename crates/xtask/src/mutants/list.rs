@@ -1,4 +1,4 @@
-//! The list of changes that cargo-mutants makes.
+//! Parses the list of mutants that cargo-mutants prints.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -6,23 +6,23 @@ use std::ops::Range;
 use anyhow::{Context, Result};
 use serde_json::Value;
 
-/// A line and a column, from 1 on.
+/// A line and a column, both 1-based.
 pub(super) type Position = (usize, usize);
 
-/// One change.
+/// One mutant.
 #[derive(Debug, Default)]
 pub(super) struct Mutant {
-    /// From the root.
+    /// Relative to the repository root.
     pub(super) file: String,
-    /// As cargo-mutants lists it, with line and column.
+    /// The name that cargo-mutants prints, with line and column.
     pub(super) listed: String,
-    /// Without these, which other edits change. Of equal ones in a file, the second and those after it have a number.
+    /// A stable name without line and column. Repeated names within a file are numbered from the second on.
     pub(super) name: String,
-    /// The function that it is in, if any.
+    /// The span of the enclosing function, if any.
     pub(super) function: Option<Range<Position>>,
-    /// What is replaced.
+    /// The span that is replaced.
     pub(super) span: Range<Position>,
-    /// By what.
+    /// The replacement text.
     pub(super) replacement: String,
 }
 

@@ -1,4 +1,4 @@
-//! The tests, run on one change until one of them fails.
+//! Runs the tests against one mutant until one fails.
 
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
@@ -10,14 +10,14 @@ use anyhow::{Context, Result, bail};
 
 use crate::properties;
 
-/// How much longer than unchanged code changed code may take, and what it may take in any case.
+/// The time limit of a mutant: a multiple of the time of unmutated code, and a fixed allowance.
 const PATIENCE: (u32, Duration) = (5, Duration::from_secs(20));
 
-/// What the tests say to a change.
+/// The result of testing a mutant.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Survived,
-    /// By the test of this name, or what else went wrong.
+    /// With the name of the failing test, or a description of another failure.
     Killed(String),
     TimedOut,
 }
@@ -28,16 +28,16 @@ struct Step {
     limit: Duration,
 }
 
-/// The tests in the order in which they are run: those that take least in front.
+/// The tests in execution order, the fastest first.
 pub(super) struct Trials {
     steps: Vec<Step>,
     folder: PathBuf,
 }
 
 impl Trials {
-    /// Tries the code without a change.
+    /// Runs the tests on unmutated code.
     ///
-    /// Fails when a test does.
+    /// Fails if a test fails.
     pub(super) fn of((tests, folder): (Vec<(String, PathBuf)>, PathBuf)) -> Result<Self> {
         let step = |program: &PathBuf, arguments: Vec<&'static str>| Step {
             program: program.clone(),
@@ -58,14 +58,14 @@ impl Trials {
             let start = Instant::now();
             let outcome = trials.step(0, &trials.steps[at])?;
             if outcome != Outcome::Survived {
-                bail!("without any change the tests end so: {outcome:?}");
+                bail!("the tests fail without any mutant: {outcome:?}");
             }
             trials.steps[at].limit = PATIENCE.1 + start.elapsed() * PATIENCE.0;
         }
         Ok(trials)
     }
 
-    /// Runs the tests with the change of that number.
+    /// Runs the tests with one mutant selected by its number.
     pub(super) fn run(&self, number: usize) -> Result<Outcome> {
         for step in &self.steps {
             let outcome = self.step(number, step)?;
@@ -77,14 +77,14 @@ impl Trials {
     }
 
     fn step(&self, number: usize, step: &Step) -> Result<Outcome> {
-        // A change may ask for more memory than there is.
+        // A mutant may allocate without bound.
         let mut command = Command::new("sh");
         command.args(["-c", "ulimit -v 8388608; exec \"$0\" \"$@\""]).arg(&step.program);
         command.arg("--test-threads=1").args(&step.arguments).current_dir(&self.folder);
         command.env("MUTANT", number.to_string()).env("PROPTEST_MAX_SHRINK_ITERS", "0");
         command.stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().context("cannot start a test")?;
-        let output = BufReader::new(child.stdout.take().context("a test prints nothing")?);
+        let output = BufReader::new(child.stdout.take().context("cannot read the output of a test")?);
         let (send, lines) = channel();
         std::thread::spawn(move || output.lines().map_while(Result::ok).try_for_each(|line| send.send(line)));
         let end = Instant::now() + step.limit;
@@ -104,9 +104,9 @@ impl Trials {
             }
         };
         if early.is_some() {
-            child.kill().context("cannot end a test")?;
+            child.kill().context("cannot stop a test")?;
         }
-        let status = child.wait().context("a test got lost")?;
+        let status = child.wait().context("cannot wait for a test")?;
         Ok(match early {
             Some(outcome) => outcome,
             None if status.success() => Outcome::Survived,

@@ -1,4 +1,4 @@
-//! Many changes in one text: a function with changes becomes a choice among its bodies.
+//! Weaves many mutants into one source file: a mutated function selects one of several bodies at run time.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -7,10 +7,10 @@ use anyhow::{Context, Result};
 
 use super::list::{Mutant, Position};
 
-/// What the changed crate asks which change is on.
+/// The function that tells the mutated crate which mutant is selected.
 pub(super) const SWITCH: &str = r#"
 mod mutant {
-    /// The number of the change that is on; 0: none.
+    /// The number of the selected mutant; 0 for none.
     pub(crate) fn on() -> usize {
         static ON: std::sync::LazyLock<usize> =
             std::sync::LazyLock::new(|| std::env::var("MUTANT").ok().and_then(|on| on.parse().ok()).unwrap_or(0));
@@ -19,7 +19,7 @@ mod mutant {
 }
 "#;
 
-/// The text with all changes, each of which is on when its number is. They are in functions, and of this text.
+/// The source with all mutants, each selected by its number. All must be inside functions of this source.
 pub(super) fn weave(text: &str, changes: &[(usize, &Mutant)]) -> Result<String> {
     let mut functions: BTreeMap<(usize, usize), Vec<(usize, &Mutant)>> = BTreeMap::new();
     for (number, mutant) in changes {
@@ -32,7 +32,7 @@ pub(super) fn weave(text: &str, changes: &[(usize, &Mutant)]) -> Result<String> 
     for ((start, end), changes) in functions {
         let body = start + body(&text[start..end]).context("a function has no body")?;
         let signature = &text[start..body];
-        // The bodies of such a function are of different types.
+        // The bodies of such a function have different types.
         let is_opaque = signature.contains("-> impl Iterator");
         let choice = |body: &str| match is_opaque {
             true => format!("{{ {body}.collect::<Vec<_>>().into_iter() }}"),
@@ -52,20 +52,20 @@ pub(super) fn weave(text: &str, changes: &[(usize, &Mutant)]) -> Result<String> 
     Ok(woven)
 }
 
-/// The text with one change, wherever in it.
+/// The source with a single mutant applied, which may be outside a function.
 pub(super) fn alter(text: &str, change: &Mutant) -> Result<String> {
     let Range { start, end } = offsets(text, &change.span)?;
     Ok(format!("{}{}{}", &text[..start], change.replacement, &text[end..]))
 }
 
-/// Which change a place in a woven text belongs to; 0: none.
+/// The mutant that a position in woven source belongs to; 0 for none.
 pub(super) fn owner(woven: &str, offset: usize) -> usize {
     let before = woven.get(..offset).unwrap_or(woven);
     let number = before.rsplit_once("/*mutant ").and_then(|(_, rest)| rest.split_once("*/")?.0.parse().ok());
     number.unwrap_or(0)
 }
 
-/// Where the body of a function begins.
+/// The offset at which the body of a function begins.
 fn body(function: &str) -> Option<usize> {
     let mut depth = 0;
     function.char_indices().find_map(|(at, c)| {

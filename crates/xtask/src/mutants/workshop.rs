@@ -1,4 +1,4 @@
-//! A copy of the repository in which the engine has all changes at once.
+//! A copy of the repository whose engine contains all mutants.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufReader;
@@ -13,21 +13,21 @@ use super::list::Mutant;
 use super::weave::{SWITCH, alter, owner, weave};
 use crate::workspace::{self, cargo};
 
-/// The copy, and where it is built.
+/// The copy and its build directory.
 pub(super) struct Workshop {
     copy: PathBuf,
     target: PathBuf,
 }
 
 impl Workshop {
-    /// Makes the copy. What was built in it before stays.
+    /// Makes the copy. Earlier build artifacts are kept.
     pub(super) fn open() -> Result<Self> {
         let root = workspace::root();
         let metadata = MetadataCommand::new()
             .current_dir(&root)
             .no_deps()
             .exec()
-            .context("cannot ask for the target")?;
+            .context("cannot locate the target directory")?;
         let folder = metadata.target_directory.into_std_path_buf().join("mutants");
         let (copy, target) = (folder.join("copy"), folder.join("target"));
         if copy.exists() {
@@ -42,7 +42,7 @@ impl Workshop {
         Ok(Self { copy, target })
     }
 
-    /// Puts the changes in, but for those that do not compile: gives the numbers of these.
+    /// Weaves in the mutants, and returns the numbers of those that were left out because they do not compile.
     pub(super) fn weave(&self, changes: &BTreeMap<usize, &Mutant>) -> Result<BTreeSet<usize>> {
         self.write(Path::new("crates/engine/src/lib.rs"), |text| Ok(format!("{text}{SWITCH}")))?;
         let mut by_file: BTreeMap<&str, Vec<(usize, &Mutant)>> = BTreeMap::new();
@@ -64,8 +64,8 @@ impl Workshop {
         }
     }
 
-    /// Builds the tests with one change instead of those that were put into its file. They have the names that they had.
-    /// Says whether that compiles.
+    /// Builds the tests with a single mutant in place of those woven into its file. The executables keep their names.
+    /// Returns whether it compiles.
     pub(super) fn alter(&self, change: &Mutant) -> Result<bool> {
         self.write(Path::new(&change.file), |text| alter(text, change))?;
         let (_, is_ok) = Self::messages(&mut self.cargo(&["check", "--lib"]))?;
@@ -75,12 +75,12 @@ impl Workshop {
         Ok(is_ok)
     }
 
-    /// Takes such a change back; those that were put into its file before do not come back.
+    /// Reverts a single mutant. The mutants that were woven into its file are not restored.
     pub(super) fn restore(&self, change: &Mutant) -> Result<()> {
         self.write(Path::new(&change.file), |text| Ok(text.to_owned()))
     }
 
-    /// Writes a file anew from what it is in the repository.
+    /// Rewrites a file of the copy from its original in the repository.
     fn write(&self, file: &Path, change: impl FnOnce(&str) -> Result<String>) -> Result<()> {
         let text = std::fs::read_to_string(workspace::root().join(file))
             .with_context(|| format!("cannot read {}", file.display()))?;
@@ -99,13 +99,13 @@ impl Workshop {
     fn messages(command: &mut Command) -> Result<(Vec<Message>, bool)> {
         let mut child =
             command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().context("cannot start cargo")?;
-        let output = child.stdout.take().context("cargo prints nothing")?;
+        let output = child.stdout.take().context("cannot read the output of cargo")?;
         let messages: Result<Vec<Message>, _> = Message::parse_stream(BufReader::new(output)).collect();
-        let is_ok = child.wait().context("cargo got lost")?.success();
+        let is_ok = child.wait().context("cannot wait for cargo")?.success();
         Ok((messages.context("cannot read what cargo prints")?, is_ok))
     }
 
-    /// The changes in which the compiler finds errors.
+    /// The mutants that cause compiler errors.
     fn errors(&self) -> Result<BTreeSet<usize>> {
         let (messages, is_ok) = Self::messages(&mut self.cargo(&["check", "--lib"]))?;
         let mut found = BTreeSet::new();
@@ -128,7 +128,7 @@ impl Workshop {
         Ok(found)
     }
 
-    /// Builds the tests: their names and executables, to be run in the folder of the crate.
+    /// Builds the tests, and returns their names and executables and the directory to run them in.
     pub(super) fn tests(&self) -> Result<(Vec<(String, PathBuf)>, PathBuf)> {
         let (messages, is_ok) = Self::messages(&mut self.cargo(&["test", "--no-run"]))?;
         let tests: Vec<(String, PathBuf)> = messages
