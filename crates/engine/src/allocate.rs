@@ -1,4 +1,9 @@
-//! The allocate layer.
+//! Allocation (phase 1): in precedence order, each Need is credited with machines that its cluster has, and
+//! acquires free machines for the rest.
+//!
+//! Needs of equal precedence are served in two rounds, so that none takes a machine that serves an equal.
+//! Credit depends on one cluster only, so clusters are walked independently (`walk.rs`). Work that touches
+//! shared machines is deferred to a priority queue and runs in fleet-wide order.
 
 mod acquire;
 mod credit;

@@ -1,4 +1,4 @@
-//! The base layer.
+//! Containers, index types and prefetching. This layer knows nothing about the algorithm.
 
 pub(crate) mod bits;
 pub(crate) mod buffers;

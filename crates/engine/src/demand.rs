@@ -1,4 +1,4 @@
-//! The demand layer.
+//! The Needs of all clusters, and the folding of gangs that fit on one machine.
 
 mod fold;
 mod gang_set;

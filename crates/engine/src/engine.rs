@@ -1,4 +1,4 @@
-//! The engine layer.
+//! The public [`Engine`]: events in, decisions and snapshots out.
 
 mod audit;
 mod decide;

@@ -1,4 +1,4 @@
-//! The fleet layer.
+//! The machines: their records, the indexes over them, and the log of their changes.
 
 mod changes;
 mod columns;

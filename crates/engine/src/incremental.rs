@@ -1,9 +1,11 @@
-//! What the last decision found, cluster by cluster, so that the next one looks only at what may have changed.
+//! All state that is carried from one decision to the next, and its invalidation.
 //!
-//! What a cluster is credited with depends on that cluster alone, and its claims stay on its roster. A decision walks the
-//! clusters that are *stirred*: their machines changed, or some row wants something else and does not *stand* (keep the machines
-//! that it has), or some gang is *open* (credit does not cover it, so it competes for what is free). Even there only those turns
-//! are taken that the news concern (`changes.rs`).
+//! A cluster's credit depends only on that cluster, so its claims persist. A decision walks only the *dirty*
+//! clusters: those where a machine changed, a row's demand left its `DemandBounds`, or a gang or a row with
+//! units competes for free machines. Within a dirty cluster it runs only the steps that the cluster's
+//! `ChangeSet` invalidates.
+//!
+//! A full decision is the same code after [`IncrementalState::reset`], with every cluster dirty.
 
 use crate::allocate::{Carried, SatisfiedGangs};
 use crate::base::bits::has;
@@ -24,18 +26,19 @@ use crate::reclaim::{Candidates, Excess, Holds};
 use crate::report::verdict;
 use crate::state::{AcquisitionRequest, Claim, Claims, ClusterState, PlannedRow, PreemptionSet, Trigger};
 
-/// All that outlives a pass.
+/// Everything that outlives a pass. Each field's type says what invalidates it.
 #[derive(Debug, Default)]
 pub(crate) struct IncrementalState {
     /// By cluster.
     pub(crate) cluster_states: Vec<ClusterState>,
-    /// The clusters that the next decision walks. Perhaps repeatedly.
+    /// The clusters that the next decision walks, with duplicates.
     pub(crate) dirty: Vec<ClusterIx>,
-    /// Those of the plain rows that credit did not cover.
+    /// The requests of the plain rows that credit did not cover. They are served again in every pass.
     pub(crate) requests: Vec<AcquisitionRequest>,
-    /// Rows that may take other machines of their own cluster when some are being created for nobody known. Perhaps not any more.
+    /// The rows whose credit may depend on unowned machines. They run again while any such machine exists.
+    /// Entries may be stale.
     pub(crate) unowned_dependents: Set<RowHandle>,
-    /// There were such machines in the last pass.
+    /// Whether there were unowned machines in the last pass.
     had_unowned: bool,
     pub(crate) claims: Claims,
     pub(crate) supply_cache: SupplyCache,
@@ -49,7 +52,7 @@ pub(crate) struct IncrementalState {
 }
 
 impl IncrementalState {
-    /// Takes in the changes of a settled fleet. Gives the clusters to walk, in ascending order.
+    /// Invalidates what the changes of a settled fleet affect. Returns the dirty clusters in ascending order.
     pub(crate) fn apply_changes(
         &mut self,
         fleet: &Fleet,
@@ -67,6 +70,7 @@ impl IncrementalState {
             self.refold(cluster, membership_changes, fleet, demand, (templates, symbols, matching))?;
         }
         let has_unowned = fleet.pools.has_unowned();
+        // Also runs once after the last unowned machine is gone, to undo its effect.
         if std::mem::replace(&mut self.had_unowned, has_unowned) || has_unowned {
             for RowHandle { cluster, at } in self.unowned_dependents.drain() {
                 self.cluster_states[cluster.at()].row_states[at as usize].triggers = [Trigger::Always; 2];
@@ -78,8 +82,9 @@ impl IncrementalState {
         Ok(std::mem::take(&mut self.dirty))
     }
 
+    /// Drops all cached state and marks every cluster dirty.
     fn reset(&mut self, fleet: &Fleet, symbols: &Symbols, policy: &Policy) {
-        // Without a book there is no claim.
+        // Without any cluster state there are no claims to remove.
         if !std::mem::take(self).cluster_states.is_empty() {
             fleet.membership.unclaim_all();
         }
@@ -88,7 +93,8 @@ impl IncrementalState {
         self.dirty.extend((0..symbols.cluster_count()).map(ClusterIx::new));
     }
 
-    /// Gives the clusters whose gangs may fold otherwise now, with the shifts if only these are the reason.
+    /// Applies the change log. Returns the clusters whose gangs may fold differently, each with its
+    /// membership changes if those are the only cause.
     fn catch_up<'f>(
         &mut self,
         fleet: &'f Fleet,
@@ -113,6 +119,7 @@ impl IncrementalState {
         }
 
         let mut refolds = Vec::new();
+        // A free machine that holds a whole gang came or went, which affects every cluster with such gangs.
         let sizes = self.free_fit.revalidate(&changes.flipped, fleet, matching);
         if !sizes.is_empty() {
             refolds.extend(demand.with_gangs(&sizes).into_iter().map(|cluster| (cluster, None)));
@@ -120,7 +127,7 @@ impl IncrementalState {
         for membership_changes in changes.membership_changes.chunk_by(|a, b| a.cluster == b.cluster) {
             let cluster = membership_changes[0].cluster;
             self.dirty.push(cluster);
-            // Most machines are nothing to any gang, and that is known without a look at the gangs.
+            // Most machines cannot affect any gang, which can be told without reading the gangs.
             let matters = |change: &MembershipChange| {
                 let mut cluster_dependent = self.cluster_states[cluster.at()].cluster_dependent.iter();
                 symbols.is_of_gang(change.attribution)
@@ -138,6 +145,7 @@ impl IncrementalState {
         refolds
     }
 
+    /// Invalidates the steps that a machine's arrival or departure can affect.
     fn apply_membership_change(&mut self, change: &MembershipChange) {
         let state = &mut self.cluster_states[change.cluster.at()];
         match change.left {
@@ -150,8 +158,8 @@ impl IncrementalState {
         }
     }
 
-    /// Folds the demand of a cluster again, and takes in the rows. `membership_changes`: those of its roster since the last time; `None`:
-    /// all has to be asked again.
+    /// Folds the demand of a cluster again and updates its rows. `membership_changes` are those since the
+    /// last folding; `None` ignores all cached foldings.
     pub(crate) fn refold(
         &mut self,
         cluster: ClusterIx,
@@ -180,6 +188,7 @@ impl IncrementalState {
             prefetch::value(&state.cached_demands[planned.at as usize]);
             self.verdicts.prefetch(RowHandle { cluster, at: planned.at });
         }
+        // Usually only amounts change, and the rows keep their handles and their order.
         let are_same = rows.iter().eq(state.planned.iter().map(|planned| &planned.ix));
         if !are_same || !state.planned.iter().all(|planned| state.is_same_row(planned, demand)) {
             self.replace_rows(cluster, &rows, fleet, demand, symbols);
@@ -188,7 +197,7 @@ impl IncrementalState {
         Ok(())
     }
 
-    /// Takes in what the rows of a cluster want now. Those that do not stand are due.
+    /// Applies changed amounts to a cluster's rows, and invalidates those that may now take other machines.
     fn update_demand(&mut self, cluster: ClusterIx, demand: &Demand) {
         let ClusterState { planned, cached_demands, row_states, .. } = &mut self.cluster_states[cluster.at()];
         for PlannedRow { ix, at, version } in
@@ -206,7 +215,7 @@ impl IncrementalState {
         }
     }
 
-    /// Replaces the rows of a cluster. Those that were there keep their seats and all that is known of them.
+    /// Replaces the rows of a cluster. Rows that remain keep their handles and cached results.
     fn replace_rows(
         &mut self,
         cluster: ClusterIx,
@@ -234,6 +243,7 @@ impl IncrementalState {
         if gone.is_empty() && fresh.is_empty() {
             return;
         }
+        // If every row is new, all steps run anyway and no change needs recording.
         state.changes.all_invalid |= fresh.len() == state.planned.len();
         self.dirty.push(cluster);
         self.remove_rows(cluster, gone, fleet);
@@ -251,7 +261,7 @@ impl IncrementalState {
         state.schedule(&added, demand);
     }
 
-    /// Takes the rows of some seats out of the book of a cluster, and their claims off its machines.
+    /// Removes some rows of a cluster and releases their claims.
     fn remove_rows(&mut self, cluster: ClusterIx, mut handles: Vec<u32>, fleet: &Fleet) {
         if handles.is_empty() {
             return;
@@ -284,10 +294,12 @@ impl IncrementalState {
     }
 }
 
-/// A gang that stays as it is wants one host, and the classes do not tell hosts apart yet.
+/// An unfolded gang needs a single host, and the classes do not distinguish hosts yet. The engine has to
+/// rebuild.
 pub(crate) struct NeedsHosts;
 
-/// A row came or went: the machines with its stamp cease or begin to be orphans.
+/// Invalidates the steps that could use the machines of a row that was added or removed, because these
+/// machines stop or start being orphans.
 fn invalidate_attribution(
     state: &mut ClusterState,
     cluster: ClusterIx,

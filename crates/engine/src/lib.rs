@@ -1,9 +1,29 @@
 //! The decision engine: which machine serves which cluster.
 //!
-//! [`Engine`] owns the fleet and the demand. [`Engine::apply`] takes every change of either, [`Engine::decide`]
-//! answers with actions, claims, one verdict per Need and the deficits that remain. Both are pure: no I/O, no clock,
-//! no randomness; what a caller applies and the time it hands in are all that a decision depends on, and neither the
-//! order of arrival nor the number of restarts changes it.
+//! [`Engine`] holds the fleet and the demand. [`Engine::apply`] takes every change of either.
+//! [`Engine::decide`] returns actions, one verdict per Need and the remaining shortfalls. Both are pure: a
+//! decision depends only on the applied inputs and the given time, and not on the order of events. Decisions
+//! are incremental, and always equal [`Engine::decide_full`].
+//!
+//! # Layers
+//!
+//! Each layer uses only those above it. `docs/algorithm.md` describes the algorithm and its caches.
+//!
+//! | Layer | Contents |
+//! |---|---|
+//! | `base` | Index types, hash tables, bit sets, prefetching |
+//! | `model` | Events, decisions, policy, symbols, resource vectors, classes, matching, cost |
+//! | `fleet` | Machine records, pools, cluster membership, the change log |
+//! | `demand` | Rows, and the folding of gangs |
+//! | `state` | Claims, cached steps and their invalidation |
+//! | `pass` | The context of one pass; queues and indexes of free machines |
+//! | `pack` | Bin packing of whole pods |
+//! | `allocate` | Phase 1: credit and acquisition |
+//! | `preempt` | Phase 2: preemption |
+//! | `reclaim` | Phase 3: Reclaim and Delete |
+//! | `report` | Actions, verdicts, shortfalls, explanations |
+//! | `incremental` | Owns all state between decisions and invalidates it |
+//! | `engine` | The public API, which runs the phases |
 
 mod allocate;
 mod base;

@@ -1,4 +1,4 @@
-//! The model layer.
+//! The vocabulary of the engine: its inputs and outputs, their interned forms, matching and cost.
 
 pub(crate) mod attribution;
 pub(crate) mod class;

@@ -1,4 +1,5 @@
-//! The pack layer.
+//! Bin packing for rows with units, which get machines for whole pods. Allocation and preemption both call
+//! it.
 
 mod absorb;
 mod attempt;

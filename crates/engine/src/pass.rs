@@ -1,4 +1,4 @@
-//! The pass layer.
+//! The context of one pass, and the queues and indexes that find free machines.
 
 mod change_log;
 mod context;

@@ -1,4 +1,5 @@
-//! The preempt layer.
+//! Preemption (phase 2): Needs that allocation left unmet take machines of lower priority from other
+//! clusters.
 
 mod drains;
 mod gang;

@@ -1,4 +1,4 @@
-//! The reclaim layer.
+//! Reclaim (phase 3): releases the machines that no Need claims.
 
 mod excess;
 mod holds;

@@ -1,4 +1,4 @@
-//! The report layer.
+//! Turns the outcomes of a pass into actions, verdicts, shortfalls and explanations.
 
 pub(crate) mod actions;
 mod explain;

@@ -1,4 +1,5 @@
-//! The state layer.
+//! The cached results that several phases share: claims, steps and what invalidates them. `incremental.rs`
+//! owns the instances.
 
 mod bounds;
 mod change_set;

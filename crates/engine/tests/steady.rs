@@ -1,4 +1,5 @@
-//! A cycle in which nothing changed allocates nothing but its answer. A binary of its own, as it counts allocations.
+//! A cycle without changes allocates nothing but its result. It is a separate binary, because it counts
+//! allocations.
 #![allow(clippy::unwrap_used, reason = "helpers of tests, too, may fail a test")]
 
 #[allow(dead_code, reason = "shared with the other tests, which need all of it")]
@@ -49,7 +50,7 @@ fn rows() -> Vec<N> {
     rows
 }
 
-/// Clusters that want all of it, over all tiers.
+/// Clusters with all these kinds of rows, and machines of every tier.
 fn engine() -> Engine {
     let mut engine = Engine::new(Policy::default());
     for c in 0..6 {
@@ -80,7 +81,7 @@ fn engine() -> Engine {
     engine
 }
 
-/// What a decision allocates by phase, but for writing down the answer.
+/// The allocations of a decision by phase, excluding those for its result.
 fn allocated(engine: &mut Engine, at: i64) -> (Decisions, BTreeMap<&'static str, usize>) {
     let mut counts = [0usize; Phase::ALL.len()];
     let mut region = Region::new(ALLOCATOR);
@@ -98,7 +99,7 @@ fn allocated(engine: &mut Engine, at: i64) -> (Decisions, BTreeMap<&'static str,
 fn a_steady_cycle_allocates_nothing_but_its_answer() {
     let mut engine = engine();
     engine.decide(secs(0));
-    // The counter counts.
+    // First show that allocations are counted.
     engine.invalidate();
     let (_, allocations) = allocated(&mut engine, 0);
     assert!(allocations["phase1"] > 100, "{allocations:?}");
@@ -106,7 +107,7 @@ fn a_steady_cycle_allocates_nothing_but_its_answer() {
     for cycle in 1..3 {
         engine.decide(secs(cycle));
     }
-    // What a shard hears all the time: the same again.
+    // The usual input of a shard: the same demand again.
     engine.apply(demand("c0", &rows()));
     engine.apply(Event::Heard(cluster("c0")));
     let (decisions, allocations) = allocated(&mut engine, 10);

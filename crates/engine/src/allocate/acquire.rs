@@ -1,4 +1,4 @@
-//! Acquisition: free machines, Idle ones before any that must be bought, cheapest first.
+//! Acquisition of free machines: Idle ones before any that must be bought, and the cheapest first.
 
 use super::trim;
 use crate::base::index::{PoolIx, Slot};
@@ -6,12 +6,12 @@ use crate::demand::Row;
 use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Domain, GangShape, Pass, Queue, Queues, Tier, Visit};
 
-/// What an acquisition is confined to.
+/// The limits of an acquisition.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Within {
     /// A gang's domain.
     pub(super) domain: Option<Domain>,
-    /// Whether machines may be bought. Nobody but gangs goes without.
+    /// Whether Speculative machines may be bought. False only for a gang that cannot be completed.
     pub(super) buys: bool,
 }
 
@@ -24,7 +24,7 @@ impl Within {
     }
 }
 
-/// Claims free machines until the Need is covered or nothing helps. Gives them in the order taken.
+/// Claims free machines until the row is covered or none helps, and returns them in the order taken.
 pub(super) fn acquire(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
@@ -48,6 +48,7 @@ pub(super) fn acquire(
         queue.refresh(pass, |pass, pool| pass.acquisition_key(row, &requested, pool));
         queue.walk(pass, visit);
     }
+    // A later, larger machine may have made earlier ones redundant.
     if remaining.is_zero() && taken.len() > 1 {
         for slot in trim::surplus(pass, row, &missing, &mut taken) {
             pass.unclaim(slot);
@@ -56,7 +57,8 @@ pub(super) fn acquire(
     taken
 }
 
-/// A visitor that claims machines which cover the floor of a row and lessen what is `remaining`, and adds them to `taken`.
+/// A visitor that claims each machine that covers the row's minimum unit and reduces `remaining`, and appends
+/// it to `taken`.
 pub(super) fn fill(
     row: &Row,
     remaining: &mut ResourceVector,

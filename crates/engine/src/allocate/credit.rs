@@ -1,5 +1,6 @@
-//! What a row is credited with in one turn: machines that its cluster has or gets anyway, in four parts, each in keep order.
-//! The last part of credit is shared by all clusters: `unowned.rs`.
+//! Credit: the machines that a row's cluster already has or is getting, and that count towards the row.
+//!
+//! They are taken in four parts, each in keep order. A fifth part is shared by all clusters (`unowned.rs`).
 
 use std::ops::Range;
 
@@ -13,18 +14,18 @@ use crate::model::step::Step;
 use crate::pass::Domain;
 use crate::state::{ClusterState, Deficit};
 
-/// A part of credit.
+/// The parts of credit, in the order of use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Part {
-    /// Bound machines stamped for this Need.
+    /// Bound machines attributed to this Need.
     OwnBound,
-    /// Bound machines of the cluster whose stamp names no Need of today.
+    /// Bound machines of the cluster whose attribution names no current Need.
     Orphans,
-    /// Machines being created for this Need. After the orphans, so that none of those looks like excess because of
-    /// a machine that is not here yet.
+    /// Machines being created for this Need. They follow the orphans, so that no running machine becomes
+    /// excess because of one that does not exist yet.
     OwnCreating,
-    /// Bound machines stamped for another Need of the cluster. After the purchases, which would otherwise be
-    /// dropped for a neighbour's machine and bought again by the neighbour.
+    /// Bound machines attributed to another Need of the cluster. They follow the row's purchases, which would
+    /// otherwise be dropped for a sibling's machine and bought again by the sibling.
     Siblings,
 }
 
@@ -32,22 +33,22 @@ impl Part {
     pub(super) const ALL: [Self; 4] = [Self::OwnBound, Self::Orphans, Self::OwnCreating, Self::Siblings];
 }
 
-/// The machines of a cluster as a row sees them in one turn.
+/// The machines of a cluster as one step of a row sees them.
 #[derive(Clone, Copy)]
 pub(super) struct View<'a, 't> {
     pub(super) fleet: &'a Fleet,
     pub(super) state: &'t ClusterState,
     pub(super) row: &'a Row,
     pub(super) step: Step,
-    /// The machines with the row's stamp.
+    /// The machines with the row's attribution.
     pub(super) own_machines: &'a [Member],
-    /// The classes that match the row, 64 in a word.
+    /// The dense bit set of the classes that match the row.
     pub(super) matches: &'t [u64],
 }
 
 impl<'a> View<'a, '_> {
-    /// Shows the machines of a part that the row may be credited with, in keep order, as long as `visit` says so. A machine
-    /// of its own serves a Need even when it is smaller than the largest pod of today.
+    /// Visits the creditable machines of a part in keep order, until `visit` returns false. A row's own
+    /// machines count even if they are smaller than its current minimum unit.
     pub(super) fn each(
         &self,
         part: Part,
@@ -80,16 +81,17 @@ impl<'a> View<'a, '_> {
         candidates.examined += last.map_or(members.len(), |last| last + 1);
     }
 
-    /// Whether a machine is as large as the row's largest pod.
+    /// Whether a machine covers the row's minimum unit.
     pub(super) fn is_large(&self, member: &Member) -> bool {
         self.fleet.capacity_of(member).covers(&self.row.min_unit)
     }
 }
 
-/// From so many machines on equal terms on, dividing takes less time than subtracting.
+/// The length from which a run of equal machines is counted by division instead of one by one.
 const LONG_RUN: usize = 6;
 
-/// What machines of the last few capacities are worth to a row, and whether they are as large as its largest pod.
+/// Caches, for the last few capacities, the usable capacity and whether it covers the minimum unit. Cleared
+/// for each step.
 #[derive(Default)]
 struct UsableCache(Vec<(CapacityIx, ResourceVector, bool)>);
 
@@ -112,19 +114,19 @@ impl UsableCache {
     }
 }
 
-/// What a row has picked so far. Nothing of it is claimed yet.
+/// The machines that a row has picked in one step. None of them is claimed yet.
 #[derive(Default)]
 pub(super) struct Credit<'a> {
     pub(super) deficit: Deficit,
     /// In the order picked.
     pub(super) picks: Vec<&'a Member>,
-    /// One of these is as large as the largest pod, or any is.
+    /// A picked machine covers the minimum unit, or the row has none.
     pub(super) min_unit_met: bool,
     usable_cache: UsableCache,
 }
 
 impl<'a> Credit<'a> {
-    /// Begins anew for a row.
+    /// Starts over for a row.
     pub(super) fn reset(&mut self, row: &Row) {
         self.deficit.reset(&row.aggregate);
         self.picks.clear();
@@ -132,7 +134,7 @@ impl<'a> Credit<'a> {
         self.min_unit_met = row.min_unit.is_zero();
     }
 
-    /// Picks a machine if it lessens what is missing.
+    /// Picks a machine if it reduces the deficit.
     fn offer(&mut self, view: &View<'a, '_>, member: &'a Member) {
         let (usable, is_large) = self.usable_cache.of(view, member);
         if self.deficit.take(usable) {
@@ -141,7 +143,8 @@ impl<'a> Credit<'a> {
         }
     }
 
-    /// Picks those of the row's own bound machines that are `wanted`, until it is covered. Says at how many it looked.
+    /// Picks the row's own bound machines that are `wanted`, until the row is covered. Returns the number
+    /// examined.
     pub(super) fn pick_own(&mut self, view: &View<'a, '_>, wanted: impl Fn(&Member) -> bool) -> usize {
         let mut left = view.own_machines;
         while let [first, ..] = left
@@ -164,7 +167,7 @@ impl<'a> Credit<'a> {
         view.own_machines.len() - left.len()
     }
 
-    /// Picks from all parts, for a gang inside its domain, until the row is covered.
+    /// Picks from all parts until the row is covered. A gang picks only within its domain.
     pub(super) fn pick(
         &mut self,
         view: &View<'a, '_>,
@@ -185,42 +188,46 @@ impl<'a> Credit<'a> {
     }
 }
 
-/// Where the machines for one profile are listed.
+/// The ranges of `listed` that hold the candidates of one profile.
 struct CandidateList<'a> {
-    /// Only those as large as this are. Most profiles have one row in a cluster, and few machines of others suit it.
+    /// If set, only machines that cover this are listed. Most profiles have one row in a cluster, and few
+    /// machines of other rows suit it.
     min_unit: Option<&'a ResourceVector>,
     orphans: Range<usize>,
     siblings: Range<usize>,
 }
 
-/// The lists of the cluster that is being walked.
+/// Caches the orphans and siblings that match each profile, in keep order, for the cluster being walked.
+///
+/// A claim of an earlier step stays for the rest of the walk, so a list serves all later steps. It is cleared
+/// when the cluster changes or a row releases its own machines.
 #[derive(Default)]
 pub(super) struct CreditCandidates<'a> {
     cluster: Option<ClusterIx>,
     by_profile: Map<ProfileIx, CandidateList<'a>>,
     listed: Vec<&'a Member>,
-    /// Room for sorting: whether the stamp names a Need of today.
+    /// A sort buffer. The flag says whether the machine's attribution names a current row.
     keyed: Vec<(bool, &'a Member)>,
-    /// How often a single machine was looked at.
+    /// The number of times that a single machine was examined.
     pub(super) examined: usize,
 }
 
 impl<'a> CreditCandidates<'a> {
-    /// From now on this cluster is walked.
+    /// Clears the lists unless they are for this cluster.
     pub(super) fn start_cluster(&mut self, cluster: ClusterIx) {
         if self.cluster.replace(cluster) != Some(cluster) {
             self.clear();
         }
     }
 
-    /// Forgets the lists of the cluster.
+    /// Clears the lists.
     pub(super) fn clear(&mut self) {
         self.by_profile.clear();
         self.listed.clear();
     }
 
-    /// The machines of a part that is not the row's own, some of them perhaps claimed by now, and whether all of them are as
-    /// large as its largest pod.
+    /// The orphans or siblings for a row, some of which may be claimed by now, and whether all of them cover
+    /// its minimum unit.
     pub(super) fn of(&mut self, view: &View<'a, '_>, part: Part) -> (&[&'a Member], bool) {
         let row = view.row;
         let mut list = |min_unit| {
@@ -240,7 +247,7 @@ impl<'a> CreditCandidates<'a> {
 }
 
 impl<'a> CandidateList<'a> {
-    /// Appends the machines to `listed`.
+    /// Appends the candidates to `listed`.
     fn list(
         view: &View<'a, '_>,
         min_unit: Option<&'a ResourceVector>,
@@ -248,7 +255,7 @@ impl<'a> CandidateList<'a> {
         listed: &mut Vec<&'a Member>,
     ) -> Self {
         let (membership, is_open) = (&view.fleet.membership, view.state.open_to(view.step));
-        // Few match, so that is asked first.
+        // Few machines match, so that is tested first.
         let matches = view.matches;
         for member in membership
             .of(view.row.cluster)
@@ -271,7 +278,7 @@ impl<'a> CandidateList<'a> {
         }
         keyed.sort_by(|(a_is_named, a), (b_is_named, b)| {
             let key = |member: &Member| (&membership.info(member).keep, view.fleet.rank(member.slot));
-            // A line is in keep order already.
+            // Members with one attribution are already stored in keep order.
             if a.attribution == b.attribution {
                 std::ptr::from_ref(*a).cmp(&std::ptr::from_ref(*b))
             } else {

@@ -1,4 +1,5 @@
-//! Gangs: one value of a key for all machines, chosen once a pass; credit, acquisition and preemption keep to it.
+//! Chooses the topology domain of a gang. The choice is made once per pass; credit and acquisition stay
+//! within it.
 
 use std::cmp::Reverse;
 
@@ -11,28 +12,29 @@ use crate::demand::Row;
 use crate::model::symbols::Symbols;
 use crate::pass::{BestDomains, Coverage, Domain, GangShape, MAX_CANDIDATES, Offer, OfferKind, Pass};
 
-/// Where a gang goes.
+/// The domain chosen for a gang.
 #[derive(Debug, Clone)]
 pub(crate) struct Choice {
-    /// `None`: no machine anywhere helps.
+    /// `None` if no domain has a useful machine.
     pub(crate) domain: Option<Domain>,
     pub(crate) satisfiable: bool,
     pub(crate) candidates: BestDomains,
-    /// What has the other candidates, if those are only where the gang has a claim on something.
+    /// If set, `candidates` lists only the domains where the gang has credit, and this shared list has the
+    /// rest.
     pub(crate) shared_list: Option<SharedListIx>,
 }
 
-/// The values in which a gang has a claim on something, in ascending order.
+/// The domains where a gang has credit or pending drains, in ascending order of `ValueIx`.
 pub(super) type Offers = SmallVec<[(ValueIx, Offer); 6]>;
 
 impl Choice {
-    /// That of a gang that wants nothing: it needs no domain.
+    /// The choice of a gang that requests nothing and so needs no domain.
     pub(crate) fn nothing_wanted() -> Self {
         Self { domain: None, satisfiable: true, candidates: BestDomains::new(), shared_list: None }
     }
 }
 
-/// Machines that help a gang, each by its domain.
+/// Counts the machines that help a gang, by domain, kind and capacity.
 #[derive(Default)]
 struct DomainCounts(SmallVec<[(ValueIx, OfferKind, CapacityIx, u32); 64]>);
 
@@ -46,6 +48,7 @@ impl DomainCounts {
         machines: u32,
     ) {
         let Some(value) = view.fleet.classes.domain(class, key) else { return };
+        // Equal machines are mostly adjacent. A missed match only adds an entry, which `offers` sums up.
         match self
             .0
             .iter_mut()
@@ -91,7 +94,7 @@ impl DomainCounts {
     }
 }
 
-/// Whether the gang's own bound machines in one domain cover it.
+/// Whether the gang's own bound machines cover it in one domain.
 pub(super) fn own_suffice<'a>(
     view: &View<'a, '_>,
     candidates: &mut CreditCandidates<'a>,
@@ -102,7 +105,7 @@ pub(super) fn own_suffice<'a>(
     counts.offers(view).iter().any(|(_, offer)| offer.own.covers(&view.row.aggregate))
 }
 
-/// What the cluster has or gets in each value: unclaimed machines that match and help, and the gang's own drains.
+/// The gang's available credit and its own pending drains, by domain.
 pub(super) fn claims_on<'a>(
     view: &View<'a, '_>,
     candidates: &mut CreditCandidates<'a>,
@@ -125,7 +128,7 @@ pub(super) fn claims_on<'a>(
     counts.offers(view)
 }
 
-/// The best domain in which credit covers a gang. Such a one is better than any other, whatever is free.
+/// The best domain in which credit covers a gang. It beats every uncovered domain, whatever is free there.
 pub(super) fn served_in(symbols: &Symbols, offers: &Offers, row: &Row, key: KeyIx) -> Option<Domain> {
     let served = offers.iter().filter(|(_, offer)| offer.credit.covers(&row.aggregate));
     let rank =
@@ -138,7 +141,8 @@ pub(super) fn is_served(offers: &Offers, row: &Row, domain: Domain) -> bool {
     offers.iter().any(|(value, offer)| *value == domain.value && offer.credit.covers(&row.aggregate))
 }
 
-/// Whether a gang has more of its own in a domain than anywhere else. If it is served there, no more credit can move it.
+/// Whether a gang has more of its own machines in a domain than in any other. If it is covered there,
+/// additional credit cannot move it.
 pub(super) fn is_own_domain(offers: &Offers, row: &Row, domain: Domain) -> bool {
     let own = |here: bool| {
         let offers =
@@ -148,7 +152,7 @@ pub(super) fn is_own_domain(offers: &Offers, row: &Row, domain: Domain) -> bool 
     own(true) > own(false)
 }
 
-/// Where a gang goes with what is free now.
+/// Chooses the domain of a gang from its credit and the machines that are free now.
 pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: KeyIx) -> Choice {
     let (deficit, symbols) = (&row.aggregate, pass.symbols);
     let (index, _) = pass.domain_capacity(GangShape::of(row), key);
@@ -179,8 +183,8 @@ pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: Ke
     }
 }
 
-/// The best covered values, from the best by what is `free` and those where the gang has a claim on something. A claim only adds
-/// to what is free, so no other value can be among them.
+/// Merges the best domains by `free` capacity with those where the gang has credit. Credit only adds to free
+/// capacity, so no other domain can be among the best.
 pub(super) fn merge_candidates(symbols: &Symbols, free: &[Coverage], ours: &[Coverage]) -> BestDomains {
     let mut best = BestDomains::from_slice(free);
     best.retain(|free| ours.iter().all(|own| own.value != free.value));

@@ -1,4 +1,5 @@
-//! The floor guarantee: some machine of a Need is as large as its largest pod, or one such is acquired.
+//! Ensures that some machine of a row covers its minimum unit (its largest pod), even when smaller machines
+//! cover its aggregate.
 
 use bigfleet_types::MachineState;
 
@@ -6,7 +7,7 @@ use super::credit::{Credit, CreditCandidates, Part, View};
 use crate::fleet::Member;
 use crate::model::resource_vector::Sum;
 
-/// The first machine of all parts that covers the floor.
+/// The first machine in credit order that covers the minimum unit.
 pub(super) fn first_large<'a>(
     view: &View<'a, '_>,
     candidates: &mut CreditCandidates<'a>,
@@ -21,7 +22,8 @@ pub(super) fn first_large<'a>(
     })
 }
 
-/// Picks it, though it lessens nothing that is missing. Smaller machines make room for it, but never for one that does not run yet.
+/// Picks `large`, although it may reduce no deficit. Smaller picks that it makes redundant are dropped, but
+/// only if it is already running.
 pub(super) fn guarantee<'a>(view: &View<'a, '_>, large: &'a Member, credit: &mut Credit<'a>) {
     if view.fleet.state(large.slot) == MachineState::Configured {
         drop_surplus(view, &mut credit.picks, large);
@@ -30,7 +32,7 @@ pub(super) fn guarantee<'a>(view: &View<'a, '_>, large: &'a Member, credit: &mut
     credit.min_unit_met = true;
 }
 
-/// Drops each pick, last first, without which the rest and one more machine still cover the Need.
+/// Drops each pick, last first, without which the others and `more` still cover the row.
 fn drop_surplus(view: &View<'_, '_>, picks: &mut Vec<&Member>, more: &Member) {
     let usable = |member: &Member| view.row.usable_capacity(view.fleet.capacity_of(member));
     let mut sum = Sum::default();

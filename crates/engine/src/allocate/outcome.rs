@@ -1,4 +1,4 @@
-//! Outcomes.
+//! The results of allocation, which preemption completes and reporting reads.
 
 use bigfleet_types::MachineState;
 
@@ -9,57 +9,57 @@ use crate::model::step::RowHandle;
 use crate::pass::{BestDomains, Pass};
 use crate::state::{Shortage, Unclaimed};
 
-/// What Phase 2 found for a row that Phase 1 could not satisfy.
+/// The result of preemption for a row that allocation could not satisfy.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct PreemptionResult {
     /// Machines preempted for the row, in the order picked.
     pub(crate) victims: Vec<Slot>,
-    /// What no phase could meet.
+    /// The deficit that no phase could meet.
     pub(crate) unresolved: Option<ResourceVector>,
     /// Draining machines that the row counts on.
     pub(crate) drains: Vec<Slot>,
-    /// Machines kept for a gang in the domain that it moves to.
+    /// Machines reserved for a gang in the domain that it moves to.
     pub(crate) reserved: Vec<Slot>,
 }
 
-/// What was found for a row that bid for free machines. Phase 2 completes it.
+/// The result for a row that requested shared machines. Preemption completes it.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) handle: RowHandle,
     pub(crate) ix: RowIx,
-    /// What it bid for.
+    /// What credit left uncovered.
     pub(super) shortage: Shortage,
-    /// The row has units: the packer knows what it lacks, and `missing` and `residual` are zero.
+    /// The row has units. The packer tracks its deficit, and `missing` and `residual` are zero.
     pub(crate) is_packed: bool,
-    /// So many of the credited machines are of its own cluster. The rest is being created for nobody known.
+    /// The number of leading `credited` machines that belong to its cluster. The rest are unowned.
     pub(super) local: usize,
-    /// What credit left missing, raised to the floor where no credited machine is as large.
+    /// The deficit after credit, raised to the minimum unit if no credited machine covers that.
     pub(crate) missing: ResourceVector,
-    /// What is missing in the end; no positive lane when satisfied.
+    /// The deficit after acquisition; zero when the row is satisfied.
     pub(crate) residual: ResourceVector,
-    /// Bound and in-flight machines claimed, in the order of the walk.
+    /// The bound and Creating machines that it claims, in credit order.
     pub(crate) credited: Vec<Slot>,
-    /// Free machines claimed, in the order of acquisition.
+    /// The free machines that it claims, in acquisition order.
     pub(crate) acquired: Vec<Slot>,
-    /// Where a gang goes; `None` for a plain Need.
+    /// The domain of a gang; `None` for a plain Need.
     pub(crate) choice: Option<Box<Choice>>,
-    /// What Phase 2 did for a row that is not satisfied.
+    /// Set by preemption.
     pub(crate) preemption: Option<Box<PreemptionResult>>,
 }
 
-/// What the phase found.
+/// The result of allocation.
 #[derive(Default)]
 pub(crate) struct Allocation {
-    /// Those of the rows of the pass.
+    /// Parallel to `Pass::rows`.
     pub(crate) outcomes: Vec<Outcome>,
-    /// Rows that credit covers and whose verdicts say something else, with how many machines they claim.
+    /// The rows that credit covers and whose verdicts are out of date, each with its number of machines.
     pub(crate) served: Vec<(RowHandle, u32)>,
-    /// Gangs that credit covers and that may hear something else of domains than before.
+    /// The satisfied gangs whose candidate domains may have changed.
     pub(crate) choices: Vec<(RowHandle, Choice)>,
-    /// Bulletins that name other domains than before.
+    /// The shared candidate lists that changed.
     pub(crate) published: Vec<(SharedListIx, BestDomains)>,
     pub(crate) unclaimed: Unclaimed,
-    /// How many rows took a turn or bid.
+    /// The number of rows that ran a step or made a request.
     pub(crate) rows: u64,
 }
 
@@ -74,32 +74,32 @@ impl Outcome {
         self.preemption.as_ref().map_or(&[], |preemption| &preemption.drains)
     }
 
-    /// Machines kept for a gang in the domain that it moves to.
+    /// Machines reserved for a gang in the domain that it moves to.
     pub(crate) fn reserved(&self) -> &[Slot] {
         self.preemption.as_ref().map_or(&[], |preemption| &preemption.reserved)
     }
 
-    /// What no phase could meet.
+    /// The deficit that no phase could meet.
     pub(crate) fn unresolved(&self) -> Option<&ResourceVector> {
         self.preemption.as_ref()?.unresolved.as_ref()
     }
 
-    /// What Phase 2 does for the row.
+    /// The preemption result, which is created if there is none.
     pub(crate) fn preemption_mut(&mut self) -> &mut PreemptionResult {
         self.preemption.get_or_insert_default()
     }
 
-    /// Whether what is free for all, or what others acquire, may change the outcome.
+    /// Whether credit leaves the row uncovered, so that its outcome depends on shared machines.
     pub(crate) fn is_open(&self) -> bool {
         self.shortage.is_any()
     }
 
-    /// How many of the acquired machines were in this state.
+    /// The number of acquired machines in a state.
     pub(crate) fn acquired_from(&self, pass: &Pass<'_>, state: MachineState) -> usize {
         self.acquired.iter().filter(|slot| pass.fleet.state(**slot) == state).count()
     }
 
-    /// The machines that it has and any cluster could have had.
+    /// The claimed machines that any cluster could have used.
     pub(super) fn shared(&self) -> impl Iterator<Item = &Slot> {
         self.credited[self.local..].iter().chain(&self.acquired)
     }
@@ -109,7 +109,7 @@ impl Outcome {
         self.credited.iter().chain(&self.acquired).copied()
     }
 
-    /// That of a row with units. It has no machines before [`finish`].
+    /// The outcome of a row with units. It has no machines until the packer has finished.
     pub(super) fn packed(handle: RowHandle, ix: RowIx) -> Self {
         let shortage = Shortage { amounts: ResourceVector::default(), min_unit: false };
         let (missing, residual, credited, acquired) = Default::default();

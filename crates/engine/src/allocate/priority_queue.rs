@@ -1,4 +1,4 @@
-//! What walks leave to be done in the order of all turns of the fleet, because it touches machines that clusters share.
+//! The priority queue of work that touches shared machines, and therefore has to run in fleet-wide order.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -12,28 +12,28 @@ use crate::model::step::{Round, Step};
 use crate::model::symbols::Symbols;
 use crate::state::{AcquisitionRequest, ClusterState};
 
-/// When a turn is among all: precedence, round, the arrival of its row, the rank of its cluster, its place there.
+/// The fleet-wide order of steps: precedence, round, arrival, cluster rank, position within the cluster.
 type Time = (Precedence, Round, UnixNanos, u32, u32);
 
-/// That of a turn of a row.
+/// The fleet-wide position of a step.
 pub(super) fn time(symbols: &Symbols, state: &ClusterState, row: &Row, step: Step) -> Time {
     (row.precedence, step.round(), row.arrival, symbols.rank(row.cluster), state.position(step))
 }
 
-/// One thing to do.
+/// One piece of deferred work.
 pub(super) enum Item {
-    /// A row acquires what credit left missing; a gang where it chose to go.
+    /// Acquire machines for a row; for a gang, in its chosen domain.
     Request(AcquisitionRequest, Option<Box<Choice>>),
-    /// The same as in the pass before, unless the row has taken a turn by then.
+    /// Serve the request of the previous pass again, unless the row has run a step since.
     RepeatedRequest(AcquisitionRequest),
-    /// The walk of a cluster goes on with a turn that waited.
+    /// Resume the walk of a cluster at a deferred step.
     Resume(ClusterIx, Step),
 }
 
-/// All of it, the earliest first.
+/// Deferred work, the earliest first.
 #[derive(Default)]
 pub(super) struct PriorityQueue {
-    /// With the places of the items, which are too large to be moved about.
+    /// The heap holds indices into `items`, which are too large to move cheaply.
     times: BinaryHeap<Reverse<(Time, usize)>>,
     items: Vec<Option<Item>>,
     vacant: Vec<usize>,

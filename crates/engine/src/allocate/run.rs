@@ -1,9 +1,5 @@
-//! Phase 1: every Need, in precedence order, is credited with machines that it has and acquires what it lacks.
-//!
-//! Needs of equal precedence take two rounds, so that none takes a machine that serves an equal.
-//!
-//! Credit is the matter of one cluster, so clusters are walked one after the other (`walk.rs`). What touches machines that all
-//! of them share is put on an agenda and done afterwards, in the order of all turns of the fleet.
+//! Runs allocation: walks the dirty clusters, then serves the requests for shared machines in fleet-wide
+//! order.
 
 use super::outcome::{Allocation, Outcome};
 use super::priority_queue::{self, Item};
@@ -27,8 +23,8 @@ pub(crate) struct Carried<'s> {
     pub(crate) requests: &'s mut Vec<AcquisitionRequest>,
 }
 
-/// Runs the phase: walks some clusters, and serves their bids and those that the ledger kept. `record_all`: the outcomes of rows that
-/// credit covers are wanted, too.
+/// Walks the dirty `clusters`, and serves their requests together with those carried over. With `record_all`,
+/// rows that credit covers get an outcome too.
 pub(crate) fn run<'a>(
     pass: &mut Pass<'a>,
     packer: &mut Packer<'a>,
@@ -54,6 +50,7 @@ pub(crate) fn run<'a>(
         prefetch::touch(walker.pass.fleet.membership.of(*cluster), |member| member.slot.at());
         walker.walk(*cluster, &mut cluster_states[cluster.at()], None);
     }
+    // Requests of the previous pass compete again, unless their rows have just run a step.
     for request in requests.drain(..) {
         let state = &cluster_states[request.handle.cluster.at()];
         if state.repeats_request(request.handle.at)
@@ -69,6 +66,7 @@ pub(crate) fn run<'a>(
         }
     }
     walker.allocation.outcomes.reserve(walker.pending.len());
+    // A resumed walk may queue more work, none of which sorts before it.
     while let Some(item) = walker.pending.pop() {
         match item {
             Item::Resume(cluster, step) => {
@@ -93,8 +91,9 @@ pub(crate) fn run<'a>(
     allocation
 }
 
-/// Keeps for the next pass the rows that credit does not cover. A plain one bids for the same again; a gang chooses anew by what
-/// is free, and with its domain what its neighbours find. A row with units is packed again.
+/// Carries the rows that credit does not cover over to the next pass. A plain row repeats its request. A gang
+/// or a row with units makes its cluster dirty, because its result depends on the free machines and affects
+/// the other rows there.
 pub(crate) fn keep_open(
     outcomes: Vec<Outcome>,
     Carried { cluster_states, requests, .. }: Carried<'_>,
@@ -113,7 +112,7 @@ pub(crate) fn keep_open(
     }
 }
 
-/// Prefetches for the clusters that follow the first: the nearer, the deeper.
+/// Prefetches for the next three clusters, one level of indirection deeper for each nearer one.
 fn prefetch_for(pass: &Pass<'_>, cluster_states: &[ClusterState], clusters: &[ClusterIx]) {
     if let Some(cluster) = clusters.get(3) {
         prefetch::value(&cluster_states[cluster.at()]);

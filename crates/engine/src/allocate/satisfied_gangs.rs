@@ -1,8 +1,9 @@
-//! What gangs that credit covers are told of what is free: the only thing about them that other clusters change.
+//! Keeps the candidate domains of satisfied gangs up to date.
 //!
-//! A gang is told the best covered domains as they were in its turn. These are among the best by what is free, which are the same
-//! for all gangs that want the same at the same time, and those where it has a claim on something. The former are in a
-//! bulletin (`decision/bulletin.rs`), so that news of them needs no look at any gang.
+//! A gang that credit covers does not depend on free machines, but its verdict lists the best covered domains
+//! as of its step. These come from the domains where it has credit, and from the best domains by free
+//! capacity. The latter are the same for a whole group of equal gangs and are stored once, so a change to
+//! them touches no single gang.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,12 +26,12 @@ use crate::model::step::{Round, RowHandle};
 use crate::model::symbols::Symbols;
 use crate::pass::{BestDomains, Coverage, Domain, DomainCapacityIndex, GangShape, Pass};
 
-/// What gangs have in common that see the same of what is free.
+/// The properties that make gangs see the same free capacity.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct GroupKey {
     profile: ProfileIx,
     precedence: Precedence,
-    /// In which they were settled.
+    /// The round in which they were satisfied.
     round: Round,
     key: KeyIx,
     min_unit: ResourceVector,
@@ -43,65 +44,71 @@ impl GroupKey {
     }
 }
 
-/// What may be new to a served gang.
+/// How much of a satisfied gang's candidate list may be out of date.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Staleness {
-    /// Anything: it took a turn that changed it, or the bulletin does not hold for all of its want.
+    /// All of it: its step changed its result, or the shared list does not hold for its whole group.
     All,
-    /// What is free in some of its own domains.
+    /// Only the free capacity in some domains where it has credit.
     Own,
 }
 
-/// The served gangs of one want.
+/// The satisfied gangs with one [`GroupKey`].
 #[derive(Debug)]
 struct GangGroup {
     handles: Set<RowHandle>,
     shared_list: SharedListIx,
-    /// What that names: the best domains by what is free when their round begins. `None`: the audience is new.
+    /// The contents of the shared list: the best domains by free capacity at the start of their round. `None`
+    /// for a new group.
     published: Option<BestDomains>,
-    /// Others were the best when the round ended, so the bulletin may not hold for all.
+    /// The best domains changed during the round, so the shared list may not hold for every gang.
     is_split: bool,
 }
 
-/// A served gang.
+/// A gang that credit covers.
 #[derive(Debug)]
 struct SatisfiedGang {
     group_key: Arc<GroupKey>,
     ix: RowIx,
     arrival: UnixNanos,
     domain: ValueIx,
-    /// The domains where it had a claim on something, as they were covered with what is free there.
+    /// The domains where it has credit, with their coverage including free capacity.
     own: SmallVec<[Coverage; 6]>,
-    /// What it had a claim on in each.
+    /// Its credit in each of these domains.
     credit: Box<[ResourceVector]>,
 }
 
-/// A free machine, and all that tells when a row acquired it.
+/// An acquired machine, and the properties of its row that determine when it was acquired.
 type Acquired = (Slot, ClusterIx, AttributionIx, UnixNanos, bool);
 
-/// Domains of which something else is free at some time, as the gangs of a profile see them.
+/// The domains whose free capacity changed at some point of the pass, by profile.
 type Domains = Set<(ProfileIx, ValueIx)>;
 
-/// After how many acquirers, and with the eyes of which want.
+/// A replay position (the number of acquiring rows applied) and a gang group.
 type ReplayPoint = (usize, Arc<GroupKey>);
 
-/// All served gangs.
+/// Caches the candidate domains of all satisfied gangs.
+///
+/// A gang's entry is replaced when its step runs, and recomputed when free capacity changes in a domain where
+/// it has credit. A group's shared list is recomputed when a matching pool changes or one of its machines
+/// goes to another row.
 #[derive(Debug, Default)]
 pub(crate) struct SatisfiedGangs {
     by_handle: Map<RowHandle, Box<SatisfiedGang>>,
     groups: KeyedMap<Arc<GroupKey>, GangGroup>,
-    /// Bulletins that no audience has any more.
+    /// Unused indices of shared lists.
     vacant: Vec<SharedListIx>,
-    /// Who has a claim on something in a domain that does not cover it: what is free there adds to that.
+    /// The gangs that have credit in a domain but are not covered there, so that its free capacity affects
+    /// them.
     by_domain: Map<(ProfileIx, ValueIx), Set<RowHandle>>,
-    /// Those of this pass to which anything may be new. Perhaps repeatedly.
+    /// The gangs whose whole list has to be recomputed in this pass, with duplicates.
     fresh: Vec<RowHandle>,
-    /// What was acquired in the pass before, of what some listener could use.
+    /// The acquisitions of the previous pass that match some satisfied gang.
     acquired: KeyedSet<Acquired>,
 }
 
 impl SatisfiedGangs {
-    /// A gang was settled by credit in a domain. `offers`: what it had a claim on.
+    /// Records that credit covers a gang in a domain. `offers` is its credit by domain.
     pub(super) fn insert(
         &mut self,
         handle: RowHandle,
@@ -121,6 +128,7 @@ impl SatisfiedGangs {
         };
         let credit = offers.iter().map(|(_, offer)| &offer.total);
         let covers = |credit: &ResourceVector| credit.covers(&row.aggregate);
+        // Fast path: the gang stays in its group and in the same entries of `by_domain`.
         if let Some(known) = self.by_handle.get_mut(&handle)
             && *known.group_key == group_key
             && known.own.iter().map(|coverage| &coverage.value).eq(offers.iter().map(|(value, _)| value))
@@ -155,7 +163,7 @@ impl SatisfiedGangs {
         self.fresh.push(handle);
     }
 
-    /// That of a want, which may be a new one.
+    /// The group with a key, which is created if needed.
     fn group(&mut self, group_key: Arc<GroupKey>) -> &mut GangGroup {
         let next = SharedListIx::new(self.groups.len());
         self.groups.entry(group_key).or_insert_with(|| GangGroup {
@@ -166,7 +174,7 @@ impl SatisfiedGangs {
         })
     }
 
-    /// The row of a seat is no served gang, if it ever was.
+    /// Removes a row, if it is a satisfied gang.
     pub(crate) fn remove(&mut self, handle: RowHandle) {
         let Some(gang) = self.by_handle.remove(&handle) else { return };
         for coverage in &gang.own {
@@ -187,8 +195,8 @@ impl SatisfiedGangs {
         }
     }
 
-    /// Adds to what was found the gangs that may hear something else than before, with what that is. Call it when all rows of the
-    /// pass have acquired what they acquire.
+    /// Adds the changed candidate lists to the allocation. Call it after all rows of the pass have acquired
+    /// their machines.
     pub(super) fn refresh_candidates(
         &mut self,
         pass: &mut Pass<'_>,
@@ -202,6 +210,7 @@ impl SatisfiedGangs {
         let mut stale: Vec<_> = self.fresh.drain(..).map(|handle| (handle, Staleness::All)).collect();
         let there = domains.iter().filter_map(|domain| self.by_domain.get(domain)).flatten();
         stale.extend(there.map(|handle| (*handle, Staleness::Own)));
+        // `All` sorts first, so it is the entry that survives for a gang listed twice.
         stale.sort_unstable();
         stale.dedup_by_key(|(handle, _)| *handle);
 
@@ -224,16 +233,17 @@ impl SatisfiedGangs {
                 }
             });
         }
+        // Restore all claims for the phases that follow.
         replay.go_to(replay.acquirers.len());
     }
 
-    /// Some listeners by what they see, the earliest first.
+    /// Groups stale gangs by replay point, the earliest first.
     fn by_time(
         &self,
         replay: &Replay<'_, '_>,
         stale: &[(RowHandle, Staleness)],
     ) -> Vec<(ReplayPoint, Vec<(RowHandle, Staleness)>)> {
-        // Equal wants are one value in memory. Which of them comes first makes no difference.
+        // Equal keys share one allocation. Their order by address does not affect the result.
         let mut groups = BTreeMap::new();
         for some in stale.chunks(prefetch::BATCH) {
             for ((handle, staleness), gang) in some.iter().zip(self.prefetch(some)) {
@@ -248,14 +258,14 @@ impl SatisfiedGangs {
         groups.into_values().collect()
     }
 
-    /// Prefetches some listeners.
+    /// Looks up and prefetches some gangs.
     fn prefetch(&self, some: &[(RowHandle, Staleness)]) -> Batch<&SatisfiedGang> {
         let gangs: Batch<&SatisfiedGang> = some.iter().map(|(handle, _)| &*self.by_handle[handle]).collect();
         gangs.iter().for_each(|gang| prefetch::value(*gang));
         gangs
     }
 
-    /// Those of some classes.
+    /// The domains of the `touched` classes.
     fn domains_of(&self, Pass { fleet, matching, .. }: &Pass<'_>, touched: &Set<ClassIx>) -> Domains {
         let mut domains = Domains::default();
         for (profile, key) in
@@ -267,15 +277,16 @@ impl SatisfiedGangs {
         domains
     }
 
-    /// Brings bulletins up to date, and notes the gangs that have to be told one by one. `touched`: the classes of which something else
-    /// is free at some time.
+    /// Updates the shared lists, and marks the gangs that have to be updated one by one. `touched` are the
+    /// classes whose free machines changed.
     fn publish(
         &mut self,
         replay: &mut Replay<'_, '_>,
         touched: &Set<ClassIx>,
         published: &mut Vec<(SharedListIx, BestDomains)>,
     ) {
-        // What is free only shrinks in a pass: best domains that are the same before and after a round were so all along.
+        // Free capacity only shrinks during a pass, so a list that is equal before and after a round held
+        // throughout it.
         let is_touched = |group_key: &GroupKey| {
             touched.iter().any(|class| replay.pass.matching.matches(group_key.profile, *class))
         };
@@ -306,8 +317,9 @@ impl SatisfiedGangs {
         }
     }
 
-    /// Of what some listener could use: the positions of the rows that acquired any, and the classes of which something free came,
-    /// went or is in other hands than in the pass before.
+    /// Compares the acquisitions with those of the previous pass, for the classes that match a satisfied
+    /// gang. Returns the positions of the acquiring rows, and the classes whose free machines changed or went
+    /// to another row.
     fn diff_acquisitions(&mut self, pass: &mut Pass<'_>, outcomes: &[Outcome]) -> (Vec<usize>, Set<ClassIx>) {
         let fleet = pass.fleet;
         let mut wanted = vec![0; fleet.classes.len().div_ceil(64)];
@@ -334,7 +346,7 @@ impl SatisfiedGangs {
 }
 
 impl SatisfiedGang {
-    /// Whether its turn comes after a row acquired, which is always in the second round.
+    /// Whether its step comes after a row's acquisition, which is always in the second round.
     fn follows(&self, acquirer: &Row, handle: RowHandle, pass: &Pass<'_>) -> bool {
         let rank = |cluster| pass.symbols.rank(cluster);
         let order = acquirer.precedence.cmp(&self.group_key.precedence).then_with(|| {
@@ -345,7 +357,7 @@ impl SatisfiedGang {
         order.is_lt() || order.is_eq() && pass.demand.row(self.ix).is_some_and(is_behind)
     }
 
-    /// Takes in what is free where it has a claim on something and that may be new. Says whether any is covered otherwise.
+    /// Updates the coverage of its own domains for which `is_new` holds. Returns whether any changed.
     fn update_own(&mut self, index: &DomainCapacityIndex, is_new: impl Fn(ValueIx) -> bool) -> bool {
         let mut differs = false;
         for (coverage, credit) in
@@ -363,7 +375,8 @@ impl SatisfiedGang {
         differs
     }
 
-    /// What it is told when these are the best domains by what is free. `shared_list`: one that names them.
+    /// Its choice, given the best domains by free capacity. `shared_list` is a list with exactly these, if
+    /// there is one.
     fn choice(&self, symbols: &Symbols, best: &[Coverage], shared_list: Option<SharedListIx>) -> Choice {
         let free = if shared_list.is_some() { &[] } else { best };
         let domain = Some(Domain { key: self.group_key.key, value: self.domain });
@@ -376,23 +389,23 @@ impl SatisfiedGang {
     }
 }
 
-/// The acquisitions of a pass, to be undone and done again.
+/// Undoes and redoes the acquisitions of a pass, to see the free capacity as of an earlier step.
 struct Replay<'p, 'a> {
     pass: &'p mut Pass<'a>,
     outcomes: &'p [Outcome],
-    /// The positions of the rows whose acquisitions matter to some listener.
+    /// The positions of the rows whose acquisitions affect a satisfied gang.
     acquirers: Vec<usize>,
-    /// So many of them have what they acquired.
+    /// The number of these rows whose acquisitions are currently applied.
     done: usize,
 }
 
 impl Replay<'_, '_> {
-    /// How many acquirers come before some time.
+    /// The number of acquiring rows for which `is_before` holds.
     fn count(&self, is_before: impl Fn(&Row) -> bool) -> usize {
         self.acquirers.partition_point(|at| is_before(self.pass.rows[*at]))
     }
 
-    /// Goes to the time at which so many had acquired.
+    /// Moves to the point where `done` rows have acquired.
     fn go_to(&mut self, done: usize) {
         for at in &self.acquirers[done.min(self.done)..done.max(self.done)] {
             self.pass.serve(self.outcomes[*at].ix);
@@ -403,7 +416,7 @@ impl Replay<'_, '_> {
         self.done = done;
     }
 
-    /// Shows what was free for a want at that time.
+    /// Calls `read` with a group's free capacity at that point.
     fn inspect<T>(
         &mut self,
         done: usize,

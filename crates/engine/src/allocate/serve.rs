@@ -1,4 +1,4 @@
-//! Serving.
+//! Serves one request for shared machines: unowned machines first, then free ones.
 
 use super::acquire::{self, Within};
 use super::gang::Choice;
@@ -10,7 +10,7 @@ use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Pass, Queues};
 use crate::state::AcquisitionRequest;
 
-/// Acquires for a bid, and adds its row to those of the pass.
+/// Acquires machines for a request, and appends its row to those of the pass.
 pub(super) fn serve(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
@@ -21,6 +21,7 @@ pub(super) fn serve(
     pass.rows.push(row);
     pass.serve(ix);
     pass.matching.update(row.profile, &pass.fleet.classes);
+    // Unowned machines are already paid for, so they are used before anything is acquired.
     let missing = unowned::count_on(pass, queues, row, choice.as_deref(), &shortage, &mut credited);
     let mut residual = missing.clone();
     let acquired = acquire(pass, queues, row, &credited, choice.as_deref(), &mut residual);
@@ -39,7 +40,7 @@ pub(super) fn serve(
     })
 }
 
-/// Claims free machines for what a row lacks, and takes them off that.
+/// Claims free machines for a row and subtracts them from `missing`.
 fn acquire(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
@@ -51,7 +52,7 @@ fn acquire(
     match choice {
         _ if missing.is_zero() => Vec::new(),
         Some(Choice { domain: None, .. }) => Vec::new(),
-        // No money for a gang that cannot start.
+        // Buy nothing for a gang that cannot be completed.
         Some(choice) => acquire::acquire(
             pass,
             queues,
@@ -66,7 +67,7 @@ fn acquire(
     }
 }
 
-/// What a row would acquire now. Claims nothing for good.
+/// The machines that a row would acquire now. All claims are released again.
 pub(crate) fn acquire_instead(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome) -> Vec<Slot> {
     // A queue drops exhausted pools, so the queues of the pass cannot be used for a trial.
     let taken = acquire(

@@ -1,4 +1,5 @@
-//! Enforced topology spread: no domain gets further ahead of the emptiest one than the Need allows.
+//! Enforced topology spread: machines are acquired one by one, so that no domain exceeds the emptiest by more
+//! than the allowed skew.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use crate::model::matching::SpreadRule;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::pass::{EligibleDomains, Matched, Order, Pass, Queue, Queues, Skipped, SpreadKey, Tier};
 
-/// How a Need's machines lie in the domains of every rule.
+/// The number of a Need's machines in each domain of each spread rule.
 #[derive(Debug)]
 pub(crate) struct Spread {
     rules: SmallVec<[Tally; 1]>,
@@ -23,9 +24,9 @@ pub(crate) struct Spread {
 struct Tally {
     rule: SpreadRule,
     counts: Map<ValueIx, usize>,
-    /// The domains that must not fall behind.
+    /// The domains that count for the skew.
     eligible: Set<ValueIx>,
-    /// The smallest count of the universe.
+    /// The smallest count among the eligible domains.
     fewest: usize,
 }
 
@@ -60,7 +61,8 @@ impl Spread {
         spread
     }
 
-    /// Counts one machine more. `opens`: its domains exist even if no machine that could serve the Need is there.
+    /// Counts one more machine. With `opens`, its domains become eligible even if they have no other suitable
+    /// machine.
     pub(crate) fn add(&mut self, pass: &Pass<'_>, class: ClassIx, opens: bool) {
         for tally in &mut self.rules {
             if let Some(value) = pass.fleet.classes.domain(class, tally.rule.key) {
@@ -73,7 +75,7 @@ impl Spread {
         }
     }
 
-    /// Whether one machine more of this class keeps every rule.
+    /// Whether one more machine of this class keeps every rule.
     pub(crate) fn allows(&self, pass: &Pass<'_>, class: ClassIx) -> bool {
         self.rules.iter().all(|tally| {
             let value = pass.fleet.classes.domain(class, tally.rule.key);
@@ -85,8 +87,8 @@ impl Spread {
     }
 }
 
-/// The domains with a free machine that could serve the Need, claimed or not: the same for all Needs of its profile
-/// and floor, in all of a pass.
+/// The domains with a free machine that could serve the Need, claimed or not. The result is constant within a
+/// pass, so it is cached by profile and minimum unit.
 fn free_domains(pass: &Pass<'_>, row: &Row) -> EligibleDomains {
     let key = (row.profile, row.min_unit.clone());
     if let Some(known) = pass.eligible_domains.borrow().get(&key) {
@@ -109,8 +111,8 @@ fn free_domains(pass: &Pass<'_>, row: &Row) -> EligibleDomains {
     eligible
 }
 
-/// The classes with a machine that could serve the Need and is bound to its cluster or being created for it, claimed
-/// or not.
+/// The classes with a machine that could serve the Need and is bound to its cluster or being created for it,
+/// claimed or not.
 fn cluster_classes(pass: &Pass<'_>, row: &Row) -> impl Iterator<Item = ClassIx> {
     let (membership, matches) = (&pass.fleet.membership, pass.matching.bits(row.profile));
     let members = membership.of(row.cluster).iter().filter(move |member| has(matches, member.class));
@@ -121,8 +123,8 @@ fn cluster_classes(pass: &Pass<'_>, row: &Row) -> impl Iterator<Item = ClassIx> 
     })
 }
 
-/// Claims free machines one by one, each the first that the spread allows, until the Need is covered or nothing goes.
-/// Gives them in the order taken.
+/// Claims free machines one by one, each the first that the spread allows, until the row is covered or none
+/// is allowed. Returns them in the order taken.
 pub(super) fn acquire(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
@@ -160,7 +162,7 @@ pub(super) fn acquire(
     taken
 }
 
-/// All classes that match, in order. Those of equal keys lie in the same domains.
+/// The matching classes in spread order. Classes with equal keys are in the same domains.
 fn in_order(pass: &mut Pass<'_>, row: &Row, requested: &DimensionSet) -> Arc<Order<SpreadKey>> {
     let cache_key = (pass.matching.serial(row.profile), requested.clone());
     let number = pass.matching.classes(row.profile).len();

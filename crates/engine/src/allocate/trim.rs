@@ -1,11 +1,12 @@
-//! Trim: cheapest first takes small machines before the one that would have sufficed; those go again.
+//! Drops redundant machines. Taking the cheapest first can take small machines before a large one that
+//! suffices alone.
 
 use crate::base::index::Slot;
 use crate::demand::Row;
 use crate::model::resource_vector::{ResourceVector, Sum};
 use crate::pass::Pass;
 
-/// Removes from `taken` each machine, last taken first, without which the rest still covers what was missing. Gives
+/// Removes from `taken` each machine, last taken first, without which the rest still cover `missing`. Returns
 /// the removed ones.
 pub(crate) fn surplus(
     pass: &Pass<'_>,

@@ -1,4 +1,4 @@
-//! The turns of rows with units. The packer finds their machines; here these become claims and outcomes.
+//! Turns the packer's results for rows with units into claims and outcomes.
 
 use super::outcome::Allocation;
 use super::walk;

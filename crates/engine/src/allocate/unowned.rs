@@ -1,7 +1,8 @@
-//! The last part of credit: machines being created for nobody known, as after a restart.
+//! The last part of credit: *unowned* machines, which are being created for an unknown Need, as after a
+//! restart.
 //!
-//! Any cluster may count on them, so they are kept and bid for as free machines are: in pools, anew in each pass. A bid takes them
-//! before it acquires anything, in keep order, which for them is by price and id.
+//! Any cluster may count on them, so they are pooled and assigned again in every pass, like free machines. A
+//! request takes them before it acquires anything, by price and then id.
 
 use std::sync::Arc;
 
@@ -13,8 +14,8 @@ use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Domain, GangShape, Order, Pass, Queue, Queues, Tier, Visit};
 use crate::state::Shortage;
 
-/// Claims those that lessen what a row lacks or, failing that, one for its floor, and adds them to `credited`. Gives what is left
-/// to acquire. `choice`: that of a gang.
+/// Claims the unowned machines that reduce a row's shortage or, failing that, one for its minimum unit, and
+/// appends them to `credited`. Returns what is left to acquire. `choice` is the domain of a gang.
 pub(super) fn count_on(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
@@ -43,7 +44,7 @@ pub(super) fn count_on(
     missing
 }
 
-/// The first that is left for a plain row, and of a worth that `suits`.
+/// The first unclaimed unowned machine for a plain row whose usable capacity `suits`.
 pub(super) fn first(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
@@ -59,7 +60,7 @@ pub(super) fn first(
     found
 }
 
-/// Shows those that match a row to a visitor.
+/// Visits the unowned machines that match a row.
 fn walk(
     pass: &mut Pass<'_>,
     queues: &mut Queues,

@@ -1,7 +1,7 @@
-//! The walk through one cluster: its turns in order, of which those are taken that the news concern.
+//! Walks one cluster: goes through its steps in order and runs those that were invalidated.
 //!
-//! Claims stay on the roster from one walk to the next. A turn sees a machine as unclaimed unless an earlier turn claims it; if it
-//! takes one from a later turn, that one is due.
+//! Claims persist from one walk to the next. A step may take any machine that no earlier step claims. Taking
+//! one from a later step invalidates that step.
 
 use bigfleet_types::placement::NodeUse;
 
@@ -21,12 +21,13 @@ use crate::pack::Packer;
 use crate::pass::{BestDomains, Pass, Queues};
 use crate::state::{AcquisitionRequest, ChangeSet, Claim, ClusterState, Shortage, Trigger, Unclaimed};
 
-/// What all walks of a pass share.
+/// The state that all walks of a pass share.
 pub(super) struct Walker<'a, 'p> {
     pub(super) pass: &'p mut Pass<'a>,
     pub(super) satisfied_gangs: &'p mut SatisfiedGangs,
     pub(super) unowned_dependents: &'p mut Set<RowHandle>,
-    /// Rows that credit covers bid, too, for nothing: an explanation wants the outcomes of all.
+    /// Rows that credit covers make an empty request too, because an explanation needs an outcome for every
+    /// row.
     pub(super) record_all: bool,
     pub(super) packer: &'p mut Packer<'a>,
     pub(super) pending: PriorityQueue,
@@ -36,23 +37,23 @@ pub(super) struct Walker<'a, 'p> {
     pub(super) credit: Credit<'a>,
 }
 
-/// A turn that is being taken.
+/// The step being run.
 #[derive(Clone, Copy)]
 struct CurrentStep<'a> {
     handle: RowHandle,
     step: Step,
     row: &'a Row,
-    /// The machines with the row's stamp; empty for a row with units.
+    /// The machines with the row's attribution; empty for a row with units.
     own_machines: &'a [Member],
-    /// All earlier turns of all clusters were taken, and no later one has touched what they share.
+    /// The step runs at its place in the fleet-wide order, so it may read and claim shared machines.
     is_in_order: bool,
 }
 
-/// The turn depends on machines that all clusters share, and has to wait for its time among all turns.
+/// The step depends on shared machines, and has to wait for its place in the fleet-wide order.
 struct Deferred;
 
 impl<'a> Walker<'a, '_> {
-    /// Walks a cluster from its first turn, or from one that waited and whose time has come, to its end or to a turn that waits.
+    /// Walks a cluster from its first step, or from the `resumed` one, until it ends or a step is deferred.
     pub(super) fn walk(&mut self, cluster: ClusterIx, state: &mut ClusterState, resumed: Option<Step>) {
         let fleet = self.pass.fleet;
         self.candidates.start_cluster(cluster);
@@ -87,7 +88,7 @@ impl<'a> Walker<'a, '_> {
         }
     }
 
-    /// A row with units is packed in the second round of every pass, in order with the rows of all clusters.
+    /// Packs a row with units. This happens in the second round of every pass, in fleet-wide order.
     fn pack(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) -> Result<(), Deferred> {
         let row_state = &mut state.row_states[current.handle.at as usize];
         row_state.triggers = [Trigger::Never, Trigger::Always];
@@ -115,12 +116,16 @@ impl<'a> Walker<'a, '_> {
         let same = self.pass.matching.same(row.profile).filter(|_| row.units.is_none());
         let round = current.step.round();
         self.credit.reset(row);
+        // The stored claims omit the machines that this row took and released last time, so later steps have
+        // to look at all of its machines again.
         if std::mem::take(&mut state.row_states[handle.at as usize].releases_own) {
             current
                 .own_machines
                 .iter()
                 .for_each(|member| state.changes.added(member.class, member.attribution));
         }
+        // A gang finishes in the first round only if its own machines cover it, so that it takes nothing from
+        // an equal row before that row has kept its own.
         match (same, round) {
             (Some(_), _) if row.aggregate.is_zero() => {
                 self.satisfied_gangs.remove(handle);
@@ -139,7 +144,7 @@ impl<'a> Walker<'a, '_> {
         Ok(())
     }
 
-    /// The first round of a plain Need: it keeps its own bound machines until they cover it.
+    /// The first round of a plain row: it keeps its own bound machines until they cover it.
     fn keep_own(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) {
         let (view, is_open) = (current.view(self.pass, state), state.open_to(current.step));
         self.candidates.examined +=
@@ -151,7 +156,8 @@ impl<'a> Walker<'a, '_> {
         }
     }
 
-    /// Its second round. It begins with its own again: a row of the same stamp may have given some back.
+    /// The second round of a plain row. It starts with its own machines again, because a row with the same
+    /// attribution may have released some.
     fn take_others(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) -> Result<(), Deferred> {
         let (view, first) = (current.view(self.pass, state), Step::of(current.handle.at, Round::First));
         self.credit.pick_own(&view, |member| member.claim.get() == first);
@@ -163,14 +169,15 @@ impl<'a> Walker<'a, '_> {
             {
                 min_unit::guarantee(&current.view(self.pass, state), large, &mut self.credit);
             }
-            // What it picked and dropped again had a part in what it keeps.
+            // Machines that it picked and dropped influenced the result, so losing one of those invalidates
+            // it too.
             trigger = Trigger::MatchChanged;
         }
         self.finish_row(state, current, trigger, None);
         Ok(())
     }
 
-    /// Whether the bid of a plain row will get a machine that is created for nobody known, and with it its floor.
+    /// Whether the request of a plain row will get an unowned machine, which then covers its minimum unit.
     fn will_count_on_unowned(&mut self, current: CurrentStep<'a>) -> Result<bool, Deferred> {
         let missing = self.credit.deficit.missing();
         Ok(!missing.is_zero()
@@ -179,14 +186,15 @@ impl<'a> Walker<'a, '_> {
                 .is_some())
     }
 
-    /// Notes that such machines may change what a turn takes in its own cluster. Says whether there are any.
+    /// Records that a step depends on unowned machines, and returns whether there are any.
     fn depends_on_unowned(&mut self, current: CurrentStep<'a>) -> Result<bool, Deferred> {
         self.unowned_dependents.insert(current.handle);
         let are_there = self.pass.fleet.pools.has_unowned();
         if are_there && !current.is_in_order { Err(Deferred) } else { Ok(are_there) }
     }
 
-    /// A gang chooses its domain and is credited there. What is free has no part in that if credit covers it somewhere.
+    /// Chooses a gang's domain and credits it there. If credit covers it somewhere, free machines do not
+    /// affect the choice.
     fn choose_domain(
         &mut self,
         state: &mut ClusterState,
@@ -206,7 +214,7 @@ impl<'a> Walker<'a, '_> {
         let choice = if let Some(domain) = served {
             let ix = state.row_states[handle.at as usize].ix;
             self.satisfied_gangs.insert(handle, (ix, row), step.round(), domain, &offers);
-            // It is told of other domains when all have acquired.
+            // The candidate domains are filled in after all acquisitions.
             Choice {
                 domain: Some(domain),
                 satisfiable: true,
@@ -226,13 +234,14 @@ impl<'a> Walker<'a, '_> {
         Ok(())
     }
 
-    /// Ends a first turn that does not settle its row.
+    /// Ends a first step that does not cover its row.
     fn finish_first_round(&mut self, state: &mut ClusterState, current: CurrentStep<'a>) {
         claim(self.pass, state, current, Round::First, &self.credit.picks);
         state.row_states[current.handle.at as usize].triggers = [Trigger::OwnAdded, Trigger::Always];
     }
 
-    /// Ends the last turn of a row: claims all that it picked, and bids for what it lacks.
+    /// Ends the last step of a row: claims its picks, stores what invalidates them, and requests what is
+    /// still missing.
     fn finish_row(
         &mut self,
         state: &mut ClusterState,
@@ -243,6 +252,7 @@ impl<'a> Walker<'a, '_> {
         let (CurrentStep { row, handle, step, .. }, Credit { deficit, picks, min_unit_met, .. }) =
             (current, &self.credit);
         let (at, first) = (handle.at as usize, Step::of(handle.at, Round::First));
+        // The leading picks that the row already claimed in the first round stay claims of that round.
         let own = picks.iter().take_while(|member| step == first || member.claim.get() == first).count();
         let releases_own = step != first && own < state.row_states[at].held[0] as usize;
         if step == first || releases_own {
@@ -252,6 +262,7 @@ impl<'a> Walker<'a, '_> {
 
         let lacks_min_unit = !min_unit_met && step != first && choice.is_none();
         let is_open = lacks_min_unit || !deficit.is_closed();
+        // Bounds hold only for a plain scan. A gang's domain and the minimum unit depend on exact amounts.
         state.cached_demands[at].bounds =
             matches!(trigger, Trigger::OwnAdded | Trigger::MatchAdded).then(|| deficit.bounds()).flatten();
         let row_state = &mut state.row_states[at];
@@ -264,6 +275,7 @@ impl<'a> Walker<'a, '_> {
             self.candidates.clear();
         }
         let served_by = u32::try_from(picks.len()).ok().filter(|_| !is_open);
+        // Rewrite the verdict only if it changes.
         if std::mem::replace(&mut row_state.served_by, served_by) != served_by {
             self.allocation.served.extend(served_by.map(|machines| (handle, machines)));
         }
@@ -286,7 +298,7 @@ impl<'a> CurrentStep<'a> {
     }
 }
 
-/// Lists the machines of a cluster that no turn claims and that are not busy.
+/// Lists the machines of a cluster that no step claims and that are not busy.
 pub(super) fn list_unclaimed(fleet: &Fleet, cluster: ClusterIx, state: &ClusterState, list: &mut Unclaimed) {
     let machines = fleet.membership.of(cluster);
     let unclaimed = machines.iter().filter(|member| member.claim.get() == Step::NOBODY);
@@ -295,7 +307,7 @@ pub(super) fn list_unclaimed(fleet: &Fleet, cluster: ClusterIx, state: &ClusterS
     list.add(cluster, unused.map(|member| member.slot));
 }
 
-/// From now on the row claims these machines in a round, and no others. What changes hands is news.
+/// Replaces a row's claims of one round with `picks`, and records the differences for later steps.
 fn claim(
     pass: &mut Pass<'_>,
     state: &mut ClusterState,
@@ -309,7 +321,7 @@ fn claim(
     let held = state.row_states[at].held[round as usize] as usize;
     let dropped = held - kept().take(held).count();
     if dropped > 0 {
-        // What is left of the turn's claims when those that it keeps are marked.
+        // Mark the claims that stay, so that those still held by this step are the ones to release.
         kept().for_each(|member| member.claim.set(Step::TAKEN));
         let all = current.own_machines.iter().chain(membership.of(current.handle.cluster));
         for member in all.filter(|member| member.claim.get() == step).take(dropped) {

@@ -1,18 +1,18 @@
-//! Sets of classes as bits, of which few words are not empty.
+//! Bit sets of machine classes.
 
 use smallvec::SmallVec;
 
 use super::index::ClassIx;
 
-/// Whether a dense set, 64 classes in a word, has a class.
+/// Whether a dense bit set (64 classes per word) contains a class.
 pub(crate) fn has(dense: &[u64], class: ClassIx) -> bool {
     dense.get(class.at() / 64).is_some_and(|word| word >> (class.at() % 64) & 1 == 1)
 }
 
-/// A set of classes, made to be compared with those that match a profile.
+/// A sparse bit set of classes, for intersecting with the dense set of classes that match a profile.
 #[derive(Debug, Default)]
 pub(crate) struct ClassBits {
-    /// Which word of a dense set, in ascending order, and its bits.
+    /// The non-empty words as (index in a dense set, bits), in ascending order.
     words: SmallVec<[(usize, u64); 4]>,
 }
 
@@ -27,7 +27,7 @@ impl ClassBits {
         self.words[at].1 |= bit;
     }
 
-    /// Whether a dense set, 64 classes in a word, has one of these.
+    /// Whether the set intersects a dense bit set.
     pub(crate) fn meets(&self, dense: &[u64]) -> bool {
         self.words.iter().any(|(word, bits)| dense.get(*word).is_some_and(|dense| dense & bits != 0))
     }

@@ -1,13 +1,15 @@
-//! Reuse of vectors.
+//! Capacity management for vectors that live as long as the engine.
 
-/// A list of changes to be filled again: with the room that a busy cycle takes, and not with that of a whole fleet.
+/// Clears a vector for reuse. Its capacity is capped at the size of a busy cycle, so that a fleet-wide burst
+/// does not pin memory.
 pub(crate) fn recycled<T>(mut list: Vec<T>) -> Vec<T> {
     list.clear();
     list.shrink_to(1 << 16);
     list
 }
 
-/// Makes a column as long as there are slots. A new one gets room for more, lest the first new machine have all of it copied.
+/// Resizes a per-slot column. A new column gets spare capacity, so that the next new machine does not cause a
+/// full copy.
 pub(crate) fn grow_column<T: Clone>(column: &mut Vec<T>, slots: usize, value: T) {
     if column.is_empty() {
         column.reserve(slots + slots / 8);

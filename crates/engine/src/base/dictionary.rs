@@ -1,4 +1,4 @@
-//! Numbers for texts of which there are millions: no allocation for each, and many are looked up at once.
+//! A string interner for millions of strings, with one buffer for all of them and batched lookups.
 
 use std::hash::BuildHasher;
 
@@ -8,7 +8,7 @@ use super::hash::Keyed;
 use super::hash_index::Index;
 use super::prefetch;
 
-/// For how many texts [`Dictionary::intern_all`] allocates nothing.
+/// The largest batch for which [`Dictionary::intern_all`] does not allocate.
 pub(crate) const AT_ONCE: usize = 64;
 
 /// A list of byte strings in one buffer.
@@ -19,7 +19,7 @@ pub(crate) struct Strings {
 }
 
 impl Strings {
-    /// An empty list that need not grow to become a copy of `other`.
+    /// An empty list with the capacity of `other`.
     pub(crate) fn with_capacity_for(other: &Self) -> Self {
         Self {
             bytes: Vec::with_capacity(other.bytes.capacity()),
@@ -46,7 +46,7 @@ impl Strings {
     }
 }
 
-/// Distinct texts, numbered from 0 on in the order of arrival.
+/// Distinct strings, numbered from 0 in insertion order.
 #[derive(Debug, Default)]
 pub(crate) struct Dictionary {
     texts: Strings,
@@ -54,7 +54,7 @@ pub(crate) struct Dictionary {
 }
 
 impl Dictionary {
-    /// By number.
+    /// All strings, by number.
     pub(crate) fn texts(&self) -> &Strings {
         &self.texts
     }
@@ -67,12 +67,12 @@ impl Dictionary {
         self.find_hashed(text, hash(text))
     }
 
-    /// The number of a text, new or known.
+    /// The number of a string, which is added if it is new.
     pub(crate) fn intern(&mut self, text: &[u8]) -> u32 {
         self.intern_hashed(text, hash(text))
     }
 
-    /// The same for some texts of a list, whose waits for memory overlap.
+    /// Interns the strings at some positions of a list. It works in stages, so that the cache misses overlap.
     pub(crate) fn intern_all(&mut self, list: &Strings, some: &[usize]) -> SmallVec<[u32; AT_ONCE]> {
         some.iter().for_each(|at| prefetch::slice(list.get(*at)));
         let hashes: SmallVec<[_; AT_ONCE]> =

@@ -1,7 +1,8 @@
-//! Hashing for keys that peers choose: texts, fingerprints and amounts. With a fixed hash, a peer could send keys that collide
-//! and make every look-up linear. The engine's own dense indices use the faster fixed hash of `intern::Map`.
+//! Hash maps: a keyed hash for keys that peers choose, and a faster fixed hash for the engine's own indices.
 //!
-//! The order of a keyed table differs from process to process. Sort whatever is read from one before it is numbered or shown.
+//! With a fixed hash, a peer could send strings, fingerprints or amounts that collide and make every lookup
+//! linear. The iteration order of a keyed table differs between processes, so sort its entries before
+//! numbering or showing them.
 
 use std::hash::{BuildHasher, DefaultHasher};
 use std::sync::LazyLock;
@@ -30,8 +31,8 @@ impl BuildHasher for Keyed {
     }
 }
 
-/// Only for keys made of the engine's own dense indices. A key with a text, an amount, a priority or a time in it is chosen by
-/// a peer and belongs in a [`KeyedMap`].
+/// A map with a fast, fixed hash, only for keys made of the engine's own dense indices. A key that contains a
+/// string, an amount, a priority or a time is chosen by a peer and belongs in a [`KeyedMap`].
 pub(crate) type Map<K, V> = HashMap<K, V, FxBuildHasher>;
 
 pub(crate) type Set<K> = HashSet<K, FxBuildHasher>;

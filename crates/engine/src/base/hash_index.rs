@@ -1,9 +1,11 @@
-//! Numbers by the hashes of their texts: an open-addressed table with linear probing. Hash and number stand side by side, so
-//! that a look-up among millions waits for memory once, and growing reads no text again.
+//! An open-addressing hash table with linear probing, from the hash of a string to its number.
+//!
+//! Each entry stores part of the hash beside the number, so a lookup costs one cache miss and growing reads
+//! no string.
 
 use super::prefetch;
 
-/// What stands at one position: the low bits of a hash, and whose they are.
+/// The low bits of a hash, and the number that it maps to.
 #[derive(Debug, Clone, Copy)]
 struct Entry {
     hash: u32,
@@ -18,10 +20,10 @@ impl Entry {
     }
 }
 
-/// The table. At most three of four positions are taken.
+/// The table. Its load factor is at most 3/4.
 #[derive(Debug, Default)]
 pub(crate) struct Index {
-    /// None, or a power of two.
+    /// The length is zero or a power of two.
     entries: Vec<Entry>,
     len: usize,
 }
@@ -29,17 +31,17 @@ pub(crate) struct Index {
 impl Index {
     const LEAST: usize = 16;
 
-    /// How many numbers there are.
+    /// The number of entries.
     pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    /// A number of this hash for which `is_match` holds.
+    /// A number with this hash for which `is_match` holds.
     pub(crate) fn find(&self, hash: u64, is_match: impl Fn(u32) -> bool) -> Option<u32> {
         self.position(hash, is_match).map(|at| self.entries[at].number)
     }
 
-    /// Prefetches where a hash belongs.
+    /// Prefetches the home position of a hash.
     pub(crate) fn prefetch(&self, hash: u64) {
         self.entries.get(self.home(low(hash))).into_iter().for_each(prefetch::value);
     }
@@ -53,7 +55,7 @@ impl Index {
         self.len += 1;
     }
 
-    /// Takes a number out, and moves those up that stand behind it because of it.
+    /// Removes a number with backward-shift deletion.
     pub(crate) fn remove(&mut self, hash: u64, number: u32) {
         let Some(mut hole) = self.position(hash, |other| other == number) else { return };
         self.len -= 1;
@@ -73,7 +75,7 @@ impl Index {
         let hash = low(hash);
         let mut at = self.home(hash);
         loop {
-            // Without any positions, there is none at home either.
+            // `get` also handles the empty table.
             let entry = self.entries.get(at).filter(|entry| !entry.is_vacant())?;
             if entry.hash == hash && is_match(entry.number) {
                 return Some(at);
@@ -96,7 +98,7 @@ impl Index {
         known.into_iter().filter(|entry| !entry.is_vacant()).for_each(|entry| self.put(entry));
     }
 
-    /// Where a hash belongs, if nothing stands there.
+    /// The first position probed for a hash.
     fn home(&self, hash: u32) -> usize {
         hash as usize & self.entries.len().wrapping_sub(1)
     }
@@ -105,13 +107,13 @@ impl Index {
         (at + 1) & self.entries.len().wrapping_sub(1)
     }
 
-    /// How many steps it is from one position to another.
+    /// The number of probes from one position to another.
     fn distance(&self, from: usize, to: usize) -> usize {
         to.wrapping_sub(from) & self.entries.len().wrapping_sub(1)
     }
 }
 
-/// The bits of a hash that are kept.
+/// The bits of a hash that are stored.
 #[allow(clippy::cast_possible_truncation, reason = "the rest is not needed")]
 fn low(hash: u64) -> u32 {
     hash as u32
@@ -121,7 +123,7 @@ fn low(hash: u64) -> u32 {
 mod tests {
     use super::*;
 
-    /// Few hashes, so that runs of several homes stand in each other's way and over the end of the table.
+    /// Few distinct hashes, so that probe sequences overlap and wrap around the end of the table.
     fn hash(position: usize) -> u64 {
         (position as u64 * 7) % 24 + (1 << 32) - 4
     }

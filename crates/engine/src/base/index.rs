@@ -1,4 +1,4 @@
-//! Dense index types.
+//! Typed indices into the engine's tables.
 
 /// Declares a dense index into one table.
 macro_rules! index {
@@ -9,7 +9,7 @@ macro_rules! index {
 
         #[allow(dead_code, reason = "not every table needs both directions")]
         impl $name {
-            /// The index of a position. Memory ends long before 2^32 entries.
+            /// The index of a position. Memory runs out long before 2^32 entries.
             pub(crate) fn new(position: usize) -> Self {
                 Self(u32::try_from(position).unwrap_or(u32::MAX))
             }
@@ -41,11 +41,11 @@ index! {
     KeyIx;
     /// A label value, instance type or zone.
     ValueIx;
-    /// A fingerprint and group: what a machine is stamped for, or what a Need stamps.
+    /// A Need attribution: the fingerprint and group that say which Need a machine serves.
     AttributionIx;
-    /// A class.
+    /// A machine class.
     ClassIx;
-    /// A capacity that machines of some class have. There are few.
+    /// A distinct machine capacity. Many classes share one.
     CapacityIx;
     /// A row of the demand table.
     RowIx;
@@ -55,22 +55,22 @@ index! {
     PlaceIx;
     /// A pool.
     PoolIx;
-    /// A machine's place among the records.
+    /// The index of a machine's record.
     Slot;
-    /// A shape.
+    /// A machine shape.
     ShapeIx;
-    /// Terms.
+    /// An interned `MemberInfo`.
     MemberInfoIx;
-    /// A bulletin.
+    /// A list of candidate domains that a group of satisfied gangs shares.
     SharedListIx;
 }
 
 impl ValueIx {
-    /// The machine has no such attribute.
+    /// The machine does not have the label.
     pub(crate) const ABSENT: Self = Self(0);
-    /// A hostname that no live requirement mentions. Classes do not tell these apart.
+    /// Any hostname that no live requirement mentions. Classes do not distinguish these.
     pub(crate) const OTHER_HOST: Self = Self(1);
-    /// The empty text: present, but no domain.
+    /// The empty string: the label is present, but names no domain.
     pub(crate) const EMPTY: Self = Self(2);
 }
 
@@ -80,7 +80,7 @@ impl ClusterIx {
 }
 
 impl AttributionIx {
-    /// No stamp at all.
+    /// No attribution.
     pub(crate) const NONE: Self = Self(0);
 }
 
@@ -95,14 +95,14 @@ impl Slot {
 }
 
 impl PlaceIx {
-    /// That of [`Place::Idle`].
+    /// Idle and acquirable.
     pub(crate) const IDLE: Self = Self(0);
-    /// That of [`Place::Speculative`].
+    /// Speculative and acquirable.
     pub(crate) const SPECULATIVE: Self = Self(1);
-    /// That of [`Place::Held`].
+    /// Idle, but not acquirable.
     pub(crate) const HELD: Self = Self(2);
-    /// That of [`Place::CreatingForAnyone`].
+    /// Being created for an unknown Need.
     pub(crate) const UNOWNED: Self = Self(3);
-    /// No phase has a use for the machine.
+    /// No phase uses the machine.
     pub(crate) const NONE: Self = Self(u32::MAX);
 }

@@ -1,8 +1,9 @@
-//! Lists that stay in order.
+//! Keeps lists sorted as elements are appended.
 
 use std::cmp::Ordering;
 
-/// Brings a list in order of which the first `sorted` are in order already. Compares few of those.
+/// Sorts a list whose first `sorted` elements are already in order. It compares only O(log n) of those per
+/// new element.
 pub(crate) fn merge_tail<T: Clone>(list: &mut [T], sorted: usize, compare: impl Fn(&T, &T) -> Ordering) {
     list[sorted..].sort_unstable_by(&compare);
     if sorted == 0 {

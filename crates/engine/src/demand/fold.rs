@@ -1,7 +1,8 @@
-//! Folding: gangs that fit one machine whole need no domain; equal ones become one plain Need counted in whole gangs.
+//! Decides which gangs fold.
 //!
-//! What gangs would fold into is made when their cluster's demand arrives; which do depends on the fleet, and is found
-//! again when the machines of the cluster or the gangs change.
+//! A gang that fits on one machine needs no topology domain, so equal gangs of that kind become one plain row
+//! that is counted in whole gangs. The fold rows are built when demand arrives (`gang_set.rs`). Whether a
+//! gang folds depends on the fleet, and is decided again when the gangs or the relevant machines change.
 
 use bigfleet_types::{Fingerprint, keys};
 use smallvec::SmallVec;
@@ -17,14 +18,17 @@ use crate::model::matching::Matching;
 use crate::model::resource_vector::ResourceVector;
 use crate::model::symbols::Symbols;
 
-/// Which gangs some free machine of the fleet holds whole, so that equal gangs ask once.
+/// Caches, by gang profile and size, whether some free machine holds a whole gang.
+///
+/// An entry can change only when a class gains its first free machine or loses its last one;
+/// [`Self::revalidate`] handles that.
 #[derive(Debug, Default)]
 pub(crate) struct FreeFitCache {
     free: KeyedMap<(Fingerprint, ResourceVector), bool>,
 }
 
 impl GangSet {
-    /// How the gangs folded last, unless machines came or went that have a say in it.
+    /// The cached folding, unless one of the membership changes can affect it.
     fn folding_after(
         &self,
         membership_changes: &[MembershipChange],
@@ -47,20 +51,21 @@ impl GangSet {
 /// The demand of one cluster, folded.
 #[derive(Default)]
 pub(crate) struct Plan {
-    /// Rows of the table that stay as they came, and the folds of sets of which every gang folds.
+    /// The rows that do not fold, and the folds of sets that fold completely.
     pub(crate) rows: Vec<RowIx>,
-    /// Other folds.
+    /// New folds of parts of sets, or of several sets.
     pub(crate) made: Vec<Row>,
-    /// How each set folds.
+    /// The folding of each set.
     pub(crate) foldings: Vec<Folding>,
     /// The profiles of gangs that no free machine holds whole.
     pub(crate) cluster_dependent: SmallVec<[ProfileIx; 4]>,
-    /// A gang that stays wants one host, and the classes do not tell hosts apart yet.
+    /// An unfolded gang needs a single host, and the classes do not distinguish hosts yet.
     pub(crate) needs_hosts: bool,
 }
 
 impl Plan {
-    /// Whether the demand of a cluster folds as it did last time: it did not change, and these machines came or went.
+    /// Whether the last folding of a cluster with unchanged demand still holds after these membership
+    /// changes.
     pub(crate) fn is_valid(
         cluster_demand: &ClusterDemand,
         membership_changes: &[MembershipChange],
@@ -70,8 +75,8 @@ impl Plan {
         cluster_demand.sets.iter().all(|set| set.folding_after(membership_changes, fleet, matching).is_some())
     }
 
-    /// Sorts what a cluster wants into what folds and what does not. `membership_changes`: those of its roster since the last time;
-    /// `None`: all has to be asked again.
+    /// Folds the demand of a cluster. `membership_changes` are those since the last folding; `None` ignores
+    /// all cached foldings.
     pub(crate) fn of(
         cluster_demand: &ClusterDemand,
         membership_changes: Option<&[MembershipChange]>,
@@ -81,7 +86,7 @@ impl Plan {
         (templates, symbols, matching): Tables<'_>,
     ) -> Self {
         let mut plan = Self::default();
-        // Folds that are not those of one whole set.
+        // The gangs of folds that do not stand for exactly one whole set.
         let mut parts: Map<AttributionIx, Vec<&Row>> = Map::default();
         plan.rows.extend(&cluster_demand.plain);
         for set in &cluster_demand.sets {
@@ -110,7 +115,8 @@ impl Plan {
         plan
     }
 
-    /// Asks of each gang of a set whether it folds, and adds those of which not all do to `parts`.
+    /// Decides for each gang of a set whether it folds. Unless the set folds as a whole, the folding gangs go
+    /// to `parts`.
     fn sort<'a>(
         &mut self,
         set: &GangSet,
@@ -129,7 +135,7 @@ impl Plan {
         let folds = |attribution: AttributionIx| {
             fit != Fit::Nowhere && keeps_whole(fleet, fold.cluster, attribution, &set.size)
         };
-        // Nearly always, and found without a look at the gangs.
+        // The usual case, decided without reading the gangs' rows.
         if !set.shared && set.attributions.iter().all(|attribution| folds(*attribution)) {
             self.rows.push(set.fold);
             return Folding { extent: Extent::All, fit };
@@ -149,7 +155,8 @@ impl Plan {
     }
 }
 
-/// Whether no machine serves a gang of this stamp and size already as one of several.
+/// Whether every machine attributed to a gang holds it whole. A gang that already spans several machines must
+/// not fold.
 fn keeps_whole(fleet: &Fleet, cluster: ClusterIx, attribution: AttributionIx, size: &ResourceVector) -> bool {
     !fleet.membership.is_attributed(attribution)
         || fleet
@@ -160,10 +167,10 @@ fn keeps_whole(fleet: &Fleet, cluster: ClusterIx, attribution: AttributionIx, si
 }
 
 impl FreeFitCache {
-    /// Where some machine within reach of its cluster holds a whole gang of a set with this fold.
+    /// Where a machine that is available to the cluster holds a whole gang of a set.
     fn fit(&mut self, fleet: &Fleet, matching: &Matching, set: &GangSet, fold: &Row) -> Fit {
         let matches = matching.bits(set.profile);
-        // Where such gangs are folded already, there is one.
+        // The fold's own machines come first, because they most likely fit.
         let members = || {
             fleet
                 .membership
@@ -188,13 +195,13 @@ impl FreeFitCache {
         }
     }
 
-    /// Whether it knows of far more sizes than a demand of so many rows can have.
+    /// Whether the cache is far larger than a demand of `rows` rows can use.
     pub(crate) fn needs_compaction(&self, rows: usize) -> bool {
         self.free.len() > 2 * rows + 1024
     }
 
-    /// Looks again after some classes got their first free machine or lost the last one. Gives the profiles and sizes
-    /// for which the answer is another one now; those not given any more are forgotten.
+    /// Updates the cache after the `flipped` classes gained their first free machine or lost their last one.
+    /// Returns the keys whose answer changed, and drops the entries of profiles that are no longer in use.
     pub(crate) fn revalidate(
         &mut self,
         flipped: &[ClassIx],
@@ -226,7 +233,7 @@ impl FreeFitCache {
     }
 }
 
-/// Whether some free machine that matches is as large as this.
+/// Whether some free, matching machine covers `aggregate`.
 fn is_free(fleet: &Fleet, matching: &Matching, profile: ProfileIx, aggregate: &ResourceVector) -> bool {
     matching.classes(profile).iter().any(|class| {
         fleet.classes.supply(*class).is_free() && fleet.classes.capacity(*class).covers(aggregate)

@@ -1,4 +1,4 @@
-//! Gang sets.
+//! Sets of equal gangs, and the fold rows that replace them when each gang fits on one machine.
 
 use std::sync::Arc;
 
@@ -18,23 +18,23 @@ use crate::model::symbols::Symbols;
 #[derive(Debug)]
 pub(crate) struct GangSet {
     pub(crate) profile: ProfileIx,
-    /// That of the profile.
+    /// The fingerprint of the profile.
     pub(crate) fingerprint: Fingerprint,
-    /// What each of them wants.
+    /// The aggregate of each gang.
     pub(crate) size: ResourceVector,
-    /// By arrival and group.
+    /// Sorted by arrival and group.
     pub(crate) gangs: Box<[RowIx]>,
-    /// What machines bound for each of them are stamped with, in ascending order.
+    /// The attributions of the gangs, in ascending order.
     pub(crate) attributions: Box<[AttributionIx]>,
-    /// What they become if all of them fold.
+    /// The row that replaces the gangs if all of them fold.
     pub(crate) fold: RowIx,
-    /// Gangs of another profile fold into the same row.
+    /// Gangs of another profile fold into the same key.
     pub(crate) shared: bool,
-    /// How they folded last; `None`: they are not as they were then.
+    /// The cached result of the last folding; `None` after the gangs changed.
     pub(crate) folding: Option<Folding>,
 }
 
-/// How a set of gangs folds, and why.
+/// Which gangs of a set fold, and why.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Folding {
     pub(super) extent: Extent,
@@ -44,9 +44,9 @@ pub(crate) struct Folding {
 /// Where there is a machine that holds a whole gang.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fit {
-    /// Among the free ones.
+    /// Among the free machines.
     Free,
-    /// Only in its cluster.
+    /// Only among the machines of the gang's cluster.
     Cluster,
     Nowhere,
 }
@@ -54,29 +54,31 @@ pub(super) enum Fit {
 /// Which gangs of a set fold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Extent {
-    /// All into the fold of the set.
+    /// All of them, into the fold of the set.
     All,
-    /// None.
+    /// None of them.
     Separate,
-    /// Some, or into one with other sets.
+    /// Some of them, or all of them into a fold shared with other sets.
     Partial,
 }
 
-/// What all gangs of one profile and size fold into.
+/// The profile and group of the fold of all gangs with one profile and size.
 #[derive(Debug)]
 struct FoldTemplate {
     profile: Arc<Profile>,
     group: Group,
 }
 
-/// The forms of all folds, remembered because to make one takes two hashes.
+/// Caches fold templates by gang profile and size, because building one takes two hashes. Entries never
+/// become invalid; [`Self::bound`] limits their number.
 #[derive(Debug, Default)]
 pub(crate) struct FoldTemplates {
     by_size: KeyedMap<(Fingerprint, ResourceVector), FoldTemplate>,
 }
 
 impl FoldTemplates {
-    /// What gangs of one cluster and size fold into. `gangs` are by arrival, fingerprint and group; none give none.
+    /// Builds the fold of gangs with one cluster and size, sorted by arrival, fingerprint and group. `None`
+    /// if there are no gangs.
     pub(crate) fn fold(
         &mut self,
         gangs: &[&Row],
@@ -113,7 +115,7 @@ impl FoldTemplates {
         })
     }
 
-    /// Forgets everything when there are far more forms than a demand of so many rows can use.
+    /// Clears the cache when it is far larger than a demand of `rows` rows can use.
     pub(crate) fn bound(&mut self, rows: usize) {
         if self.by_size.len() > 2 * rows + 1024 {
             self.by_size.clear();
@@ -121,15 +123,15 @@ impl FoldTemplates {
     }
 }
 
-/// What machines of a folded gang are stamped for: the profile without the domain, and the group of all gangs of this
-/// size. `None`: the Need is no gang. Whether a gang folds depends on the fleet.
+/// The profile and group that machines are attributed to when this gang is folded; `None` if the Need is not
+/// a gang. Whether the gang does fold depends on the fleet.
 #[must_use]
 pub fn fold_key(gang: &Need) -> Option<(Profile, Group)> {
     gang.profile.same().map(|_| (plain(&gang.profile), group(&gang.aggregate)))
 }
 
-/// The profile of one gang without the domain: a machine without the key could never host it, though. A gang ignores
-/// an enforced spread, and so does its fold.
+/// The profile of a gang without its `Same` constraint. The key must still be present on the machine. A gang
+/// ignores an enforced spread, and so does its fold.
 fn plain(gang: &Profile) -> Profile {
     let requirements = gang.requirements().iter().map(|requirement| match requirement.operator {
         Operator::Same if requirement.values.is_empty() => {
@@ -147,7 +149,8 @@ fn plain(gang: &Profile) -> Profile {
     )
 }
 
-/// Folds of different sizes, and plain Needs of the same profile, never share a key.
+/// The group of a fold. It is a hash of the gang size, so that folds of different sizes and plain Needs of
+/// the same profile have different keys.
 fn group(aggregate: &Resources) -> Group {
     let length = |number: usize| u32::try_from(number).unwrap_or(u32::MAX).to_be_bytes();
     let mut hash = Sha256::new();
@@ -167,7 +170,7 @@ mod tests {
     use super::*;
     use crate::model::resource_vector::Dimensions;
 
-    /// Forms of so many sizes of one profile.
+    /// A cache with `number` sizes of one profile.
     fn templates(number: i64) -> FoldTemplates {
         let mut dimensions = Dimensions::default();
         let profile = Arc::new(Profile::new(

@@ -1,10 +1,11 @@
-//! Rows of one key are one row.
+//! Merges rows with equal keys.
 
 use bigfleet_types::{Fingerprint, Group, Need, UnixNanos};
 
 use crate::base::hash::KeyedMap;
 
-/// One Need per key: aggregates add up, the larger minimum and the earliest known arrival count.
+/// Returns one Need per key, with the sum of the aggregates, the larger minimum unit and the earliest known
+/// arrival.
 pub(super) fn merge(rows: Vec<Need>) -> Vec<Need> {
     let mut places: KeyedMap<(Fingerprint, Group), usize> = KeyedMap::default();
     let mut merged: Vec<Need> = Vec::with_capacity(rows.len());
@@ -23,7 +24,7 @@ pub(super) fn merge(rows: Vec<Need>) -> Vec<Need> {
     merged
 }
 
-/// The earlier of two arrivals; 0 and none mean that it is not known.
+/// The earlier of two arrival times. Zero and `None` mean unknown.
 pub(crate) fn earliest(a: Option<UnixNanos>, b: Option<UnixNanos>) -> Option<UnixNanos> {
     let known = |arrival: Option<UnixNanos>| arrival.filter(|arrival| arrival.0 != 0);
     match (known(a), known(b)) {

@@ -1,4 +1,4 @@
-//! One row of demand.
+//! One row of the demand table: a Need translated to indices and resource vectors.
 
 use std::borrow::Cow;
 use std::cmp::{Ordering, Reverse};
@@ -16,7 +16,7 @@ use crate::model::symbols::Symbols;
 /// The order in which rows are served: replacement rows last, otherwise as [`Need::precedence`].
 pub(crate) type Precedence = (bool, Reverse<i32>, Reverse<PenaltyBucket>, Reverse<PenaltyBucket>);
 
-/// That of a row.
+/// The precedence of a row.
 pub(crate) fn precedence(need: &Need, units: Option<&UnitDemand>) -> Precedence {
     let (priority, interruption, reclamation) = need.precedence();
     (units.is_some_and(|units| units.max_effective_cost.is_some()), priority, interruption, reclamation)
@@ -25,13 +25,13 @@ pub(crate) fn precedence(need: &Need, units: Option<&UnitDemand>) -> Precedence 
 /// How a row is served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// By its aggregate.
+    /// By its aggregate resources.
     Plain,
-    /// By units, of which it has none.
+    /// By units, but it currently has none.
     NoUnits,
     /// By packing its units.
     Packed,
-    /// The same within a cost limit.
+    /// By packing its units within a cost limit.
     Replacement,
 }
 
@@ -42,24 +42,24 @@ impl Mode {
     }
 }
 
-/// One Need with everything that the phases ask of it, in numbers.
+/// A Need in the form that the phases use.
 #[derive(Debug)]
 pub(crate) struct Row {
-    /// With its arrival.
+    /// Its `arrival` is always set.
     pub(crate) need: Arc<Need>,
     pub(crate) precedence: Precedence,
-    /// That of the Need, which is seldom at hand.
+    /// A copy of `need.arrival`, which saves following the pointer.
     pub(crate) arrival: UnixNanos,
     pub(crate) cluster: ClusterIx,
     pub(crate) profile: ProfileIx,
-    /// What machines bound for this Need are stamped with.
+    /// The attribution of machines that are bound for this Need.
     pub(crate) attribution: AttributionIx,
     /// Zero for a row that is served by units, as is `min_unit`.
     pub(crate) aggregate: ResourceVector,
     pub(crate) min_unit: ResourceVector,
-    /// The gangs that were folded into this row, by arrival, fingerprint and group; none for a row that is as it came.
+    /// For a fold: its gangs, by arrival, fingerprint and group. `None` for a submitted row.
     pub(crate) gangs: Option<Arc<[Arc<Need>]>>,
-    /// `None` for a plain row.
+    /// `None` for a row that is served by its aggregate.
     pub(crate) units: Option<Arc<UnitDemand>>,
 }
 
@@ -73,7 +73,7 @@ impl Row {
         }
     }
 
-    /// The lanes of the extended resources that it requests, and perhaps of others.
+    /// The dimensions of the extended resources that the row requests. It may include other dimensions.
     pub(crate) fn requested(&self, dimensions: &Dimensions) -> DimensionSet {
         let Some(demand) = &self.units else {
             return dimensions.extended_in(&self.aggregate, &self.min_unit);
@@ -82,7 +82,7 @@ impl Row {
         names.filter_map(|(name, _)| dimensions.find(name)).collect()
     }
 
-    /// Takes in what the row wants now. Its key stays, and with it the profile.
+    /// Updates the amounts and units. The key, and therefore the profile, stays the same.
     pub(super) fn set(&mut self, need: Arc<Need>, units: Option<Arc<UnitDemand>>, symbols: &mut Symbols) {
         if units.is_none() {
             self.aggregate = symbols.dimensions.vector(&need.aggregate);
@@ -93,7 +93,7 @@ impl Row {
         (self.need, self.units) = (need, units);
     }
 
-    /// That of the machines that are there for it.
+    /// The owner of machines that are bound, created or drained for this row.
     pub(crate) fn owner(&self) -> Owner {
         Owner { cluster: self.cluster, attribution: self.attribution }
     }
@@ -102,7 +102,7 @@ impl Row {
         self.need.key(symbols.name(self.cluster))
     }
 
-    /// What a machine of this capacity is worth to the Need: all that it has, or whole gangs if it serves a fold.
+    /// The part of a machine's capacity that the row can use: all of it, or only whole gangs for a fold.
     pub(crate) fn usable_capacity<'c>(&self, capacity: &'c ResourceVector) -> Cow<'c, ResourceVector> {
         if self.gangs.is_none() {
             Cow::Borrowed(capacity)
@@ -112,7 +112,7 @@ impl Row {
     }
 }
 
-/// Translates a row into the engine's numbers.
+/// Translates a Need into a row.
 pub(super) fn compile(
     need: Arc<Need>,
     units: Option<Arc<UnitDemand>>,
@@ -145,7 +145,7 @@ pub(super) fn compile(
     }
 }
 
-/// The order in which the rows of one cluster have their turns. A fold comes after a row that has its key.
+/// The order of the rows within one cluster. A fold sorts after a row with the same key.
 pub(crate) fn compare_neighbours(a: &Row, b: &Row) -> Ordering {
     let first = |row: &Row| (row.precedence, row.arrival);
     let key = |row: &Row| row.need.profile.fingerprint();

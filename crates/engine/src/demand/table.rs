@@ -1,4 +1,4 @@
-//! The demand table: what each cluster wants, one row per Need, replaced whole.
+//! The demand table: one row per Need of each cluster, and the folds of its gangs.
 
 use std::hash::BuildHasher;
 use std::sync::Arc;
@@ -17,45 +17,45 @@ use crate::model::matching::Matching;
 use crate::model::resource_vector::ResourceVector;
 use crate::model::symbols::Symbols;
 
-/// What one cluster wants.
+/// The rows of one cluster.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterDemand {
-    /// All rows as they came, by their keys.
+    /// All submitted rows, by key.
     rows: HashTable<RowIx>,
-    /// Those that are no gangs.
+    /// The rows that are not gangs.
     pub(crate) plain: Vec<RowIx>,
-    /// The gangs, equal ones together.
+    /// The gangs, grouped by profile and size.
     pub(crate) sets: Vec<GangSet>,
-    /// Folds of parts of these, as they were folded last.
+    /// The folds that do not stand for exactly one whole set, as of the last folding.
     made: Vec<RowIx>,
 }
 
 /// `Some` marks a row that is served by units.
 pub(crate) type Units = Option<Arc<UnitDemand>>;
 
-/// What rows are compiled with.
+/// The tables that compiling a row reads and extends.
 pub(crate) type Tables<'a> = (&'a mut FoldTemplates, &'a mut Symbols, &'a mut Matching);
 
-/// All rows.
+/// The rows of all clusters.
 #[derive(Debug, Default)]
 pub(crate) struct Demand {
     clusters: KeyedMap<ClusterId, ClusterDemand>,
-    /// Rows as they came, and what gangs may fold into.
+    /// Submitted rows and fold rows. `None` is a free position.
     rows: Vec<Option<Row>>,
-    /// By row: another number than any row had before, whenever anything about the row changes.
+    /// By row: see [`Self::version`].
     versions: Vec<u64>,
     free: Vec<RowIx>,
-    /// How many rows came.
+    /// The number of submitted rows.
     wanted: usize,
-    /// How many rows went since the last fresh start.
+    /// The number of rows removed since the last rebuild.
     pub(crate) withdrawn: usize,
-    /// The last version of any row.
+    /// The latest version given to any row.
     last_version: u64,
 }
 
 impl Demand {
-    /// Replaces the demand of a cluster; no rows means that it wants nothing. Rows with equal keys are merged, and
-    /// a key that stays keeps its arrival unless the row brings one. Says whether anything changed.
+    /// Replaces all rows of a cluster, and returns whether anything changed. Rows with equal keys are merged.
+    /// A key that remains keeps its arrival time unless the new row has one.
     pub(crate) fn replace(
         &mut self,
         cluster: &ClusterId,
@@ -77,7 +77,8 @@ impl Demand {
         self.insert_rows(cluster, cluster_demand, located, gone, at, tables)
     }
 
-    /// Changes some rows of a cluster's demand, one per key, and takes out others. Says whether anything changed.
+    /// Adds, updates and removes some rows of a cluster, and returns whether anything changed. `changed` has
+    /// at most one row per key.
     pub(crate) fn change(
         &mut self,
         cluster: &ClusterId,
@@ -99,7 +100,7 @@ impl Demand {
         self.insert_rows(cluster, cluster_demand, located, gone, at, tables)
     }
 
-    /// Takes rows out of the keys of a cluster.
+    /// Removes rows from a cluster's key index.
     fn remove_keys(&self, cluster_demand: &mut ClusterDemand, gone: &[RowIx]) {
         for ix in gone {
             if let Ok(entry) = cluster_demand.rows.find_entry(self.hash(*ix), |other| other == ix) {
@@ -108,7 +109,8 @@ impl Demand {
         }
     }
 
-    /// Takes in rows, each with the place that it has if its key is known, after others were taken out.
+    /// Adds or updates rows, each paired with its index if its key exists, and frees the `gone` rows, whose
+    /// keys are already removed. Returns whether anything changed.
     fn insert_rows(
         &mut self,
         cluster: &ClusterId,
@@ -120,7 +122,8 @@ impl Demand {
     ) -> bool {
         let before = cluster_demand.rows.len() + gone.len();
         let (mut fresh, mut touched): (Vec<RowIx>, Set<RowIx>) = (Vec::new(), gone.iter().copied().collect());
-        // A row that changes between plain and by units may become a gang or cease to be one, so it is replaced whole.
+        // A row that gains or loses its units may become a gang or stop being one, so it is replaced and not
+        // updated.
         let mut replaced: Set<RowIx> = Set::default();
         for (place, mut need, units) in located {
             let mut ix =
@@ -159,7 +162,7 @@ impl Demand {
             if cluster_demand.rows.is_empty() {
                 old.append(&mut cluster_demand.made);
             }
-            // What is new holds on to what it shares with the old before that goes.
+            // Old rows are freed last, so that the match results that new rows share with them are kept.
             old.into_iter().for_each(|ix| self.withdraw(ix, matching));
             templates.bound(self.rows.len());
         }
@@ -169,12 +172,12 @@ impl Demand {
         anything
     }
 
-    /// Where the row with a Need's key is.
+    /// The row with the key of a Need.
     fn place_of(&self, cluster_demand: &ClusterDemand, need: &Need) -> Option<RowIx> {
         self.find(cluster_demand, need.profile.fingerprint(), &need.group)
     }
 
-    /// The row of a key.
+    /// The row with a key.
     fn find(&self, cluster_demand: &ClusterDemand, fingerprint: Fingerprint, group: &Group) -> Option<RowIx> {
         let is_match = |ix: &RowIx| {
             self.row(*ix)
@@ -183,12 +186,13 @@ impl Demand {
         cluster_demand.rows.find(hash(fingerprint, group), is_match).copied()
     }
 
-    /// That of a row's key.
+    /// The hash of a row's key.
     fn hash(&self, ix: RowIx) -> u64 {
         self.row(ix).map_or(0, |row| hash(row.need.profile.fingerprint(), &row.need.group))
     }
 
-    /// Takes in how the sets of a cluster fold, and replaces the folds of parts of its gangs; gives their places.
+    /// Stores the result of folding a cluster's gangs, and replaces its partial folds. Returns the rows of
+    /// the new partial folds.
     pub(crate) fn take_plan(
         &mut self,
         cluster: &ClusterId,
@@ -217,13 +221,13 @@ impl Demand {
         made
     }
 
-    /// Inserts a fold in the place of an old one of the same key, if there is one; that is not old any more. It is as it
-    /// was if nothing about it changed.
+    /// Inserts a fold. If `old` has one with the same key, that row is reused and removed from `old`, and it
+    /// keeps its version unless its content changed.
     fn put(&mut self, fold: Row, old: &mut Vec<RowIx>, matching: &mut Matching) -> RowIx {
         let is_match = |ix: &RowIx| self.row(*ix).is_some_and(|row| row.attribution == fold.attribution);
         let Some(at) = old.iter().position(is_match) else { return self.insert(fold) };
         let ix = old.swap_remove(at);
-        // Of one key, and so of one profile.
+        // Equal keys imply one profile, which the old row already retains.
         matching.release(fold.profile);
         if let Some(row) = &mut self.rows[ix.at()]
             && (row.need != fold.need || row.gangs != fold.gangs)
@@ -264,8 +268,8 @@ impl Demand {
         }
     }
 
-    /// Tells gangs from plain rows, and brings equal gangs together with what they fold into, after `fresh` rows came and
-    /// `touched` ones changed or went. Gives the folds that are no more.
+    /// Updates a cluster's plain rows and gang sets after `fresh` rows were added and `touched` rows changed
+    /// or were removed. Returns the folds that are obsolete.
     fn regroup(
         &mut self,
         cluster_demand: &mut ClusterDemand,
@@ -295,6 +299,7 @@ impl Demand {
         let sizes: KeyedSet<_> = gangs.iter().map(|ix| size(self, *ix)).collect();
         let mut folds = Vec::new();
         let sets = std::mem::take(&mut cluster_demand.sets);
+        // Only the sets that lose or gain a gang are built again; the others keep their cached folding.
         for set in sets {
             let concerned = set.gangs.iter().any(|ix| touched.contains(ix))
                 || set.gangs.first().is_some_and(|ix| sizes.contains(&size(self, *ix)));
@@ -314,7 +319,7 @@ impl Demand {
         self.row(ix).is_some_and(|row| row.units.is_none() && matching.same(row.profile).is_some())
     }
 
-    /// Equal gangs together, with what they fold into: what `old` folds become, as far as they do.
+    /// Groups gangs by profile and size and builds the fold of each group, reusing rows from `old`.
     fn gang_sets(
         &mut self,
         mut gangs: Vec<RowIx>,
@@ -359,7 +364,7 @@ impl Demand {
         sets
     }
 
-    /// Finds out which sets fold into the same row as another.
+    /// Marks the sets that fold into the same key as another set.
     fn mark_shared(&self, sets: &mut [GangSet]) {
         let attribution = |set: &GangSet| self.row(set.fold).map(|row| row.attribution);
         sets.sort_unstable_by_key(attribution);
@@ -372,7 +377,7 @@ impl Demand {
         }
     }
 
-    /// Compiles every row anew, after `symbols` and `matching` were replaced.
+    /// Recompiles every row after a rebuild replaced `symbols` and `matching`.
     pub(crate) fn recompile(
         &mut self,
         templates: &mut FoldTemplates,
@@ -402,7 +407,7 @@ impl Demand {
         }
     }
 
-    /// The clusters that want gangs of some of these profiles and sizes, in ascending order.
+    /// The clusters that have a gang with one of these profiles and sizes, in ascending order.
     pub(crate) fn with_gangs(&self, sizes: &KeyedSet<(Fingerprint, ResourceVector)>) -> Vec<ClusterIx> {
         let is_match = |set: &&GangSet| sizes.contains(&(set.fingerprint, set.size.clone()));
         let cluster = |cluster_demand: &ClusterDemand| {
@@ -413,19 +418,19 @@ impl Demand {
         clusters
     }
 
-    /// The clusters that want something, in no particular order.
+    /// The clusters that have demand, in no particular order.
     pub(crate) fn cluster_ids(&self) -> impl Iterator<Item = &ClusterId> {
         self.clusters.keys()
     }
 
-    /// The rows of a cluster as they came, in an order that does not depend on the hash key.
+    /// The submitted rows of a cluster, in an order that does not depend on the hash key.
     pub(crate) fn rows_of(&self, cluster: &ClusterId) -> Option<Vec<&Row>> {
         let mut rows: Vec<RowIx> = self.clusters.get(cluster)?.rows.iter().copied().collect();
         rows.sort_unstable();
         Some(rows.into_iter().filter_map(|ix| self.row(ix)).collect())
     }
 
-    /// What a cluster wants.
+    /// The rows of a cluster; `None` if it has no demand.
     pub(crate) fn of_cluster(&self, cluster: &ClusterId) -> Option<&ClusterDemand> {
         self.clusters.get(cluster)
     }
@@ -439,12 +444,12 @@ impl Demand {
         prefetch::value(&self.rows[ix.at()]);
     }
 
-    /// The version of a row: whenever anything about it changes, and when another row takes its place, one that no row had.
+    /// The version of a row. It takes a new, never used value when the row changes or its index is reused.
     pub(crate) fn version(&self, ix: RowIx) -> u64 {
         self.versions[ix.at()]
     }
 
-    /// How many rows all clusters have together.
+    /// The number of submitted rows in all clusters.
     pub(crate) fn len(&self) -> usize {
         self.wanted
     }

@@ -1,4 +1,4 @@
-//! Audit.
+//! Takes snapshots, and decides on them with a new engine, so that incremental decisions can be audited.
 
 use std::sync::Arc;
 
@@ -12,14 +12,14 @@ use crate::model::decision::Decisions;
 use crate::model::event::Event;
 
 impl Snapshot {
-    /// Another engine that was told the same.
+    /// A new engine with these inputs.
     #[must_use]
     pub fn engine(&self) -> Engine {
         let mut engine = Engine::new(self.policy.clone());
         for (cluster, rows) in &self.demand {
             let rows =
                 rows.iter().map(|need| (need.clone(), self.units.get(&need.key(cluster)).cloned())).collect();
-            // Every row brings its arrival.
+            // The time is unused, because every row has an arrival time.
             engine.apply_rows(cluster.clone(), rows, &[], UnixNanos(0));
         }
         for (cluster, report) in &self.reports {
@@ -32,7 +32,7 @@ impl Snapshot {
         engine
     }
 
-    /// What an engine that was told the same and knows nothing else decides, and how it marks the machines.
+    /// Decides with a new engine that has only these inputs, and returns its decisions and marks.
     #[must_use]
     pub fn decide(&self, now: UnixNanos) -> (Decisions, Vec<Mark>) {
         let mut engine = self.engine();
@@ -43,16 +43,18 @@ impl Snapshot {
 }
 
 impl Engine {
-    /// A copy of all that was applied so far, and of since when machines are excess. It takes time in proportion to the
-    /// fleet; [`Self::advance_snapshot`] spreads that time out.
+    /// A copy of all inputs and of the excess timers. It takes time in proportion to the fleet;
+    /// [`Self::advance_snapshot`] spreads that time out.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         SnapshotBuilder::new(self.inputs()).finish(self.inputs())
     }
 
-    /// Begins or continues a snapshot: copies up to `limit` each of new machines, changed machines, stamps and rows of
-    /// demand, but a cluster's rows always together. Any other call may come between two of these. The engine notes every
-    /// change until [`Self::take_snapshot`], so keep calling this while [`Self::is_snapshot_behind`].
+    /// Begins or continues a snapshot: copies up to `limit` each of new machines, changed machines,
+    /// attributions and demand rows, but always all rows of a cluster together.
+    ///
+    /// Any other call may come in between. The engine logs every change until [`Self::take_snapshot`], so
+    /// keep calling this while [`Self::is_snapshot_behind`].
     pub fn advance_snapshot(&mut self, limit: usize) {
         self.snapshot_builder = Some(self.advanced_snapshot(limit));
     }
@@ -68,8 +70,9 @@ impl Engine {
         })
     }
 
-    /// Copies what is left and ends the snapshot. The result equals [`Self::snapshot`] and [`Self::marks`]. Unless the
-    /// snapshot is behind, this reads only one claim for each machine and a few pointers for each cluster.
+    /// Copies what is left and ends the snapshot. The result equals [`Self::snapshot`] and [`Self::marks`].
+    /// Unless the snapshot is behind, this reads only one claim for each machine and a few pointers for each
+    /// cluster.
     pub fn take_snapshot(&mut self) -> (Snapshot, Marks) {
         let builder = self.advanced_snapshot(usize::MAX);
         self.fleet.written = None;
@@ -87,14 +90,14 @@ impl Engine {
         builder
     }
 
-    /// What the last decision left behind on machines. To be asked for before anything else is applied.
+    /// The claims and excess timers after the last decision. Call it before applying anything else.
     #[must_use]
     pub fn marks(&self) -> Marks {
         Marks { claimed: self.incremental.claims.by_slot(), since: Some(self.fleet.since()) }
     }
 
-    /// Overlooks that anything was applied since the last decision, as a mistake in keeping track would: the next decision
-    /// repeats the last one. For tests of those who are to notice.
+    /// Injects a change-tracking bug for tests of the decision audit: the next decision ignores everything
+    /// applied since the last one and repeats its result.
     #[cfg(feature = "faults")]
     pub fn overlook(&mut self) {
         self.fleet.changes.all();

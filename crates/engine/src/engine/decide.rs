@@ -1,4 +1,4 @@
-//! The engine itself: events in, decisions out.
+//! [`Engine`]: applies events and runs the phases of a decision.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::preempt;
 use crate::reclaim;
 use crate::report::{Explainer, Explanation, Question, actions, unit_verdict, verdict};
 
-/// Owns the fleet and the demand of a shard.
+/// Holds the fleet and the demand of one shard, and decides which machine serves which cluster.
 #[derive(Debug)]
 pub struct Engine {
     pub(super) policy: Policy,
@@ -34,23 +34,25 @@ pub struct Engine {
     templates: FoldTemplates,
     pub(super) matching: Matching,
     pub(super) reported: BTreeSet<ClusterId>,
-    /// The same by number, as of the last decision; empty when it has to be found again.
+    /// A cache of `reported` by `ClusterIx`. Emptied when that set or the cluster indices change.
     reported_by_cluster: Vec<bool>,
     pub(super) incremental: IncrementalState,
     last: LastDecision,
-    /// Machines were classed anew since the last decision.
+    /// New demand has already caused a rebuild since the last decision.
     rebuilt_early: bool,
-    /// How many texts and places there were in the first decision after the last fresh start.
+    /// The number of symbols and places at the first decision after the last rebuild.
     live_symbols: Option<usize>,
     stats: DecisionStats,
     pub(super) snapshot_builder: Option<Box<SnapshotBuilder>>,
 }
 
-/// The last answer, but for the verdicts.
+/// The last result without its verdicts. It is returned again until something is applied; its Reclaims and
+/// Deletes also expire at `next_deadline`.
 #[derive(Debug, Default)]
 struct LastDecision {
     actions: Shared<Action>,
-    /// How many of the first are of Phases 1 and 2. The others are of Phase 3, as of the time that follows.
+    /// The number of leading actions that come from allocation and preemption. The rest come from reclaim at
+    /// time `at`.
     served: usize,
     shortfalls: Shared<Shortfall>,
     packings: Vec<Packing>,
@@ -59,7 +61,7 @@ struct LastDecision {
 }
 
 impl Engine {
-    /// An engine without machines, demand or clusters that spoke.
+    /// An engine without machines, demand or clusters that have reported.
     #[must_use]
     pub fn new(policy: Policy) -> Self {
         Self {
@@ -80,7 +82,8 @@ impl Engine {
         }
     }
 
-    /// Takes one change. Every event is total: what it names need not be known before.
+    /// Applies one change. It cannot fail: an event may name a machine or cluster that the engine does not
+    /// know yet.
     pub fn apply(&mut self, event: Event) {
         match event {
             Event::Machine { machine, facts } => self.fleet.upsert(&machine, &facts, &mut self.symbols),
@@ -114,8 +117,9 @@ impl Engine {
         }
     }
 
-    /// Changes some rows of a cluster's demand and removes others, as [`Event::DemandChanged`] does. `Some` marks a row
-    /// that acquires machines for its units only; its units may change while its Need stays equal.
+    /// Changes some rows of a cluster's demand and removes others, as [`Event::DemandChanged`] does. `Some`
+    /// marks a row that acquires machines for its units only; its units may change while its Need stays
+    /// equal.
     pub fn apply_rows(
         &mut self,
         cluster: ClusterId,
@@ -128,8 +132,8 @@ impl Engine {
         self.demand_applied(&cluster, changed);
     }
 
-    /// Replaces a cluster's node report; `None` drops it. An entry has an effect only while its machine is Configured or
-    /// Configuring in that cluster, whichever of the two was applied first.
+    /// Replaces a cluster's node report; `None` drops it. An entry has an effect only while its machine is
+    /// Configured or Configuring in that cluster, whichever of the two was applied first.
     pub fn apply_report(&mut self, cluster: ClusterId, report: Option<Arc<NodeReport>>) {
         self.fleet.report(&cluster, report, &mut self.symbols);
     }
@@ -140,24 +144,26 @@ impl Engine {
         &self.last.packings
     }
 
-    /// What stands for a machine in [`Transitions`], until it is removed. `None`: there is no such machine.
+    /// The handle of a machine for [`Transitions`], valid until the machine is removed. `None` for an unknown
+    /// machine.
     #[must_use]
     pub fn handle(&self, machine: &MachineId) -> Option<Handle> {
         self.fleet.handle(machine)
     }
 
-    /// Takes transitions, one after the other. Many at once take less time each, for their waits for memory overlap. That of a
-    /// machine which was removed since changes nothing.
+    /// Applies transitions in order. Larger batches take less time per transition, because their cache misses
+    /// overlap. A transition of a machine that has been removed is ignored.
     pub fn apply_transitions(&mut self, transitions: &Transitions) {
         self.fleet.apply_transitions(transitions, &mut self.symbols);
     }
 
+    /// Updates the derived state after a cluster's demand was applied.
     fn demand_applied(&mut self, cluster: &ClusterId, changed: bool) {
         if let Some(snapshot_builder) = &mut self.snapshot_builder {
             snapshot_builder.stale_clusters.insert(cluster.clone());
         }
-        // Classing half a million machines anew is better done before somebody waits for a decision, but not once for
-        // every cluster that mentions a key of its own.
+        // The new demand mentions a label that the classes do not reflect. Reclassifying a large fleet is
+        // slow, so do it now and not in the next decision, but at most once between two decisions.
         if self.symbols.classes_stale && !std::mem::replace(&mut self.rebuilt_early, true) {
             self.rebuild(false);
             self.fleet.settle();
@@ -165,7 +171,7 @@ impl Engine {
         }
         let Some(cluster) = self.symbols.known_cluster(cluster).filter(|_| changed) else { return };
         self.fleet.changes.none = false;
-        // While its rows are at hand. What became of its machines in the meantime follows in the next decision.
+        // Fold now, while the rows are in the CPU cache. The next decision accounts for machine changes.
         let tables = (&mut self.templates, &mut self.symbols, &mut self.matching);
         if self.fleet.changes.is_everything()
             || tables.1.classes_stale
@@ -175,42 +181,46 @@ impl Engine {
         }
     }
 
-    /// Decides on all that was applied. The same content and the same `now` give the same answer, whatever the
-    /// order of events; the only thing that a call leaves behind is since when each machine is excess.
+    /// Decides on everything applied so far.
+    ///
+    /// The same inputs and the same `now` give the same result, whatever the order of events. The only effect
+    /// on later results is that excess timers start and stop.
     pub fn decide(&mut self, now: UnixNanos) -> Decisions {
         self.decide_observed(now, &mut |_| ())
     }
 
-    /// [`Self::decide`], which calls `ended` whenever work of a phase ends: all that was done since the call before
-    /// belongs to the phase named. A phase may end several times. For callers who measure; the answer is the same.
+    /// [`Self::decide`] for callers that measure time. `ended` is called whenever a stretch of work ends,
+    /// with the phase that this work belongs to. A phase may end several times.
     pub fn decide_observed(&mut self, now: UnixNanos, ended: &mut impl FnMut(Phase)) -> Decisions {
         self.run(now, ended, None).0
     }
 
-    /// [`Self::decide`] with the reasons behind all that is asked about. The decisions are the same. For people who
-    /// ask: it takes time in proportion to the fleet for each Need and action in question.
+    /// [`Self::decide`], with an explanation of the Needs and actions that `question` selects. The decisions
+    /// are the same. It takes time in proportion to the fleet for each selected Need and action.
     pub fn decide_explained(&mut self, now: UnixNanos, question: &Question) -> (Decisions, Explanation) {
         self.run(now, &mut |_| (), Some(Explainer::new(question)))
     }
 
-    /// [`Self::decide`] without regard to what was found before: the definition of all decisions. It leaves behind what
-    /// any other does.
+    /// [`Self::decide`] without any incremental state. This is the reference result that incremental
+    /// decisions must equal, and it has the same effects.
     pub fn decide_full(&mut self, now: UnixNanos) -> Decisions {
         self.invalidate();
         self.decide(now)
     }
 
-    /// Forgets what was found before, so that the next decision looks at everything, as [`Self::decide_full`] does.
+    /// Invalidates all incremental state, so that the next decision is a full one like [`Self::decide_full`].
     pub fn invalidate(&mut self) {
         self.fleet.changes.all();
     }
 
+    /// Runs one decision: settle, allocate, preempt, report, reclaim.
     fn run(
         &mut self,
         now: UnixNanos,
         ended: &mut impl FnMut(Phase),
         mut explainer: Option<Explainer<'_>>,
     ) -> (Decisions, Explanation) {
+        // An explanation needs the outcome of every row, which only a full decision computes.
         if explainer.is_some() {
             self.fleet.changes.all();
         }
@@ -218,6 +228,7 @@ impl Engine {
             self.rebuild(false);
         }
         self.rebuilt_early = false;
+        // Nothing was applied, so only the passing of time can change the result.
         if self.fleet.changes.none {
             self.stats = DecisionStats::default();
             let decisions = self.repeat(now, ended);
@@ -227,6 +238,7 @@ impl Engine {
         self.live_symbols.get_or_insert(self.symbols.size() + self.fleet.places());
         self.update_reported();
         let Self { fleet, demand, symbols, matching, incremental, policy, reported_by_cluster, .. } = self;
+        // The pass owns the claims and the supply cache while it runs, and returns them below.
         let (claims, supply_cache) =
             (std::mem::take(&mut incremental.claims), std::mem::take(&mut incremental.supply_cache));
         let mut pass = Pass::new(fleet, demand, symbols, matching, claims, supply_cache);
@@ -285,7 +297,8 @@ impl Engine {
         (decisions, explanation.unwrap_or_default())
     }
 
-    /// Phase 3, and the answer of the phases before as it was found last.
+    /// Builds the result from the last allocation and preemption. Runs reclaim unless its last result still
+    /// holds at `now`.
     fn repeat(&mut self, now: UnixNanos, ended: &mut impl FnMut(Phase)) -> Decisions {
         let last = &mut self.last;
         let is_same = last.at.is_some_and(|at| at <= now) && last.next_deadline.is_none_or(|due| now < due);
@@ -304,45 +317,46 @@ impl Engine {
         Decisions { actions, verdicts: self.incremental.verdicts.clone(), shortfalls }
     }
 
-    /// How much the last decision looked at.
+    /// How much work the last decision did.
     #[must_use]
     pub fn stats(&self) -> DecisionStats {
         self.stats
     }
 
-    /// The machines that some Need claimed in the last decision, sorted by id. To be asked for before anything else
-    /// is applied.
+    /// The machines that a Need claimed in the last decision, sorted by id. Call it before applying anything
+    /// else.
     pub fn claimed(&self) -> impl Iterator<Item = MachineId> {
         let slots = self.fleet.ids.in_order().filter(|slot| self.incremental.claims.has(**slot));
         slots.map(|slot| self.fleet.ids.id(*slot))
     }
 
-    /// How many rows of demand there are, over all clusters.
+    /// The number of demand rows in all clusters.
     #[must_use]
     pub fn demand_rows(&self) -> usize {
         self.demand.len()
     }
 
-    /// How many machines there are, withheld ones included.
+    /// The number of machines, including withheld ones.
     #[must_use]
     pub fn machines(&self) -> usize {
         self.fleet.len()
     }
 
-    /// Whether the cluster has spoken, so that its excess machines may be reclaimed.
+    /// Whether the cluster has reported its demand. Until then its machines are not reclaimed.
     #[must_use]
     pub fn has_reported(&self, cluster: &ClusterId) -> bool {
         self.reported.contains(cluster)
     }
 
-    /// When [`Self::decide`] should run again even if nothing is applied: the earliest time at which a hold or the
-    /// delay of a Reclaim ends, as the last decision saw it; never before `now`. `None`: nothing is waiting.
+    /// When [`Self::decide`] should run again even if nothing is applied: the earliest end of an idle hold or
+    /// a reclaim delay as of the last decision, and never before `now`. `None` if nothing is waiting.
     #[must_use]
     pub fn next_deadline(&self, now: UnixNanos) -> Option<UnixNanos> {
         self.last.next_deadline.map(|deadline| deadline.max(now))
     }
 
-    /// Brings every index up to date and gives the clusters to walk.
+    /// Applies pending changes to all indexes and returns the dirty clusters. If a gang needs classes by
+    /// hostname, it rebuilds and tries again.
     fn settle(&mut self, ended: &mut impl FnMut(Phase)) -> Vec<ClusterIx> {
         loop {
             self.fleet.settle();
@@ -359,17 +373,19 @@ impl Engine {
         }
     }
 
-    /// Whether most texts and places may be dead: there are far more than before, and as much has come and gone.
+    /// Whether most symbols and places may be unused: their number has more than doubled since the last
+    /// rebuild, and enough machines and rows were removed to explain that.
     fn needs_compaction(&self) -> bool {
         let Some(live) = self.live_symbols else { return false };
         let more = (self.symbols.size() + self.fleet.places()).saturating_sub(live);
-        // One machine or row that goes leaves a cluster, a stamp, a place and a value.
+        // Each removed machine or row can leave four unused entries: a cluster, an attribution, a place and a
+        // value.
         let gone = 4 * (self.fleet.moves + self.demand.withdrawn);
         more > live + 4096 && gone > more / 2
     }
 
-    /// Numbers all texts anew and classes all machines by the keys that requirements mention now; by host, too, if
-    /// some gang wants one.
+    /// Renumbers all symbols and reclassifies all machines by the label keys that live requirements mention.
+    /// With `by_host`, every hostname gets its own class. This invalidates all incremental state.
     fn rebuild(&mut self, by_host: bool) {
         let mut symbols = Symbols::default();
         symbols.distinct_hosts = by_host;
@@ -385,7 +401,7 @@ impl Engine {
         self.fleet.changes.all();
     }
 
-    /// Brings up to date which cluster has spoken.
+    /// Refills `reported_by_cluster` if it is out of date.
     fn update_reported(&mut self) {
         if self.reported_by_cluster.len() != self.symbols.cluster_count() {
             self.reported_by_cluster.clear();

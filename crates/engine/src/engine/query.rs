@@ -12,7 +12,7 @@ use crate::model::event::Eligibility;
 use crate::preempt::VictimRank;
 use crate::report::Alternative;
 
-/// What the last decision made of one machine.
+/// The state of one machine after the last decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Standing {
@@ -27,15 +27,15 @@ pub struct Standing {
 }
 
 impl Engine {
-    /// The machines whose ids sort after `after`, in that order. A machine that was added since the last decision may be
-    /// missing. Finding the first takes logarithmic time.
+    /// The machines whose ids sort after `after`, in that order. A machine that was added since the last
+    /// decision may be missing. Finding the first takes logarithmic time.
     pub fn machines_after(&self, after: &str) -> impl Iterator<Item = (&str, MachineState)> + use<'_> {
         let ids = &self.fleet.ids;
         ids.in_order_after(after).map(|slot| (ids.text(*slot), self.fleet.state(*slot)))
     }
 
-    /// What the last decision made of a machine; `None` for an unknown one. Demand that was applied since then may hide or
-    /// misname the claim until the next decision.
+    /// The state of a machine after the last decision; `None` for an unknown one. Demand that was applied
+    /// since then may hide or misname the claim until the next decision.
     #[must_use]
     pub fn standing(&self, machine: &MachineId) -> Option<Standing> {
         let slot = self.fleet.ids.find(machine.as_str())?;
@@ -49,8 +49,9 @@ impl Engine {
         })
     }
 
-    /// How harmful it would be to preempt a bound machine for demand elsewhere that has this priority and interruption
-    /// penalty. `None` if the machine matters as much, or serves a gang. Eligibility is not considered.
+    /// How harmful it would be to preempt a bound machine for demand elsewhere that has this priority and
+    /// interruption penalty. `None` if the machine is at least as important, or serves a gang. Eligibility is
+    /// not considered.
     #[must_use]
     pub fn victim_rank(&self, machine: &MachineId, preemptor: (i32, PenaltyBucket)) -> Option<VictimRank> {
         let slot = self.fleet.ids.find(machine.as_str())?;
@@ -63,9 +64,9 @@ impl Engine {
         row.filter(|row| cluster.is_none_or(|cluster| cluster == row.cluster))
     }
 
-    /// The `most` cheapest offerings that meet the Need's requirements, hold its largest pod and have a machine that the last
-    /// decision left unclaimed, each with one such machine. An offering is an instance type, zone and capacity type, Idle
-    /// or Speculative. Gang domains and spreads are not considered.
+    /// The `most` cheapest offerings that meet the Need's requirements, hold its largest pod and have a
+    /// machine that the last decision left unclaimed, each with one such machine. An offering is an instance
+    /// type, zone and capacity type, Idle or Speculative. Gang domains and spreads are not considered.
     ///
     /// Takes time in proportion to the matching machine classes. Empty when no row has the Need's profile.
     #[must_use]

@@ -1,7 +1,7 @@
-//! A copy of all that an engine was told, and the means to check its answers against another engine made of it.
+//! A snapshot of an engine's inputs.
 //!
-//! The copy has none of what the engine worked out: no pools, no classes, no ledger. It is records and shared rows, so
-//! that making one costs little more than reading them; what takes longer is done by whoever has the time.
+//! It holds the machine records and shares the demand rows. It holds no derived state (pools, classes,
+//! incremental state), so it is cheap to make and can be used to audit that state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::model::event::Facts;
 use crate::model::policy::Policy;
 use crate::model::symbols::Texts;
 
-/// All that an engine was told, as of one moment.
+/// All inputs of an engine at one moment.
 #[derive(Debug)]
 pub struct Snapshot {
     pub(crate) policy: Policy,
@@ -27,19 +27,21 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// How decisions are weighed.
+    /// The engine's policy.
     #[must_use]
     pub fn policy(&self) -> &Policy {
         &self.policy
     }
 
-    /// All machines in no particular order, as far as the engine keeps them: without host, last error and the cluster
-    /// of machines that no phase looks at there, and with their capacity as resources.
+    /// All machines, in no particular order.
+    ///
+    /// The engine does not store the host, the last error, or the cluster of a machine that no phase uses, so
+    /// these are missing. `resources` holds the machine's capacity.
     pub fn machines(&self) -> impl Iterator<Item = (Machine, Facts)> {
         self.fleet.machines(&self.texts)
     }
 
-    /// The rows of every cluster that wants something, in no particular order, with their arrivals.
+    /// The rows of every cluster that has demand, in no particular order. Every row has its arrival time.
     #[must_use]
     pub fn demand(&self) -> &[(ClusterId, Vec<Arc<Need>>)] {
         &self.demand
@@ -57,13 +59,14 @@ impl Snapshot {
         &self.reports
     }
 
-    /// The clusters that have spoken, in no particular order.
+    /// The clusters that have reported their demand, in no particular order.
     #[must_use]
     pub fn reported_clusters(&self) -> &[ClusterId] {
         &self.reported
     }
 
-    /// Marks of the engine that this content is of, by machine. Nothing may have been applied to it in between.
+    /// Translates marks to machine ids, sorted. The marks must come from the engine of this snapshot, with
+    /// nothing applied in between.
     #[must_use]
     pub fn marked(&self, marks: &Marks) -> Vec<Mark> {
         let mut marked: Vec<Mark> = self.fleet.marked(marks).collect();

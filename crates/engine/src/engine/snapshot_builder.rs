@@ -1,7 +1,7 @@
-//! A [`Snapshot`] that is copied in slices while the engine goes on deciding.
+//! Builds a [`Snapshot`] in slices while the engine keeps deciding.
 //!
-//! Machines and clusters are copied in order. Those that change meanwhile are noted and copied again, so the copy equals the
-//! engine whenever nothing is left to copy. The engine holds the copy only until it is taken.
+//! Machines and clusters are copied in order. Those that change meanwhile are logged and copied again, so the
+//! copy equals the engine whenever nothing is left to copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,10 +26,10 @@ pub(super) struct Inputs<'e> {
     pub(super) reported: &'e BTreeSet<ClusterId>,
 }
 
-/// A copy in progress.
+/// A snapshot in progress.
 #[derive(Debug)]
 pub(crate) struct SnapshotBuilder {
-    /// The copy holds the engine's numbers, so it is void once they are reassigned.
+    /// The copy holds the engine's indices, so a rebuild invalidates it.
     pub(super) epoch: u32,
     pub(super) machines: Columns,
     pub(super) attributions: Strings,
@@ -51,7 +51,7 @@ impl SnapshotBuilder {
         }
     }
 
-    /// Copies up to `limit` each of machines, stamps and rows that have not been copied yet.
+    /// Copies up to `limit` each of the machines, attributions and rows that have not been copied yet.
     pub(super) fn advance(&mut self, inputs: Inputs<'_>, limit: usize) {
         self.machines.extend(inputs.fleet, limit);
         let attributions = inputs.symbols.attributions();

@@ -1,4 +1,4 @@
-//! What was applied since the last decision, as far as the next one must know.
+//! The log of fleet changes since the last decision. The next decision uses it to invalidate cached results.
 
 use bigfleet_types::MachineState;
 
@@ -6,37 +6,37 @@ use super::membership::MembershipChange;
 use crate::base::index::{ClassIx, PoolIx, Slot};
 use crate::model::attribution::Owner;
 
-/// What the next decision has to look at again. Lists may name something repeatedly.
+/// What changed since the last decision. The lists may contain duplicates.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
-    /// The ledger holds but for what is listed here. If not, as at first, nothing is listed.
+    /// The lists below are complete. If false, they are empty and all incremental state is invalid.
     listed: bool,
-    /// Nothing at all changed.
+    /// Nothing changed, so the last result can be reused.
     pub(crate) none: bool,
-    /// Of rosters, in ascending order of clusters, once they are settled.
+    /// Machines that joined or left a cluster, in ascending order of clusters. Filled by `Fleet::settle`.
     pub(crate) membership_changes: Vec<MembershipChange>,
-    /// Pools with other members, closed ones included, once they are settled.
+    /// Pools whose members changed, including closed pools. Filled by `Fleet::settle`.
     pub(crate) pools: Vec<PoolIx>,
-    /// Needs for which a machine began or ceased to drain.
+    /// Needs for which a machine started or stopped draining.
     pub(crate) drains: Vec<Owner>,
-    /// Machines that are or were Idle.
+    /// Machines that became Idle or stopped being Idle.
     pub(crate) idle: Vec<Slot>,
-    /// Classes that got their first free machine or lost the last one.
+    /// Classes that gained their first free machine or lost their last one.
     pub(crate) flipped: Vec<ClassIx>,
 }
 
 impl Changes {
-    /// From now on, everything counts as changed.
+    /// Marks everything as changed, which forces a full decision.
     pub(crate) fn all(&mut self) {
         *self = Self::default();
     }
 
-    /// Whether everything counts as changed.
+    /// Whether the next decision has to be a full one.
     pub(crate) fn is_everything(&self) -> bool {
         !self.listed
     }
 
-    /// Nothing counts as changed any more.
+    /// Empties the log after a decision.
     pub(crate) fn clear(&mut self) {
         (self.listed, self.none) = (true, true);
         self.membership_changes.clear();
@@ -46,7 +46,7 @@ impl Changes {
         self.flipped.clear();
     }
 
-    /// A machine is, or was, in a state.
+    /// Records that a machine entered or left a state.
     #[inline]
     pub(crate) fn machine(&mut self, slot: Slot, state: MachineState, owner: Owner) {
         self.none = false;

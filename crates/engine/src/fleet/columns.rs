@@ -1,4 +1,4 @@
-//! A copy of the records, and the machines that they tell of.
+//! The machine part of a snapshot: a copy of the records, and their translation back to machines.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::model::place::{Binding, Drain, Place};
 use crate::model::shape::Shape;
 use crate::model::symbols::Texts;
 
-/// What is known of machines, by slot, and the tables that it refers to.
+/// A copy of the per-slot columns and of the tables that they refer to.
 #[derive(Debug)]
 pub(crate) struct Columns {
     names: Names,
@@ -28,14 +28,14 @@ pub(crate) struct Columns {
 }
 
 impl Fleet {
-    /// By slot: since when the machine is Idle or excess.
+    /// By slot: the start of the idle or excess timer.
     pub(crate) fn since(&self) -> Vec<i64> {
         self.records.iter().map(|record| record.since).collect()
     }
 }
 
 impl Columns {
-    /// No machines, but room for those of `fleet`: growing would move the whole copy at once.
+    /// An empty copy with the capacity for `fleet`, because growing would move the whole copy in one slice.
     pub(crate) fn with_capacity_for(fleet: &Fleet) -> Self {
         Self {
             names: fleet.ids.capacity_for_names(),
@@ -54,7 +54,8 @@ impl Columns {
         self.shape_of.extend_from_slice(&fleet.shape_of[next.clone()]);
         for slot in next.map(Slot::new) {
             self.copy_texts(fleet, slot);
-            // A shape's number is reused only for machines that are written, and `refresh` copies their shapes.
+            // A shape index is reused only by a machine that is written, and `refresh` copies the shapes of
+            // those.
             if self.shapes.get(fleet.shape_of[slot.at()].at()).is_none_or(Option::is_none) {
                 self.copy_shape(fleet, slot);
             }
@@ -107,7 +108,7 @@ impl Columns {
         (0..self.records.len()).map(Slot::new).filter(|slot| self.names.text(*slot).is_some())
     }
 
-    /// All machines by slot.
+    /// All machines, in slot order.
     pub(crate) fn machines(&self, texts: &Texts) -> impl Iterator<Item = (Machine, Facts)> {
         self.slots().filter_map(|slot| self.machine(slot, texts))
     }
@@ -156,7 +157,7 @@ impl Columns {
         self.places.get(self.records[slot.at()].place.at()).copied()
     }
 
-    /// What `marks` say of every machine.
+    /// Translates marks to machine ids.
     pub(crate) fn marked(&self, marks: &Marks) -> impl Iterator<Item = Mark> {
         self.slots().filter_map(|slot| {
             let since = match &marks.since {
@@ -173,7 +174,7 @@ impl Columns {
     }
 }
 
-/// Stamps that place a machine where it is.
+/// An attribution that reproduces a binding.
 fn attribution(binding: &Binding, attribution: AttributionIx, texts: &Texts) -> Attribution {
     if !binding.attributed {
         return Attribution::default();

@@ -1,5 +1,7 @@
-//! Slots in the order of their names, with gaps between them, so that a name comes or goes without the others moving: a packed
-//! memory array. A slot's position is its rank. A name that comes or goes moves O(log² n) others, amortised.
+//! Keeps slots sorted by id in a packed memory array (a sorted array with gaps).
+//!
+//! A slot's position is its rank, so comparing two ids is comparing two integers. An insertion or removal
+//! moves O(log² n) other slots, amortised.
 
 use std::ops::Range;
 
@@ -7,13 +9,13 @@ use crate::base::buffers::grow_column;
 use crate::base::index::Slot;
 use crate::base::sorted::merge_tail;
 
-/// Positions of the smallest window in which slots are spread anew.
+/// The size of the smallest window that is rebalanced.
 const LEAF: usize = 16;
 
-/// When more than one name in so many is new, all are laid out anew.
+/// The whole array is laid out again when more than one id in this many is new.
 const BULK: usize = 64;
 
-/// The order.
+/// The sorted array and its inverse.
 #[derive(Debug, Default)]
 pub(super) struct Order {
     /// [`Slot::NONE`] in the gaps.
@@ -28,7 +30,7 @@ impl Order {
         self.within(0..self.positions.len())
     }
 
-    /// The positions behind the last slot that `is_before`, gaps included.
+    /// The positions after the last slot that `is_before`, including gaps.
     pub(super) fn after(&self, is_before: impl Fn(&Slot) -> bool) -> std::slice::Iter<'_, Slot> {
         self.positions[self.search(is_before)..].iter()
     }
@@ -37,8 +39,9 @@ impl Order {
         &self.ranks
     }
 
-    /// Takes a slot out, if it is in. No gap gets long, for a search crosses it: the smallest window around the slot that is full
-    /// enough is spread. The larger, the fuller it has to be, from a sixteenth to a quarter.
+    /// Removes a slot if it is present. Searches cross gaps, so gaps must stay short: the smallest enclosing
+    /// window that is dense enough is rebalanced. The required density grows with the window from 1/16 to
+    /// 1/4.
     pub(super) fn remove(&mut self, slot: Slot) {
         let rank = self.ranks.get(slot.at()).map(|rank| *rank as usize);
         let Some(at) = rank.filter(|at| self.positions.get(*at) == Some(&slot)) else { return };
@@ -51,7 +54,7 @@ impl Order {
         }
     }
 
-    /// Puts slots in, all of them below `slots`.
+    /// Inserts slots, all of which are below `slots`.
     pub(super) fn extend<'n>(&mut self, fresh: &[Slot], slots: usize, name: impl Fn(&Slot) -> &'n str) {
         grow_column(&mut self.ranks, slots, 0);
         let are_few = fresh.len() * BULK <= self.len;
@@ -63,8 +66,8 @@ impl Order {
         }
     }
 
-    /// Spreads the smallest window around the slot's place that has room: the larger, the more has to stay empty, up to a
-    /// quarter. `false`: none has.
+    /// Inserts a slot by rebalancing the smallest enclosing window with enough room. The share that must stay
+    /// empty grows with the window up to 1/4. Returns false if there is no such window.
     fn insert<'n>(&mut self, slot: Slot, name: impl Fn(&Slot) -> &'n str) -> bool {
         let at = self.search(|other| name(other) < name(&slot));
         let Some(window) = self.window(at, |taken, size, share| taken < size - share / 4) else {
@@ -76,8 +79,8 @@ impl Order {
         true
     }
 
-    /// The smallest window around a position that suits, given how many of its positions are taken, its size, and a share of that
-    /// size which grows from nothing for a leaf to all of it for the whole.
+    /// The smallest window around a position for which `suits(taken, size, share)` holds. `share` grows from
+    /// 0 for a leaf to `size` for the whole array.
     fn window(&self, at: usize, suits: impl Fn(usize, usize, usize) -> bool) -> Option<Range<usize>> {
         let all = self.positions.len();
         let levels = all.div_ceil(LEAF).next_power_of_two().ilog2().max(1) as usize;
@@ -95,7 +98,7 @@ impl Order {
         self.spread(all, 0..self.positions.len());
     }
 
-    /// The position behind the last slot that `is_before`.
+    /// The position after the last slot that `is_before`.
     fn search(&self, is_before: impl Fn(&Slot) -> bool) -> usize {
         let (mut low, mut high) = (0, self.positions.len());
         while low < high {
@@ -117,7 +120,7 @@ impl Order {
         for (number, slot) in slots.iter().enumerate() {
             let at = window.start + number * window.len() / slots.len();
             self.positions[at] = *slot;
-            // Memory ends long before 2^32 positions.
+            // Memory runs out long before 2^32 positions.
             self.ranks[slot.at()] = u32::try_from(at).unwrap_or(u32::MAX);
         }
     }
@@ -144,7 +147,7 @@ mod tests {
         }
     }
 
-    /// Names that ascend, descend, crowd into one gap, and are scattered; every third goes again.
+    /// The ids ascend, descend, crowd into one gap, or are scattered. Every third one is removed again.
     #[test]
     fn a_name_that_comes_finds_its_place_and_moves_few_others() {
         const NUMBER: usize = 4000;

@@ -1,4 +1,4 @@
-//! The names of machines: their texts in one buffer, found by hash, and the byte order of all of them.
+//! Machine ids: stored in one buffer, indexed by hash, and kept in byte order.
 
 use std::hash::BuildHasher;
 
@@ -10,7 +10,7 @@ use crate::base::hash_index::Index;
 use crate::base::index::Slot;
 use crate::base::prefetch;
 
-/// Where a text lies in the buffer: its start and, in the low bits, its length.
+/// The location of an id in the buffer: its start in the high bits and its length in the low bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Span(u64);
 
@@ -29,7 +29,7 @@ impl Span {
     }
 }
 
-/// The texts of all names.
+/// The id strings, by slot.
 #[derive(Debug, Default)]
 pub(crate) struct Names {
     texts: String,
@@ -37,7 +37,7 @@ pub(crate) struct Names {
 }
 
 impl Names {
-    /// Sets or clears the name of a slot, which may be the next one.
+    /// Sets or clears the id of an existing slot or of the next one.
     pub(crate) fn set(&mut self, slot: Slot, id: Option<&str>) {
         if slot.at() == self.spans.len() {
             self.spans.push(Span::VACANT);
@@ -46,62 +46,62 @@ impl Names {
         self.texts.push_str(id.unwrap_or_default());
     }
 
-    /// The name of a slot, if it has one.
+    /// The id of a slot, if it has one.
     pub(crate) fn text(&self, slot: Slot) -> Option<&str> {
         let span = self.spans.get(slot.at()).filter(|span| **span != Span::VACANT)?;
         Some(&self.texts[span.range()])
     }
 
-    /// The same as an id.
+    /// [`Self::text`] as a `MachineId`.
     pub(crate) fn id(&self, slot: Slot) -> Option<MachineId> {
         self.text(slot).map(MachineId::trusted)
     }
 }
 
-/// All names by slot.
+/// The ids of all machines, with lookup in both directions.
 #[derive(Debug, Default)]
 pub(crate) struct Ids {
     names: Names,
     index: Index,
-    /// Bytes of the texts that no slot names any more.
+    /// The bytes of the buffer that belong to removed ids.
     garbage: usize,
     order: Order,
-    /// Slots named since the last settling.
+    /// The slots added since the last [`Self::settle`].
     fresh: Vec<Slot>,
 }
 
 impl Ids {
-    /// No names, but room for a copy of these.
+    /// An empty list with the capacity for a copy of the ids.
     pub(crate) fn capacity_for_names(&self) -> Names {
         let Names { texts, spans } = &self.names;
         Names { texts: String::with_capacity(texts.capacity()), spans: Vec::with_capacity(spans.capacity()) }
     }
 
-    /// The name of a slot, if it has one.
+    /// The id of a slot, if it has one.
     pub(crate) fn get(&self, slot: Slot) -> Option<&str> {
         self.names.text(slot)
     }
 
-    /// The slot of a name.
+    /// The slot of an id.
     pub(crate) fn find(&self, id: &str) -> Option<Slot> {
         self.index.find(hash(id), |slot| self.text(slot.into()) == id).map(Slot::from)
     }
 
-    /// Prefetches the names of some slots that have one.
+    /// Prefetches the ids of some occupied slots.
     pub(crate) fn prefetch(&self, slots: impl Iterator<Item = Slot> + Clone) {
         let Names { texts, spans } = &self.names;
         slots.clone().for_each(|slot| prefetch::value(&spans[slot.at()]));
         slots.for_each(|slot| prefetch::slice(&texts.as_bytes()[spans[slot.at()].range()]));
     }
 
-    /// Names a slot, the next one or one that was vacated before the last settling.
+    /// Assigns an id to the next slot, or to one that was vacated before the last [`Self::settle`].
     pub(crate) fn name(&mut self, slot: Slot, id: &str) {
         self.names.set(slot, Some(id));
         self.fresh.push(slot);
         self.index.insert(hash(id), slot.into());
     }
 
-    /// Takes the name off a slot.
+    /// Removes the id of a slot.
     pub(crate) fn vacate(&mut self, slot: Slot) {
         self.index.remove(hash(self.text(slot)), slot.into());
         self.garbage += self.text(slot).len();
@@ -113,7 +113,7 @@ impl Ids {
         self.names.text(slot).is_some()
     }
 
-    /// The name of a slot that has one; empty otherwise.
+    /// The id of a slot; empty for a vacant one.
     pub(crate) fn text(&self, slot: Slot) -> &str {
         self.names.text(slot).unwrap_or_default()
     }
@@ -122,32 +122,32 @@ impl Ids {
         MachineId::trusted(self.text(slot))
     }
 
-    /// How many slots were ever in use.
+    /// The number of slots, used or vacant.
     pub(crate) fn slots(&self) -> usize {
         self.names.spans.len()
     }
 
-    /// How many slots have a name.
+    /// The number of ids.
     pub(crate) fn len(&self) -> usize {
         self.index.len()
     }
 
-    /// The named slots in the byte order of their names, once settled.
+    /// The occupied slots in the byte order of their ids, as of the last [`Self::settle`].
     pub(crate) fn in_order(&self) -> impl Iterator<Item = &Slot> {
         self.order.iter()
     }
 
-    /// Those of them whose names sort after `name`.
+    /// The part of [`Self::in_order`] whose ids sort after `name`.
     pub(crate) fn in_order_after(&self, name: &str) -> impl Iterator<Item = &Slot> + use<'_> {
         self.order.after(|slot| self.text(*slot) <= name).filter(|slot| **slot != Slot::NONE)
     }
 
-    /// By slot: numbers that ascend in the order of names, once settled.
+    /// By slot: a number that ascends with the id, as of the last [`Self::settle`].
     pub(crate) fn ranks(&self) -> &[u32] {
         self.order.ranks()
     }
 
-    /// Brings the order up to date.
+    /// Adds the new ids to the order.
     pub(crate) fn settle(&mut self) {
         self.compact();
         let mut fresh = std::mem::take(&mut self.fresh);
@@ -155,7 +155,7 @@ impl Ids {
         self.order.extend(&fresh, self.slots(), |slot| self.names.text(*slot).unwrap_or_default());
     }
 
-    /// Moves the texts together when most of the buffer is dead.
+    /// Compacts the buffer when most of it is garbage.
     fn compact(&mut self) {
         if self.garbage < 1 << 16 || self.garbage * 2 < self.names.texts.len() {
             return;

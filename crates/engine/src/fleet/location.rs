@@ -1,4 +1,4 @@
-//! Where a machine is told to be, and how that gets into its record.
+//! The fields of a record that a state change sets.
 
 use bigfleet_types::{Machine, MachineState};
 
@@ -8,7 +8,7 @@ use crate::model::attribution::{Owner, OwnerName};
 use crate::model::event::{Facts, Purpose};
 use crate::model::place::{Drain, Place, Places};
 
-/// All that is told of a machine but its name, kind and owner.
+/// The state, eligibility, timer and place of a machine.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Location {
     state: MachineState,
@@ -18,7 +18,7 @@ pub(super) struct Location {
 }
 
 impl Location {
-    /// Those of a machine, with the number that its place has in `places`, and for whom it is there.
+    /// The location and owner of a machine. Its place is interned in `places`.
     pub(super) fn of<'a>(
         machine: &'a Machine,
         facts: &'a Facts,
@@ -44,10 +44,10 @@ impl Location {
 }
 
 impl Record {
-    /// The same with other whereabouts. Its pool is still the old one.
+    /// This record at a new location. `pool` is unchanged.
     #[inline(always)]
     pub(super) fn moved(self, Location { state, eligibility, since, place }: Location, owner: Owner) -> Self {
-        // The clock of excess runs on while a machine stays Configured in its cluster.
+        // The excess timer keeps running while a machine stays Configured in the same cluster.
         let stays =
             [self.state, state] == [MachineState::Configured; 2] && self.owner.cluster == owner.cluster;
         let since = if stays && since == NEVER { self.since } else { since };

@@ -1,23 +1,25 @@
-//! Marks.
+//! The per-machine results of a decision that an audit compares.
 
 use bigfleet_types::{MachineId, UnixNanos};
 
-/// What a decision left behind on machines, in the numbers of its engine: see [`Snapshot::marked`].
+/// The claims and excess timers after a decision, in the engine's internal numbering. [`Snapshot::marked`]
+/// translates them.
 #[derive(Debug)]
 pub struct Marks {
-    /// By slot: whether some Need claims it.
+    /// By slot: whether a Need claims the machine.
     pub(crate) claimed: Vec<bool>,
-    /// By slot: since when it is excess. `None`: as in the content, which was taken at the same moment.
+    /// By slot: the start of the excess timer. `None`: use the snapshot's, which was taken at the same
+    /// moment.
     pub(crate) since: Option<Vec<i64>>,
 }
 
-/// What a decision left behind on one machine.
+/// The claim and excess timer of one machine after a decision.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mark {
     /// The machine.
     pub machine: MachineId,
-    /// Whether some Need claims it.
+    /// Whether a Need claims it.
     pub claimed: bool,
-    /// Since when no Need has claimed it; Configured machines only.
+    /// Since when it has been unclaimed. Configured machines only.
     pub excess_since: Option<UnixNanos>,
 }

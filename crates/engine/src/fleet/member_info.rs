@@ -1,4 +1,5 @@
-//! The terms on which a cluster has a machine. Most machines share theirs with very many others, so they are always at hand.
+//! The properties of a cluster's machine that credit and preemption read. Very many machines share each
+//! combination, so they are interned and stay in the CPU cache.
 
 use bigfleet_types::StampedPenalty;
 use bigfleet_types::placement::{NodeUsage, NodeUse};
@@ -9,7 +10,7 @@ use crate::model::class::Classes;
 use crate::model::cost::{KeepKey, keep_key};
 use crate::model::place::{Binding, Place};
 
-/// What credit asks of a machine besides its class and stamp.
+/// The properties of a member besides its class and attribution.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct MemberInfo {
     pub(crate) capacity: CapacityIx,
@@ -17,20 +18,21 @@ pub(crate) struct MemberInfo {
     /// Not bound yet.
     pub(crate) creating: bool,
     pub(crate) creditable: bool,
-    /// `None`: the machine may not be preempted.
+    /// `None` if the machine may not be preempted.
     pub(crate) preemptible: Option<Importance>,
-    /// `None`: its cluster does not report it.
+    /// `None` if its cluster does not report it.
     pub(crate) node_use: Option<NodeUse>,
 }
 
 impl MemberInfo {
-    /// Whether a plain row may credit the machine although it bears another stamp: no pod is known to run on it.
+    /// Whether a plain row may credit the machine although it is attributed to another: no pod is known to
+    /// run on it.
     pub(crate) fn is_vacant(&self) -> bool {
         matches!(self.node_use, None | Some(NodeUse::Empty))
     }
 }
 
-/// What preemption asks of a machine's [`Binding`].
+/// The priority and penalties of a bound machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Importance {
     pub(crate) priority: i32,
@@ -40,7 +42,7 @@ pub(crate) struct Importance {
 }
 
 impl Importance {
-    /// A report replaces the stamps.
+    /// A node report takes precedence over the attribution.
     pub(crate) fn of(binding: Binding, usage: Option<NodeUsage>) -> Self {
         let Some(usage) = usage else {
             let Binding { priority, interruption, reclamation, attributed, .. } = binding;
@@ -58,7 +60,7 @@ impl Importance {
     }
 }
 
-/// All terms. They are only ever added; a fresh start drops those that nobody has.
+/// The interned values. They are only appended; a rebuild drops the unused ones.
 #[derive(Debug, Default)]
 pub(super) struct MemberInfoTable {
     all: Vec<MemberInfo>,
@@ -70,7 +72,7 @@ impl MemberInfoTable {
         &self.all[ix.at()]
     }
 
-    /// Those of a machine of a class in a place. `usage` counts only for a bound machine.
+    /// Interns the properties of a machine of a class in a place. `usage` counts only for a bound machine.
     pub(super) fn number(
         &mut self,
         place: Place,

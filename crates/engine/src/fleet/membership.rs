@@ -1,6 +1,8 @@
-//! Rosters: the machines that each cluster has or gets, in one list that tells all that credit asks about them.
+//! Cluster membership: for each cluster, one list of the machines that are bound to it or being created for
+//! it.
 //!
-//! A roster is sorted by stamp. The machines of one stamp are its *line*: bound ones in keep order, then those being created.
+//! The list holds everything that credit reads. It is sorted by attribution, and within one attribution has
+//! the bound machines in keep order and then those being created.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -23,49 +25,50 @@ use crate::model::class::Classes;
 use crate::model::place::Places;
 use crate::model::step::Step;
 
-/// A machine on a roster.
+/// A machine in a cluster's list.
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub(crate) slot: Slot,
     pub(crate) class: ClassIx,
     pub(crate) attribution: AttributionIx,
     pub(crate) info: MemberInfoIx,
-    /// In which turn it is claimed. The one thing of the fleet that Phase 1 writes: it has to move with the member.
+    /// The step that claims it. This is the only fleet data that allocation writes; it is stored here so that
+    /// it moves with the member.
     pub(crate) claim: Cell<Step>,
 }
 
-/// A machine came to the roster of a cluster or left it. One that changed does both.
+/// A machine joined or left a cluster. A modified machine does both.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct MembershipChange {
     pub(crate) cluster: ClusterIx,
     pub(crate) slot: Slot,
     pub(crate) class: ClassIx,
     pub(crate) attribution: AttributionIx,
-    /// The claim on one that left; `None`: it came.
+    /// For a machine that left, the claim on it; `None` if it joined.
     pub(crate) left: Option<Step>,
 }
 
-/// The machines of one cluster, as of the last settling.
+/// The machines of one cluster, as of the last settle.
 #[derive(Debug, Default)]
 struct ClusterMachines {
     members: Vec<Member>,
-    /// Those whose clock of excess runs.
+    /// The members whose excess timer is running.
     excess: Vec<Slot>,
 }
 
-/// All rosters.
+/// The machines of all clusters. Changes are queued by [`Self::touch`] and applied by [`Self::settle`].
 #[derive(Debug, Default)]
 pub(crate) struct Membership {
     by_cluster: Vec<ClusterMachines>,
     info: MemberInfoTable,
     pub(crate) preemptible: PreemptibleIndex,
-    /// By stamp: how many machines of any cluster bear it. Most gangs have none.
+    /// By attribution: the number of machines that have it, in any cluster. Most gangs have none.
     attribution_counts: Vec<u32>,
-    /// Who came or went since the last settling. Perhaps repeatedly.
+    /// The machines that joined or left since the last settle, with duplicates.
     moved: Vec<(Owner, Slot)>,
 }
 
-/// What rosters are made from. Records and ranks are by [`Slot`].
+/// The tables from which members are built. `records` and `ranks` are by [`Slot`].
 pub(crate) struct Sources<'s> {
     pub(crate) records: &'s [Record],
     pub(crate) ranks: &'s [u32],
@@ -81,7 +84,7 @@ impl Membership {
         self.by_cluster.get(cluster.at()).map_or(&[], |machines| &machines.members)
     }
 
-    /// Those of them with a stamp.
+    /// The machines of a cluster with one attribution.
     pub(crate) fn attributed_to(&self, cluster: ClusterIx, attribution: AttributionIx) -> &[Member] {
         let members = self.of(cluster);
         &members[attribution_range(members, attribution)]
@@ -91,38 +94,38 @@ impl Membership {
         self.info.get(member.info)
     }
 
-    /// Whether some machine is stamped, or created, for a Need of this fingerprint and group, whatever its cluster.
+    /// Whether a machine in any cluster has this attribution.
     pub(crate) fn is_attributed(&self, attribution: AttributionIx) -> bool {
         self.attribution_counts.get(attribution.at()).is_some_and(|machines| *machines > 0)
     }
 
-    /// The machines of a cluster whose clock of excess runs.
+    /// The machines of a cluster whose excess timer is running.
     pub(crate) fn excess(&self, cluster: ClusterIx) -> &[Slot] {
         self.by_cluster.get(cluster.at()).map_or(&[], |machines| &machines.excess)
     }
 
-    /// The same, for who starts and stops the clocks. `None`: the cluster never had a machine.
+    /// The same list for modification; `None` if the cluster never had a machine.
     pub(crate) fn excess_mut(&mut self, cluster: ClusterIx) -> Option<&mut Vec<Slot>> {
         self.by_cluster.get_mut(cluster.at()).map(|machines| &mut machines.excess)
     }
 
-    /// Prefetches where the roster of a cluster is.
+    /// Prefetches the header of a cluster's list.
     pub(crate) fn prefetch(&self, cluster: ClusterIx) {
         self.by_cluster.get(cluster.at()).into_iter().for_each(prefetch::value);
     }
 
-    /// Takes every claim off.
+    /// Removes all claims.
     pub(crate) fn unclaim_all(&self) {
         let members = self.by_cluster.iter().flat_map(|machines| &machines.members);
         members.for_each(|member| member.claim.set(Step::NOBODY));
     }
 
-    /// Notes that a machine came to an owner or left it. Its record says which.
+    /// Queues a machine that joined or left an owner. Its record tells which.
     pub(crate) fn touch(&mut self, owner: Owner, slot: Slot) {
         self.moved.push((owner, slot));
     }
 
-    /// Brings the rosters that were touched up to date, and tells what shifted, in ascending order of clusters.
+    /// Updates the touched clusters, and calls `on_change` for each change in ascending order of clusters.
     pub(crate) fn settle(&mut self, from: &Sources<'_>, mut on_change: impl FnMut(MembershipChange)) {
         let mut moved = std::mem::take(&mut self.moved);
         moved.sort_unstable();
@@ -137,7 +140,7 @@ impl Membership {
         self.moved = recycled(moved);
     }
 
-    /// Prefetches for the clusters that follow the first: the nearer, the deeper.
+    /// Prefetches for the next two clusters, one level of indirection deeper for the nearer one.
     fn prefetch_for(&self, by_cluster: &[&[(Owner, Slot)]], from: &Sources<'_>) {
         let moved =
             |distance: usize| by_cluster.get(distance).into_iter().copied().flatten().take(prefetch::BATCH);
@@ -162,7 +165,7 @@ impl Membership {
         &mut self.by_cluster[cluster.at()]
     }
 
-    /// `moved`: of one cluster, in ascending order.
+    /// `moved` must be of one cluster and sorted.
     fn settle_one(
         &mut self,
         machines: &mut ClusterMachines,
@@ -179,7 +182,7 @@ impl Membership {
             .for_each(|slot| self.preemptible.prefetch_list(from.records[slot.at()].class));
         prefetch::touch(members, |member| member.slot.at());
 
-        // All leave, and those that are still there come again.
+        // Remove all touched machines, then add again those that are still members.
         excess.retain(|slot| slots.binary_search(slot).is_err());
         let range = attribution_range(members, moved[0].0.attribution).start
             ..attribution_range(members, moved[moved.len() - 1].0.attribution).end;
@@ -188,7 +191,7 @@ impl Membership {
         }
         let stayed = members.len();
         if members.capacity() < stayed + moved.len() {
-            // With room for the next purchases. Twice as much would be fresh memory for thousands of clusters in one decision.
+            // Grow by a quarter. Doubling would touch fresh memory for thousands of clusters in one decision.
             members.reserve_exact(moved.len() + (stayed + moved.len()) / 4);
         }
         let report = from.reports.get(&cluster);
@@ -215,7 +218,7 @@ impl Membership {
         });
     }
 
-    /// Counts a machine that came or, with this claim on it, left.
+    /// Updates the counters for a machine that joined, or that `left` with a claim on it.
     fn count(
         &mut self,
         cluster: ClusterIx,
@@ -237,7 +240,8 @@ impl Membership {
     }
 }
 
-/// Where the machines with a stamp are, or would be.
+/// The range of the members with an attribution. If there are none, it is empty and starts where they would
+/// be.
 fn attribution_range(members: &[Member], attribution: AttributionIx) -> Range<usize> {
     members.partition_point(|member| member.attribution < attribution)
         ..members.partition_point(|member| member.attribution <= attribution)

@@ -1,7 +1,8 @@
-//! Pools: machines that are of no cluster, free, unowned and draining ones, by class, place and owner and in the byte order of their ids.
+//! Pools: the machines that belong to no cluster (free, unowned and draining), grouped by class, place and
+//! owner.
 //!
-//! All members of a pool are equal to every Need but for the id, so a test that fails for one fails for all, and one cursor
-//! a pass tells which of them are taken.
+//! The members of a pool differ only in their ids, by which they are sorted. A test that fails for one member
+//! fails for all, and one cursor per pass tracks the claimed ones.
 
 use std::collections::BTreeSet;
 
@@ -23,31 +24,32 @@ pub(crate) struct Pool {
 }
 
 impl Pool {
-    /// Whether its machines are for any Need that matches.
+    /// Whether any matching Need may use its machines.
     pub(crate) fn is_shared(&self) -> bool {
         tier(self.place).is_some()
     }
 
-    /// The members in the order of their ids, as of the last settling.
+    /// The members in id order, as of the last settle.
     pub(crate) fn members(&self) -> &[Slot] {
         &self.members
     }
 }
 
-/// All pools with the ways to find them.
+/// All pools and their indexes. Changes are queued by [`Self::touch`] and applied by [`Self::settle`].
 #[derive(Debug, Default)]
 pub(crate) struct Pools {
     all: Vec<Pool>,
     vacant: Vec<PoolIx>,
-    /// For Idle, Speculative and unowned machines, by class: the pool, or [`PoolIx::NONE`], and its first member.
+    /// For Idle, Speculative and unowned machines, by class: the pool, or [`PoolIx::NONE`], and its first
+    /// member.
     free: [Vec<(PoolIx, Slot)>; 3],
-    /// Those of machines being created for nobody known, once settled.
+    /// The pools of unowned machines.
     unowned: Set<PoolIx>,
     held: Map<(ClassIx, PlaceIx, Owner), PoolIx>,
     draining: Map<(ClassIx, PlaceIx, Owner), PoolIx>,
-    /// Those of the draining ones that have an owner, once settled.
+    /// The draining pools that have an owner.
     draining_for: BTreeSet<(Owner, PoolIx)>,
-    /// Who came or went since the last settling. Perhaps repeatedly.
+    /// The machines that joined or left since the last settle, with duplicates.
     moved: Vec<(PoolIx, Slot)>,
 }
 
@@ -61,7 +63,7 @@ impl Pools {
         self.all.len()
     }
 
-    /// How many machines a pool has.
+    /// The number of machines in a pool.
     pub(crate) fn size(&self, ix: PoolIx) -> u32 {
         u32::try_from(self.get(ix).members.len()).unwrap_or(u32::MAX)
     }
@@ -71,22 +73,22 @@ impl Pools {
         self.first(class, place).map(|(ix, _)| ix)
     }
 
-    /// The same with its first member, once settled.
+    /// The same pool and its first member.
     pub(crate) fn first(&self, class: ClassIx, place: PlaceIx) -> Option<(PoolIx, Slot)> {
         Some(*self.free[tier(place)?].get(class.at())?).filter(|(ix, _)| *ix != PoolIx::NONE)
     }
 
-    /// The pools that drain for a preemption, or for a reason that nobody knows, in no particular order.
+    /// The pools that drain for a preemption or for an unknown reason, in no particular order.
     pub(crate) fn draining(&self) -> impl Iterator<Item = &PoolIx> {
         self.draining.values()
     }
 
-    /// Those that drain for one Need.
+    /// The pools that drain for one Need.
     pub(crate) fn draining_for(&self, owner: Owner) -> impl Iterator<Item = PoolIx> {
         self.draining_for.range((owner, PoolIx::new(0))..(owner, PoolIx::NONE)).map(|(_, ix)| *ix)
     }
 
-    /// The pools of machines being created for nobody known, in no particular order.
+    /// The pools of unowned machines, in no particular order.
     pub(crate) fn unowned(&self) -> impl Iterator<Item = PoolIx> {
         self.unowned.iter().copied()
     }
@@ -100,7 +102,7 @@ impl Pools {
         self.all.iter().filter(|pool| !pool.members.is_empty())
     }
 
-    /// The pool for machines of a class, place and owner, which may be a new one.
+    /// The pool of a class, place and owner, which is created if needed.
     fn open(&mut self, class: ClassIx, place: PlaceIx, owner: Owner) -> PoolIx {
         let others = if place == PlaceIx::HELD { &mut self.held } else { &mut self.draining };
         let ix = match tier(place) {
@@ -134,12 +136,13 @@ impl Pools {
         self.vacant.push(ix);
     }
 
-    /// Notes that a machine left a pool or, without one, that it may need one.
+    /// Queues a machine that left pool `ix` or, with [`PoolIx::NONE`], that may need a pool.
     pub(crate) fn touch(&mut self, ix: PoolIx, slot: Slot) {
         self.moved.push((ix, slot));
     }
 
-    /// Writes their pools into the records, which are by [`Slot`], of the machines that need one. [`Self::settle`] has to follow.
+    /// Assigns a pool to each queued machine that needs one. `records` is by [`Slot`]. [`Self::settle`] must
+    /// follow.
     pub(crate) fn admit(&mut self, records: &mut [Record]) {
         let mut moved = std::mem::take(&mut self.moved);
         for some in moved.chunks_mut(prefetch::BATCH) {
@@ -160,7 +163,8 @@ impl Pools {
         self.moved = moved;
     }
 
-    /// Brings the pools that were touched in order, and names them; empty ones go. `records` and `ranks` are by [`Slot`].
+    /// Updates the members of the touched pools, closes the empty ones, and calls `settled` for each.
+    /// `records` and `ranks` are by [`Slot`].
     pub(crate) fn settle(&mut self, records: &[Record], ranks: &[u32], mut settled: impl FnMut(PoolIx)) {
         let mut moved = std::mem::take(&mut self.moved);
         moved.sort_unstable();
@@ -197,7 +201,7 @@ impl Pools {
     }
 }
 
-/// Which of a class's three pools for the taking a place is.
+/// The index into `Pools::free` of a shared place.
 fn tier(place: PlaceIx) -> Option<usize> {
     match place {
         PlaceIx::IDLE => Some(0),

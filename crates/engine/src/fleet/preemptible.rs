@@ -1,28 +1,28 @@
-//! Which clusters have machines of a class that may be preempted, so that Phase 2 looks only where there may be victims.
+//! Indexes which clusters have preemptible machines of each class, so that preemption scans only those.
 
 use crate::base::index::{ClassIx, ClusterIx};
 use crate::base::prefetch;
 
-/// A stamped priority and a cluster, and how many such machines there are.
+/// A priority and a cluster, and the number of such machines.
 type Entry = ((i32, ClusterIx), u32);
 
-/// By class, the lowest priority first.
+/// By class, the lowest priority first. It is updated with every membership change.
 #[derive(Debug, Default)]
 pub(crate) struct PreemptibleIndex(Vec<Vec<Entry>>);
 
 impl PreemptibleIndex {
-    /// The clusters with machines of a class that are stamped with a lower priority. Perhaps repeatedly.
+    /// The clusters that have a machine of a class with a lower priority, with duplicates.
     pub(crate) fn below(&self, class: ClassIx, priority: i32) -> impl Iterator<Item = ClusterIx> {
         let entries = self.0.get(class.at()).into_iter().flatten();
         entries.map_while(move |((own, cluster), _)| (*own < priority).then_some(*cluster))
     }
 
-    /// Prefetches where those of a class are.
+    /// Prefetches the header of a class's list.
     pub(super) fn prefetch(&self, class: ClassIx) {
         self.0.get(class.at()).into_iter().for_each(prefetch::value);
     }
 
-    /// Prefetches those of a class.
+    /// Prefetches a class's list.
     pub(super) fn prefetch_list(&self, class: ClassIx) {
         self.0
             .get(class.at())
@@ -30,7 +30,7 @@ impl PreemptibleIndex {
             .for_each(|entries| prefetch::slice(&entries[..entries.len().min(64)]));
     }
 
-    /// Counts machines that came or went.
+    /// Adds `change` to the count of a class, priority and cluster.
     pub(super) fn count(&mut self, class: ClassIx, priority: i32, cluster: ClusterIx, change: i32) {
         if class.at() >= self.0.len() {
             self.0.resize_with(class.at() + 1, Vec::new);

@@ -1,4 +1,4 @@
-//! What is known of one machine, but for its name and shape.
+//! The fixed-size record of one machine.
 
 use bigfleet_types::{MachineState, UnixNanos};
 
@@ -6,22 +6,24 @@ use crate::base::index::{ClassIx, PlaceIx, PoolIx};
 use crate::model::attribution::Owner;
 use crate::model::event::Eligibility;
 
-/// No point in time: not Idle, not excess.
+/// The value of `since` when no timer runs.
 pub(super) const NEVER: i64 = i64::MIN;
 
-/// Half a cache line, and never parts of two. For its alignment a list of them is also copied when it grows, and not remapped,
-/// which would break up its huge pages and double every wait for a record.
+/// The state of one machine in half a cache line.
+///
+/// The alignment keeps a record within one line. It also makes the allocator copy a growing vector of records
+/// instead of remapping it, which would split its huge pages and double the cost of each cache miss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(align(32))]
 pub(crate) struct Record {
     pub(super) state: MachineState,
     pub(super) eligibility: EligibilityBits,
-    /// How many machines had the slot before, modulo 2^16.
+    /// The number of earlier machines in this slot, modulo 2^16. It detects stale handles.
     pub(super) generation: u16,
     pub(crate) class: ClassIx,
     pub(crate) place: PlaceIx,
     pub(crate) owner: Owner,
-    /// [`PoolIx::NONE`] also from a move until the fleet is settled.
+    /// [`PoolIx::NONE`] if the machine is not pooled, or has moved since the fleet was last settled.
     pub(crate) pool: PoolIx,
     pub(super) since: i64,
 }
@@ -29,7 +31,7 @@ pub(crate) struct Record {
 const _: () = assert!(size_of::<Record>() == 32);
 
 impl Record {
-    /// That of a slot without a machine.
+    /// The record of a vacant slot.
     pub(super) fn vacant() -> Self {
         Self {
             state: MachineState::Failed,
@@ -43,12 +45,12 @@ impl Record {
         }
     }
 
-    /// Since when the machine is Idle or, if it is Configured, excess.
+    /// Since when the machine has been Idle or, if it is Configured, excess.
     pub(crate) fn since(&self) -> Option<UnixNanos> {
         (self.since != NEVER).then_some(UnixNanos(self.since))
     }
 
-    /// Whether the machine belongs in a pool. All others that have a place belong on a roster.
+    /// Whether the machine belongs in a pool. Every other machine with a place is a member of a cluster.
     pub(crate) fn is_pooled(&self) -> bool {
         self.place != PlaceIx::NONE && (self.owner == Owner::NOBODY || self.state == MachineState::Draining)
     }

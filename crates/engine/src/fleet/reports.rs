@@ -1,4 +1,5 @@
-//! Node reports. An entry is looked up whenever its machine enters a roster, so reports and machines may arrive in any order.
+//! Applies node reports. An entry is looked up whenever its machine joins a cluster, so reports and machines
+//! may arrive in any order.
 
 use std::sync::Arc;
 
@@ -31,10 +32,11 @@ impl Fleet {
         if old.types != new.types || before.is_some() != report.is_some() {
             self.changes.none = false;
         }
-        // Machines that are not on the roster yet get their entries when they enter it.
+        // Machines that are not members yet get their entries when they join.
         if self.membership.of(cluster).is_empty() {
             return;
         }
+        // Both reports are sorted by machine id, so one merge finds all differences.
         let mut rest = old.nodes.iter().peekable();
         for (id, usage) in &new.nodes {
             if rest.next_if_eq(&(id, usage)).is_some() {

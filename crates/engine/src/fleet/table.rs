@@ -1,6 +1,7 @@
-//! The machines: one small record by slot; names, shapes, classes, rosters and pools beside them.
+//! The machine table: one small record per slot, and the indexes over these records.
 //!
-//! Nothing of what a caller hands in is kept: a machine costs its record and its name, and shares the rest.
+//! The table keeps no reference to a caller's data. A machine costs its record and its id; everything else is
+//! shared.
 
 use bigfleet_types::placement::{NodeUsage, NodeUse};
 use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars, UnixNanos};
@@ -22,35 +23,36 @@ use crate::model::resource_vector::ResourceVector;
 use crate::model::shape::{Shapes, hostname};
 use crate::model::symbols::Symbols;
 
-/// All machines.
+/// All machines. Changes update the records at once, and the indexes in [`Self::settle`].
 #[derive(Debug, Default)]
 pub(crate) struct Fleet {
     pub(crate) ids: Ids,
     /// By slot.
     pub(super) records: Vec<Record>,
-    /// By slot, of those that have a machine.
+    /// By slot. Meaningless for a vacant slot.
     pub(super) shape_of: Vec<ShapeIx>,
-    /// Hostnames that are labels and not the machine's name.
+    /// The hostname labels that differ from the machine's id.
     pub(super) hosts: Map<Slot, Box<str>>,
-    /// Slots given up since the last settling. Nothing may reuse them before rosters, pools and order have forgotten them.
+    /// Slots vacated since the last [`Self::settle`]. They cannot be reused until the indexes have dropped
+    /// them.
     retired: Vec<Slot>,
     free: Vec<Slot>,
     pub(super) shapes: Shapes,
     pub(super) places: Places,
-    /// How often a machine left its class and place since the last fresh start.
+    /// The number of times that a machine left its place since the last rebuild.
     pub(crate) moves: usize,
     pub(crate) classes: Classes,
     pub(crate) membership: Membership,
     pub(crate) pools: Pools,
     pub(crate) reports: Reports,
-    /// Since the last decision.
+    /// The changes since the last decision.
     pub(crate) changes: Changes,
-    /// While a snapshot is being made: the slots whose records it has to copy again, perhaps repeatedly.
+    /// While a snapshot is in progress: the slots that it has to copy again, with duplicates.
     pub(crate) written: Option<Vec<Slot>>,
 }
 
 impl Fleet {
-    /// Adds a machine or replaces all that was known of it.
+    /// Adds a machine or replaces everything known about it.
     pub(crate) fn upsert(&mut self, machine: &Machine, facts: &Facts, symbols: &mut Symbols) {
         let known = self.ids.find(machine.id.as_str());
         known.into_iter().for_each(|slot| self.prefetch(slot));
@@ -58,7 +60,7 @@ impl Fleet {
         let owner = name.map_or(Owner::NOBODY, |name| symbols.owner(&name));
         let shape = self.shapes.of(machine, known.map(|slot| self.shape_of[slot.at()]));
         let host = hostname(machine).map(|host| &**host).filter(|host| *host != machine.id.as_str());
-        // What changes most often is where a machine is, and not what it is.
+        // Fast path: most updates change the state and keep the shape.
         let is_same_kind = |slot: &Slot| {
             self.shape_of[slot.at()] == shape && self.hosts.get(slot).map(|known| &**known) == host
         };
@@ -67,6 +69,7 @@ impl Fleet {
         }
         let slot = known.unwrap_or_else(|| self.take_slot(&machine.id));
         let record = self.records[slot.at()].moved(to, owner);
+        // Join before leaving, because the last machine to leave a shape frees it.
         self.shapes.join(shape);
         if known.is_some() {
             self.leave_place(slot);
@@ -90,7 +93,7 @@ impl Fleet {
         }
     }
 
-    /// Forgets a machine. An unknown id is no matter.
+    /// Removes a machine. An unknown id is ignored.
     pub(crate) fn remove(&mut self, id: &MachineId) {
         if let Some(slot) = self.ids.find(id.as_str()) {
             self.leave_place(slot);
@@ -104,7 +107,7 @@ impl Fleet {
         }
     }
 
-    /// Files every machine anew, after classes changed their meaning and numbers went from `old` to `new`.
+    /// Rebuilds all classes and indexes after the symbol tables were replaced.
     pub(crate) fn reindex(&mut self, old: &Symbols, new: &mut Symbols) {
         self.changes.all();
         self.classes = Classes::default();
@@ -120,7 +123,7 @@ impl Fleet {
         }
     }
 
-    /// Gives the places and owners of all records new numbers, and so drops those that nobody has.
+    /// Renumbers the places and owners of all records, which drops the unused ones.
     fn renumber(&mut self, old: &Symbols, new: &mut Symbols) {
         let (places, mut owners) = (std::mem::take(&mut self.places), Map::default());
         for Record { place, owner, .. } in &mut self.records {
@@ -131,7 +134,8 @@ impl Fleet {
         }
     }
 
-    /// Brings order, rosters and pools up to date. Every pass begins with it.
+    /// Applies pending changes to the id order, the pools and the cluster membership. Every pass begins with
+    /// it.
     pub(crate) fn settle(&mut self) {
         self.ids.settle();
         self.pools.admit(&mut self.records);
@@ -153,7 +157,7 @@ impl Fleet {
         slot
     }
 
-    /// Enters the machine of a slot, whose shape and host are known, into its class and into the place of a record.
+    /// Adds a machine, whose shape and host are already stored, to its class and to the place in `record`.
     fn classify(&mut self, slot: Slot, record: Record, symbols: &mut Symbols) {
         let host = match self.hosts.get(&slot) {
             Some(host) => symbols.host(host),
@@ -164,13 +168,13 @@ impl Fleet {
         self.join_place(slot, Record { class, ..record });
     }
 
-    /// Takes the machine of a slot, which is in no place any more, out of its shape and class.
+    /// Removes a machine from its shape and class. It must have left its place already.
     fn leave_class(&mut self, slot: Slot) {
         self.shapes.leave(self.shape_of[slot.at()]);
         self.classes.leave(self.records[slot.at()].class);
     }
 
-    /// Gives a slot a record, and enters its machine into the place that this names. It gets its pool when the fleet is settled.
+    /// Stores a record and adds the machine to its place. [`Self::settle`] assigns its pool.
     #[inline(always)]
     fn join_place(&mut self, slot: Slot, record: Record) {
         let record = Record { pool: PoolIx::NONE, ..record };
@@ -179,7 +183,8 @@ impl Fleet {
         self.log_write(slot);
     }
 
-    /// Has to follow every change of a record, except of its pool, which no snapshot reads.
+    /// Logs a record change for a snapshot in progress. It must follow every write except to `pool`, which
+    /// snapshots do not read.
     #[inline(always)]
     fn log_write(&mut self, slot: Slot) {
         if let Some(written) = &mut self.written {
@@ -187,14 +192,15 @@ impl Fleet {
         }
     }
 
-    /// Takes the machine of a slot out of its place. Its record has to be replaced next.
+    /// Removes a machine from its place. The caller must replace its record next.
     #[inline(always)]
     fn leave_place(&mut self, slot: Slot) {
         self.log_move(slot, self.records[slot.at()], -1);
         self.moves += 1;
     }
 
-    /// Notes that a machine came to where its record says (1), or is about to leave (-1).
+    /// Logs that a machine entered (`change` is 1) or is about to leave (-1) the place in `record`, and
+    /// updates the supply counts.
     #[inline(always)]
     fn log_move(&mut self, slot: Slot, record: Record, change: i32) {
         let Record { state, eligibility, class, place, owner, pool, .. } = record;
@@ -204,34 +210,34 @@ impl Fleet {
         } else if place != PlaceIx::NONE {
             self.membership.touch(owner, slot);
         }
-        // A withheld machine is no supply; a Configured one is never withheld.
+        // A withheld machine is not supply, but a Configured one is never withheld.
         let is_supply = state == MachineState::Configured || eligibility != EligibilityBits::WITHHELD;
         if is_supply && self.classes.supply_mut(class).count(state, change) {
             self.changes.flipped(class);
         }
     }
 
-    /// How many slots there are, for columns of a pass.
+    /// The number of slots, used or vacant.
     pub(crate) fn slots(&self) -> usize {
         self.ids.slots()
     }
 
-    /// How many machines there are.
+    /// The number of machines.
     pub(crate) fn len(&self) -> usize {
         self.ids.len()
     }
 
-    /// How many places were ever in use since the last fresh start.
+    /// The number of places used since the last rebuild.
     pub(crate) fn places(&self) -> usize {
         self.places.len()
     }
 
-    /// The slot's place in the byte order of ids.
+    /// A number that sorts machines in the byte order of their ids.
     pub(crate) fn rank(&self, slot: Slot) -> u32 {
         self.ids.ranks()[slot.at()]
     }
 
-    /// Prefetches it.
+    /// Prefetches the rank of a machine.
     pub(crate) fn prefetch_rank(&self, slot: Slot) {
         prefetch::value(&self.ids.ranks()[slot.at()]);
     }
@@ -257,7 +263,7 @@ impl Fleet {
         self.classes.capacity(self.class(slot))
     }
 
-    /// The same for a machine on a roster, without a look at its record or class.
+    /// The capacity of a cluster member, without reading its record or class.
     pub(crate) fn capacity_of(&self, member: &Member) -> &ResourceVector {
         self.classes.amounts(self.membership.info(member).capacity)
     }
@@ -266,12 +272,12 @@ impl Fleet {
         self.records[slot.at()].pool
     }
 
-    /// Where a machine is; `None`: no phase has a use for it.
+    /// The place of a machine; `None` if no phase uses it.
     pub(crate) fn place(&self, slot: Slot) -> Option<Place> {
         self.places.get(self.records[slot.at()].place).copied()
     }
 
-    /// Where the machines of a pool are.
+    /// The place of the machines of a pool.
     pub(crate) fn place_of(&self, pool: PoolIx) -> Place {
         self.places.all()[self.pools.get(pool).place.at()]
     }
@@ -280,12 +286,12 @@ impl Fleet {
         self.records[slot.at()].owner
     }
 
-    /// How a machine is bound, if it is.
+    /// The binding of a bound machine.
     pub(crate) fn binding(&self, slot: Slot) -> Option<Binding> {
         self.place(slot)?.binding()
     }
 
-    /// Where a bound machine is bound.
+    /// The cluster of a bound machine.
     pub(crate) fn cluster(&self, slot: Slot) -> Option<ClusterIx> {
         self.binding(slot).map(|_| self.owner(slot).cluster)
     }
@@ -313,17 +319,17 @@ impl Fleet {
         self.records[slot.at()].eligibility.into()
     }
 
-    /// Since when the Configured machine is excess, if it is.
+    /// The start of a Configured machine's excess timer, if it is running.
     pub(crate) fn excess_since(&self, slot: Slot) -> Option<UnixNanos> {
         self.idle_since(slot)
     }
 
-    /// Since when the machine is Idle, if that is known.
+    /// Since when an Idle machine has been Idle, if known.
     pub(crate) fn idle_since(&self, slot: Slot) -> Option<UnixNanos> {
         self.records[slot.at()].since()
     }
 
-    /// Starts the clock of excess unless it runs; says since when it runs.
+    /// Starts the excess timer unless it is running, and returns its start.
     pub(crate) fn start_excess(&mut self, slot: Slot, now: UnixNanos) -> UnixNanos {
         if self.records[slot.at()].since == NEVER {
             self.records[slot.at()].since = now.0;
@@ -332,8 +338,8 @@ impl Fleet {
         UnixNanos(self.records[slot.at()].since)
     }
 
-    /// Replaces the list of a cluster's excess. Of those that were on it, the clock stops where `is_not_excess` says so
-    /// and on busy machines.
+    /// Replaces the list of a cluster's excess machines. The timer of a previously listed machine stops if it
+    /// is busy or `is_not_excess`.
     pub(crate) fn set_excess(
         &mut self,
         cluster: ClusterIx,

@@ -1,4 +1,5 @@
-//! Transitions: a known machine is elsewhere, and of the kind that it was. Neither its name is looked up nor its labels read.
+//! Transitions: the fast path for state changes of known machines, without an id lookup or a comparison of
+//! labels.
 
 use bigfleet_types::{Machine, MachineId};
 use smallvec::SmallVec;
@@ -14,20 +15,23 @@ use crate::model::event::Facts;
 use crate::model::place::Places;
 use crate::model::symbols::Symbols;
 
-/// Stands for a machine in the engine that gave it out ([`crate::Engine::handle`]), and means nothing to any other.
+/// Identifies a machine in the engine that issued it ([`crate::Engine::handle`]). It is meaningless to any
+/// other engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Handle {
     slot: Slot,
     generation: u16,
 }
 
-/// What some [`crate::Event::Machine`] say, in order, for [`crate::Engine::apply_transitions`], which takes a fraction of the time.
+/// A batch of state changes for [`crate::Engine::apply_transitions`]. It has the effect of one
+/// [`crate::Event::Machine`] each, in a fraction of the time.
 #[derive(Debug, Clone, Default)]
 pub struct Transitions {
     all: Vec<Transition>,
-    /// Those that they name, which are few.
+    /// The few distinct places in this batch.
     places: Places,
-    /// By position: the texts of the owner, copied while they were at hand. They are read only where no hint holds.
+    /// By transition: the owner's cluster id, and below its attribution. They are read only when there is no
+    /// valid hint.
     clusters: Strings,
     attributions: Strings,
 }
@@ -36,23 +40,24 @@ pub struct Transitions {
 struct Transition {
     machine: Handle,
     to: Location,
-    /// `None`: the machine is for nobody.
+    /// `None` if the machine has no owner.
     owner: Option<Hint>,
 }
 
 impl Transition {
-    /// `None`: it has to be looked up.
+    /// `None` if the owner has to be looked up.
     fn owner(&self, symbols: &Symbols) -> Option<Owner> {
         self.owner.map_or(Some(Owner::NOBODY), |hint| hint.owner(symbols))
     }
 }
 
 impl Transitions {
-    /// The machine of a handle has this record and these facts now. The record has to be [of the same kind](Machine::is_same_kind)
-    /// as the one before: only its state, cluster and stamps are read.
+    /// Adds the new record and facts of a machine. The record must be [of the same
+    /// kind](Machine::is_same_kind) as the previous one, because only its state, cluster and attribution are
+    /// read.
     ///
-    /// `cause`: the action of the same engine that is being carried out on the machine, if any. It only saves time: where the record
-    /// names another Need than the action, the record holds.
+    /// `cause` is the action of the same engine that is being executed on the machine, if any. It only saves
+    /// time: if the record names a different Need, the record wins.
     pub fn push(&mut self, handle: Handle, machine: &Machine, facts: &Facts, cause: Option<&Action>) {
         let (to, name) = Location::of(machine, facts, &mut self.places);
         self.clusters.push(name.as_ref().map_or(&[], |name| name.cluster.as_str().as_bytes()));
@@ -63,19 +68,19 @@ impl Transitions {
         self.all.push(Transition { machine: handle, to, owner });
     }
 
-    /// How many there are.
+    /// The number of transitions.
     #[must_use]
     pub fn len(&self) -> usize {
         self.all.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no transitions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    /// Forgets all of them, and keeps the room for the next ones.
+    /// Removes all transitions and keeps the capacity.
     pub fn clear(&mut self) {
         self.all.clear();
         self.places.clear();
@@ -89,19 +94,20 @@ impl Fleet {
         self.ids.find(id.as_str()).map(|slot| Handle { slot, generation: self.records[slot.at()].generation })
     }
 
-    /// Brings the records of some machines into the cache, and the supplies of their classes.
+    /// Prefetches the records of some machines and the supply counts of their classes.
     fn prefetch_for(&self, some: &[Transition]) {
         let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
         records.clone().for_each(prefetch::value);
         self.classes.read_supplies(records.map(|record| record.class));
     }
 
-    /// Takes transitions in order.
+    /// Applies transitions in order.
     pub(crate) fn apply_transitions(
         &mut self,
         Transitions { all, places, clusters, attributions }: &Transitions,
         symbols: &mut Symbols,
     ) {
+        // Translate the batch's own place indices to those of the fleet.
         let ours: SmallVec<[PlaceIx; 32]> =
             places.all().iter().map(|place| self.places.number(Some(place))).collect();
         for (start, some) in (0..).step_by(AT_ONCE).zip(all.chunks(AT_ONCE)) {

@@ -1,11 +1,11 @@
-//! For whom a machine is there, in numbers and in texts.
+//! Need attribution: which Need a machine is bound, created or drained for.
 
 use bigfleet_types::{ClusterId, Fingerprint, Group, Machine, NeedKey};
 use smallvec::SmallVec;
 
 use crate::base::index::{AttributionIx, ClusterIx};
 
-/// The Need for which a machine is bound, created or drained.
+/// The Need for which a machine is bound, created or drained, as interned indices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Owner {
     pub(crate) cluster: ClusterIx,
@@ -13,11 +13,11 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// That of all other machines.
+    /// The owner of a machine that is for no known Need.
     pub(crate) const NOBODY: Self = Self { cluster: ClusterIx::NONE, attribution: AttributionIx::NONE };
 }
 
-/// An [`Owner`] in texts.
+/// An [`Owner`] before interning.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct OwnerName<'a> {
     pub(crate) cluster: &'a ClusterId,
@@ -29,7 +29,7 @@ impl<'a> OwnerName<'a> {
         Self { cluster: &key.cluster, attribution: NeedAttribution::of(key.fingerprint, &key.group) }
     }
 
-    /// A stamp without a group is one whose group is empty.
+    /// The owner of a bound machine. A missing group counts as the empty group.
     pub(crate) fn of_bound(Machine { cluster, attribution, .. }: &'a Machine) -> Option<Self> {
         let group = attribution.group.as_deref().unwrap_or("");
         let attribution =
@@ -38,12 +38,12 @@ impl<'a> OwnerName<'a> {
     }
 }
 
-/// Fingerprint and group in one byte string. The empty one is no stamp at all.
+/// A fingerprint and a group in one byte string. The empty string means no attribution.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct NeedAttribution(SmallVec<[u8; 96]>);
 
 impl NeedAttribution {
-    /// No UTF-8 text has this byte.
+    /// This byte never occurs in UTF-8.
     const SEPARATOR: u8 = 0xFF;
 
     pub(crate) fn of(fingerprint: Fingerprint, group: &Group) -> Self {
@@ -61,7 +61,7 @@ impl NeedAttribution {
         &self.0
     }
 
-    /// Fingerprint and group of such bytes.
+    /// Splits the result of [`Self::bytes`] into fingerprint and group.
     pub(crate) fn split(bytes: &[u8]) -> Option<(&str, &str)> {
         let mut parts = bytes.split(|byte| *byte == Self::SEPARATOR).flat_map(str::from_utf8);
         parts.next().zip(parts.next())

@@ -1,4 +1,5 @@
-//! Classes of interchangeable machines: equal in everything that a Need can tell apart, but for the id.
+//! Machine classes. Machines of one class differ only in id and state as far as any live Need can tell, so
+//! matching and cost are computed per class.
 
 use std::sync::Arc;
 
@@ -11,27 +12,27 @@ use super::symbols::Symbols;
 use crate::base::hash::KeyedMap;
 use crate::base::index::{CapacityIx, ClassIx, KeyIx, ValueIx};
 
-/// What makes machines interchangeable.
+/// The attributes that define a class.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Traits {
     /// The instance type.
     pub(crate) instance_type: ValueIx,
     /// The zone.
     pub(crate) zone: ValueIx,
-    /// How one is paid for.
+    /// On-demand, spot, reserved or bare metal.
     pub(crate) capacity_type: CapacityType,
-    /// What one machine offers.
+    /// The capacity of one machine.
     pub(crate) capacity: ResourceVector,
-    /// What one machine costs an hour.
+    /// The hourly price of one machine.
     pub(crate) price: NanoDollars,
-    /// How likely it is interrupted.
+    /// The probability of an interruption.
     pub(crate) probability: Probability,
-    /// The values of the keys that requirements mention, by `KeyIx`.
+    /// The values of the label keys that requirements mention, by `KeyIx`.
     pub(crate) attributes: SmallVec<[ValueIx; 8]>,
 }
 
 impl Traits {
-    /// `host` is the hostname as the classes see it.
+    /// `host` is the result of `Symbols::host`.
     fn of(shape: &Shape, host: ValueIx, symbols: &mut Symbols) -> Self {
         let attributes = (0..symbols.mentioned_keys().len())
             .map(|position| {
@@ -55,7 +56,7 @@ impl Traits {
     }
 }
 
-/// Which machines count as matching supply.
+/// The number of machines of a class in each state that counts as supply.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Supply {
     pub(crate) idle: u32,
@@ -64,11 +65,11 @@ pub(crate) struct Supply {
 }
 
 impl Supply {
-    /// Counts machines that come to a state or leave it. Says whether that changes [`Self::is_free`].
+    /// Adds `change` to the count of a state. Returns whether [`Self::is_free`] changed.
     #[inline]
     pub(crate) fn count(&mut self, state: MachineState, change: i32) -> bool {
         let was_free = self.is_free();
-        // Without a branch: nobody can foresee states.
+        // Branch-free, because the state is unpredictable.
         let count = |number: u32, of| number.saturating_add_signed(change * i32::from(state == of));
         self.idle = count(self.idle, MachineState::Idle);
         self.configured = count(self.configured, MachineState::Configured);
@@ -82,31 +83,32 @@ impl Supply {
     }
 }
 
-/// One class and how many machines it has.
+/// One class and its number of machines.
 #[derive(Debug)]
 pub(crate) struct Class {
     pub(crate) traits: Arc<Traits>,
     pub(crate) capacity: CapacityIx,
-    /// That of the traits, which are seldom at hand.
+    /// A copy of `traits.price`, which saves following the pointer.
     pub(crate) price: NanoDollars,
     population: u32,
 }
 
 impl Class {
-    /// Whether it has a machine, in whatever state.
+    /// Whether the class has a machine in any state.
     pub(crate) fn is_populated(&self) -> bool {
         self.population > 0
     }
 }
 
-/// All classes. They are only ever added, so that match results stay valid; a rebuild drops the empty ones.
+/// All classes. Classes are only appended, so cached match results stay valid. A rebuild drops the empty
+/// ones.
 #[derive(Debug, Default)]
 pub(crate) struct Classes {
     by_traits: KeyedMap<Arc<Traits>, ClassIx>,
     all: Vec<Class>,
-    /// By class, and apart from all else: most transitions change one.
+    /// By class. Stored apart from `all` for locality, because most transitions update one.
     supplies: Vec<Supply>,
-    /// Those of the traits, by key and class.
+    /// A copy of the traits' attributes, by key and then class.
     attributes: Vec<Vec<ValueIx>>,
     capacities: Vec<ResourceVector>,
     by_capacity: KeyedMap<ResourceVector, CapacityIx>,
@@ -115,7 +117,7 @@ pub(crate) struct Classes {
 }
 
 impl Classes {
-    /// The class of a machine, with one more member. `host` is its hostname as the classes see it.
+    /// Adds a machine to its class, which is created if needed. `host` is the result of `Symbols::host`.
     pub(crate) fn join(&mut self, shape: &mut Shape, host: ValueIx, symbols: &mut Symbols) -> ClassIx {
         let ordinary = host == ValueIx::OTHER_HOST;
         let ix = match shape.class.filter(|_| ordinary) {
@@ -155,7 +157,7 @@ impl Classes {
         ix
     }
 
-    /// One member less.
+    /// Removes a machine from its class.
     pub(crate) fn leave(&mut self, ix: ClassIx) {
         let class = &mut self.all[ix.at()];
         class.population -= 1;
@@ -163,7 +165,7 @@ impl Classes {
         self.populated_version += u64::from(class.population == 0);
     }
 
-    /// Changes whenever a class gets its first machine or loses its last one.
+    /// A version that changes whenever a class gains its first machine or loses its last one.
     pub(crate) fn populated_version(&self) -> u64 {
         self.populated_version
     }
@@ -176,7 +178,8 @@ impl Classes {
         self.supplies[ix.at()]
     }
 
-    /// Reads the supplies of those classes that exist. Processors drop prefetches that follow a long run of others.
+    /// Loads the supply counts of some classes into the cache. It reads them, because processors drop
+    /// prefetches that follow a long run of others.
     pub(crate) fn read_supplies(&self, classes: impl Iterator<Item = ClassIx>) {
         let supplies = classes.filter_map(|ix| self.supplies.get(ix.at()));
         std::hint::black_box(supplies.map(|supply| supply.idle.max(supply.speculative)).max());
@@ -190,12 +193,12 @@ impl Classes {
         self.amounts(self.all[ix.at()].capacity)
     }
 
-    /// What one machine of this capacity offers.
+    /// The amounts of a capacity.
     pub(crate) fn amounts(&self, ix: CapacityIx) -> &ResourceVector {
         &self.capacities[ix.at()]
     }
 
-    /// The value of a key as a domain; an absent or empty one is none.
+    /// The topology domain of a class for a key. `None` if the label is absent or empty.
     pub(crate) fn domain(&self, ix: ClassIx, key: KeyIx) -> Option<ValueIx> {
         let value = self.attributes.get(key.at())?[ix.at()];
         (value != ValueIx::ABSENT && value != ValueIx::EMPTY).then_some(value)
@@ -205,13 +208,13 @@ impl Classes {
         self.all.len()
     }
 
-    /// Whether most classes have no machine any more.
+    /// Whether most classes are empty, so that a rebuild is worthwhile.
     pub(crate) fn mostly_empty(&self) -> bool {
         self.empty > 1024 && self.empty * 2 > self.all.len()
     }
 }
 
-/// The class of a machine that is in no fleet.
+/// Classifies a machine outside any fleet.
 #[cfg(test)]
 pub(crate) fn class_of(
     machine: &bigfleet_types::Machine,

@@ -1,4 +1,4 @@
-//! The two fixed orders: in which machines are acquired, and in which bound ones are kept.
+//! The two fixed machine orders: acquisition order for free machines, and keep order for bound ones.
 
 use std::cmp::Reverse;
 
@@ -9,10 +9,11 @@ use super::class::Class;
 use super::place::Place;
 use super::resource_vector::Dimensions;
 
-/// Sorts the pools of one tier: cheaper first, then fewer kinds of devices that nobody asked for. Ids break ties.
+/// The sort key within a tier: lower effective cost first, then fewer kinds of unrequested devices. Machine
+/// ids break ties.
 pub(crate) type AcquireKey = (EffectiveCost, usize);
 
-/// The place of a class in the order of acquisition.
+/// The acquisition key of a class for a Need.
 pub(crate) fn acquire_key(
     class: &Class,
     interruption: PenaltyBucket,
@@ -24,11 +25,11 @@ pub(crate) fn acquire_key(
     (cost, dimensions.unrequested(&traits.capacity, requested))
 }
 
-/// Sorts machines for crediting: busy ones, movable ones, other Configured ones, Configuring ones; then the cheaper,
-/// then the more valuable pairing. Ids break ties. Machines are released in the reverse order.
+/// The sort key for crediting: busy, movable, other Configured, then Configuring machines; then lower price;
+/// then higher reclamation penalty. Machine ids break ties. Machines are reclaimed in the reverse order.
 pub(crate) type KeepKey = (u8, NanoDollars, Reverse<StampedPenalty>);
 
-/// The place in the order of crediting of machines that are there and have that price.
+/// The keep key of a machine.
 pub(crate) fn keep_key(place: Place, node_use: Option<NodeUse>, price: NanoDollars) -> KeepKey {
     match place {
         Place::Bound(binding) => {

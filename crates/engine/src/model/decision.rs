@@ -1,4 +1,4 @@
-//! The decision layer.
+//! The engine's output: actions, verdicts, shortfalls and packings.
 
 mod action;
 mod packing;

@@ -1,4 +1,4 @@
-//! What changes: machines and demand.
+//! The engine's input: changes of machines and of demand.
 
 use std::sync::Arc;
 
@@ -7,54 +7,55 @@ use bigfleet_types::{ClusterId, Fingerprint, Group, Machine, MachineId, Need, Ne
 /// One change of the fleet or of the demand.
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// A machine appeared or changed; replaces all that was known of it, but for the engine's own clock of how long
-    /// it has been excess, which a machine keeps while it stays Configured.
+    /// A machine was added or changed. This replaces everything known about it, except that its excess timer
+    /// keeps running while it stays Configured.
     Machine {
-        /// The provider's record with the stamps.
+        /// The provider's record, with its attribution.
         machine: Arc<Machine>,
-        /// What only the shard knows of it.
+        /// The shard's own knowledge about the machine.
         facts: Facts,
     },
-    /// A machine is gone.
+    /// A machine was removed.
     Removed(MachineId),
-    /// A cluster's complete demand, replacing what it wanted before. Rows with equal keys have been merged. A row
-    /// without an arrival keeps the one that its key had before, or takes `at`.
+    /// Replaces all demand of a cluster. Rows with equal keys are merged. A row without an arrival time keeps
+    /// that of its key, or takes `at` if the key is new.
     Demand {
-        /// Whose demand.
+        /// The cluster.
         cluster: ClusterId,
-        /// All rows; none means that the cluster wants nothing.
+        /// All rows; empty if the cluster has no demand.
         rows: Vec<Need>,
         /// When it was received.
         at: UnixNanos,
     },
-    /// Some rows of a cluster's demand are not as they were; all others are. By the same rules as a whole demand.
+    /// Changes some rows of a cluster's demand and keeps the others. Arrival times are set as for
+    /// [`Self::Demand`].
     DemandChanged {
-        /// Whose demand.
+        /// The cluster.
         cluster: ClusterId,
-        /// New rows and rows with other content, one per key.
+        /// New and modified rows, one per key.
         changed: Vec<Arc<Need>>,
-        /// The keys of rows that are no more. None is among the changed ones.
+        /// The keys of removed rows. None of them may be in `changed`.
         removed: Vec<(Fingerprint, Group)>,
         /// When it was received.
         at: UnixNanos,
     },
-    /// The cluster has spoken: from now on its excess machines may be reclaimed.
+    /// The cluster has reported its demand, so its excess machines may be reclaimed from now on.
     Heard(ClusterId),
 }
 
-/// What the shard knows of a machine beyond the provider's record. All of it is process-local.
+/// What the shard knows about a machine beyond the provider's record. None of it survives a restart.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Facts {
     /// What may be done with the machine.
     pub eligibility: Eligibility,
-    /// Since when it has been Idle; `None` holds it for ever. Idle machines only.
+    /// Since when it has been Idle; with `None` it is never deleted. Idle machines only.
     pub idle_since: Option<UnixNanos>,
-    /// For which Need it is being created; `None`: not known (found after a restart). Creating machines only.
+    /// The Need that it is being created for; `None` if unknown, as after a restart. Creating machines only.
     pub created_for: CreatedFor,
     /// Whether a preemption drains it. Draining machines only.
     pub preempted_for: Purpose,
-    /// Since when no Need has claimed it, where that is carried over from elsewhere; normally `None`: the engine
-    /// keeps this clock itself. Configured machines only.
+    /// Overrides the start of the excess timer, for example when restoring a snapshot. Normally `None`,
+    /// because the engine keeps that timer itself. Configured machines only.
     pub excess_since: Option<UnixNanos>,
 }
 
@@ -64,26 +65,26 @@ pub type CreatedFor = Option<NeedKey>;
 /// Why a machine drains.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Purpose {
-    /// For a reclaim, or it does not drain.
+    /// It drains for a reclaim, or is not draining.
     #[default]
     None,
     /// For a preemption.
     Preemption(PreemptedFor),
-    /// Not known: found Draining after a restart.
+    /// Unknown: it was found Draining after a restart.
     Unknown,
 }
 
-/// Who a machine was preempted for.
+/// The Need that a machine was preempted for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PreemptedFor {
     /// The Need.
     pub need: NeedKey,
-    /// Its priority then.
+    /// Its priority at that time.
     pub priority: i32,
 }
 
-/// What others judge of a machine. With all bits off the machine is withheld: the engine does not see it at all. A
-/// Configured machine is never withheld.
+/// The operations that the caller allows on a machine. With all flags off the machine is withheld, and the
+/// engine ignores it. A Configured machine is never withheld.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Eligibility {
     /// May be bootstrapped or provisioned.

@@ -1,4 +1,4 @@
-//! Which machines a profile accepts: the definition on one machine, and its memo per class.
+//! Requirement matching: the definition for one machine, and a cache of its results by profile and class.
 
 use std::sync::Arc;
 
@@ -13,10 +13,10 @@ use crate::base::bits::has;
 use crate::base::hash::KeyedMap;
 use crate::base::index::{ClassIx, KeyIx, ProfileIx, ValueIx};
 
-/// Whether a machine meets every requirement of a profile. That the machines of a gang share one value is not the
-/// matter of one machine.
+/// Whether a machine meets every requirement of a profile. It does not check that the machines of a gang
+/// share a domain.
 ///
-/// This is the definition; [`crate::Engine`] keeps its results per class of machines.
+/// This is the definition; [`crate::Engine`] caches its results per machine class.
 #[must_use]
 pub fn matches(profile: &Profile, machine: &Machine) -> bool {
     profile.requirements().iter().all(|requirement| meets(requirement, machine.attribute(&requirement.key)))
@@ -63,20 +63,21 @@ impl Term {
     }
 }
 
-/// A spread that is enforced.
+/// An enforced topology spread constraint.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SpreadRule {
     pub(crate) key: KeyIx,
-    /// How far a domain may be ahead of the emptiest; at least 1.
+    /// How many machines a domain may have beyond the emptiest one; at least 1.
     pub(crate) skew: usize,
 }
 
-/// Whether a spread limits acquisitions. One over hostnames always holds, as every machine is a domain of its own.
+/// Whether a spread limits acquisitions. A spread over hostnames always holds, because every machine is its
+/// own domain.
 pub(crate) fn is_enforced(term: &SpreadTerm) -> bool {
     term.when_unsatisfiable == WhenUnsatisfiable::DoNotSchedule && &*term.topology_key != keys::HOSTNAME
 }
 
-/// The spreads that a profile enforces. A gang in one domain cannot be spread.
+/// The spreads that a profile enforces. A gang stays in one domain, so it has none.
 fn spread_rules(profile: &Profile, symbols: &mut Symbols) -> SpreadRules {
     if profile.same().is_some() {
         return SpreadRules::new();
@@ -93,10 +94,11 @@ fn spread_rules(profile: &Profile, symbols: &mut Symbols) -> SpreadRules {
 /// The enforced spreads of one profile.
 pub(crate) type SpreadRules = SmallVec<[SpreadRule; 1]>;
 
-/// Tells profiles apart even when one takes the place of another.
+/// Identifies a profile even after its [`ProfileIx`] is reused. Caches that outlive a pass use it in their
+/// keys.
 pub(crate) type Serial = u64;
 
-/// A profile in numbers, with the classes that match it among those looked at so far.
+/// A compiled profile, with the matching classes among the first `classes_seen`.
 #[derive(Debug)]
 struct Entry {
     serial: Serial,
@@ -127,7 +129,10 @@ impl Entry {
     }
 }
 
-/// The match memo, profile by class.
+/// Caches which classes match each live profile.
+///
+/// Classes are only appended, so results stay valid and [`Self::update`] tests only new classes. An entry is
+/// dropped with the last row that uses it, and a rebuild drops all.
 #[derive(Debug, Default)]
 pub(crate) struct Matching {
     by_fingerprint: KeyedMap<Fingerprint, ProfileIx>,
@@ -137,7 +142,7 @@ pub(crate) struct Matching {
 }
 
 impl Matching {
-    /// The entry of a profile, with one more Need that uses it.
+    /// Adds a reference to the entry of a profile, which is compiled if it is new.
     pub(crate) fn retain(&mut self, profile: &Arc<Profile>, symbols: &mut Symbols) -> ProfileIx {
         let fingerprint = profile.fingerprint();
         if let Some(ix) = self.by_fingerprint.get(&fingerprint) {
@@ -170,17 +175,17 @@ impl Matching {
         ix
     }
 
-    /// The entry of a profile that some Need uses.
+    /// The entry of a profile that is in use.
     pub(crate) fn find(&self, fingerprint: Fingerprint) -> Option<ProfileIx> {
         self.by_fingerprint.get(&fingerprint).copied()
     }
 
-    /// The number that no other profile ever has.
+    /// A number that no other profile has had since the last rebuild.
     pub(crate) fn serial(&self, ix: ProfileIx) -> Serial {
         self.entries[ix.at()].as_ref().map_or(0, |entry| entry.serial)
     }
 
-    /// One Need less uses the profile; the last one takes the entry with it.
+    /// Drops a reference to a profile. The last one frees its entry.
     pub(crate) fn release(&mut self, ix: ProfileIx) {
         let Some(entry) = &mut self.entries[ix.at()] else { return };
         entry.needs -= 1;
@@ -191,7 +196,8 @@ impl Matching {
         }
     }
 
-    /// Looks at the classes that are new since the last time, and gives [`Self::bits`]. Answers below hold for these.
+    /// Tests the classes added since the last call, and returns [`Self::bits`]. Call it before querying a
+    /// profile.
     pub(crate) fn update(&mut self, ix: ProfileIx, classes: &Classes) -> &[u64] {
         let Some(entry) = &mut self.entries[ix.at()] else { return &[] };
         if entry.classes_seen < classes.len() {
@@ -205,7 +211,7 @@ impl Matching {
         self.entries.iter_mut().flatten().for_each(|entry| entry.update(classes));
     }
 
-    /// The first requirement, by its place in the profile, that a class does not meet.
+    /// The index of the first requirement that a class does not meet.
     pub(crate) fn failing(&self, ix: ProfileIx, traits: &Traits) -> Option<usize> {
         self.entries[ix.at()].as_ref()?.terms.iter().position(|term| !term.meets(traits))
     }
@@ -214,17 +220,17 @@ impl Matching {
         has(self.bits(ix), class)
     }
 
-    /// By class, 64 in a word: whether it matches. Those beyond the end were not looked at.
+    /// The matching classes as a dense bit set. Classes beyond its end have not been tested.
     pub(crate) fn bits(&self, ix: ProfileIx) -> &[u64] {
         self.entries[ix.at()].as_ref().map_or(&[], |entry| &entry.bits)
     }
 
-    /// The classes that match, in no order that may matter.
+    /// The matching classes, in an order that decisions must not depend on.
     pub(crate) fn classes(&self, ix: ProfileIx) -> &[ClassIx] {
         self.entries[ix.at()].as_ref().map_or(&[], |entry| &entry.matching)
     }
 
-    /// The key that all machines of a gang agree on; `None` for a plain Need.
+    /// The topology key that all machines of a gang share; `None` for a plain Need.
     pub(crate) fn same(&self, ix: ProfileIx) -> Option<KeyIx> {
         self.entries[ix.at()].as_ref()?.same
     }
@@ -244,7 +250,6 @@ mod tests {
 
     use super::*;
 
-    /// Example 11, on the definition and on the memo.
     #[test]
     fn the_definition_and_the_cache_agree_on_every_operator() {
         let mut machine = Machine::new(MachineId::trusted("m"), MachineState::Idle);

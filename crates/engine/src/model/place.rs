@@ -1,6 +1,7 @@
-//! Where a machine is, as far as any phase tells it apart from others of its class, and for whom.
+//! Places: the state of a machine as far as the phases distinguish it.
 //!
-//! A place names no cluster and no Need, so there are few of them and their table is always at hand. The names are in `owner.rs`.
+//! A place names no cluster and no Need (see `attribution.rs`), so there are few places and their table stays
+//! in the CPU cache.
 
 use std::hash::{Hash, Hasher};
 
@@ -10,7 +11,7 @@ use super::event::{Eligibility, Facts, Purpose};
 use crate::base::hash::KeyedMap;
 use crate::base::index::PlaceIx;
 
-/// All places that some machine is or was in. They are only ever added; a fresh start drops the empty ones.
+/// The interned places. They are only appended; a rebuild drops the unused ones.
 #[derive(Debug, Clone)]
 pub(crate) struct Places {
     numbers: KeyedMap<Place, PlaceIx>,
@@ -27,7 +28,7 @@ impl Default for Places {
 }
 
 impl Places {
-    /// That of a place, new or known, or [`PlaceIx::NONE`].
+    /// The index of a place, which is added if it is new. `None` maps to [`PlaceIx::NONE`].
     #[inline]
     pub(crate) fn number(&mut self, place: Option<&Place>) -> PlaceIx {
         match place {
@@ -50,7 +51,7 @@ impl Places {
         })
     }
 
-    /// Forgets all that were added.
+    /// Removes all places but the four fixed ones.
     pub(crate) fn clear(&mut self) {
         self.all.truncate(self.all.len() - self.numbers.len());
         self.numbers.clear();
@@ -64,48 +65,48 @@ impl Places {
         self.all.len()
     }
 
-    /// By number.
+    /// All places, by index.
     pub(crate) fn all(&self) -> &[Place] {
         &self.all
     }
 }
 
-/// Where machines of a class are.
+/// The state of a machine, combined with its eligibility and the purpose of that state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Place {
     /// Ready to join any cluster.
     Idle,
     /// Not bought yet.
     Speculative,
-    /// Idle, but not for anybody now. It may still be released.
+    /// Idle, but not acquirable now. It may still be deleted.
     Held,
     /// Configured or Configuring in a cluster.
     Bound(Binding),
     /// Being created for a known Need.
     CreatingFor { creditable: bool },
-    /// Being created for a Need that nobody remembers.
+    /// Being created for an unknown Need, as after a restart.
     CreatingForAnyone,
     /// Draining, but not for a reclaim.
     Draining(Drain),
 }
 
-/// How a machine is bound.
+/// The properties of a machine that is bound to a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Binding {
     /// Not Ready yet.
     pub(crate) configuring: bool,
-    /// The stamped priority; 0 when there is none.
+    /// The priority in its attribution; 0 if there is none.
     pub(crate) priority: i32,
     pub(crate) interruption: StampedPenalty,
     pub(crate) reclamation: StampedPenalty,
-    /// Some stamp is there at all.
+    /// It has any attribution at all.
     pub(crate) attributed: bool,
     pub(crate) creditable: bool,
     pub(crate) preemptible: bool,
 }
 
 impl Hash for Binding {
-    /// Three words and no branch, for most transitions look one up.
+    /// Hashes three words without a branch, because most transitions look up a binding.
     fn hash<H: Hasher>(&self, state: &mut H) {
         let flags = [self.configuring, self.attributed, self.creditable, self.preemptible].map(u8::from);
         state.write_i64(i64::from(self.priority) << 32 | i64::from(u32::from_le_bytes(flags)));
@@ -117,17 +118,17 @@ impl Hash for Binding {
     }
 }
 
-/// What a machine drains for.
+/// The purpose of a drain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Drain {
-    /// For a known Need, which had this priority then.
+    /// A preemption for a known Need, which had this priority at the time.
     For { priority: i32 },
-    /// Nobody knows: found draining after a restart.
+    /// Unknown: the machine was found draining after a restart.
     Unknown,
 }
 
 impl Place {
-    /// Where the phases find a machine; `None` when none has a use for it.
+    /// The place of a machine; `None` if no phase uses it.
     pub(crate) fn of(machine: &Machine, facts: &Facts) -> Option<Self> {
         let Eligibility { acquirable, creditable, .. } = facts.eligibility;
         match machine.state {
@@ -152,7 +153,7 @@ impl Place {
         if let Self::Bound(binding) = self { Some(binding) } else { None }
     }
 
-    /// Whether a machine here may count as supply of whom it is for.
+    /// Whether a machine in this place may count as supply of its owner.
     pub(crate) fn is_creditable(self) -> bool {
         match self {
             Self::Bound(binding) => binding.creditable,

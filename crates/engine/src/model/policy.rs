@@ -1,34 +1,34 @@
-//! The few numbers of a decision that are configuration. The cost formula is none of them.
+//! The configurable parameters of a decision. The cost formula is fixed.
 
 use std::time::Duration;
 
 use bigfleet_types::CapacityType;
 
-/// Holds, graces and delays of [`crate::Engine::decide`].
+/// The holds, grace periods, delays and victim weights of [`crate::Engine::decide`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Policy {
     /// How long an unclaimed Idle on-demand machine is kept before its Delete; zero keeps it for ever.
     pub on_demand_idle_hold: Duration,
-    /// The same for spot machines. Bare metal, reserved and unspecified machines are never released.
+    /// The same for spot machines. Bare metal, reserved and unspecified machines are never deleted.
     pub spot_idle_hold: Duration,
     /// How long a Configured machine must have been unclaimed before its Reclaim.
     pub reclaim_after: Duration,
-    /// The grace of a Reclaim's drain.
+    /// The grace period of a Reclaim's drain.
     pub reclaim_grace: Duration,
     /// How victims of preemption are weighed.
     pub victims: VictimPolicy,
 }
 
-/// The configurable numbers of the victim score. Weights are in nano-points.
+/// The weights of the victim score, in nano-points.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VictimPolicy {
-    /// For each point of priority that the preemptor is above the victim.
+    /// Per point of priority by which the preemptor exceeds the victim.
     pub priority_weight: u64,
-    /// For 1/second of the estimated drain.
+    /// Divided by the estimated drain time in seconds.
     pub drain_weight: u64,
-    /// For 1/dollar of the stamped interruption penalty.
+    /// Divided by the victim's interruption penalty in dollars.
     pub interruption_weight: u64,
-    /// For 1/dollar of the stamped reclamation penalty.
+    /// Divided by the victim's reclamation penalty in dollars.
     pub reclamation_weight: u64,
     /// How long a drain is expected to take; below one second counts as one.
     pub drain_estimate: Duration,

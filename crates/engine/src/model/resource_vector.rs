@@ -1,11 +1,11 @@
-//! Resource vectors as fixed lanes, one per resource name that the engine has met.
+//! Resource vectors: one `i64` per resource name that the engine has seen.
 
 use bigfleet_types::{ResourceName, Resources, is_extended};
 use smallvec::SmallVec;
 
 use crate::base::hash::KeyedMap;
 
-/// The resource names met so far, and which of them are extended resources.
+/// Maps the resource names seen so far to dimensions, and records which are extended resources.
 #[derive(Debug, Default)]
 pub(crate) struct Dimensions {
     numbers: KeyedMap<ResourceName, usize>,
@@ -13,7 +13,7 @@ pub(crate) struct Dimensions {
 }
 
 impl Dimensions {
-    /// The lanes of a vector; new names get new lanes.
+    /// Converts resources to a vector. New names get new dimensions.
     pub(crate) fn vector(&mut self, resources: &Resources) -> ResourceVector {
         let mut vector = SmallVec::new();
         for (name, amount) in resources.iter() {
@@ -36,19 +36,19 @@ impl Dimensions {
         dimension
     }
 
-    /// The lane of a name that was met before.
+    /// The dimension of a known name.
     pub(crate) fn find(&self, name: &ResourceName) -> Option<usize> {
         self.numbers.get(name).copied()
     }
 
-    /// The vector that lanes stand for.
+    /// Converts a vector back to named resources.
     pub(crate) fn resources(&self, vector: &ResourceVector) -> Resources {
         Resources::from_amounts(
             vector.positive().map(|dimension| (self.names[dimension].0.clone(), vector.get(dimension))),
         )
     }
 
-    /// The lanes of extended resources with a positive amount in either vector, ascending.
+    /// The dimensions of extended resources that are positive in either vector, in ascending order.
     pub(crate) fn extended_in(&self, a: &ResourceVector, b: &ResourceVector) -> DimensionSet {
         let width = a.0.len().max(b.0.len());
         (0..width)
@@ -56,7 +56,7 @@ impl Dimensions {
             .collect()
     }
 
-    /// How many kinds of extended resources a capacity offers beyond the requested ones.
+    /// The number of extended resources that a capacity has and that are not `requested`.
     pub(crate) fn unrequested(&self, capacity: &ResourceVector, requested: &[usize]) -> usize {
         capacity
             .positive()
@@ -69,19 +69,19 @@ impl Dimensions {
     }
 }
 
-/// A whole in the fixed point of [`ResourceVector::coverage`].
+/// The fixed-point value of 1 in [`ResourceVector::coverage`].
 const WHOLE: i64 = 1_000_000_000;
 
-/// A few lane numbers, ascending.
+/// A small set of dimensions, in ascending order.
 pub(crate) type DimensionSet = SmallVec<[usize; 2]>;
 
-/// A vector of amounts in internal units; lanes beyond its end are zero. The last lane of a vector fresh from
-/// [`Dimensions::vector`] is positive, so that equal vectors are equal values.
+/// Amounts in internal units; dimensions beyond the end are zero. A vector from [`Dimensions::vector`] has no
+/// trailing zero, so equal resources give equal values.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub(crate) struct ResourceVector(SmallVec<[i64; 4]>);
 
 impl Clone for ResourceVector {
-    /// All at once, as a derived one would not.
+    /// One `memcpy`; the derived implementation would copy element by element.
     fn clone(&self) -> Self {
         Self(SmallVec::from_slice(&self.0))
     }
@@ -94,7 +94,7 @@ impl FromIterator<i64> for ResourceVector {
 }
 
 impl ResourceVector {
-    /// All amounts, by lane.
+    /// All amounts, by dimension.
     pub(crate) fn amounts(&self) -> &[i64] {
         &self.0
     }
@@ -103,7 +103,7 @@ impl ResourceVector {
         self.0.get(dimension).copied().unwrap_or(0)
     }
 
-    /// The lanes with a positive amount.
+    /// The dimensions with a positive amount.
     pub(crate) fn positive(&self) -> impl Iterator<Item = usize> {
         self.0.iter().enumerate().filter(|(_, amount)| **amount > 0).map(|(dimension, _)| dimension)
     }
@@ -118,19 +118,19 @@ impl ResourceVector {
         want.0.iter().enumerate().all(|(dimension, amount)| *amount <= 0 || self.get(dimension) >= *amount)
     }
 
-    /// Whether this capacity would lessen what is missing in at least one lane.
+    /// Whether this capacity would reduce `missing` in at least one dimension.
     pub(crate) fn reduces(&self, missing: &Self) -> bool {
         self.0.iter().zip(&missing.0).any(|(offer, want)| *offer > 0 && *want > 0)
     }
 
-    /// Takes a capacity off what is missing, never below zero.
+    /// Subtracts a capacity, saturating at zero.
     pub(crate) fn subtract(&mut self, capacity: &Self) {
         for (missing, offer) in self.0.iter_mut().zip(&capacity.0) {
             *missing = missing.saturating_sub(*offer).max(0);
         }
     }
 
-    /// Adds up to the end of the number range.
+    /// Saturating addition.
     pub(crate) fn add(&mut self, other: &Self) {
         if self.0.len() < other.0.len() {
             self.0.resize(other.0.len(), 0);
@@ -140,18 +140,18 @@ impl ResourceVector {
         }
     }
 
-    /// So many of it, up to the end of the number range.
+    /// Saturating multiplication.
     pub(crate) fn times(&self, number: i64) -> Self {
         Self(self.0.iter().map(|amount| amount.saturating_mul(number.max(0))).collect())
     }
 
-    /// How many whole units fit; as many as can be said when a unit is nothing.
+    /// The number of whole units that fit; `i64::MAX` for an empty unit.
     pub(crate) fn whole_units(&self, unit: &Self) -> i64 {
         unit.positive().map(|dimension| self.get(dimension) / unit.get(dimension)).min().unwrap_or(i64::MAX)
     }
 
-    /// The sum over the lanes of `deficit` of the share that this covers, in 10^-9; `capped` counts no lane for more
-    /// than the whole of it.
+    /// The covered share of each dimension of `deficit`, summed, in units of 10^-9. With `capped`, no share
+    /// exceeds 1.
     pub(crate) fn coverage(&self, deficit: &Self, capped: bool) -> i128 {
         let shares = deficit.positive().map(|dimension| {
             let (have, want) = (self.get(dimension), deficit.get(dimension));
@@ -164,7 +164,7 @@ impl ResourceVector {
         shares.sum()
     }
 
-    /// The smallest share of a lane of `deficit`, in thousandths, at most 1000.
+    /// The smallest covered share of any dimension of `deficit`, in thousandths, at most 1000.
     pub(crate) fn per_mille(&self, deficit: &Self) -> u16 {
         let share = |dimension| {
             let (have, want) = (self.get(dimension), deficit.get(dimension));
@@ -177,7 +177,7 @@ impl ResourceVector {
         deficit.positive().map(share).min().and_then(|worst| u16::try_from(worst).ok()).unwrap_or(1000)
     }
 
-    /// Raises each lane to that of `floor`.
+    /// Raises each amount to at least that of `floor`.
     pub(crate) fn raise(&mut self, floor: &Self) {
         if self.0.len() < floor.0.len() {
             self.0.resize(floor.0.len(), 0);
@@ -188,7 +188,7 @@ impl ResourceVector {
     }
 }
 
-/// A sum of capacities, wide enough to be exact.
+/// A sum of capacities that cannot overflow.
 #[derive(Debug, Default)]
 pub(crate) struct Sum(SmallVec<[i128; 4]>);
 
@@ -202,7 +202,7 @@ impl Sum {
         }
     }
 
-    /// Takes a part off again when the rest still covers `want`; says whether it did.
+    /// Subtracts `part` if the rest still covers `want`, and returns whether it did.
     pub(crate) fn spare(&mut self, part: &ResourceVector, want: &ResourceVector) -> bool {
         let rest =
             |dimension: usize| self.0.get(dimension).copied().unwrap_or(0) - i128::from(part.get(dimension));

@@ -1,7 +1,7 @@
-//! Shapes: what providers say of machines, kept once for all machines of which they say the same.
+//! Shapes: the provider's description of a machine, stored once for all machines with the same description.
 //!
-//! A shape has all labels, so that machines can be classed anew by other labels without asking anybody again. Only the
-//! hostname is apart, since every machine has its own.
+//! A shape keeps all labels, so machines can be reclassified by other labels without asking the caller again.
+//! The hostname is stored separately, because it is unique.
 
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use hashbrown::HashTable;
 use crate::base::hash::{Keyed, KeyedSet};
 use crate::base::index::{ClassIx, ShapeIx};
 
-/// What a provider says of a machine, but for its name, host and state.
+/// The provider's description of a machine without its id, hostname and state.
 #[derive(Debug, Clone)]
 pub(crate) struct Shape {
     pub(crate) instance_type: Arc<str>,
@@ -23,7 +23,7 @@ pub(crate) struct Shape {
     pub(crate) capacity: Resources,
     /// Sorted by key, without the hostname.
     labels: Box<[(Arc<str>, Arc<str>)]>,
-    /// The class of machines whose hostname nobody asks for, once known.
+    /// Caches the class of its machines whose hostname no requirement mentions. Cleared by a rebuild.
     pub(crate) class: Option<ClassIx>,
     machines: u32,
     hash: u64,
@@ -48,12 +48,12 @@ impl Shape {
         self.labels.iter().all(is_next) && others.next().is_none()
     }
 
-    /// All labels but for the hostname, by key.
+    /// All labels except the hostname, sorted by key.
     pub(crate) fn labels(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<str>)> {
         self.labels.iter().map(|(key, value)| (key, value))
     }
 
-    /// The value that requirements on `key` see, as [`Machine::attribute`] gives it; not for hostnames.
+    /// The value that requirements on `key` see, as in [`Machine::attribute`]. Not for the hostname.
     pub(crate) fn attribute(&self, key: &str) -> Option<&str> {
         let field = match key {
             keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => Some(&*self.instance_type),
@@ -69,7 +69,7 @@ impl Shape {
     }
 }
 
-/// The label that names a machine's host. Keys are told apart by their lengths first, which needs no look at a text.
+/// The hostname label of a machine. A linear scan is fastest, because most keys differ in length.
 pub(crate) fn hostname(machine: &Machine) -> Option<&Arc<str>> {
     machine.labels.iter().find(|(key, _)| &***key == keys::HOSTNAME).map(|(_, value)| value)
 }
@@ -94,16 +94,18 @@ pub(crate) struct Shapes {
     all: Vec<Option<Shape>>,
     free: Vec<ShapeIx>,
     index: HashTable<ShapeIx>,
-    /// Every text once, so that a shape costs no more than its own combination.
+    /// Interned strings, so that shapes share them.
     texts: KeyedSet<Arc<str>>,
-    /// How many texts there were after the last sweep.
+    /// The number of strings after the last sweep.
     swept: usize,
-    /// The shape that was searched for last. Providers list equal machines together, and comparing is cheaper than hashing.
+    /// The result of the last search. Providers list equal machines together, and comparing is cheaper than
+    /// hashing.
     last: Option<ShapeIx>,
 }
 
 impl Shapes {
-    /// The shape of a machine, which has to join a new one. `before`: what shape it had, which mostly stays.
+    /// The shape of a machine. The caller must [`Self::join`] a new one. `before` is its previous shape,
+    /// which is tried first.
     pub(crate) fn of(&mut self, machine: &Machine, before: Option<ShapeIx>) -> ShapeIx {
         let is_match = |ix: &ShapeIx| self.get(*ix).is_some_and(|shape| shape.is_of(machine));
         before.or(self.last).filter(is_match).unwrap_or_else(|| {
@@ -112,7 +114,7 @@ impl Shapes {
         })
     }
 
-    /// One machine more.
+    /// Adds a machine to a shape.
     pub(crate) fn join(&mut self, ix: ShapeIx) {
         if let Some(shape) = &mut self.all[ix.at()] {
             shape.machines += 1;
@@ -154,12 +156,12 @@ impl Shapes {
         ix
     }
 
-    /// By number.
+    /// All shapes, by index.
     pub(crate) fn all(&self) -> &[Option<Shape>] {
         &self.all
     }
 
-    /// One machine less; the last one takes the shape with it.
+    /// Removes a machine from a shape. The last one frees the shape.
     pub(crate) fn leave(&mut self, ix: ShapeIx) {
         let Some(shape) = &mut self.all[ix.at()] else { return };
         shape.machines -= 1;
@@ -185,7 +187,7 @@ impl Shapes {
         self.all[ix.at()].as_mut()
     }
 
-    /// Forgets which classes the shapes are of.
+    /// Clears the cached classes.
     pub(crate) fn invalidate_classes(&mut self) {
         self.all.iter_mut().flatten().for_each(|shape| shape.class = None);
     }
@@ -194,7 +196,7 @@ impl Shapes {
         if let Some(known) = self.texts.get(text) {
             return known.clone();
         }
-        // A copy of its own: the caller's may be part of what it wants to free.
+        // Copy the string, so that the engine does not keep the caller's allocation alive.
         let text: Arc<str> = (**text).into();
         self.texts.insert(text.clone());
         text

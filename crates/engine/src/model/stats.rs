@@ -1,17 +1,17 @@
-//! What a caller with a clock may watch of a decision: where one phase of work ends, and how much was looked at.
+//! Instrumentation of a decision: its phases, and counters of its work.
 
 /// A kind of work within [`crate::Engine::decide`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Phase {
-    /// Bringing the indexes up to date after what was applied.
+    /// Updating the indexes with the applied changes.
     Settle,
     /// Folding gangs.
     Fold,
-    /// Credit and acquisition.
+    /// Allocation: credit and acquisition.
     Phase1,
     /// Preemption.
     Phase2,
-    /// Writing the answer down: verdicts, actions, shortfalls, claims.
+    /// Building the result: verdicts, actions and shortfalls.
     Verdicts,
     /// Reclaims and deletes.
     Phase3,
@@ -20,7 +20,7 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// All of them, in the order of their first end.
+    /// All phases, in the order in which they first end.
     pub const ALL: [Self; 7] =
         [Self::Settle, Self::Fold, Self::Phase1, Self::Phase2, Self::Verdicts, Self::Phase3, Self::Other];
 
@@ -39,11 +39,11 @@ impl Phase {
     }
 }
 
-/// How much one decision looked at. The same events give the same numbers on every machine.
+/// How much work one decision did. The counts depend only on the events, not on the hardware.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DecisionStats {
-    /// Needs, after folding, that were credited anew or bid for free machines.
+    /// The number of Needs, after folding, that were credited again or requested free machines.
     pub needs: u64,
-    /// Times that a phase looked at a single machine.
+    /// The number of times that a phase examined a single machine.
     pub machines: u64,
 }

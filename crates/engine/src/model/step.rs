@@ -1,21 +1,23 @@
-//! Who claims when. Each row has a seat in the book of its cluster, and a turn in each of the two rounds of its precedence.
+//! Steps: the units in which credit is computed and cached.
+//!
+//! Rows of equal precedence are served in two rounds, and a step is one row in one round.
 
 use crate::base::index::ClusterIx;
 
-/// Where a row is in the ledger.
+/// The position of a row in the incremental state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct RowHandle {
     pub(crate) cluster: ClusterIx,
-    /// Its number there, which it keeps as long as it is wanted.
+    /// Its index within the cluster, which is stable as long as the row exists.
     pub(crate) at: u32,
 }
 
-/// The rounds of a precedence.
+/// The rounds of one precedence level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Round {
-    /// All keep their own.
+    /// Every row keeps its own machines.
     First,
-    /// They take what else there is.
+    /// Every row takes other machines.
     Second,
 }
 
@@ -24,16 +26,16 @@ pub(crate) enum Round {
 pub(crate) struct Step(u32);
 
 impl Step {
-    /// After all turns: a machine with this claim is there for everybody.
+    /// Sorts after all steps: a machine with this claim is available to every step.
     pub(crate) const NOBODY: Self = Self(0);
-    /// Before all turns: a machine with this claim is there for nobody.
+    /// Sorts before all steps: a machine with this claim is available to none.
     pub(crate) const TAKEN: Self = Self(1);
 
     pub(crate) fn of(row: u32, round: Round) -> Self {
         Self(2 * (row + 1) + round as u32)
     }
 
-    /// Whose turn it is, if it is that of a row.
+    /// The index of the step's row; `None` for the two markers.
     pub(crate) fn row(self) -> Option<u32> {
         (self.0 / 2).checked_sub(1)
     }
@@ -42,12 +44,12 @@ impl Step {
         if self.0.is_multiple_of(2) { Round::First } else { Round::Second }
     }
 
-    /// Its position in a table by turn.
+    /// The index into a per-step table.
     pub(crate) fn at(self) -> usize {
         self.0 as usize
     }
 
-    /// How long a table by turn is for so many seats.
+    /// The length of a per-step table for this many rows.
     pub(crate) fn count(rows: usize) -> usize {
         2 * (rows + 1)
     }

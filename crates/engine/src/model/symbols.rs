@@ -1,6 +1,7 @@
-//! Text becomes numbers when it enters the engine, so that no phase compares strings.
+//! Symbol tables. Strings are interned when they enter the engine, so that no phase compares strings.
 //!
-//! Numbers depend on the order of arrival. They identify; they never order anything that a decision depends on.
+//! Indices depend on the order of events. They may identify things, but must never order anything that a
+//! decision depends on.
 
 use std::sync::Arc;
 
@@ -12,12 +13,12 @@ use crate::base::dictionary::{Dictionary, Strings};
 use crate::base::hash::{KeyedMap, Set};
 use crate::base::index::{AttributionIx, ClusterIx, KeyIx, ValueIx};
 
-/// A table of texts.
+/// A table of interned strings.
 #[derive(Debug, Default)]
 pub(crate) struct Interner {
     numbers: KeyedMap<Arc<str>, u32>,
     texts: Vec<Arc<str>>,
-    /// Numbers below this were handed out by hand.
+    /// Numbers below this one are constants without a string.
     reserved: u32,
 }
 
@@ -26,7 +27,7 @@ impl Interner {
         Self { reserved, ..Self::default() }
     }
 
-    /// The number of a text, new or known.
+    /// The number of a string, which is added if it is new.
     pub(crate) fn intern(&mut self, text: &str) -> u32 {
         if let Some(number) = self.numbers.get(text) {
             return *number;
@@ -38,7 +39,7 @@ impl Interner {
         number
     }
 
-    /// The text of a number that was not reserved.
+    /// The string of a number; `None` for a reserved one.
     fn text(&self, number: u32) -> Option<&Arc<str>> {
         self.texts.get(number.checked_sub(self.reserved)? as usize)
     }
@@ -52,7 +53,7 @@ impl Interner {
     }
 }
 
-/// A copy of the texts behind clusters and stamps.
+/// A copy of the cluster ids and attributions, for a snapshot.
 #[derive(Debug)]
 pub(crate) struct Texts {
     names: Vec<ClusterId>,
@@ -64,17 +65,16 @@ impl Texts {
         &self.names[cluster.at()]
     }
 
-    /// Fingerprint and group.
+    /// The fingerprint and group of an attribution.
     pub(crate) fn attribution(&self, attribution: AttributionIx) -> Option<(&str, &str)> {
         NeedAttribution::split(self.attributions.get(attribution.at()))
     }
 }
 
-/// Every table of texts that the engine needs. Tables only grow; [`crate::Engine`] starts afresh when most of their
-/// content is dead.
+/// All symbol tables. They only grow; the engine rebuilds them when most entries are unused.
 #[derive(Debug)]
 pub(crate) struct Symbols {
-    /// How often all was numbered anew before.
+    /// The number of rebuilds so far. Indices from another epoch are invalid.
     pub(crate) epoch: u32,
     clusters: Dictionary,
     names: Vec<ClusterId>,
@@ -82,15 +82,15 @@ pub(crate) struct Symbols {
     key_texts: Vec<Arc<str>>,
     values: Interner,
     attributions: Dictionary,
-    /// By [`AttributionIx`]: it is or was that of some gang.
+    /// By [`AttributionIx`]: whether it ever belonged to a gang.
     of_gangs: Vec<bool>,
     hosts: Set<ValueIx>,
-    /// Some gang wants one host: classes tell all hostnames apart.
+    /// Some gang needs a single host, so every hostname has its own class.
     pub(crate) distinct_hosts: bool,
     pub(crate) dimensions: Dimensions,
-    /// A requirement mentions a key or a hostname that the classes of machines do not reflect yet.
+    /// A requirement mentions a key or hostname that the classes do not reflect, so a rebuild is needed.
     pub(crate) classes_stale: bool,
-    /// The place of each cluster in the byte order of the ids, once settled.
+    /// By cluster: see [`Self::rank`].
     ranks: Vec<u32>,
 }
 
@@ -123,7 +123,7 @@ impl Symbols {
         Owner { cluster: self.cluster(name.cluster), attribution: self.attribution(name.attribution.bytes()) }
     }
 
-    /// The same for some positions of two lists.
+    /// Interns the owners at some positions of two parallel lists.
     pub(crate) fn owners(
         &mut self,
         clusters: &Strings,
@@ -156,7 +156,7 @@ impl Symbols {
         self.names.len()
     }
 
-    /// The key of a live requirement; a new one makes the classes stale.
+    /// Interns the key of a live requirement. A new key makes the classes stale.
     pub(crate) fn mention_key(&mut self, key: &Arc<str>) -> KeyIx {
         let known = self.key_texts.len();
         let ix = KeyIx::from(self.keys.intern(key));
@@ -167,7 +167,7 @@ impl Symbols {
         ix
     }
 
-    /// A hostname in a live requirement; a new one makes the classes stale.
+    /// Interns a hostname in a live requirement. A new hostname makes the classes stale.
     pub(crate) fn mention_host(&mut self, host: &str) -> ValueIx {
         let value = self.value(host);
         self.classes_stale |= self.hosts.insert(value);
@@ -183,12 +183,12 @@ impl Symbols {
         ValueIx::from(self.values.intern(text))
     }
 
-    /// The text of a value; none for the reserved ones.
+    /// The string of a value; `None` for a reserved one.
     pub(crate) fn value_text(&self, value: ValueIx) -> Option<&Arc<str>> {
         self.values.text(value.into())
     }
 
-    /// A machine's hostname as classes see it.
+    /// The value of a hostname in a class: [`ValueIx::OTHER_HOST`] unless some Need can distinguish it.
     pub(crate) fn host(&mut self, text: &str) -> ValueIx {
         if self.distinct_hosts || text.is_empty() {
             return self.value(text);
@@ -200,18 +200,18 @@ impl Symbols {
         value.filter(|value| self.hosts.contains(value)).unwrap_or(ValueIx::OTHER_HOST)
     }
 
-    /// The number of the bytes of a [`NeedAttribution`].
+    /// Interns the bytes of a [`NeedAttribution`].
     pub(crate) fn attribution(&mut self, bytes: &[u8]) -> AttributionIx {
         AttributionIx::from(self.attributions.intern(bytes))
     }
 
-    /// Notes the stamp of a gang.
+    /// Records that an attribution belongs to a gang.
     pub(crate) fn mention_gang(&mut self, attribution: AttributionIx) {
         self.of_gangs.resize(self.attributions.len(), false);
         self.of_gangs[attribution.at()] = true;
     }
 
-    /// Whether a stamp is or was that of some gang.
+    /// Whether an attribution has belonged to a gang since the last rebuild.
     pub(crate) fn is_of_gang(&self, attribution: AttributionIx) -> bool {
         self.of_gangs.get(attribution.at()) == Some(&true)
     }
@@ -221,7 +221,7 @@ impl Symbols {
         self.attributions.texts()
     }
 
-    /// The texts behind clusters and stamps, given a copy of [`Self::attributions`].
+    /// The cluster ids, combined with a copy of [`Self::attributions`].
     pub(crate) fn texts_with(&self, attributions: Strings) -> Texts {
         Texts { names: self.names.clone(), attributions }
     }
@@ -230,7 +230,7 @@ impl Symbols {
         &self.names[cluster.at()]
     }
 
-    /// Gives the numbers of what `old` numbers so.
+    /// Translates an owner from the tables of `old` to these.
     pub(crate) fn renumbered(&mut self, Owner { cluster, attribution }: Owner, old: &Self) -> Owner {
         Owner {
             cluster: self.cluster(old.name(cluster)),
@@ -238,7 +238,7 @@ impl Symbols {
         }
     }
 
-    /// How many texts are kept, for the decision to start afresh.
+    /// The total number of symbols, which tells when a rebuild is due.
     pub(crate) fn size(&self) -> usize {
         self.values.len()
             + self.attributions.len()
@@ -247,7 +247,7 @@ impl Symbols {
             + self.dimensions.len()
     }
 
-    /// Brings the order of clusters up to date.
+    /// Updates the cluster ranks after clusters were added.
     pub(crate) fn settle(&mut self) {
         if self.ranks.len() == self.names.len() {
             return;
@@ -260,7 +260,7 @@ impl Symbols {
         }
     }
 
-    /// The place of a cluster in the byte order of the ids, once settled.
+    /// The position of a cluster in the byte order of ids, as of the last [`Self::settle`].
     pub(crate) fn rank(&self, cluster: ClusterIx) -> u32 {
         self.ranks[cluster.at()]
     }

@@ -1,7 +1,7 @@
-//! Lets a row use what later rows of its cluster do not need of the machines that were acquired for them.
+//! Cancels purchases whose pods fit into the spare room on machines that were acquired for later rows.
 //!
-//! Taking such a machine outright would make its row buy again. Whole machines that their row can do without are found before
-//! packing. The room on the others is known only afterwards, and is then used to cancel purchases.
+//! Taking such a machine outright would make its row buy again. Whole machines that their row does not need
+//! are found before packing. The spare room on the others is known only afterwards.
 
 use super::bin::{Bin, Load};
 use super::cluster::Cluster;
@@ -10,8 +10,9 @@ use crate::model::step::Step;
 use crate::pass::Pass;
 
 impl Cluster<'_> {
-    /// Cancels all purchases of the cluster if their pods fit on joining machines, and otherwise none. A machine that is bought
-    /// is Idle for a moment, and pods whose purchase was cancelled would take it from its row.
+    /// Cancels all purchases of the cluster if their pods fit on joining machines, and otherwise none. A
+    /// machine that is bought is Idle for a moment, and pods whose purchase was cancelled would take it from
+    /// its row.
     pub(super) fn absorb(&mut self, pass: &mut Pass<'_>) {
         let is_purchase = |bin: &Bin| bin.tier == Tier::Speculative && !self.jobs[bin.owner].is_replacement();
         let is_movable =

@@ -14,25 +14,26 @@ use super::source::{Availability, Source};
 use super::tiers::{Inventory, Tier};
 use crate::base::index::Slot;
 
-/// Machines to pack into, and the result so far.
+/// The machines to pack into, and the result so far.
 #[derive(Default)]
 pub(super) struct Attempt<'s> {
     pub(super) sources: Vec<Source<'s>>,
-    /// Those that earlier jobs took, then the new ones.
+    /// The bins of earlier jobs, then the new ones.
     pub(super) bins: Vec<Bin>,
-    /// How many of them earlier jobs took.
+    /// The number of bins of earlier jobs.
     pub(super) inherited: usize,
     /// The rank of the source of each new bin.
     pub(super) ranks: Vec<usize>,
-    /// Phase 2: room on machines that are preempted for earlier jobs may be used.
+    /// Whether room on machines that are preempted for earlier jobs may be used. Set only during preemption.
     pub(super) may_wait: bool,
 }
 
-/// A machine and the place of its source.
+/// A machine and the index of its source.
 type Pick = (Slot, usize);
 
 impl Attempt<'_> {
-    /// Packs the pods that a job has left without preempting, and gives those that remain. `number` is that of the job.
+    /// Packs the unserved pods of a job without preempting, and returns those that remain. `number` is the
+    /// job's number.
     pub(super) fn pack(
         &mut self,
         availability: Availability<'_, '_>,
@@ -42,7 +43,7 @@ impl Attempt<'_> {
     ) -> Pods {
         let mut left = job.left.clone();
         if job.is_replacement() {
-            // The machine bought for it stays its machine, whatever room appears elsewhere.
+            // A replacement keeps the machine that was bought for it, even if room appears elsewhere.
             let is_own = |source: &Source<'_>| (source.tier, source.rank) == (Tier::Joining, 0);
             left = self.take_from(availability, offers, plan_cache, (number, job), &left, is_own);
         }
@@ -108,7 +109,7 @@ impl Attempt<'_> {
         plan.left.clone()
     }
 
-    /// Packs pods into victims, the least harmful first, and gives those that remain.
+    /// Packs pods into victims, the least harmful first, and returns those that remain.
     pub(super) fn preempt(
         &mut self,
         availability: Availability<'_, '_>,
@@ -120,7 +121,8 @@ impl Attempt<'_> {
         let kind_of = |source: &Source<'_>| job.kind(source.class).filter(|_| source.tier == Tier::Victim);
         let (mut plan, mut inventory, mut picked) =
             (Plan::none(pods), vec![0; catalog.kinds.len()], Vec::new());
-        // The next pass plans over these machines as a set, so victims are added until such a plan holds the pods.
+        // The next pass plans over these machines as a set, so victims are added until such a plan holds the
+        // pods.
         loop {
             let (mut left, before) = (plan.left.clone(), picked.len());
             let helps =
@@ -160,7 +162,7 @@ impl Attempt<'_> {
         plan.left
     }
 
-    /// Some sources by their first machine.
+    /// A priority queue of some sources, ordered by their first machine.
     fn queue(
         &mut self,
         availability: Availability<'_, '_>,
@@ -182,7 +184,8 @@ impl Attempt<'_> {
         Some((slot, at))
     }
 
-    /// Loads machines with the batches of one kind. They are dealt by id, so the room left on each does not depend on its tier.
+    /// Creates bins for the batches of one kind. Batches are assigned to machines by id, so the room left on
+    /// a machine does not depend on its tier.
     fn open(
         &mut self,
         Availability { pass, .. }: Availability<'_, '_>,
@@ -209,5 +212,5 @@ impl Attempt<'_> {
     }
 }
 
-/// The first machine of a source: tier, rank of the source, rank of the id, the machine and the place of the source.
+/// The first machine of a source: tier, source rank, id rank, machine and source index.
 type Head = Reverse<(Tier, usize, u32, Slot, usize)>;

@@ -23,7 +23,8 @@ pub(super) struct Bin {
     pub(super) tier: Tier,
     /// The job that took it.
     pub(super) owner: usize,
-    /// The offer less all pods. DaemonSets run once per machine, so only the largest overhead of its jobs counts.
+    /// The offer less all pods. DaemonSets run once per machine, so only the largest overhead of its jobs
+    /// counts.
     room: ResourceVector,
     overhead: ResourceVector,
     pub(super) loads: SmallVec<[Load; 2]>,
@@ -40,14 +41,14 @@ impl Bin {
         self.tier >= Tier::Draining
     }
 
-    /// Whether it may take a pod that a job has left. [`Self::take`] has the last word.
+    /// A quick test for whether an unserved pod of a job may fit. [`Self::take`] decides.
     pub(super) fn may_help(&self, job: &Job<'_>) -> bool {
         let mut shapes = job.catalog.shapes.iter().zip(&job.left);
         job.kind(self.class).is_some()
             && shapes.any(|(shape, left)| *left > 0 && self.room.covers(&shape.request))
     }
 
-    /// Adds as many of some pods as fit, and says how many. `number` is that of the job.
+    /// Adds up to `pods` pods of a unit and returns how many fit. `number` is the job's number.
     pub(super) fn take(&mut self, number: usize, job: &Job<'_>, unit: usize, pods: u64) -> u64 {
         let shape = &job.catalog.shapes[unit];
         if pods == 0 || !self.room.covers(&shape.request) {

@@ -1,6 +1,7 @@
-//! Results of pure functions that packing keeps from one pass to the next.
+//! Caches the results of packing's pure functions from one pass to the next.
 //!
-//! Every key holds all inputs of its result, so nothing here is ever invalid. An entry is dropped when a pass does not use it.
+//! Every key contains all inputs of its result, so no entry needs invalidation. An entry is evicted when a
+//! pass does not use it.
 
 use std::hash::Hash;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::base::index::{KeyIx, ProfileIx};
 use crate::model::matching::Serial;
 use crate::pass::Pass;
 
-/// Values that this pass or the one before has used.
+/// The values that this pass or the previous one used. The flag marks use in this pass.
 #[derive(Debug)]
 struct Recent<K, V>(KeyedMap<K, (Arc<V>, bool)>);
 
@@ -42,10 +43,10 @@ impl<K: Hash + Eq, V> Recent<K, V> {
 /// Some profiles, and the version of the set of populated classes.
 type Selection = (SmallVec<[Serial; 2]>, u64);
 
-/// The shapes and kinds of a catalog. Most are few, so that a look-up allocates nothing.
+/// The shapes and kinds of a catalog. They are usually few, so a lookup does not allocate.
 pub(super) type Contents = (SmallVec<[Shape; 1]>, SmallVec<[Kind; 4]>);
 
-/// All kept results.
+/// Class groups, domain layouts, catalogs and plans.
 #[derive(Debug, Default)]
 pub(crate) struct PlanCache {
     groups: Recent<Selection, Groups>,
@@ -57,12 +58,12 @@ pub(crate) struct PlanCache {
 }
 
 impl PlanCache {
-    /// The matching of the profiles has to be up to date.
+    /// The match results of the profiles must be up to date.
     pub(super) fn groups(&mut self, pass: &Pass<'_>, profiles: &[ProfileIx]) -> Arc<Groups> {
         self.groups.get(selection(pass, profiles), |_| Groups::new(pass, profiles))
     }
 
-    /// `groups` are those of the profiles.
+    /// `groups` must be those of `profiles`.
     pub(super) fn layout(
         &mut self,
         pass: &Pass<'_>,
@@ -89,7 +90,7 @@ impl PlanCache {
         })
     }
 
-    /// Drops what the pass did not use.
+    /// Evicts the entries that the pass did not use.
     pub(super) fn end_pass(&mut self) {
         self.groups.end_pass();
         self.layouts.end_pass();

@@ -1,4 +1,4 @@
-//! Cluster.
+//! The packing state of one cluster during a pass.
 
 use smallvec::SmallVec;
 
@@ -19,17 +19,18 @@ use crate::state::ClusterState;
 /// The packing of one cluster.
 pub(super) struct Cluster<'a> {
     pub(super) offers: Offers<'a>,
-    /// Its rows with units, in the order of their turns.
+    /// Its rows with units, in execution order.
     pub(super) jobs: Vec<Job<'a>>,
-    /// The number of the job at each seat.
+    /// The job number of each row handle.
     pub(super) numbers: Map<u32, usize>,
     /// By leader: the jobs that are packed together.
     pub(super) members: Vec<SmallVec<[usize; 2]>>,
     /// Its creditable, unreported machines, by id.
     pub(super) joining: Vec<&'a Member>,
-    /// The stamps of its rows that may still need their joining machines: plain ones, and those that are not packed yet.
+    /// The attributions of the rows that may still need their joining machines: plain rows, and rows that are
+    /// not packed yet.
     pub(super) unserved: Set<AttributionIx>,
-    /// Those of replacement rows.
+    /// The attributions of replacement rows.
     pub(super) replacements: Set<AttributionIx>,
     /// Joining machines that the later row they were acquired for does not need.
     pub(super) surplus: Set<Slot>,
@@ -107,7 +108,8 @@ impl<'a> Cluster<'a> {
         at.ok().map(|at| self.joining[at])
     }
 
-    /// The joining machines that the row they were acquired for does not need, even if it gets room on no other.
+    /// The joining machines that the row they were acquired for does not need, even if it gets room on no
+    /// other.
     fn find_surplus(&self, plan_cache: &mut PlanCache) -> Set<Slot> {
         let mut surplus = Set::default();
         let mut by_attribution: Map<AttributionIx, Vec<&Member>> = Map::default();

@@ -1,16 +1,17 @@
-//! What a set of machines costs a row.
+//! The cost of a set of machines to a row.
 
 use std::iter::Sum;
 use std::ops::{Add, Mul};
 
 use crate::model::cost::AcquireKey;
 
-/// Ordered like the order of acquisition; fewer machines break ties. Sums saturate.
+/// Ordered like acquisition keys; fewer machines break ties. Sums saturate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub(super) struct Cost {
-    /// Half nano-dollars an hour, plus one each, of interruptible machines for a pinned row.
+    /// The cost of interruptible machines to a pinned row, in half nano-dollars per hour, plus one per
+    /// machine.
     infinite: u128,
-    /// Half nano-dollars an hour of all others.
+    /// The cost of all other machines, in half nano-dollars per hour.
     finite: u128,
     /// Kinds of extended resources that the row does not request.
     unrequested: u64,
@@ -18,7 +19,7 @@ pub(super) struct Cost {
 }
 
 impl Cost {
-    /// That of one machine.
+    /// The cost of one machine.
     pub(super) fn of((cost, unrequested): AcquireKey) -> Self {
         let (infinite, finite) = if cost.infinite { (cost.half_nano + 1, 0) } else { (0, cost.half_nano) };
         Self { infinite, finite, unrequested: unrequested as u64, machines: 1 }
@@ -32,13 +33,13 @@ impl Cost {
         self.unrequested
     }
 
-    /// Whether it is at most so many nano-dollars an hour.
+    /// Whether the cost is at most `nano` nano-dollars per hour.
     pub(super) fn is_within(self, nano: i64) -> bool {
         !self.is_infinite() && self.finite <= 2 * u128::from(nano.unsigned_abs())
     }
 
-    /// The cost of one machine as a positive number. Among machines without a price, the fewest and those without
-    /// unrequested devices weigh least.
+    /// The cost of one machine as a positive number. Among machines without a price, the fewest and those
+    /// without unrequested devices weigh least.
     pub(super) fn weight(self) -> f64 {
         match self.infinite.max(self.finite) {
             0 => (1 + 1024 * self.unrequested) as f64,

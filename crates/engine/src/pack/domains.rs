@@ -1,4 +1,5 @@
-//! The domains of one key by what is available in them, so that a gang compares a few of thousands of racks.
+//! Groups the domains of one key by their available machines, so that a gang compares a few racks instead of
+//! thousands.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::pass::Pass;
 /// How many machines of each group and tier are available, sorted and without zeros.
 type Supply = SmallVec<[(usize, Tier, u64); 1]>;
 
-/// The index of one pass. It follows the claims of all rows, also those without units.
+/// The index for one pass. It stays current by reading the log of pool claims of all rows.
 pub(super) struct Domains {
     pub(super) layout: Arc<Layout>,
     key: KeyIx,
@@ -23,7 +24,7 @@ pub(super) struct Domains {
     numbers: KeyedMap<Supply, usize>,
     /// By position. `None`: nothing is available.
     bucket_of: Vec<Option<usize>>,
-    /// How much of the log of claims is taken in; `None` before the first query.
+    /// The position read so far in the log of claims; `None` before the first query.
     read: Option<usize>,
 }
 
@@ -33,8 +34,8 @@ impl Domains {
         Self { bucket_of: vec![None; layout.len()], layout, key, buckets, numbers, read: None }
     }
 
-    /// The first position of all domains with an equal supply, apart from `skipped`. Supplies that differ only beyond `most`
-    /// machines of a group and tier are equal.
+    /// The first domain of each distinct supply, excluding `skipped`. Counts are capped at `most` before they
+    /// are compared.
     pub(super) fn distinct(
         &mut self,
         pass: &Pass<'_>,

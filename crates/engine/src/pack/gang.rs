@@ -1,4 +1,4 @@
-//! Gangs: the jobs of one group are packed whole into the one domain where that costs least, or not at all.
+//! Packs gangs: all jobs of a group go into the one domain where that costs least, or none is packed.
 
 use std::sync::Arc;
 
@@ -13,14 +13,14 @@ use super::source::{Availability, Source};
 use super::tiers::{TIERS, Tier};
 use crate::base::index::{ClassIx, KeyIx};
 
-/// Lower is better: the most harmful victim and the number of victims, the cost in each tier from the last one on, and how
-/// many joining machines were acquired for other rows.
+/// Lower is better: the most harmful victim and the number of victims, the cost in each tier from the last
+/// one on, and how many joining machines were acquired for other rows.
 type Rank = ((usize, usize), [Cost; TIERS], usize);
 
-/// The tier, harm and cost of one machine. They sort like the rank of a packing that takes only this machine.
+/// The tier, harm and cost of one machine: a lower bound on the rank of any packing that takes it.
 type LowerBound = (Tier, usize, Cost);
 
-/// That of room which is already paid for.
+/// The lower bound of room that is already paid for.
 fn free_of_charge() -> LowerBound {
     (Tier::Joining, 0, Cost::default())
 }
@@ -37,7 +37,7 @@ fn rank_of((tier, harm, cost): LowerBound) -> Rank {
 /// Breaks ties between domains: the rank of the machine's id if the domain is a host, then the name.
 type Name<'a> = (u32, &'a str);
 
-/// Room in a domain, by its place among the bins of the cluster or among the sources.
+/// Room in a domain: the index of a bin of the cluster, or of a source.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Part {
     Bin(usize),
@@ -49,7 +49,7 @@ struct Choice<'a, 's> {
     rank: Rank,
     name: Name<'a>,
     attempt: Attempt<'s>,
-    /// Where its inherited bins are among those of the cluster.
+    /// The indices of its inherited bins in the cluster.
     places: SmallVec<[usize; 2]>,
 }
 
@@ -87,7 +87,7 @@ impl<'a> Cluster<'a> {
         if let Some(key) = key {
             self.search_domains(&mut search, shared_supply, key, &bins, sources);
         } else {
-            // The machines of a source are alike, so its first one stands for all.
+            // The machines of a source are equal, so its first one represents all.
             let firsts: Vec<_> =
                 sources.into_iter().filter_map(|source| source.first(availability)).collect();
             self.compare(&mut search, &mut shared_supply.plan_cache, &bins, &firsts);
@@ -102,7 +102,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Compares the domains of some bins and sources, which are all unlike, and then one of each kind of other domain.
+    /// Compares the domains of the given bins and sources one by one, and then one domain of each distinct
+    /// shared supply.
     fn search_domains<'s>(
         &mut self,
         search: &mut Search<'_, 'a, 's>,
@@ -126,7 +127,8 @@ impl<'a> Cluster<'a> {
         sources.extend(own.iter().copied().flat_map(shared));
         self.compare(search, &mut shared_supply.plan_cache, bins, &sources);
 
-        // No other domain can do in Phase 2 what it could not before, and each of them costs something.
+        // Other domains have no victims, so they already failed in allocation, and none of them is free of
+        // charge.
         let is_free = |best: &Choice<'_, '_>| (best.rank.0, best.rank.1) == Default::default();
         if sources.iter().any(|source| source.tier == Tier::Victim)
             || search.best.as_ref().is_some_and(is_free)
@@ -140,7 +142,8 @@ impl<'a> Cluster<'a> {
         self.compare(search, &mut shared_supply.plan_cache, &[], &sources);
     }
 
-    /// Tries the domains of some bins and sources, the most promising first, until no other can be better than the best.
+    /// Tries the domains of some bins and sources, the most promising first, until no other can be better
+    /// than the best.
     fn compare<'s>(
         &mut self,
         search: &mut Search<'_, 'a, 's>,
@@ -172,7 +175,8 @@ impl<'a> Cluster<'a> {
         domains.sort_by_key(|parts| parts[0].1);
 
         for parts in domains {
-            // A packing takes at least one machine or some room, so it ranks no better than the best of these alone.
+            // A packing takes at least one machine or some room, so it ranks no better than the best of these
+            // alone.
             let (name, lower_bound) = (parts[0].0, rank_of(parts[0].1));
             if search.best.as_ref().is_some_and(|best| (best.rank, best.name) < (lower_bound, name)) {
                 return;
@@ -213,7 +217,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Packs one job of a gang, and says whether all its pods have a machine.
+    /// Packs one job of a gang, and returns whether all its pods have a machine.
     fn serves(
         &mut self,
         availability: Availability<'_, '_>,

@@ -1,6 +1,6 @@
-//! The classes that match some profiles, by group and by domain.
+//! Groups the classes that match some profiles.
 //!
-//! Thousands of classes may differ only in labels such as the rack. Packing looks at *groups* of them instead.
+//! Thousands of classes may differ only in labels such as the rack. Packing works on groups of such classes.
 
 use smallvec::SmallVec;
 
@@ -19,11 +19,12 @@ pub(super) const SHARED: [(Tier, PlaceIx); 3] = [
     (Tier::Speculative, PlaceIx::SPECULATIVE),
 ];
 
-/// The populated classes that match some profiles. Those of a group match the same ones, and have one type, capacity and cost.
+/// The populated classes that match some profiles. The classes of a group match the same profiles, and have
+/// one instance type, capacity and cost.
 #[derive(Debug, Default)]
 pub(super) struct Groups {
     pub(super) of_class: Map<ClassIx, usize>,
-    /// By group. Any class stands for the others.
+    /// By group. Any class represents its group.
     pub(super) classes: Vec<Vec<ClassIx>>,
 }
 
@@ -50,7 +51,7 @@ impl Groups {
     }
 }
 
-/// The same classes by the domains of one key. A domain's *position* is its place in the order of names.
+/// The same classes by the domains of one key. A domain's *position* is its index in the order of names.
 #[derive(Debug)]
 pub(super) struct Layout {
     /// By position: the classes with their groups, sorted.

@@ -1,4 +1,4 @@
-//! One row with units during a pass.
+//! A job: the packing state of one row with units during a pass.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::model::resource_vector::ResourceVector;
 use crate::model::step::RowHandle;
 use crate::pass::Pass;
 
-/// A row, the kinds of machines that match it, and how far it got.
+/// A row, the kinds of machines that match it, and its progress.
 pub(super) struct Job<'a> {
     pub(super) handle: RowHandle,
     pub(super) ix: RowIx,
@@ -31,11 +31,11 @@ pub(super) struct Job<'a> {
     pub(super) overhead: ResourceVector,
     /// The pods without a machine so far.
     pub(super) left: Pods,
-    /// The first job of its gang, or its own number. That job packs all of them.
+    /// The number of the first job of its gang, or its own. The leader packs all jobs of the gang.
     pub(super) leader: usize,
-    /// Where its gang goes.
+    /// The domain chosen for its gang.
     pub(super) domain: Option<Arc<str>>,
-    /// Its place among the outcomes of the pass.
+    /// The index of its outcome.
     pub(super) outcome: usize,
 }
 
@@ -87,7 +87,7 @@ impl<'a> Job<'a> {
         })
     }
 
-    /// `None`: the class does not match.
+    /// The kind of a class; `None` if the class does not match.
     pub(super) fn kind(&self, class: ClassIx) -> Option<usize> {
         self.groups.of_class.get(&class).map(|group| self.kinds[*group])
     }
@@ -119,7 +119,7 @@ impl<'a> Job<'a> {
         self.row.need.profile.same().is_some()
     }
 
-    /// The key of a gang's domain; `None` if that is a single host, or for a row that is no gang.
+    /// The key of a gang's domain; `None` if the domain is a single host, or the row is not a gang.
     pub(super) fn domain_key(&self, pass: &Pass<'_>) -> Option<KeyIx> {
         let is_by_host = self.row.need.profile.same().is_some_and(|same| &*same.key == keys::HOSTNAME);
         pass.matching.same(self.row.profile).filter(|_| !is_by_host)

@@ -1,4 +1,4 @@
-//! What a new node offers the pods of one cluster.
+//! The resources that a new node offers to the pods of one cluster.
 
 use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ResourceName, Resources, is_extended};
@@ -12,11 +12,12 @@ pub(super) const PODS: &str = "pods";
 /// The kubelet's default.
 const DEFAULT_PODS: i64 = 110;
 
-/// Translates into lanes of the cluster's own: the resources that its units request, sorted by name.
+/// Translates resources into a cluster's own dimensions: the resources that its units request, sorted by
+/// name.
 pub(super) struct Offers<'a> {
     names: Vec<ResourceName>,
     report: Option<&'a NodeReport>,
-    /// By lane: the smallest reservation known in the cluster.
+    /// By dimension: the smallest reservation known in the cluster.
     reserved: ResourceVector,
     /// By instance type and declared capacity.
     known: Map<(ValueIx, CapacityIx), ResourceVector>,
@@ -51,7 +52,7 @@ impl<'a> Offers<'a> {
         self.names.iter().map(|name| resources.get(name.as_str())).collect()
     }
 
-    /// What one pod takes: its requests, and one `pods` slot unless it names some.
+    /// The resources that one pod takes: its requests, and one `pods` slot unless it requests more.
     pub(super) fn request(&self, resources: &Resources) -> ResourceVector {
         let amount = |name: &str| resources.get(name).max(i64::from(name == PODS));
         self.names.iter().map(|name| amount(name.as_str())).collect()

@@ -1,8 +1,9 @@
-//! Packing: rows with units get machines for whole pods. Each pass deals the machines out again, because earlier
-//! rows may have taken others, but it reuses the plans whose inputs are unchanged (`plan_cache.rs`).
+//! The packer: the entry points that allocation, preemption and reporting call.
 //!
-//! A row is packed in its turn among all rows of the fleet: into the room left on machines that earlier rows of its cluster
-//! took, then into machines tier by tier (`tiers.rs`), chosen by cost (`plan.rs`). Phase 2 adds victims for what is left.
+//! Each row is packed at its place in the fleet-wide order: first into the room left on machines that earlier
+//! rows of its cluster took, then into further machines tier by tier (`tiers.rs`), chosen by cost
+//! (`plan.rs`). Preemption adds victims for the rest. Machines are assigned again in every pass, but plans
+//! with unchanged inputs are reused (`cache.rs`).
 
 use super::attempt::Attempt;
 use super::bin::Bin;
@@ -25,32 +26,32 @@ pub(crate) struct Packer<'a> {
     shared_supply: SharedSupply,
 }
 
-/// Preemptible machines of one class, by id, and their place in the order of harm, from 1 on.
+/// Preemptible machines of one class: the class, their 1-based rank by harm, and the machines by id.
 pub(crate) type VictimList<'v> = (ClassIx, usize, &'v [Slot]);
 
-/// What Phase 2 takes for a row.
+/// A machine that preemption takes for a row.
 pub(crate) struct Preempted {
-    /// The row's place among the outcomes of the pass.
+    /// The index of the row's outcome.
     pub(crate) outcome: usize,
     pub(crate) slot: Slot,
-    /// Otherwise the machine is only kept for a gang that preempts others.
+    /// If false, the machine is only reserved for a gang that preempts others.
     pub(crate) is_victim: bool,
 }
 
 impl<'a> Packer<'a> {
-    /// `plan_cache` is what the pass before left.
+    /// `plan_cache` comes from the previous pass.
     pub(crate) fn new(plan_cache: PlanCache) -> Self {
         Self { clusters: Map::default(), shared_supply: SharedSupply::new(plan_cache) }
     }
 
-    /// What outlives the pass.
+    /// Ends the pass and returns the cache for the next one.
     pub(crate) fn into_cache(mut self) -> PlanCache {
         self.shared_supply.plan_cache.end_pass();
         self.shared_supply.plan_cache
     }
 
-    /// Packs the row of a turn, with its gang if it is the first of one. Claims machines of pools, and gives those of the
-    /// roster for the turn to claim. `outcome`: the row's place among the outcomes of the pass.
+    /// Packs a row, and its whole gang if it is the leader. Claims pooled machines itself, and returns the
+    /// cluster's own machines for the step to claim. `outcome` is the index of the row's outcome.
     pub(crate) fn pack(
         &mut self,
         pass: &mut Pass<'a>,
@@ -96,7 +97,7 @@ impl<'a> Packer<'a> {
                     }
                     let pool = pass.fleet.pool(bin.slot);
                     pass.claim_in(bin.slot, pool);
-                    // Moves the pool's cursor, so that later rows do not pass this machine again.
+                    // Advance the pool's cursor, so that later rows do not scan this machine again.
                     pass.head(pool);
                 }
             }
@@ -109,13 +110,13 @@ impl<'a> Packer<'a> {
         self.clusters.contains_key(&cluster)
     }
 
-    /// All such clusters, in no particular order.
+    /// The clusters with a packed row, in no particular order.
     pub(crate) fn clusters(&self) -> impl Iterator<Item = ClusterIx> {
         self.clusters.keys().copied()
     }
 
-    /// Ends Phase 1. For every row it calls `ended` with its place among the outcomes, its machines, and those machines of the
-    /// roster that its turn has to claim in addition.
+    /// Ends allocation. Calls `ended` for every row with the index of its outcome, its machines, and the
+    /// cluster's machines that its step still has to claim.
     pub(crate) fn finish(
         &mut self,
         pass: &mut Pass<'a>,
@@ -133,28 +134,29 @@ impl<'a> Packer<'a> {
         }
     }
 
-    /// Whether the row of a seat has unserved pods that a victim could hold, and may preempt for them.
+    /// Whether a row has unserved pods that a victim could hold, and may preempt for them.
     pub(crate) fn is_unmet(&self, handle: RowHandle) -> bool {
         let cluster = &self.clusters[&handle.cluster];
         let job = &cluster.jobs[cluster.numbers[&handle.at]];
         !job.is_replacement() && (0..job.catalog.kinds.len()).any(|kind| job.is_helped_by(kind))
     }
 
-    /// The lowest priority in the gang that the row of a seat leads, or its own; `None` if an earlier row preempts for it.
+    /// The priority with which a row preempts: the lowest in the gang that it leads, or its own. `None` if an
+    /// earlier row preempts for it.
     pub(crate) fn preemptor(&self, handle: RowHandle) -> Option<i32> {
         let cluster = self.clusters.get(&handle.cluster)?;
         let jobs = cluster.members[*cluster.numbers.get(&handle.at)?].iter().map(|job| &cluster.jobs[*job]);
         jobs.map(|job| job.row.need.profile.priority()).min()
     }
 
-    /// Tells whether a class holds an unserved pod of the row of a seat, or of its gang.
+    /// Returns a test for whether a class holds an unserved pod of a row or its gang.
     pub(crate) fn is_useful(&self, handle: RowHandle) -> impl Fn(ClassIx) -> bool {
         let cluster = &self.clusters[&handle.cluster];
         let jobs = cluster.members[cluster.numbers[&handle.at]].iter().map(|job| &cluster.jobs[*job]);
         move |class| jobs.clone().any(|job| job.kind(class).is_some_and(|kind| job.is_helped_by(kind)))
     }
 
-    /// Packs what the row of a seat has left into victims; a gang whole or not at all. Claims nothing.
+    /// Packs a row's unserved pods into victims; a gang is packed whole or not at all. Claims nothing.
     pub(crate) fn preempt(
         &mut self,
         pass: &Pass<'a>,
@@ -191,7 +193,7 @@ impl<'a> Packer<'a> {
         cluster.bins[before..].iter().map(preempted).collect()
     }
 
-    /// That of the row of a seat, if it has units.
+    /// The footprint of a row; `None` if it has no units.
     pub(crate) fn footprint(&self, handle: RowHandle) -> Option<Footprint> {
         let cluster = self.clusters.get(&handle.cluster)?;
         let number = *cluster.numbers.get(&handle.at)?;
@@ -207,7 +209,7 @@ impl<'a> Packer<'a> {
         })
     }
 
-    /// What became of every row with units, sorted by key.
+    /// The results of all rows with units, sorted by key.
     pub(crate) fn results(&self, pass: &Pass<'_>) -> Vec<Packed> {
         let mut clusters: Vec<_> = self.clusters.iter().collect();
         clusters.sort_unstable_by_key(|(ix, _)| pass.symbols.rank(**ix));

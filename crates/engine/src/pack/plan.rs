@@ -1,8 +1,9 @@
-//! Chooses machines for pods by cost alone. It knows kinds of machines and counts, and no single machine or pod.
+//! Chooses machines for pods by cost alone. It works on kinds of machines and counts, never on single
+//! machines or pods.
 //!
-//! A pod's *value* is its lowest cost on any kind filled with its shape alone. Each step fills every kind, the most valuable
-//! shapes first, and takes the kind with the most value per cost. Values do not depend on what is available, so the same
-//! machines are chosen again from any stock that contains them.
+//! A pod's *value* is its lowest cost on any kind filled with its shape alone. Each step fills every kind,
+//! the most valuable shapes first, and takes the kind with the most value per cost. Values do not depend on
+//! availability, so the same machines are chosen again from any inventory that contains them.
 
 use std::cmp::Reverse;
 
@@ -26,18 +27,18 @@ pub(super) struct Shape {
 }
 
 impl Shape {
-    /// How many fit into some room.
+    /// The number of pods that fit into `room`.
     pub(super) fn fit(&self, room: &ResourceVector) -> u64 {
         room.whole_units(&self.request).unsigned_abs().min(self.limit)
     }
 
-    /// Takes so many off some room.
+    /// Subtracts the requests of `pods` pods from `room`.
     pub(super) fn occupy(&self, room: &mut ResourceVector, pods: u64) {
         room.subtract(&self.request.times(i64::try_from(pods).unwrap_or(i64::MAX)));
     }
 }
 
-/// Machines that cost a row the same and offer it the same.
+/// Machines with the same cost and the same offer for a row.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Kind {
     pub(super) cost: Cost,
@@ -97,14 +98,15 @@ impl Plan {
 /// The shapes of one row and all kinds that match it, whether available or not.
 #[derive(Debug)]
 pub(super) struct Catalog {
-    /// Stands for the shapes and kinds in the keys of kept plans.
+    /// Identifies the shapes and kinds in the keys of cached plans.
     pub(super) id: u64,
     pub(super) shapes: Vec<Shape>,
     /// Sorted, so that their numbers do not depend on the order of events.
     pub(super) kinds: Vec<Kind>,
     /// By kind: how many pods of each shape it holds alone.
     alone: Vec<Pods>,
-    /// By shape. Only IEEE addition, multiplication and division in a fixed order touch them, so results are reproducible.
+    /// By shape. Only IEEE addition, multiplication and division in a fixed order touch them, so results are
+    /// reproducible.
     values: Vec<f64>,
     /// The shapes, the most valuable first.
     pub(super) order: Vec<usize>,
@@ -136,7 +138,8 @@ impl Catalog {
         pods.iter().zip(&self.alone[kind]).any(|(pods, alone)| *pods > 0 && *alone > 0)
     }
 
-    /// The cheapest plan found within a stock, which is by kind. Planning again on exactly its machines gives the same plan.
+    /// The cheapest plan found within an inventory of machines by kind. Planning again on exactly its
+    /// machines gives the same plan.
     pub(super) fn plan(&self, inventory: &[u64], pods: &[u64]) -> Plan {
         let mut plan = self.search(inventory, pods);
         let mut searched = SmallVec::<[u64; 8]>::from_slice(inventory);
@@ -250,7 +253,7 @@ impl Catalog {
         plan.batches
     }
 
-    /// What some pods request together.
+    /// The total request of some pods.
     fn total(&self, pods: &[u64]) -> ResourceVector {
         let mut total = ResourceVector::default();
         for (shape, pods) in self.shapes.iter().zip(pods) {

@@ -1,4 +1,4 @@
-//! Reads a finished packing: what each job claims and acquires, and what became of each unit.
+//! Reads a finished packing: the machines that each job claims and acquires, and the result for each unit.
 
 use std::sync::Arc;
 
@@ -15,21 +15,21 @@ use crate::model::decision::{Packing, Placed, UnitPacking, Unserved};
 use crate::model::resource_vector::ResourceVector;
 use crate::pass::Pass;
 
-/// The machines that a row claims in Phase 1.
+/// The machines that a row claims in allocation.
 #[derive(Debug, Default)]
 pub(crate) struct Machines {
-    /// Those of its cluster.
+    /// Machines of its cluster.
     pub(crate) joining: Vec<Slot>,
-    /// Those of no cluster that get no action.
+    /// Pooled machines that get no action.
     pub(crate) shared: Vec<Slot>,
-    /// Those to bootstrap or provision.
+    /// Machines to bootstrap or provision.
     pub(crate) acquired: Vec<Slot>,
     pub(crate) drains: Vec<Slot>,
 }
 
-/// What became of one row.
+/// The result of packing one row.
 pub(crate) struct Packed {
-    /// Its place among the outcomes of the pass.
+    /// The index of its outcome.
     pub(crate) outcome: usize,
     pub(crate) packing: Packing,
     /// The requests of its unserved pods; a pod without requests counts as one `pods`.
@@ -40,15 +40,15 @@ pub(crate) struct Packed {
 }
 
 impl Cluster<'_> {
-    /// By job.
+    /// The machines of each job.
     pub(super) fn machines(&self) -> Vec<Machines> {
         let needs_device = |load: &Load| self.jobs[load.job].needs_device(load.unit);
         let has_device_pods = |bin: &Bin, leader: usize| {
             bin.loads.iter().any(|load| self.jobs[load.job].leader == leader && needs_device(load))
         };
-        // The scheduler fills whichever node is Ready first. If that were a device machine, pods that need no device would take
-        // the room of those that do, so it is acquired only once the other machines of the row or gang are reported.
-        // A cluster without a node report would wait for ever.
+        // The scheduler fills whichever node is Ready first. If that were a device machine, pods that need no
+        // device would take the room of those that do, so it is acquired only once the other machines of the
+        // row or gang are reported. A cluster without a node report would wait for ever.
         let mut devices_wait = vec![false; self.jobs.len()];
         for bin in &self.bins {
             for leader in bin.loads.iter().map(|load| self.jobs[load.job].leader) {
@@ -97,7 +97,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// Without its machines.
+    /// The result for one unit, without its machines.
     fn unit(&self, job: &Job<'_>, at: usize) -> UnitPacking {
         let (unit, kinds) = (job.demand.units[at].clone(), &job.catalog.kinds);
         let reason = (job.left[at] > 0).then(|| match () {
@@ -127,7 +127,7 @@ fn add_unserved(sum: Resources, UnitPacking { unit, unserved, .. }: &UnitPacking
     }
 }
 
-/// A packing as an explanation needs it.
+/// The parts of a row's packing that an explanation needs.
 pub(crate) struct Footprint {
     /// The machines with pods of the row, whichever row claims them.
     pub(crate) machines: Vec<Slot>,

@@ -15,13 +15,13 @@ use crate::base::hash::Map;
 use crate::base::index::{KeyIx, PoolIx, ProfileIx, Slot};
 use crate::pass::Pass;
 
-/// The pools of one group and tier, merged by id as far as some row asked.
+/// The pools of one group and tier, merged lazily in id order.
 struct MergedPools {
     group: usize,
     tier: Tier,
     /// The first machines, some of which may have been taken since.
     ready: Vec<Slot>,
-    /// The next machine of each pool: its rank, the pool and its place there.
+    /// The next machine of each pool: its rank, the pool and its index there.
     heads: BinaryHeap<Reverse<(u32, PoolIx, usize)>>,
 }
 
@@ -31,7 +31,7 @@ struct View {
     domains: Map<KeyIx, Domains>,
 }
 
-/// All views of one pass.
+/// The indexes of one pass by profile set. They are dropped at the end of the pass.
 pub(super) struct SharedSupply {
     views: Map<Profiles, View>,
     pub(super) plan_cache: PlanCache,
@@ -42,7 +42,7 @@ impl SharedSupply {
         Self { views: Map::default(), plan_cache }
     }
 
-    /// The matching of the profiles has to be up to date.
+    /// The match results of the profiles must be up to date.
     fn view(&mut self, pass: &Pass<'_>, profiles: &[ProfileIx]) -> (&mut View, &mut PlanCache) {
         let new = || View {
             groups: self.plan_cache.groups(pass, profiles),
@@ -63,7 +63,7 @@ impl SharedSupply {
             .or_insert_with(|| Domains::new(plan_cache.layout(pass, (profiles, groups), key), key))
     }
 
-    /// Forgets which machines were taken, because some were given back.
+    /// Restarts the merges, which is needed after claims were released.
     pub(super) fn rewind(&mut self) {
         self.views.values_mut().for_each(|view| view.merged_pools = None);
     }

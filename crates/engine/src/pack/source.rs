@@ -1,4 +1,4 @@
-//! Where the machines of a packing come from: lists of equal machines in the order of their ids.
+//! Sources: lists of equal, available machines in id order, from which a packing takes its machines.
 
 use std::borrow::Cow;
 
@@ -13,7 +13,8 @@ use crate::state::PreemptionSet;
 pub(super) struct Source<'s> {
     pub(super) class: ClassIx,
     pub(super) tier: Tier,
-    /// Within a tier, lower goes first. Machines acquired for the row itself have 0; for victims it is the order of harm.
+    /// Within a tier, lower goes first. Machines acquired for the row itself have 0; for victims it is the
+    /// order of harm.
     pub(super) rank: usize,
     /// Some may have been taken in this pass.
     slots: Cow<'s, [Slot]>,
@@ -23,11 +24,11 @@ pub(super) struct Source<'s> {
     pub(super) free: u64,
 }
 
-/// Tells which machines of a source are no longer available.
+/// The state that tells which machines are no longer available.
 #[derive(Clone, Copy)]
 pub(super) struct Availability<'g, 'a> {
     pub(super) pass: &'g Pass<'a>,
-    /// Empty in Phase 1.
+    /// Empty during allocation.
     pub(super) taken: &'g PreemptionSet,
 }
 
@@ -38,14 +39,15 @@ impl<'s> Source<'s> {
 
     /// The available machine with the smallest id.
     pub(super) fn peek(&mut self, Availability { pass, taken }: Availability<'_, '_>) -> Option<Slot> {
-        // A claim on a bound machine may be that of a later turn or, on a victim, that of its own cluster.
+        // Claims count only on pooled machines. A claim on a bound machine may belong to a later step or, on
+        // a victim, to its own cluster.
         let is_pooled = !matches!(self.tier, Tier::Joining | Tier::Borrowed | Tier::Victim);
         let is_unavailable = |slot: &&Slot| is_pooled && pass.is_claimed(**slot) || taken.has(**slot);
         self.next += self.slots[self.next..].iter().take_while(is_unavailable).count();
         self.slots.get(self.next).copied().filter(|_| self.free > 0)
     }
 
-    /// Takes the machine that [`Self::peek`] gave.
+    /// Takes the machine that [`Self::peek`] returned.
     pub(super) fn advance(&mut self) {
         self.next += 1;
         self.free -= 1;
@@ -59,7 +61,7 @@ impl<'s> Source<'s> {
 }
 
 impl<'a> Availability<'_, 'a> {
-    /// Gives the source of a pool, if one of its machines is available.
+    /// Returns a function from a pool to its source, which is `None` if no machine of the pool is available.
     pub(super) fn pool_source(self) -> impl Fn(PoolIx, Tier, usize) -> Option<Source<'a>> {
         let (pass, mut reserved) = (self.pass, Map::<PoolIx, u64>::default());
         for slot in self.taken.reserved.iter().filter(|slot| !pass.is_claimed(**slot)) {

@@ -1,4 +1,4 @@
-//! Supply.
+//! Collects the sources of machines that a job or a gang may use.
 
 use smallvec::SmallVec;
 
@@ -15,8 +15,9 @@ use crate::model::place::{Drain, Place};
 use crate::pass::Pass;
 
 impl<'a> Cluster<'a> {
-    /// Adds to `sources` all that some jobs may take without preempting, but no shared machines for a gang with a domain key:
-    /// that takes them domain by domain. `is_open`: whether no earlier turn claims a joining machine.
+    /// Adds every source that some jobs may use without preempting. Shared machines are left out for a gang
+    /// with a domain key, which adds them domain by domain. `is_open` tells whether no earlier step claims a
+    /// joining machine.
     pub(super) fn add_sources<'s>(
         &self,
         availability: Availability<'_, 'a>,
@@ -40,7 +41,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Those of some jobs.
+    /// The distinct profiles of some jobs.
     pub(super) fn profiles(&self, jobs: &[usize]) -> Profiles {
         let mut profiles: Profiles = jobs.iter().map(|job| self.jobs[*job].row.profile).collect();
         profiles.sort_unstable();
@@ -48,7 +49,8 @@ impl<'a> Cluster<'a> {
         profiles
     }
 
-    /// How a machine that is there for a stamp ranks for some jobs; `None`: another row may still need it.
+    /// The source rank, for some jobs, of a machine with this attribution; `None` if another row may still
+    /// need it.
     fn rank_of(&self, jobs: &[&Job<'_>], attribution: AttributionIx) -> Option<usize> {
         if jobs.iter().any(|job| job.row.attribution == attribution) {
             return Some(0);

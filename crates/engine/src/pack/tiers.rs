@@ -1,8 +1,9 @@
-//! Uses machines that are already paid for before others, and still plans the same machines after they were acquired.
+//! Prefers machines that are already paid for, while keeping the plan stable after its machines were
+//! acquired.
 //!
-//! Acquiring a machine moves it to an earlier tier. Filling the tiers one after the other would then deal the pods out
-//! differently and find a deficit in what was just bought. So a plan is always made over one set of machines without regard
-//! to their tiers, and the tiers only decide what the set is.
+//! Acquiring a machine moves it to an earlier tier. Filling the tiers one after the other would then
+//! distribute the pods differently and buy again. So a plan is always made over one set of machines without
+//! regard to their tiers, and the tiers only decide that set.
 
 use smallvec::SmallVec;
 
@@ -14,7 +15,7 @@ use super::plan::{Catalog, Plan};
 pub(super) enum Tier {
     /// Unreported, and bound to the cluster or being created for it.
     Joining,
-    /// Being created for nobody known.
+    /// Being created for an unknown Need.
     Unowned,
     Idle,
     Speculative,
@@ -87,7 +88,8 @@ fn extend(catalog: &Catalog, mut plan: Plan, all: &[u64]) -> Plan {
     Plan { batches: plan.batches, left: more.left }
 }
 
-/// Lower is better: unserved pods, then the cost in each tier, the last tier first. Joining machines are free.
+/// Lower is better: unserved pods, then the cost in each tier, the last tier first. Joining machines are
+/// free.
 fn rank(catalog: &Catalog, inventory: &Inventory, plan: &Plan) -> (u128, [Cost; TIERS]) {
     let mut costs = [Cost::default(); TIERS];
     for (kind, mut used) in plan.used(catalog.kinds.len()).into_iter().enumerate() {

@@ -1,8 +1,9 @@
-//! Change log.
+//! The log from which the domain capacity indexes update themselves.
 
 use crate::base::index::ClassIx;
 
-/// The classes whose free machines changed, in order. Entries keep their positions when older ones are dropped.
+/// The classes whose free machines changed, in order. Entries keep their positions when older ones are
+/// dropped.
 #[derive(Debug, Default)]
 pub(super) struct ChangeLog {
     classes: Vec<ClassIx>,

@@ -1,7 +1,8 @@
-//! One pass of decisions: who has claimed what so far, and how pools are walked.
+//! The context of one pass: the inputs, the claims so far, and iteration over pools.
 //!
-//! Claims on pools only grow, but for the few that a Need gives back before the next one looks. So each pool has one cursor
-//! that all Needs share, and a walk costs what it takes, not what others took before.
+//! Within a pass, claims on pools mostly grow; a row releases a few before the next row looks. Each pool
+//! therefore has one cursor that all rows share, and a scan costs the machines that it takes, not those that
+//! others took before.
 
 use std::cell::RefCell;
 use std::cmp::Reverse;
@@ -23,35 +24,35 @@ use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::model::symbols::Symbols;
 use crate::state::{Claim, Claims};
 
-/// The state of one pass.
+/// The state that the phases of one decision share.
 pub(crate) struct Pass<'a> {
     pub(crate) fleet: &'a Fleet,
     pub(crate) demand: &'a Demand,
-    /// Those that bid for free machines so far, in precedence order, after folding.
+    /// The rows that have an outcome so far, in precedence order.
     pub(crate) rows: Vec<&'a Row>,
     pub(crate) symbols: &'a Symbols,
     pub(crate) matching: &'a mut Matching,
     pub(crate) claims: Claims,
-    /// Who claims now.
+    /// The claimer of the next claims.
     claimer: Claim,
-    /// How often a single machine was looked at.
+    /// The number of times that a single machine was examined.
     examined: u64,
-    /// By profile and floor.
+    /// Cached for this pass, by profile and minimum unit.
     pub(crate) eligible_domains: RefCell<KeyedMap<(ProfileIx, ResourceVector), EligibleDomains>>,
-    /// Kept from one pass to the next.
+    /// Carried from one pass to the next.
     pub(crate) supply_cache: SupplyCache,
-    /// The pools to which a free machine was given back, in the order of events.
+    /// The shared pools in which a claim was released, in order.
     released: Vec<PoolIx>,
 }
 
-/// What a visitor did with a machine.
+/// A visitor's answer for one machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Visit {
-    /// Claimed it; go on.
+    /// It claimed the machine and wants the next one.
     Claimed,
-    /// Does not want it, nor any other of its pool.
+    /// It wants no machine of this pool.
     SkipPool,
-    /// Wants no more. The machine stays unclaimed.
+    /// It wants no more machines. This one stays unclaimed.
     Stop,
 }
 
@@ -79,7 +80,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// The same pass before anything was claimed.
+    /// A pass over the same inputs and rows, without any claims or caches.
     pub(crate) fn without_claims(&mut self) -> Pass<'_> {
         let (claims, supply_cache) = (Claims::none(self.fleet), SupplyCache::default());
         let mut pass = Pass::new(self.fleet, self.demand, self.symbols, self.matching, claims, supply_cache);
@@ -87,27 +88,27 @@ impl<'a> Pass<'a> {
         pass
     }
 
-    /// What outlives the pass.
+    /// The parts that outlive the pass.
     pub(crate) fn into_parts(self) -> (Claims, SupplyCache) {
         (self.claims, self.supply_cache)
     }
 
-    /// How often a single machine was looked at so far.
+    /// The number of times that a single machine was examined so far.
     pub(crate) fn examined(&self) -> u64 {
         self.examined
     }
 
-    /// From now on claims are those of this row.
+    /// Makes this row the claimer of the following claims.
     pub(crate) fn serve(&mut self, row: RowIx) {
         self.claimer = Claim::of(row);
     }
 
-    /// From now on a claim only says that a Need counts on a draining machine.
+    /// Makes the following claims mean only that some Need counts on a draining machine.
     pub(crate) fn serve_nobody(&mut self) {
         self.claimer = Claim::COUNTED;
     }
 
-    /// Which row claims a machine.
+    /// The index of the row that claims a machine.
     pub(crate) fn claiming_row(&self, slot: Slot) -> Option<RowIx> {
         self.claims.claimer(slot)
     }
@@ -121,7 +122,7 @@ impl<'a> Pass<'a> {
         self.claims.is_taken(slot)
     }
 
-    /// How many machines of a pool are not claimed.
+    /// The number of unclaimed machines in a pool.
     pub(crate) fn free(&self, pool: PoolIx) -> u32 {
         self.claims.free(pool)
     }
@@ -133,12 +134,12 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Notes that so many machines were looked at.
+    /// Adds to the count of examined machines.
     pub(crate) fn count_examined(&mut self, machines: usize) {
         self.examined += machines as u64;
     }
 
-    /// Claims a machine whose pool is at hand.
+    /// Claims a machine whose pool is already known.
     pub(crate) fn claim_in(&mut self, slot: Slot, ix: PoolIx) {
         self.fleet.prefetch(slot);
         self.claims.take(slot, ix, self.claimer);
@@ -149,18 +150,18 @@ impl<'a> Pass<'a> {
         self.fleet.pools.get(pool).is_shared()
     }
 
-    /// Which free machines a pool has, if any.
+    /// The tier of a pool; `None` if its machines cannot be acquired.
     pub(crate) fn tier(&self, pool: PoolIx) -> Option<Tier> {
         let place = self.fleet.pools.get(pool).place;
         Tier::FREE.into_iter().find(|tier| tier.place() == place)
     }
 
-    /// The pools to which a free machine was given back so far.
+    /// The shared pools in which a claim was released so far.
     pub(crate) fn released(&self) -> &[PoolIx] {
         &self.released
     }
 
-    /// Gives a claim back, for the Needs that follow.
+    /// Releases the claim on a pooled machine, so that later rows can take it.
     pub(crate) fn unclaim(&mut self, slot: Slot) {
         let ix = self.fleet.pool(slot);
         self.claims.release(self.fleet, slot, ix);
@@ -177,8 +178,8 @@ impl<'a> Pass<'a> {
         head
     }
 
-    /// Shows the unclaimed machines of pools to a visitor: pools by key, equal keys as if they were one pool in the
-    /// order of ids. `pools` is sorted by key. Says whether the visitor stopped the walk.
+    /// Visits the unclaimed machines of `pools`, which is sorted by key. Pools with equal keys are merged in
+    /// id order. Returns whether the visitor stopped.
     pub(crate) fn walk<K: Ord>(
         &mut self,
         pools: &[(K, PoolIx)],
@@ -233,7 +234,7 @@ impl<'a> Pass<'a> {
         self.matching.matches(row.profile, class) && self.fleet.classes.capacity(class).covers(&row.min_unit)
     }
 
-    /// The place of a free pool in the order; `None` if it does not match.
+    /// The key of a free pool in acquisition order; `None` if it does not match the row.
     pub(crate) fn acquisition_key(
         &self,
         row: &Row,
@@ -275,5 +276,5 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// By rule: the domains of a Need's free machines.
+/// By spread rule: the domains that have a free machine for a Need.
 pub(crate) type EligibleDomains = Rc<[Box<[ValueIx]>]>;

@@ -1,7 +1,7 @@
-//! What is free in each domain of a key, for all gangs that see the same machines.
+//! An index of the free capacity in each topology domain, shared by gangs that can use the same machines.
 //!
-//! Thousands of domains look alike: so many machines of the same worth. A gang compares looks, not domains, and takes
-//! the first domain of the best look. Claims are noted in the pass; a terrain catches up when it is used again.
+//! Thousands of domains offer exactly the same capacity. They are grouped, so a gang compares groups and
+//! takes the first domain of the best one.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -18,10 +18,10 @@ use crate::model::cost::{AcquireKey, acquire_key};
 use crate::model::matching::Serial;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 
-/// What tells terrains apart: the profile, the floor, and the lanes in which machines are to help.
+/// The key of an index: the profile, the minimum unit and the requested dimensions.
 pub(crate) type CacheKey = (Serial, ResourceVector, DimensionSet);
 
-/// What of a gang matters to how it sees the fleet.
+/// The properties of a gang that determine which machines it can use.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct GangShape<'w> {
     pub(crate) profile: ProfileIx,
@@ -35,7 +35,7 @@ impl<'w> GangShape<'w> {
     }
 }
 
-/// For how many deficits views are kept.
+/// The number of deficits above which cached scores are evicted.
 const MAX_DEFICITS: usize = 256;
 
 /// One domain.
@@ -46,17 +46,17 @@ struct Domain {
     group: usize,
 }
 
-/// Domains that offer the same.
+/// Domains with equal offers.
 #[derive(Debug)]
 struct DomainGroup {
     offer: Offer,
-    /// Positions of domains, which are in the order of their texts.
+    /// Positions in the index's domains, which are sorted by name.
     domains: BTreeSet<usize>,
-    /// Tells apart the looks that had the same place in the list.
+    /// Distinguishes the groups that reuse one position.
     generation: u64,
 }
 
-/// A look with the eyes of a gang of some size.
+/// The score of one group for one deficit.
 #[derive(Debug, Clone)]
 struct Score {
     generation: u64,
@@ -64,36 +64,38 @@ struct Score {
     per_mille: u16,
 }
 
-/// All looks with the eyes of a gang of some size.
+/// The cached scores of all groups for one deficit.
 #[derive(Debug, Default)]
 struct Scores {
     by_group: Vec<Score>,
     best_covered: BestDomains,
-    /// After how many changes of the terrain they were made.
+    /// The value of the index's `changes` when they were computed.
     as_of: u64,
 }
 
-/// All domains of one sight.
+/// The free capacity by domain for one [`CacheKey`].
+///
+/// [`Self::catch_up`] updates the domains that the change log names. A new domain requires a new index.
 #[derive(Debug, Default)]
 pub(crate) struct DomainCapacityIndex {
-    /// In the order of their texts.
+    /// Sorted by name.
     domains: Vec<Domain>,
     of_value: Map<ValueIx, usize>,
     of_class: Map<ClassIx, usize>,
-    /// How many of the classes that match the profile were looked at.
+    /// The number of matching classes that are indexed.
     seen: usize,
     groups: Vec<DomainGroup>,
     by_offer: KeyedMap<Offer, usize>,
     unused: Vec<usize>,
     last_generation: u64,
     scores: KeyedMap<ResourceVector, Scores>,
-    /// How often some domain came to look otherwise.
+    /// Incremented whenever a domain changes its group, which invalidates `scores`.
     changes: u64,
-    /// How many of the notes were read.
+    /// The position read so far in the change log.
     read: u64,
 }
 
-/// The domain of a class, if its machines help.
+/// The domain of a class, if its machines help the gang.
 fn domain(supply: SupplyView<'_>, shape: GangShape<'_>, key: KeyIx, class: ClassIx) -> Option<ValueIx> {
     let capacity = supply.fleet.classes.capacity(class);
     let helps = capacity.covers(shape.min_unit) && capacity.reduces(shape.aggregate);
@@ -101,6 +103,7 @@ fn domain(supply: SupplyView<'_>, shape: GangShape<'_>, key: KeyIx, class: Class
 }
 
 impl DomainCapacityIndex {
+    /// Indexes all classes that match the gang's profile.
     pub(super) fn build(supply: SupplyView<'_>, log: &ChangeLog, shape: GangShape<'_>, key: KeyIx) -> Self {
         let classes = supply.matching.classes(shape.profile);
         let mut index = Self { read: log.end(), seen: classes.len(), ..Self::default() };
@@ -122,8 +125,8 @@ impl DomainCapacityIndex {
         index
     }
 
-    /// Looks again at the domains in which something was claimed or given back, came or went. `false`: there is a new
-    /// domain.
+    /// Applies new classes and the unread part of the log. Returns false if there is a new domain, in which
+    /// case the index has to be built again.
     pub(super) fn catch_up(
         &mut self,
         supply: SupplyView<'_>,
@@ -150,11 +153,12 @@ impl DomainCapacityIndex {
         true
     }
 
-    /// Whether all notes up to there were read.
+    /// Whether the index has read the log up to a position.
     pub(crate) fn has_read(&self, position: u64) -> bool {
         self.read >= position
     }
 
+    /// Recomputes the offer of one domain and moves it to the group with that offer.
     fn update_domain(&mut self, supply: SupplyView<'_>, position: usize) {
         let mut offer = Offer::default();
         for class in &self.domains[position].classes {
@@ -206,13 +210,13 @@ impl DomainCapacityIndex {
         place
     }
 
-    /// What is free in one domain.
+    /// The free capacity of one domain.
     pub(crate) fn free(&self, value: ValueIx) -> Option<&Offer> {
         let domain = &self.domains[*self.of_value.get(&value)?];
         self.groups.get(domain.group).map(|group| &group.offer)
     }
 
-    /// Brings the views for a deficit up to date.
+    /// Updates the cached scores for a deficit.
     fn prepare(&mut self, deficit: &ResourceVector) {
         if self.scores.len() > MAX_DEFICITS {
             self.scores.clear();
@@ -247,7 +251,7 @@ impl DomainCapacityIndex {
         *best_covered = first.into_iter().map(coverage).collect();
     }
 
-    /// The best domain for a deficit, but for those left out.
+    /// The best domain for a deficit, among those that are not left out.
     pub(crate) fn best(
         &mut self,
         deficit: &ResourceVector,
@@ -264,7 +268,7 @@ impl DomainCapacityIndex {
         best.map(|(rank, Reverse(at))| (*rank, self.domains[at].value))
     }
 
-    /// The domains that cover most of a deficit.
+    /// The domains that cover the largest share of a deficit.
     pub(crate) fn best_covered(&mut self, deficit: &ResourceVector) -> BestDomains {
         self.prepare(deficit);
         self.scores[deficit].best_covered.clone()
@@ -275,7 +279,7 @@ impl DomainCapacityIndex {
         self.of_value.get(&value).map_or(&[], |at| &self.domains[*at].classes)
     }
 
-    /// The free pools of a domain in the order of acquisition, those of some tiers.
+    /// The free pools of a domain in some tiers, in acquisition order.
     pub(crate) fn candidates(
         &self,
         supply: SupplyView<'_>,
@@ -302,7 +306,7 @@ impl DomainCapacityIndex {
 
 #[cfg(test)]
 impl DomainCapacityIndex {
-    /// One without domains that read so many notes.
+    /// An empty index that has read the log up to a position.
     pub(crate) fn with_position(position: u64) -> Self {
         Self { read: position, ..Self::default() }
     }
@@ -312,7 +316,7 @@ impl DomainCapacityIndex {
 mod tests {
     use super::*;
 
-    /// Gangs of ever new sizes ask for ever new views.
+    /// Every new gang size adds an entry.
     #[test]
     fn scores_are_evicted_when_they_are_too_many() {
         let mut dimensions = crate::model::resource_vector::Dimensions::default();

@@ -1,4 +1,4 @@
-//! Offers.
+//! The capacity that a topology domain offers a gang, and how domains are ranked.
 
 use std::cmp::Reverse;
 
@@ -9,37 +9,41 @@ use crate::base::index::ValueIx;
 use crate::model::decision::SameVerdict;
 use crate::model::resource_vector::ResourceVector;
 
-/// How many candidates are told.
+/// The maximum number of candidate domains in a verdict.
 pub(crate) const MAX_CANDIDATES: usize = SameVerdict::CANDIDATES;
 
-/// The best covered values, at most [`MAX_CANDIDATES`]; of equally covered ones those whose texts come first.
+/// The best covered domains, at most [`MAX_CANDIDATES`]. Names break ties.
 pub(crate) type BestDomains = SmallVec<[Coverage; MAX_CANDIDATES]>;
 
-/// A value that was considered.
+/// How well one domain covers a gang.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Coverage {
     pub(crate) value: ValueIx,
-    /// The share of the scarcest lane, in thousandths and rounded down: 1000 if, and only if, the whole gang fits.
+    /// The covered share of the scarcest resource in thousandths, rounded down. It is 1000 exactly when the
+    /// whole gang fits.
     pub(crate) per_mille: u16,
 }
 
-/// What one value offers.
+/// The capacity that one domain offers a gang, split by where it comes from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Offer {
     pub(crate) count: u64,
     pub(crate) total: ResourceVector,
     pub(crate) credit: ResourceVector,
     pub(crate) own: ResourceVector,
-    /// Credit and Idle machines.
+    /// Credit and Idle machines: everything that needs no purchase.
     existing: ResourceVector,
-    /// The credit that no other live Need is stamped on, and of how many machines.
+    /// The credit that is not attributed to another current Need, and below its number of machines.
     uncontested: ResourceVector,
     uncontested_count: u64,
 }
 
-/// The greater the better. The satisfiable compare by credit, own, near and least over-commitment; the others by
-/// total, credit and own; then all by number of machines. What credit covers compares by what is unspoken of it, from
-/// near on: neither slack may move the gang, nor what its siblings bind and release because of it.
+/// The rank of a domain; greater is better.
+///
+/// Domains that hold the gang come first, and compare by credit, own machines, existing machines and least
+/// over-commitment. The others compare by total, credit and own machines. The number of machines breaks ties.
+/// Where credit covers the gang, only uncontested credit counts from the third criterion on, so that neither
+/// free machines nor the purchases of sibling Needs can move the gang.
 pub(crate) type Rank = (bool, [i128; 3], Reverse<i128>, u64);
 
 impl Offer {
@@ -76,7 +80,7 @@ impl Offer {
         }
     }
 
-    /// Adds machines that are for the taking.
+    /// Adds shared machines of a tier.
     pub(crate) fn add_free(&mut self, capacity: &ResourceVector, machines: u32, tier: Tier) {
         if machines > 0 {
             let kind = match tier {
@@ -88,7 +92,7 @@ impl Offer {
         }
     }
 
-    /// Adds what is free.
+    /// Adds an offer that consists of shared machines.
     pub(crate) fn join(&mut self, free: &Self) {
         self.count += free.count;
         self.total.add(&free.total);
@@ -99,16 +103,16 @@ impl Offer {
     }
 }
 
-/// What kind of offer a machine is.
+/// Where a machine in an offer comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OfferKind {
     Own,
-    /// Credit that is stamped for no Need of today, or for whom is not known.
+    /// Credit that is attributed to no current Need.
     Orphan,
-    /// Credit that is stamped for another Need.
+    /// Credit that is attributed to another Need.
     Siblings,
     Idle,
     Speculative,
-    /// Ordered by an earlier pass and on its way.
+    /// Preempted for this gang in an earlier pass, and still draining.
     OwnDrain,
 }

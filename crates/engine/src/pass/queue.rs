@@ -1,9 +1,9 @@
-//! Free pools in the order of acquisition, equal ones by the id of their first unclaimed machine.
+//! A priority queue of free pools in acquisition order. Pools with equal keys are ordered by their first
+//! unclaimed machine.
 //!
-//! Thousands of racks may hold machines of equal cost. Claims only move the first unclaimed machine of a pool further
-//! back, so the place that a pool had when it was last looked at is never too late: a walk looks at few pools, not at
-//! all of them, and at none of those that cost more than what it finds. What is given back is looked at again before
-//! the next walk.
+//! Thousands of racks may hold machines of equal cost. Claims only move a pool's first unclaimed machine
+//! back, so its cached rank is a lower bound and is updated lazily. A released claim breaks that bound, so
+//! [`Queue::refresh`] inserts its pool again.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -20,46 +20,47 @@ use crate::fleet::Fleet;
 use crate::model::cost::AcquireKey;
 use crate::model::resource_vector::DimensionSet;
 
-/// The free pools of classes in order.
+/// The free pools of the classes of an [`Order`]. It is valid for one pass.
 #[derive(Debug)]
 pub(crate) struct Queue<K> {
     order: Arc<Order<K>>,
-    /// By place of the group. Only those that some walk reached.
+    /// By group index. A heap is built when a scan first reaches its group.
     heaps: Map<usize, PoolHeap>,
-    /// How many of the pools to which something was given back are looked at already.
+    /// The position read so far in `Pass::released`.
     read: usize,
 }
 
-/// A pool, behind a rank that is no later than that of its first unclaimed machine.
+/// A pool, with a lower bound on the rank of its first unclaimed machine.
 type Bound = Reverse<(u32, PoolIx)>;
 
-/// What does not help a Need which asks for one machine after the other.
+/// The pools that [`Queue::first`] took out because they do not help the current row.
 #[derive(Debug, Default)]
 pub(crate) struct Skipped {
-    /// With the places of their groups.
+    /// Each with the index of its group.
     pools: Vec<(usize, Bound)>,
-    /// So many of the first groups have nothing else left.
+    /// The number of leading groups that have no other pool left.
     exhausted: usize,
 }
 
-/// The pools of one key that may have something left. Perhaps repeatedly.
+/// The pools of one key that may have an unclaimed machine, with duplicates.
 #[derive(Debug)]
 struct PoolHeap(BinaryHeap<Bound>);
 
 impl PoolHeap {
-    /// The pools of a tier of some classes.
+    /// The pools of some classes in one tier.
     fn of(fleet: &Fleet, classes: &[ClassIx], tier: Tier) -> Self {
         let firsts: Vec<_> =
             classes.iter().filter_map(|class| fleet.pools.first(*class, tier.place())).collect();
         Self(firsts.into_iter().map(|(pool, slot)| Reverse((fleet.rank(slot), pool))).collect())
     }
 
-    /// The unclaimed machine with the smallest id. Its pool is the first of the line then.
+    /// The unclaimed machine with the smallest id. Its pool is then at the top of the heap.
     fn first(&mut self, pass: &mut Pass<'_>) -> Option<(Slot, PoolIx)> {
         loop {
             let top @ Reverse((bound, pool)) = *self.0.peek()?;
             let head = pass.head(pool);
             let rank = head.map(|slot| pass.fleet.rank(slot));
+            // If the cached rank is exact, no other pool can come first. Otherwise reinsert the pool.
             if rank.is_some_and(|rank| rank == bound || self.0.len() == 1) {
                 return head.map(|slot| (slot, pool));
             }
@@ -76,8 +77,8 @@ impl<K: Ord> Queue<K> {
         Self { order, heaps: Map::default(), read: pass.released().len() }
     }
 
-    /// Looks again at pools to which something was given back. Call it before each Need. `key`: that of a pool, if it
-    /// may be in here.
+    /// Inserts again the pools in which a claim was released. Call it before each row. `key` returns the key
+    /// of a pool, or `None` if it does not belong in this queue.
     pub(crate) fn refresh<'a>(
         &mut self,
         pass: &mut Pass<'a>,
@@ -94,7 +95,7 @@ impl<K: Ord> Queue<K> {
         }
     }
 
-    /// Shows the unclaimed machines to a visitor, as [`Pass::walk`] does.
+    /// Visits the unclaimed machines, as [`Pass::walk`] does.
     pub(crate) fn walk<'a>(
         &mut self,
         pass: &mut Pass<'a>,
@@ -115,8 +116,8 @@ impl<K: Ord> Queue<K> {
         }
     }
 
-    /// The machine with the smallest id in the first pools of equal keys that have one. `allows` is asked for a class
-    /// of each key, `helps` for each pool. One that does not help goes `skipped`, until it is taken back.
+    /// The first machine in order whose group passes `allows` and whose pool passes `helps`. A pool that does
+    /// not help moves to `skipped` until [`Self::restore`].
     pub(crate) fn first(
         &mut self,
         pass: &mut Pass<'_>,
@@ -141,7 +142,7 @@ impl<K: Ord> Queue<K> {
         None
     }
 
-    /// Takes back what did not help a Need, when that asks for no more.
+    /// Puts the skipped pools back when a row is done.
     pub(crate) fn restore(&mut self, skipped: Skipped) {
         for (position, pool) in skipped.pools {
             if let Some(heap) = self.heaps.get_mut(&position) {

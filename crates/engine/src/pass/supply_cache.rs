@@ -1,4 +1,4 @@
-//! What is seen of the free machines and kept from one pass to the next: the order of classes, and terrains.
+//! Caches acquisition order and per-domain free capacity across passes.
 
 use std::sync::Arc;
 
@@ -16,32 +16,35 @@ use crate::model::cost::{AcquireKey, acquire_key};
 use crate::model::matching::Serial;
 use crate::model::resource_vector::DimensionSet;
 
-/// How many orders, and how many terrains, are kept.
+/// The number of orders, and of indexes, above which they are evicted.
 const KEPT: usize = 1 << 10;
 
-/// All of it.
+/// The caches over free machines.
+///
+/// An order is extended when new classes match its profile. An index is updated from the change log when it
+/// is next used, and evicted if the log drops entries that it has not read. A full decision drops everything.
 #[derive(Debug, Default)]
 pub(crate) struct SupplyCache {
     /// By profile, minimum unit and requested dimensions.
     indexes: KeyedMap<CacheKey, DomainCapacityIndex>,
     /// By profile and requested devices.
     orders: Map<(Serial, DimensionSet), Matched<AcquireKey>>,
-    /// The same for profiles with an enforced spread.
+    /// The same for profiles with an enforced spread. Rebuilt when new classes match.
     pub(crate) spread_orders: Map<(Serial, DimensionSet), Matched<SpreadKey>>,
     log: ChangeLog,
 }
 
-/// The classes that match a profile.
+/// The cached order of the classes that match a profile.
 #[derive(Debug)]
 pub(crate) struct Matched<K> {
-    /// How many there were when they were put in order.
+    /// The number of matching classes when it was built.
     pub(crate) number: usize,
     /// In the order of acquisition.
     pub(crate) order: Arc<Order<K>>,
 }
 
 impl SupplyCache {
-    /// Notes that machines of a pool are in other hands than before, if they are for the taking.
+    /// Logs that the unclaimed machines of a pool changed, if it is shared and some index may need that.
     pub(crate) fn pool_changed(&mut self, pools: &Pools, ix: PoolIx) {
         let pool = pools.get(ix);
         if pool.is_shared() && !self.indexes.is_empty() {
@@ -49,7 +52,7 @@ impl SupplyCache {
         }
     }
 
-    /// Drops what nobody asked for in a long time. Call it after each pass.
+    /// Limits the size of the caches and of the log. Call it after each pass.
     pub(crate) fn evict(&mut self) {
         if self.orders.len() > KEPT {
             self.orders.clear();
@@ -63,7 +66,7 @@ impl SupplyCache {
         }
     }
 
-    /// The classes that match a row, in the order of acquisition.
+    /// The classes that match a row, in acquisition order.
     pub(super) fn acquisition_order(
         &mut self,
         supply: SupplyView<'_>,
@@ -73,7 +76,7 @@ impl SupplyCache {
         let key = (supply.matching.serial(row.profile), requested.clone());
         let classes = supply.matching.classes(row.profile);
         let known = self.orders.get(&key);
-        // Classes are only ever added.
+        // Classes are only appended, so only the new ones need a key.
         let new = classes.get(known.map_or(0, |known| known.number)..).unwrap_or_default();
         if let Some(known) = known.filter(|_| new.is_empty()) {
             return known.order.clone();

@@ -1,4 +1,4 @@
-//! Views.
+//! Tiers, topology domains, and a read-only view of the supply.
 
 use crate::base::index::{ClassIx, KeyIx, PlaceIx, ValueIx};
 use crate::fleet::Fleet;
@@ -7,20 +7,20 @@ use crate::model::matching::Matching;
 use crate::model::symbols::Symbols;
 use crate::state::Claims;
 
-/// Which of the machines that are there for every cluster.
+/// The kinds of machines that every cluster may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Tier {
-    /// Being created for nobody known. They are credit, and not acquired.
+    /// Being created for an unknown Need. They count as credit and get no action.
     Unowned,
     Idle,
     Speculative,
 }
 
 impl Tier {
-    /// In the order of acquisition.
+    /// The tiers that can be acquired, in acquisition order.
     pub(crate) const FREE: [Self; 2] = [Self::Idle, Self::Speculative];
 
-    /// Where such machines are.
+    /// The place of the tier's machines.
     pub(crate) fn place(self) -> PlaceIx {
         match self {
             Self::Unowned => PlaceIx::UNOWNED,
@@ -30,7 +30,7 @@ impl Tier {
     }
 }
 
-/// One value of a key, which a gang keeps to.
+/// A topology domain: one value of a label key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Domain {
     pub(crate) key: KeyIx,

@@ -1,4 +1,5 @@
-//! Pending drains: what was preempted before and is not Idle yet is not asked for again.
+//! Counts machines that are still draining from earlier preemptions, so that a row does not preempt twice for
+//! the same deficit.
 
 use crate::allocate::Outcome;
 use crate::base::index::{PoolIx, Slot};
@@ -8,16 +9,17 @@ use crate::model::place::{Drain, Place};
 use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Pass, Visit};
 
-/// Whose drains come first.
+/// The kinds of pending drains, in the order of use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
     Own,
-    /// Of a Need that mattered as much. It may be gone, and the machine is free for whoever is first.
+    /// Drained for a Need of at least this priority. That Need may be gone, so the machine goes to the first
+    /// row that asks.
     AsHigh,
     Unknown,
 }
 
-/// Which part of a row's pending drains a pool belongs to.
+/// The kind of pending drain that a pool is for a row; `None` if the row may not count on it.
 pub(super) fn part(row: &Row, is_gang: bool, fleet: &Fleet, pool: PoolIx) -> Option<Part> {
     let Place::Draining(drain) = fleet.place_of(pool) else { return None };
     match drain {
@@ -29,7 +31,7 @@ pub(super) fn part(row: &Row, is_gang: bool, fleet: &Fleet, pool: PoolIx) -> Opt
     }
 }
 
-/// Takes what drains for the row off its deficit; no other row counts on the same machines. Gives them.
+/// Claims the pending drains that reduce a row's deficit, subtracts them from it, and returns them.
 pub(super) fn count_on(
     pass: &mut Pass<'_>,
     row: &Row,

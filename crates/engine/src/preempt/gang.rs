@@ -1,4 +1,4 @@
-//! Gangs preempt all or nothing, and move to another domain where that is cheaper than not to start at all.
+//! Preemption for gangs: all or nothing, and in another domain if the chosen one cannot be completed.
 
 use super::drains;
 use super::infeasible::InfeasibleGangs;
@@ -16,12 +16,13 @@ use crate::state::PreemptionSet;
 /// A domain that preemption would complete.
 struct Move {
     value: ValueIx,
-    /// What the gang has there already.
+    /// The machines that the gang can use there without preempting.
     have: Vec<Slot>,
     victims: Vec<Slot>,
 }
 
-/// Victims in the gang's domain if these cover the deficit; else in the domain where the fewest complete it; else none.
+/// Preempts in the gang's domain if that covers the deficit; otherwise in the domain that needs the fewest
+/// victims; otherwise not at all.
 pub(super) fn preempt(
     pass: &mut Pass<'_>,
     row: &Row,
@@ -41,7 +42,7 @@ pub(super) fn preempt(
         }
     }
     let Some(key) = pass.matching.same(row.profile) else { return };
-    // The domain recorded was tried with what the gang lacks there, and not with what it might have instead.
+    // The failure of an earlier gang applies only if this one had no head start in its own domain.
     let kind = (row.cluster, row.profile, row.min_unit.clone(), recorded.map(|domain| domain.value));
     if deficit == row.aggregate && has_nothing(pass, row) && victims.infeasible.is(&kind, row) {
         outcome.preemption_mut().unresolved = Some(deficit);
@@ -76,7 +77,7 @@ fn best_move(
 ) -> Option<Move> {
     let mut available = available(pass, row, key, taken);
     for class in pass.matching.classes(row.profile) {
-        // A domain of which the gang has nothing yet is one, too.
+        // Domains in which the gang has no machine are candidates too.
         if let Some(value) = pass.fleet.classes.domain(*class, key) {
             available.entry(value).or_default();
         }
@@ -89,13 +90,14 @@ fn best_move(
         let pick = victims.pick(pass, row, Some(Domain { key, value }), None, gap, taken, policy);
         pick.left.is_zero().then_some(Move { value, have, victims: pick.slots })
     });
+    // Prefer the fewest victims that are in use, then the fewest victims. The name breaks ties.
     moves.min_by_key(|to| {
         let claimed = to.victims.iter().filter(|slot| pass.is_claimed(**slot)).count();
         (claimed, to.victims.len(), pass.symbols.value_text(to.value))
     })
 }
 
-/// What is the gang's for the taking, by domain.
+/// The machines that the gang could use without preempting, by domain.
 fn available(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &PreemptionSet) -> Map<ValueIx, Vec<Slot>> {
     let fleet = pass.fleet;
     let mut available: Map<ValueIx, Vec<Slot>> = Map::default();
@@ -106,7 +108,8 @@ fn available(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &PreemptionSet) -> M
         }
     };
     let unclaimed = |slot: Slot| !pass.is_claimed(slot);
-    // What an equal or higher one claims is not the gang's; a gang's own claims are elsewhere.
+    // Machines claimed at equal or higher precedence are unavailable. The gang's own claims are in another
+    // domain.
     let outranked = |slot: Slot| {
         let by = pass.claimant(slot).map(|by| by.precedence);
         by.is_none_or(|by| by > row.precedence)
@@ -135,7 +138,7 @@ fn available(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &PreemptionSet) -> M
     available
 }
 
-/// Keeps the new domain for the gang and gives back what it acquired in the old one.
+/// Reserves the new domain for the gang, and releases what it acquired in the old one.
 fn carry_out(
     pass: &mut Pass<'_>,
     row: &Row,

@@ -1,4 +1,4 @@
-//! What is lost when a machine is preempted.
+//! The importance of a bound machine: the priority and penalties that a preemption has to weigh.
 
 use bigfleet_types::placement::NodeUse;
 
@@ -7,7 +7,8 @@ use crate::demand::Row;
 use crate::fleet::Importance;
 use crate::pass::Pass;
 
-/// A stake raised to that of the row that claims the machine. Penalties are raised only on a reported machine.
+/// Raises an importance to that of the row that claims the machine. Penalties are raised only on a reported
+/// machine.
 pub(super) fn raised(mut importance: Importance, is_reported: bool, claiming: Option<&Row>) -> Importance {
     if let Some(profile) = claiming.map(|row| &row.need.profile) {
         importance.priority = importance.priority.max(profile.priority());
@@ -19,7 +20,8 @@ pub(super) fn raised(mut importance: Importance, is_reported: bool, claiming: Op
     importance
 }
 
-/// The reported or stamped stake of a bound machine, raised to that of the row that claims it.
+/// The importance of a bound machine from its node report or attribution, raised to that of the row that
+/// claims it.
 pub(crate) fn effective_importance(
     pass: &Pass<'_>,
     slot: Slot,

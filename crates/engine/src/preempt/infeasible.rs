@@ -1,4 +1,4 @@
-//! Infeasible.
+//! Skips the search for gangs that cannot be completed by preemption.
 
 use smallvec::SmallVec;
 
@@ -7,17 +7,19 @@ use crate::base::index::{ClusterIx, ProfileIx, ValueIx};
 use crate::demand::Row;
 use crate::model::resource_vector::ResourceVector;
 
-/// A cluster, a profile, a floor and the domain that Phase 1 recorded.
+/// A cluster, a profile, a minimum unit and the domain that allocation chose.
 type Kind = (ClusterIx, ProfileIx, ResourceVector, Option<ValueIx>);
 
-/// Sizes of gangs that could not preempt. While nothing is given back there are ever fewer victims and ever less to
-/// have, so a gang of the same kind that comes later, is as large and has nothing of its own cannot, either.
+/// Caches, within one pass, the sizes of gangs that found no domain to preempt in.
+///
+/// Victims and free machines only decrease, so a later gang of the same kind that is at least as large and
+/// has no machines of its own fails too. A gang that moves releases machines, which clears the cache.
 #[derive(Debug, Default)]
 pub(super) struct InfeasibleGangs {
     sizes: KeyedMap<Kind, SmallVec<[ResourceVector; 2]>>,
 }
 
-/// How many sizes of a kind are remembered.
+/// The maximum number of sizes kept per kind.
 const SIZES: usize = 16;
 
 impl InfeasibleGangs {

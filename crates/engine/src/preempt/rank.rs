@@ -1,4 +1,5 @@
-//! Ranks one machine as a victim for demand that this engine does not hold, by the rules of its own preemptions.
+//! Ranks one machine as a victim for demand that this engine does not hold, by the rules of its own
+//! preemptions.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -20,14 +21,14 @@ pub struct VictimRank {
 }
 
 impl VictimRank {
-    /// How long its drain may take.
+    /// The grace period of its drain.
     #[must_use]
     pub fn grace(&self) -> Duration {
         self.grace
     }
 
-    /// `None` unless both the priority and the interruption penalty of the machine are below those of the preemptor. A
-    /// machine of a gang is no victim, because the rest of the gang would be lost with it.
+    /// `None` unless both the priority and the interruption penalty of the machine are below those of the
+    /// preemptor. A machine of a gang is never a victim, because the rest of the gang would be lost with it.
     pub(crate) fn of(
         fleet: &Fleet,
         slot: Slot,

@@ -1,4 +1,4 @@
-//! The phase asked once more, for an explanation.
+//! Repeats the victim search of one row, to find the alternatives for an explanation.
 
 use super::victims::Victims;
 use super::{drains, score};
@@ -11,18 +11,18 @@ use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Domain, Pass};
 use crate::state::PreemptionSet;
 
-/// The victims that one row had to pick from.
+/// The state in which one row picked its victims.
 pub(crate) struct Replay {
     victims: Victims,
-    /// What the rows in front of it took.
+    /// The machines that earlier rows took.
     taken: PreemptionSet,
-    /// Where a gang preempts.
+    /// The domain in which a gang preempts.
     domain: Option<Domain>,
     deficit: ResourceVector,
 }
 
 impl Replay {
-    /// `pass` has the claims of Phase 1.
+    /// `pass` must have the claims as of the end of allocation.
     pub(crate) fn new(pass: &Pass<'_>, outcomes: &[Outcome], position: usize, reported: &[bool]) -> Self {
         let (row, outcome) = (pass.rows[position], &outcomes[position]);
         let mut taken = PreemptionSet::default();
@@ -43,7 +43,7 @@ impl Replay {
         Self { victims: Victims::of(pass, [row].into_iter(), reported), taken, domain, deficit }
     }
 
-    /// Whom the row would preempt without these machines.
+    /// The victims that the row would pick if the `excluded` machines did not exist.
     pub(crate) fn pick(
         &mut self,
         pass: &Pass<'_>,
@@ -70,12 +70,12 @@ impl Replay {
     }
 }
 
-/// Whether a row may count on a machine that drains.
+/// Whether a row may count on a draining machine.
 pub(crate) fn may_count_on(row: &Row, is_gang: bool, fleet: &Fleet, slot: Slot) -> bool {
     drains::part(row, is_gang, fleet, fleet.pool(slot)).is_some()
 }
 
-/// How good a victim a machine with this effective stake is.
+/// The victim score of a machine with this effective importance.
 pub(crate) fn score_of(importance: Importance, row: &Row, policy: &Policy) -> i128 {
     let Importance { priority, interruption, reclamation, .. } = importance;
     score::score(&policy.victims, row.need.profile.priority(), priority, interruption, reclamation)

@@ -1,7 +1,7 @@
-//! Phase 2: what Phase 1 left unmet preempts what matters less.
+//! Runs preemption for the rows that allocation left unmet.
 //!
-//! First a Need counts on machines that drain already, then it picks victims. A plain Need takes what it gets, a gang
-//! all or nothing.
+//! A row first counts on machines that are already draining, and then picks victims. A plain row takes what
+//! it can get; a gang takes all or nothing.
 
 use super::victims::Victims;
 use super::{drains, gang, units};
@@ -11,7 +11,8 @@ use crate::pack::Packer;
 use crate::pass::Pass;
 use crate::state::PreemptionSet;
 
-/// Runs the phase for those rows of the pass that lack something. `reported` is by cluster: it has spoken.
+/// Preempts for every unmet row, in precedence order. `reported` says by cluster whether it has reported its
+/// demand.
 pub(crate) fn run<'a>(
     pass: &mut Pass<'a>,
     packer: &mut Packer<'a>,
@@ -26,6 +27,7 @@ pub(crate) fn run<'a>(
     };
     let unmet: Vec<usize> = (0..outcomes.len()).filter(|at| is_unmet(&outcomes[*at])).collect();
     let mut victims = Victims::of(pass, unmet.iter().map(|at| pass.rows[*at]), reported);
+    // From here on, claims only mark the draining machines that some row counts on.
     pass.serve_nobody();
     for at in unmet {
         if outcomes[at].is_packed {

@@ -1,4 +1,4 @@
-//! How good a victim is, and how long it may take to go.
+//! The victim score, and the grace period of a preemption.
 
 use std::time::Duration;
 
@@ -8,12 +8,12 @@ use crate::model::policy::VictimPolicy;
 
 const NANO: i128 = 1_000_000_000;
 
-/// How far the preemptor is above the victim.
+/// The preemptor's priority minus the victim's, at least zero.
 fn gap(preemptor: i32, victim: i32) -> i64 {
     (i64::from(preemptor) - i64::from(victim)).max(0)
 }
 
-/// The grace of a victim's drain: the further below, the shorter.
+/// The grace period of a victim's drain. It shrinks as the priority gap grows.
 pub(crate) fn grace(preemptor: i32, victim: i32) -> Duration {
     Duration::from_secs(match gap(preemptor, victim) {
         900_001.. => 10,
@@ -23,7 +23,8 @@ pub(crate) fn grace(preemptor: i32, victim: i32) -> Duration {
     })
 }
 
-/// The score in nano-points; the highest goes first. Every term is rounded down on its own, so that ties are ties.
+/// The score in nano-points; the highest is preempted first. Each term is rounded down separately, so that
+/// equal inputs tie exactly.
 pub(super) fn score(
     policy: &VictimPolicy,
     preemptor: i32,
@@ -32,7 +33,7 @@ pub(super) fn score(
     reclamation: StampedPenalty,
 ) -> i128 {
     let inverse = |weight: u64, penalty: StampedPenalty| match penalty {
-        // A cent at least.
+        // Penalties below one cent count as one cent.
         StampedPenalty::Finite(dollars) => {
             i128::from(weight) * NANO / i128::from(dollars.nano()).max(NANO / 100)
         }

@@ -9,7 +9,7 @@ use crate::pack::{Packer, Preempted};
 use crate::pass::Pass;
 use crate::state::PreemptionSet;
 
-/// Preempts for the row at a place among the outcomes, and for its gang.
+/// Preempts for the row with outcome index `at`, and for its gang.
 pub(super) fn preempt<'a>(
     pass: &mut Pass<'a>,
     packer: &mut Packer<'a>,
@@ -26,7 +26,7 @@ pub(super) fn preempt<'a>(
             victims.take(pass, &[slot], taken);
             preemption.victims.push(slot);
         } else {
-            // Other rows count on draining machines by their claims.
+            // Other rows test the claims to see which draining machines are available.
             if pass.fleet.state(slot) == MachineState::Draining {
                 pass.claim(slot);
             }

@@ -1,4 +1,4 @@
-//! Groups.
+//! Which machines may be victims, and the order in which they are preempted.
 
 use std::cmp::Reverse;
 
@@ -11,22 +11,23 @@ use crate::fleet::Member;
 use crate::model::policy::Policy;
 use crate::pass::Pass;
 
-/// What makes victims equal, but for the id.
+/// The properties that make victims interchangeable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Kind {
     pub(super) class: ClassIx,
     pub(super) cluster: ClusterIx,
-    /// The reported or stamped one or, if higher, that of the Need that claims the machine.
+    /// From the node report or attribution or, if higher, from the Need that claims the machine.
     pub(super) priority: i32,
     interruption: StampedPenalty,
     reclamation: StampedPenalty,
     occupancy: u8,
-    /// Nobody claims it, no pod is reported on it, and its cluster has spoken.
+    /// It is unclaimed, no pod is reported on it, and its cluster has reported.
     excess: bool,
 }
 
 impl Kind {
-    /// That of a machine, if it may be preempted. One that lost its stamps is nobody's prey before its cluster has `has_reported`.
+    /// The kind of a machine; `None` if it may not be preempted. A machine without attribution is protected
+    /// until its cluster has reported.
     pub(super) fn of(
         pass: &Pass<'_>,
         member: &Member,
@@ -60,7 +61,7 @@ impl Kind {
     }
 }
 
-/// Victims of one kind, in the order of ids.
+/// Victims of one kind, in id order.
 #[derive(Debug)]
 pub(super) struct VictimGroup {
     pub(super) kind: Kind,
@@ -69,5 +70,6 @@ pub(super) struct VictimGroup {
     pub(super) next: usize,
 }
 
-/// Excess first, then by score, then the less occupied, then the less valuable. Ids break ties.
+/// The order of victims: excess first, then higher score, lower occupancy and lower penalties. Machine ids
+/// break ties.
 pub(super) type Order = (bool, Reverse<i128>, u8, StampedPenalty, StampedPenalty);

@@ -1,6 +1,7 @@
-//! Where rows that look for the same victims go on searching: a row looks at few heaps, not at all of them.
+//! A priority queue of victim groups, shared by the rows of one pass that look for the same victims.
 //!
-//! Machines that are taken stay taken, so the place that a heap had when it was last looked at is never too late.
+//! Victims are never given back, so a group's cached rank is a lower bound and is updated lazily. A row
+//! therefore examines few groups.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -16,26 +17,26 @@ use crate::model::resource_vector::ResourceVector;
 use crate::pass::Pass;
 use crate::state::PreemptionSet;
 
-/// Where a class lies, by rule of the spread.
+/// The domains of a class, one per spread rule.
 pub(super) type Domains = SmallVec<[Option<ValueIx>; 1]>;
 
-/// Heaps in order.
+/// Victim groups in the order of preemption.
 #[derive(Debug)]
 pub(super) struct VictimQueue {
     chunks: Vec<Chunk>,
-    /// All before this one are used up.
+    /// All chunks before this one are exhausted.
     first: usize,
 }
 
-/// Heaps of equal order in the same domains.
+/// Groups with equal order and equal spread domains.
 #[derive(Debug)]
 struct Chunk {
     order: Order,
-    /// That of any heap.
+    /// The class of any of its groups.
     class: ClassIx,
-    /// By rank of the first machine that was not taken when the heap was last looked at.
+    /// The groups, by the cached rank of their first available machine.
     by_rank: BTreeSet<(u32, usize)>,
-    /// How many heaps of the line are in each cluster.
+    /// The number of these groups in each cluster.
     clusters: Map<ClusterIx, usize>,
 }
 
@@ -69,20 +70,21 @@ pub(super) struct Search<'s, 'a> {
     row: &'s Row,
     taken: &'s PreemptionSet,
     groups: &'s mut [VictimGroup],
-    /// The chunks looked at, by position.
+    /// The chunks opened so far, by position.
     open: Map<usize, Opened>,
-    /// The chunks before this one have nothing that helps.
+    /// No chunk before this one helps the row.
     from: usize,
-    /// How many heaps and machines were looked at.
+    /// The number of groups and machines examined.
     pub(super) examined: usize,
 }
 
-/// A chunk that the search looks at.
+/// A chunk that the search has opened.
 #[derive(Default)]
 struct Opened {
-    /// The next machine of each heap taken out of the line, and its place in the heap.
+    /// For each group taken out of the chunk: the rank of its next machine, the group, and that machine's
+    /// index.
     heads: BinaryHeap<Reverse<(u32, usize, usize)>>,
-    /// Which heaps those were.
+    /// The groups taken out, which [`Search::finish`] puts back.
     out: Vec<usize>,
 }
 
@@ -96,7 +98,7 @@ impl<'s, 'a> Search<'s, 'a> {
         Self { pass, row, taken, groups, open: Map::default(), from: 0, examined: 0 }
     }
 
-    /// The next victim: of the first chunks of equal order that have one, that with the smallest id.
+    /// The next victim: the machine with the smallest id in the first chunks of equal order that have one.
     pub(super) fn next(
         &mut self,
         queue: &mut VictimQueue,
@@ -148,7 +150,7 @@ impl<'s, 'a> Search<'s, 'a> {
                 let rest = slots.get(*next..).unwrap_or_default();
                 *next += rest.iter().take_while(|slot| self.taken.has(**slot)).count();
                 let Some(slot) = slots.get(*next) else {
-                    // Used up for good.
+                    // The group is exhausted for all rows.
                     chunk.clusters.entry(kind.cluster).and_modify(|groups| *groups -= 1);
                     continue;
                 };
@@ -162,13 +164,13 @@ impl<'s, 'a> Search<'s, 'a> {
             if self.row.usable_capacity(capacity).reduces(left) {
                 return Some(rank);
             }
-            // What is missing only shrinks: the heap helps no more.
+            // The deficit only shrinks, so this group will not help the row again.
             self.examined += 1;
             heads.pop();
         }
     }
 
-    /// Takes the head of a chunk.
+    /// Takes the first machine of a chunk.
     fn take(&mut self, at: usize) -> Option<(Slot, ClassIx)> {
         let heads = &mut self.open.get_mut(&at)?.heads;
         let Reverse((_, group, place)) = heads.pop()?;
@@ -181,7 +183,7 @@ impl<'s, 'a> Search<'s, 'a> {
         Some((slots[place], kind.class))
     }
 
-    /// Puts the heaps back that were looked at.
+    /// Puts the opened groups back into the queue.
     pub(super) fn finish(self, queue: &mut VictimQueue) {
         for (at, opened) in self.open {
             let ranked = opened.out.into_iter().map(|group| {

@@ -1,4 +1,4 @@
-//! Who may be preempted: machines of other clusters that matter less, in heaps of equals.
+//! Finds and picks victims: machines of other clusters with a lower priority.
 
 use std::collections::BTreeSet;
 
@@ -16,26 +16,25 @@ use crate::pack::VictimList;
 use crate::pass::{Domain, Pass};
 use crate::state::PreemptionSet;
 
-/// What rows that look for the same victims have in common: profile, floor, the lanes in which machines are to help,
-/// and whether these count in whole gangs.
+/// What rows that share a victim queue have in common: profile, minimum unit, missing dimensions, and whether
+/// they are folds.
 type QueueKey = (ProfileIx, ResourceVector, DimensionSet, bool);
 
-/// All victims of a pass, the lowest priority first.
+/// All possible victims of one pass, the lowest priority first.
 #[derive(Debug)]
 pub(super) struct Victims {
     groups: Vec<VictimGroup>,
     of_class: Map<ClassIx, Vec<usize>>,
-    /// By prey and, for gangs, domain.
+    /// By key and, for gangs, by domain. Built on first use.
     queues: KeyedMap<QueueKey, Map<Option<ValueIx>, VictimQueue>>,
-    /// Gangs that found no domain to preempt in: no larger one will, either.
     pub(super) infeasible: InfeasibleGangs,
-    /// How many heaps and machines rows looked at.
+    /// The number of groups and machines examined.
     pub(super) examined: usize,
 }
 
 impl Victims {
-    /// Finds every machine that one of these rows might preempt. Looks only at clusters that have one of a class that matches,
-    /// stamped with a lower priority.
+    /// Finds every machine that one of these rows might preempt. It scans only the clusters that have a
+    /// matching machine of lower priority.
     pub(super) fn of<'r>(pass: &Pass<'_>, rows: impl Iterator<Item = &'r Row>, reported: &[bool]) -> Self {
         let fleet = pass.fleet;
         let priorities: Map<ProfileIx, i32> =
@@ -55,7 +54,8 @@ impl Victims {
         for cluster in preemptible.collect::<BTreeSet<_>>() {
             let (mut by_kind, mut by_info) = (KeyedMap::default(), Map::default());
             for member in fleet.membership.of(cluster) {
-                // Few machines of a cluster differ in what makes their kind.
+                // Few machines of a cluster differ in these properties, so the kind is computed once for each
+                // combination.
                 let group =
                     by_info.entry((member.class, member.info, member.claim.get())).or_insert_with(|| {
                         let highest = *highest.get(&member.class)?;
@@ -69,7 +69,7 @@ impl Victims {
                 group.iter().for_each(|group| groups[*group].slots.push(member.slot));
             }
         }
-        // Lines that differ only in stamps that do not matter here come together.
+        // A group may combine machines of several attributions, so it needs sorting.
         groups.iter_mut().for_each(|group| group.slots.sort_by_key(|slot| fleet.rank(*slot)));
         groups.sort_by_key(|group| group.kind.priority);
         let mut of_class: Map<ClassIx, Vec<usize>> = Map::default();
@@ -85,13 +85,13 @@ impl Victims {
         }
     }
 
-    /// Starts anew, after machines that were taken no longer are.
+    /// Resets all cursors, which is needed after victims were given back.
     pub(super) fn rewind(&mut self) {
         self.groups.iter_mut().for_each(|group| group.next = 0);
         self.queues.clear();
     }
 
-    /// Victims of a plain Need: those that the pass can find, be it enough or not.
+    /// Picks victims for a plain row, even if they do not cover its deficit.
     #[allow(clippy::too_many_arguments, reason = "a search names what it must respect")]
     pub(super) fn pick_plain(
         &mut self,
@@ -110,8 +110,7 @@ impl Victims {
         self.pick(pass, row, None, spread, deficit, taken, policy)
     }
 
-    /// Victims in the order of their score until they cover the deficit, then without those that the others make
-    /// superfluous.
+    /// Picks victims in order until they cover the deficit, then drops the redundant ones.
     #[allow(clippy::too_many_arguments, reason = "a search names what it must respect")]
     pub(super) fn pick(
         &mut self,
@@ -147,13 +146,15 @@ impl Victims {
             search.finish(queue);
         }
         self.queues.insert(queue_key, queues);
+        // Dropping a victim could break a spread, so rows with one keep all of theirs.
         if pick.left.is_zero() && spread.is_none() {
             trim::surplus(pass, row, &deficit, &mut pick.slots);
         }
         pick
     }
 
-    /// The heaps that a row may prey on, those of its own cluster included, in order.
+    /// Builds the victim queues of a row, by domain. They include its own cluster, because other rows share
+    /// them.
     fn build_queues(
         &mut self,
         pass: &Pass<'_>,
@@ -191,7 +192,7 @@ impl Victims {
         found.into_iter().map(|(domain, found)| (domain, queue(found))).collect()
     }
 
-    /// The victims of some classes for a preemptor of a cluster, the least harmful first.
+    /// The victims of some classes for a preemptor in `cluster`, the least harmful first.
     pub(super) fn by_harm(
         &mut self,
         is_wanted: impl Fn(ClassIx) -> bool,
@@ -218,7 +219,7 @@ impl Victims {
         groups.map(group).collect()
     }
 
-    /// Makes picked machines victims.
+    /// Records picked machines as victims.
     pub(super) fn take(&self, pass: &Pass<'_>, slots: &[Slot], taken: &mut PreemptionSet) {
         let priority = |slot: &Slot| {
             effective_importance(pass, *slot, pass.claimant(*slot))
@@ -228,7 +229,7 @@ impl Victims {
     }
 }
 
-/// A group of victims in the order picked, and what of the deficit they leave.
+/// Victims in the order picked, and the deficit that remains.
 pub(super) struct Pick {
     pub(super) slots: Vec<Slot>,
     pub(super) left: ResourceVector,

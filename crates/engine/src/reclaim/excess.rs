@@ -1,4 +1,4 @@
-//! Configured machines that nobody claims: their clocks, and the clusters by the first of these.
+//! Excess timers: since when each Configured machine has been unclaimed.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::base::prefetch;
 use crate::fleet::Fleet;
 use crate::state::{Claims, Unclaimed};
 
-/// Sorts a cluster that has a machine which does not wait in front of all others.
+/// Sorts a cluster first if one of its machines is reclaimed without delay.
 pub(super) const AT_ONCE: UnixNanos = UnixNanos(i64::MIN);
 
 /// Whether an excess machine is reclaimed without delay.
@@ -18,7 +18,8 @@ pub(super) fn goes_at_once(fleet: &Fleet, slot: Slot) -> bool {
     matches!(fleet.node_use(slot), Some(NodeUse::Drained | NodeUse::Failed))
 }
 
-/// Since when the first machine of each cluster waits that may go.
+/// Indexes clusters by the oldest timer among their releasable excess machines. A cluster's entry is
+/// recomputed whenever it is walked.
 #[derive(Debug, Default)]
 pub(crate) struct Excess {
     by_cluster: Vec<Option<UnixNanos>>,
@@ -26,8 +27,8 @@ pub(crate) struct Excess {
 }
 
 impl Excess {
-    /// Starts the clocks of what is unclaimed and stops those of all others in the same clusters. `reported` is by cluster: demand
-    /// that is not known makes no machine excess. Says at how many machines it looked.
+    /// In the walked clusters, starts the timers of unclaimed machines and stops all others. A cluster that
+    /// has not `reported` has no excess. Returns the number of machines examined.
     pub(crate) fn update(
         &mut self,
         fleet: &mut Fleet,
@@ -72,7 +73,7 @@ impl Excess {
         }
     }
 
-    /// The clusters with a machine that may go, those in front where one waits longest.
+    /// The clusters with a releasable excess machine, the oldest timer first.
     pub(super) fn in_order(&self) -> impl Iterator<Item = (UnixNanos, ClusterIx)> {
         self.in_order.iter().copied()
     }

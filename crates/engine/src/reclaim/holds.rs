@@ -1,4 +1,4 @@
-//! Idle machines that go when their hold ends, by its end.
+//! Idle holds: when each Idle machine may be deleted.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,14 +11,15 @@ use crate::fleet::Fleet;
 use crate::model::place::Place;
 use crate::model::policy::Policy;
 
-/// The ends of all holds.
+/// Indexes Idle machines by the end of their hold. An entry is recomputed when its machine changes.
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
     ends: BTreeSet<(UnixNanos, Slot)>,
     of: Map<Slot, UnixNanos>,
 }
 
-/// Since when a machine is Idle and how long it is held; `None`: it is no Idle machine that may go, or is held for ever.
+/// Since when a machine has been Idle, and its hold. `None` if it is not a releasable Idle machine, or is
+/// held for ever.
 pub(super) fn hold(fleet: &Fleet, slot: Slot, policy: &Policy) -> Option<(UnixNanos, Duration)> {
     if !fleet.releasable(slot) || !matches!(fleet.place(slot)?, Place::Idle | Place::Held) {
         return None;
@@ -27,7 +28,7 @@ pub(super) fn hold(fleet: &Fleet, slot: Slot, policy: &Policy) -> Option<(UnixNa
 }
 
 impl Holds {
-    /// Looks at all machines.
+    /// Builds the index from all Idle machines.
     pub(crate) fn reset(&mut self, fleet: &Fleet, policy: &Policy) {
         let idle = fleet.pools.all().filter(|pool| matches!(pool.place, PlaceIx::IDLE | PlaceIx::HELD));
         let held = idle
@@ -39,7 +40,7 @@ impl Holds {
         self.ends = ends.into_iter().collect();
     }
 
-    /// Looks again at machines that are or were Idle.
+    /// Updates the entries of machines that became Idle or stopped being Idle.
     pub(crate) fn catch_up(&mut self, fleet: &Fleet, policy: &Policy, slots: &[Slot]) {
         for slot in slots {
             if let Some(end) = self.of.remove(slot) {
@@ -53,7 +54,7 @@ impl Holds {
         }
     }
 
-    /// The machines, those whose holds end first in front.
+    /// The machines, the earliest end first.
     pub(super) fn in_order(&self) -> impl Iterator<Item = Slot> {
         self.ends.iter().map(|(_, slot)| *slot)
     }

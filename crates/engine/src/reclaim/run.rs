@@ -1,4 +1,5 @@
-//! Phase 3: what no Need claims goes. Configured machines are reclaimed, Idle ones given back when their hold ends.
+//! Runs reclaim: Reclaim actions for unclaimed Configured machines, and Delete actions for Idle machines
+//! whose hold has ended.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -15,19 +16,19 @@ use crate::model::policy::Policy;
 use crate::model::symbols::Symbols;
 use crate::state::{Claims, PreemptionSet};
 
-/// What the phase found.
+/// The result of reclaim.
 #[derive(Debug, Default)]
 pub(crate) struct Releases {
     /// Reclaims by cluster and release order, then Deletes by id.
     pub(crate) actions: Vec<Action>,
-    /// The earliest time after this pass at which more would go, if nothing else changed.
+    /// The earliest time at which another machine becomes due, if nothing else changes.
     pub(crate) next_deadline: Option<UnixNanos>,
-    /// At how many machines the phase looked.
+    /// The number of machines examined.
     pub(crate) examined: u64,
 }
 
 impl Releases {
-    /// Whether a wait is over; notes its end when it is not.
+    /// Whether a wait has ended. If not, its end is a candidate for `next_deadline`.
     fn is_due(&mut self, since: UnixNanos, wait: Duration, now: UnixNanos) -> bool {
         let is_over = now.since(since) >= wait;
         if !is_over {
@@ -47,7 +48,7 @@ pub(crate) struct Candidates<'s> {
     pub(crate) holds: &'s Holds,
 }
 
-/// Runs the phase over the excess of all clusters and the Idle machines with a hold.
+/// Finds the excess machines and the Idle machines that are due at `now`.
 pub(crate) fn run(
     fleet: &Fleet,
     symbols: &Symbols,
@@ -58,7 +59,9 @@ pub(crate) fn run(
     let mut releases = Releases::default();
     let (mut reclaims, mut deletes): (Vec<Slot>, Vec<Slot>) = Default::default();
     for (earliest, cluster) in excess.in_order() {
-        // Where the first is not due no other is, nor any of the clusters that follow. But those that are taken do not wait.
+        // Clusters are sorted by their oldest timer, so the scan can stop at the first that is not due. If
+        // machines were preempted, that timer may belong to a victim, and the scan goes on until the deadline
+        // is certain.
         let is_later = |deadline| deadline <= earliest.after(policy.reclaim_after);
         if earliest != AT_ONCE
             && (taken.is_empty() || releases.next_deadline.is_some_and(is_later))
@@ -69,7 +72,7 @@ pub(crate) fn run(
         let slots = fleet.membership.excess(cluster);
         releases.examined += slots.len() as u64;
         for slot in slots {
-            // A clock that does not seem to run was started at the very time that means never.
+            // A timer that was started at `i64::MIN` reads as not running.
             let since = fleet.excess_since(*slot).unwrap_or(UnixNanos(i64::MIN));
             if fleet.releasable(*slot)
                 && !taken.has(*slot)
@@ -88,10 +91,11 @@ pub(crate) fn run(
         if releases.is_due(since, hold, now) {
             deletes.push(slot);
         } else if since.after(hold) > now {
-            // All others end later.
+            // All remaining holds end later.
             break;
         }
     }
+    // Release order within a cluster: the least disruptive first, then the most expensive.
     reclaims.sort_by_cached_key(|slot| {
         let cluster = symbols.rank(fleet.owner(*slot).cluster);
         let reclamation = fleet.binding(*slot).map(|binding| binding.reclamation);

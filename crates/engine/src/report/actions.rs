@@ -1,4 +1,4 @@
-//! The actions of Phases 1 and 2.
+//! Builds the actions of allocation and preemption from the outcomes of a pass.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::pass::Pass;
 use crate::preempt;
 use crate::state::PreemptionSet;
 
-/// All acquisitions of the rows of a pass, whose outcomes these are, then all preemptions.
+/// All Bootstrap and Provision actions, then all Preempt actions. `outcomes` is parallel to `pass.rows`.
 pub(crate) fn of(pass: &Pass<'_>, outcomes: &[Outcome], taken: &PreemptionSet) -> Vec<Action> {
     let mut actions = Vec::with_capacity(outcomes.iter().map(|outcome| outcome.acquired.len()).sum());
     for (rows, outcomes) in pass.rows.chunks(prefetch::BATCH).zip(outcomes.chunks(prefetch::BATCH)) {
@@ -28,7 +28,7 @@ pub(crate) fn of(pass: &Pass<'_>, outcomes: &[Outcome], taken: &PreemptionSet) -
     actions
 }
 
-/// The actions that carry out what a row acquired.
+/// Appends one action for each machine that a row acquired.
 fn acquisitions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, actions: &mut Vec<Action>) {
     let action = |slot: &Slot| {
         let kind = match pass.fleet.state(*slot) {
@@ -49,7 +49,7 @@ fn acquisitions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, actions: &mut Vec
     actions.extend(outcome.acquired.iter().map(action));
 }
 
-/// The preemptions that a row ordered.
+/// Appends one action for each victim of a row.
 fn preemptions(
     pass: &Pass<'_>,
     row: &Row,

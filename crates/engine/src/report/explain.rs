@@ -1,4 +1,4 @@
-//! The explain layer.
+//! Explanations of a decision, computed on request.
 
 mod explainer;
 mod explanation;

@@ -9,8 +9,8 @@ use crate::model::decision::{SameVerdict, Shortfall, UnmetReason, Unserved, Verd
 use crate::pack::Packed;
 use crate::pass::Pass;
 
-/// Writes the verdict of a row and gives its shortfall. Pods that wait for a preempted machine count as served. A replacement
-/// row asks for nothing that a pod needs, so it is always satisfied.
+/// Writes the verdict of a row and returns its shortfall. Pods that wait for a preempted machine count as
+/// served. A replacement row asks for nothing that a pod needs, so it is always satisfied.
 pub(crate) fn write(
     verdicts: &mut Verdicts,
     pass: &Pass<'_>,

@@ -1,4 +1,4 @@
-//! One verdict per Need: what it got, what it lacks and why.
+//! Writes verdicts and shortfalls from the outcomes of a pass.
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use crate::model::step::RowHandle;
 use crate::model::symbols::Symbols;
 use crate::pass::Pass;
 
-/// Counts above this are cut.
+/// The cap on each count of matching supply.
 const SUPPLY_CAP: u16 = 256;
 
-/// The verdict of a row that came, until the next decision says what became of it.
+/// The initial verdict of a new row, which the next decision fills in.
 pub(crate) fn blank(row: &Row, symbols: &Symbols) -> Verdict {
     let gangs = |needs: &Arc<[_]>| Gangs::new(symbols.name(row.cluster).clone(), needs.clone(), needs.len());
     Verdict {
@@ -40,7 +40,8 @@ pub(crate) fn blank(row: &Row, symbols: &Symbols) -> Verdict {
     }
 }
 
-/// Writes down what a pass found. A verdict that stays as it is stays the same value in memory.
+/// Updates the verdicts from an allocation. An unchanged verdict keeps its allocation, so consumers can
+/// compare by pointer.
 pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, allocation: &Allocation) {
     for served in allocation.served.chunks(prefetch::BATCH) {
         verdicts.prefetch_all(served.iter().map(|(handle, _)| *handle));
@@ -79,21 +80,21 @@ pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, allocation: &Alloc
     }
 }
 
-/// The part of a verdict that says what became of a row.
+/// The fields of a verdict that a pass computes.
 #[derive(PartialEq)]
 pub(super) struct Finding {
     pub(super) residual: Resources,
-    /// Claimed, to be bootstrapped, to be provisioned.
+    /// The numbers of machines claimed, to be bootstrapped and to be provisioned.
     pub(super) machines: [u32; 3],
     pub(super) reason: UnmetReason,
     pub(super) supply: Option<MatchingSupply>,
     pub(super) preemption: Option<Preemption>,
-    /// How many gangs of a fold are not satisfied.
+    /// The number of unsatisfied gangs in a fold.
     pub(super) unmet_gangs: usize,
 }
 
 impl Finding {
-    /// That of a row which so many credited machines cover.
+    /// The finding of a row that `claimed` credited machines cover.
     fn served(claimed: u32) -> Self {
         let (residual, reason) = (Resources::EMPTY, UnmetReason::Unspecified);
         Self { residual, machines: [claimed, 0, 0], reason, supply: None, preemption: None, unmet_gangs: 0 }
@@ -123,7 +124,7 @@ impl Finding {
     }
 }
 
-/// Judges rows that credit does not cover, and counts supply once for all that see the same.
+/// Computes the findings of rows that credit does not cover. It caches the matching supply for one pass.
 #[derive(Debug, Default)]
 struct Evaluator {
     supply: KeyedMap<(ProfileIx, ResourceVector, DimensionSet), MatchingSupply>,
@@ -159,7 +160,7 @@ impl Evaluator {
     }
 }
 
-/// How many machines some classes have.
+/// The total supply of some classes.
 pub(super) fn supply_of<'c>(pass: &Pass<'_>, classes: impl Iterator<Item = &'c ClassIx>) -> MatchingSupply {
     let (mut idle, mut configured, mut speculative) = (0u64, 0u64, 0u64);
     for supply in classes.map(|class| pass.fleet.classes.supply(*class)) {
@@ -190,7 +191,7 @@ pub(super) fn preemption(pass: &Pass<'_>, outcome: &Outcome) -> Option<Preemptio
     })
 }
 
-/// Says in the verdict of a row what it wants now.
+/// Updates the Need in a row's verdict.
 pub(crate) fn update_demand(verdict: &mut Verdict, row: &Row) {
     verdict.need = row.need.clone();
     if let Some(needs) = &row.gangs {
@@ -199,7 +200,7 @@ pub(crate) fn update_demand(verdict: &mut Verdict, row: &Row) {
     }
 }
 
-/// The first reason that holds.
+/// The first reason that applies.
 fn reason(outcome: &Outcome, supply: Option<MatchingSupply>) -> UnmetReason {
     let Some(supply) = supply else { return UnmetReason::Unspecified };
     if outcome.choice.as_ref().is_some_and(|choice| !choice.satisfiable) {
@@ -213,7 +214,7 @@ fn reason(outcome: &Outcome, supply: Option<MatchingSupply>) -> UnmetReason {
     }
 }
 
-/// Writes down where a gang goes.
+/// Writes a gang's domain and candidates, if they changed.
 fn write_domain(verdicts: &mut Verdicts, handle: RowHandle, choice: &Choice, symbols: &Symbols) {
     verdicts.subscribe(handle, choice.shared_list);
     let domain = choice.domain.and_then(|domain| symbols.value_text(domain.value));
@@ -223,7 +224,7 @@ fn write_domain(verdicts: &mut Verdicts, handle: RowHandle, choice: &Choice, sym
             .iter()
             .filter_map(|coverage| Some((symbols.value_text(coverage.value)?, coverage.per_mille)))
     };
-    // Each text is kept once.
+    // Strings are interned, so comparing pointers is enough.
     let is_there = |known: &SameVerdict| {
         known.domain.as_ref().map(Arc::as_ptr) == domain.map(Arc::as_ptr)
             && known.satisfiable == choice.satisfiable
@@ -243,7 +244,7 @@ fn write_domain(verdicts: &mut Verdicts, handle: RowHandle, choice: &Choice, sym
         if !is_there(same) {
             (same.domain, same.satisfiable) = (domain.cloned(), choice.satisfiable);
         }
-        // Most candidates stay, and their texts are not counted down and up again.
+        // Most candidates remain. Reordering them in place avoids atomic updates of their reference counts.
         let candidates = &mut same.candidates;
         for (at, (text, per_mille)) in named().enumerate() {
             let known = (at..candidates.len()).find(|other| Arc::ptr_eq(&candidates[*other].domain, text));
@@ -259,7 +260,7 @@ fn write_domain(verdicts: &mut Verdicts, handle: RowHandle, choice: &Choice, sym
     }
 }
 
-/// Of a folded Need's gangs the first are satisfied, as many as its machines hold.
+/// The number of a fold's gangs that its machines do not hold.
 fn unmet_gangs(pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> usize {
     let Some(needs) = row.gangs.as_ref().filter(|_| !outcome.residual.is_zero()) else { return 0 };
     let whole = |slot| pass.fleet.capacity(slot).whole_units(&row.min_unit);
@@ -267,7 +268,7 @@ fn unmet_gangs(pass: &Pass<'_>, row: &Row, outcome: &Outcome) -> usize {
     needs.len().saturating_sub(usize::try_from(covered).unwrap_or(0))
 }
 
-/// What no phase could meet of Needs that lack something, in the order of the report.
+/// The deficits that no phase could meet, in the order of `Decisions::shortfalls`.
 pub(crate) fn shortfalls<'o>(
     symbols: &Symbols,
     unmet: impl Iterator<Item = (&'o Row, &'o Outcome)>,

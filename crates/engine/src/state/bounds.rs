@@ -1,16 +1,17 @@
-//! What a row still lacks as it takes machine after machine, and how much else it might want and take the same ones.
+//! Tracks a row's deficit while it takes machines, and derives the range of demand that would take the same
+//! machines.
 
 use smallvec::SmallVec;
 
 use crate::model::resource_vector::ResourceVector;
 
-/// One resource of a row on its way.
+/// The progress in one dimension.
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Progress {
     wanted: i64,
-    /// What the machines so far offer, up to the one that covers the lane.
+    /// The sum of the machines taken, up to the one that covers this dimension.
     taken: i64,
-    /// The same without the last of them.
+    /// The same sum without the last of these machines.
     before: i64,
 }
 
@@ -20,16 +21,16 @@ impl Progress {
     }
 }
 
-/// What a row lacks.
+/// The uncovered part of a row's aggregate.
 #[derive(Debug, Default)]
 pub(crate) struct Deficit {
     dimensions: Vec<Progress>,
-    /// How many are not covered.
+    /// The number of dimensions that are not covered.
     open: usize,
 }
 
 impl Deficit {
-    /// Begins anew, with nothing taken.
+    /// Starts over with no machine taken.
     pub(crate) fn reset(&mut self, wanted: &ResourceVector) {
         self.dimensions.clear();
         self.dimensions.extend(wanted.amounts().iter().map(|wanted| Progress {
@@ -44,7 +45,7 @@ impl Deficit {
         self.open == 0
     }
 
-    /// Takes a machine of this worth, by lane, if it lessens what is missing. Says whether it does.
+    /// Takes a machine with this usable capacity if it reduces the deficit, and returns whether it did.
     pub(crate) fn take(&mut self, usable: &[i64]) -> bool {
         let mut helps = false;
         for (progress, amount) in self.dimensions.iter_mut().zip(usable) {
@@ -57,13 +58,13 @@ impl Deficit {
         helps
     }
 
-    /// How many machines of this worth would each lessen what is missing.
+    /// The number of machines with this usable capacity that would each reduce the deficit.
     pub(crate) fn room_for(&self, usable: &[i64]) -> usize {
         let numbers = self.dimensions.iter().zip(usable).map(|(progress, amount)| progress.room_for(*amount));
         usize::try_from(numbers.max().unwrap_or(0)).unwrap_or(usize::MAX)
     }
 
-    /// [`Self::take`], so many times.
+    /// [`Self::take`], `number` times.
     pub(crate) fn take_many(&mut self, usable: &[i64], number: usize) {
         let Some(but_one) = number.checked_sub(1).and_then(|number| i64::try_from(number).ok()) else {
             return;
@@ -78,7 +79,7 @@ impl Deficit {
         self.dimensions.iter().map(|progress| (progress.wanted - progress.taken).max(0)).collect()
     }
 
-    /// `None`: the row is not covered.
+    /// The bounds of the machines taken; `None` if the row is not covered.
     pub(crate) fn bounds(&self) -> Option<DemandBounds> {
         self.is_closed().then(|| {
             DemandBounds(self.dimensions.iter().map(|progress| (progress.before, progress.taken)).collect())
@@ -86,13 +87,16 @@ impl Deficit {
     }
 }
 
-/// Bounds of what a row wants, by lane: more than the first amount, and at most the second. Along the machines that it takes,
-/// each lane is covered by the same one for all amounts between them, so the walk passes and takes the same ones.
+/// The range of aggregates for which a row takes the same machines: in each dimension, above the first amount
+/// and at most the second.
+///
+/// Within it, each dimension is completed by the same machine, so the cached result of the row's steps stays
+/// valid.
 #[derive(Debug)]
 pub(crate) struct DemandBounds(SmallVec<[(i64, i64); 4]>);
 
 impl DemandBounds {
-    /// Whether a row that wants so much takes the same machines.
+    /// Whether an aggregate is within the bounds.
     pub(crate) fn allows(&self, wanted: &ResourceVector) -> bool {
         let amounts = wanted.amounts();
         let dimensions = 0..self.0.len().max(amounts.len());

@@ -1,41 +1,42 @@
-//! What became of the machines of a cluster since its last walk, and who minds.
+//! Invalidation of steps within a cluster.
 //!
-//! What credit gives a row in a turn follows from which machines of its cluster no earlier turn claims. So a turn has the same
-//! result again, and is not taken, unless a machine that it could use is in other hands than before.
+//! The result of a step depends only on the cluster's machines that no earlier step claims. It stays valid
+//! unless a machine that the step could use was added to or removed from that set.
 
 use smallvec::SmallVec;
 
 use crate::base::bits::ClassBits;
 use crate::base::index::{AttributionIx, ClassIx};
 
-/// For what a turn is taken again. Each includes those before it.
+/// The changes that invalidate a step's cached result. Each variant includes those before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Trigger {
-    /// Nothing: the second turn of a row that the first one settles.
+    /// No change: the second step of a row that its first step covers.
     Never,
-    /// One more machine with the row's stamp.
+    /// A machine with the row's attribution became available.
     OwnAdded,
-    /// One more that matches. Those that it passed were of no use to it.
+    /// A matching machine became available. Losing one that the step skipped does not matter.
     MatchAdded,
-    /// One less that matches, too: a gang compares all that there is.
+    /// A matching machine became available or unavailable. A gang compares all of them.
     MatchChanged,
-    /// It is taken in the next walk, whatever happens.
+    /// The step runs in the next walk regardless of changes.
     Always,
 }
 
-/// The news of one cluster.
+/// The machines that became available or unavailable in one cluster since its last walk, by class and
+/// attribution.
 #[derive(Debug, Default)]
 pub(crate) struct ChangeSet {
-    /// All turns are due, so nothing is noted.
+    /// Every step runs anyway, so nothing is recorded.
     pub(crate) all_invalid: bool,
-    /// Those of `added`, in ascending order.
+    /// The attributions of added machines and of changed drains, in ascending order.
     attributions: SmallVec<[AttributionIx; 4]>,
     added: ClassBits,
     removed: ClassBits,
 }
 
 impl ChangeSet {
-    /// Later turns may find a machine that they did not find, or find it in another part of the walk.
+    /// Records that a machine became available to later steps, or moved to another part of their credit.
     pub(crate) fn added(&mut self, class: ClassIx, attribution: AttributionIx) {
         if !self.all_invalid {
             self.added.insert(class);
@@ -43,21 +44,21 @@ impl ChangeSet {
         }
     }
 
-    /// Later turns may miss a machine that they found.
+    /// Records that a machine became unavailable to later steps.
     pub(crate) fn removed(&mut self, class: ClassIx) {
         if !self.all_invalid {
             self.removed.insert(class);
         }
     }
 
-    /// Something happened that concerns only the rows of a stamp.
+    /// Records a change that affects only the rows with this attribution.
     pub(crate) fn attribution_changed(&mut self, attribution: AttributionIx) {
         if let Err(at) = self.attributions.binary_search(&attribution) {
             self.attributions.insert(at, attribution);
         }
     }
 
-    /// Whether a turn of a row with this stamp is taken. `matches`: the classes that match the row, 64 in a word.
+    /// Whether a step has to run. `matches` returns the dense bit set of the classes that match its row.
     pub(crate) fn invalidates<'m>(
         &self,
         trigger: Trigger,

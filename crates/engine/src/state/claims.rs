@@ -1,4 +1,4 @@
-//! Who claims which machine, from one pass to the next.
+//! Which row claims which machine.
 
 use std::ops::Range;
 
@@ -6,13 +6,13 @@ use crate::base::buffers::grow_column;
 use crate::base::index::{ClusterIx, PoolIx, RowIx, Slot};
 use crate::fleet::Fleet;
 
-/// Who has claimed a machine.
+/// The row that claims a machine, or one of two markers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Claim(u32);
 
 impl Claim {
     pub(crate) const NOBODY: Self = Self(u32::MAX);
-    /// A Need counts on a draining machine without having it.
+    /// A Need counts on this draining machine, but does not own it yet.
     pub(crate) const COUNTED: Self = Self(u32::MAX - 1);
 
     pub(crate) fn of(row: RowIx) -> Self {
@@ -24,10 +24,10 @@ impl Claim {
     }
 }
 
-/// What is left of a pool.
+/// The unclaimed part of a pool.
 #[derive(Debug, Clone, Copy, Default)]
 struct Left {
-    /// How many members nobody claimed.
+    /// The number of unclaimed members.
     free: u32,
     /// Every member before this position is claimed.
     cursor: u32,
@@ -39,17 +39,20 @@ impl Left {
     }
 }
 
-/// All claims. Those on machines of rosters outlive a pass; those on machines of pools are made anew in each.
+/// All claims.
+///
+/// Claims on a cluster's own machines persist across passes, until the machine changes or its step runs
+/// again. Claims on pooled machines are released at the start of every pass.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
     by_slot: Vec<Claim>,
     by_pool: Vec<Left>,
-    /// What was claimed of pools or given back, in the order of events.
+    /// Every claim and release of a pooled machine in this pass, in order.
     pooled: Vec<(Slot, PoolIx)>,
 }
 
 impl Claims {
-    /// Nobody claims anything.
+    /// No machine is claimed.
     pub(crate) fn none(fleet: &Fleet) -> Self {
         let by_pool = (0..fleet.pools.len()).map(|at| Left::all(fleet, PoolIx::new(at))).collect();
         let mut by_slot = Vec::new();
@@ -57,7 +60,8 @@ impl Claims {
         Self { by_slot, by_pool, pooled: Vec::new() }
     }
 
-    /// Gives all claims on pools back and takes in the pools that changed. Names every pool of which something else is left.
+    /// Releases all claims on pooled machines and applies pool changes. Calls `changed` for every affected
+    /// pool.
     pub(crate) fn catch_up(&mut self, fleet: &Fleet, mut changed: impl FnMut(PoolIx)) {
         self.by_slot.resize(fleet.slots(), Claim::NOBODY);
         self.by_pool.resize(fleet.pools.len(), Left::default());
@@ -68,27 +72,27 @@ impl Claims {
         }
     }
 
-    /// Which row claims a machine.
+    /// The row that claims a machine.
     pub(crate) fn claimer(&self, slot: Slot) -> Option<RowIx> {
         self.by_slot.get(slot.at())?.row()
     }
 
-    /// Whether some Need has claimed the machine.
+    /// Whether a row claims the machine.
     pub(crate) fn has(&self, slot: Slot) -> bool {
         self.claimer(slot).is_some()
     }
 
-    /// By slot: whether some Need has claimed the machine.
+    /// By slot: whether a row claims the machine.
     pub(crate) fn by_slot(&self) -> Vec<bool> {
         self.by_slot.iter().map(|claim| claim.row().is_some()).collect()
     }
 
-    /// How many machines of a pool nobody claimed.
+    /// The number of unclaimed machines in a pool.
     pub(crate) fn free(&self, pool: PoolIx) -> u32 {
         self.by_pool[pool.at()].free
     }
 
-    /// Every change of a claim on a machine of a pool in this pass, in order.
+    /// Every claim and release of a pooled machine in this pass, in order.
     pub(crate) fn pool_log(&self) -> &[(Slot, PoolIx)] {
         &self.pooled
     }
@@ -98,17 +102,17 @@ impl Claims {
         self.by_pool[pool.at()].cursor as usize
     }
 
-    /// Whether some Need has claimed the machine, or counts on it.
+    /// Whether a row claims the machine or counts on its drain.
     pub(crate) fn is_taken(&self, slot: Slot) -> bool {
         self.by_slot[slot.at()] != Claim::NOBODY
     }
 
-    /// Says who claims a machine of a roster.
+    /// Sets the claim on a machine that belongs to a cluster.
     pub(crate) fn set(&mut self, slot: Slot, by: Claim) {
         self.by_slot[slot.at()] = by;
     }
 
-    /// Claims a machine of a pool.
+    /// Claims a pooled machine.
     pub(crate) fn take(&mut self, slot: Slot, pool: PoolIx, by: Claim) {
         debug_assert!(!self.is_taken(slot), "a machine is claimed at most once");
         self.set(slot, by);
@@ -116,7 +120,7 @@ impl Claims {
         self.pooled.push((slot, pool));
     }
 
-    /// Gives a machine back to its pool.
+    /// Releases the claim on a pooled machine, and moves the pool's cursor back to it.
     pub(crate) fn release(&mut self, fleet: &Fleet, slot: Slot, pool: PoolIx) {
         self.set(slot, Claim::NOBODY);
         self.pooled.push((slot, pool));
@@ -127,10 +131,11 @@ impl Claims {
         *free += 1;
     }
 
-    /// The first unclaimed machine of a pool, and how many were passed on the way to it.
+    /// The first unclaimed machine of a pool, and the number of claimed ones skipped to reach it.
     pub(crate) fn head(&mut self, fleet: &Fleet, pool: PoolIx) -> (Option<Slot>, usize) {
         let Left { free, cursor } = &mut self.by_pool[pool.at()];
         let rest = &fleet.pools.get(pool).members()[*cursor as usize..];
+        // If every remaining member is unclaimed, there is nothing to scan.
         let passed = match rest.len() - *free as usize {
             0 => 0,
             _ => rest.iter().take_while(|slot| self.by_slot[slot.at()] != Claim::NOBODY).count(),
@@ -140,7 +145,7 @@ impl Claims {
     }
 }
 
-/// What Phase 1 left unclaimed on the rosters that it walked.
+/// The machines that allocation left unclaimed in the clusters that it walked.
 #[derive(Debug, Default)]
 pub(crate) struct Unclaimed {
     pub(crate) clusters: Vec<(ClusterIx, Range<usize>)>,
@@ -148,7 +153,7 @@ pub(crate) struct Unclaimed {
 }
 
 impl Unclaimed {
-    /// All of one cluster, if any.
+    /// Adds all unclaimed machines of one cluster; there may be none.
     pub(crate) fn add(&mut self, cluster: ClusterIx, slots: impl Iterator<Item = Slot>) {
         let start = self.slots.len();
         self.slots.extend(slots);

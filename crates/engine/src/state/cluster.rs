@@ -1,4 +1,4 @@
-//! What is known of the rows of one cluster.
+//! The incremental state of one cluster: its rows, the order of their steps, and their cached results.
 
 use bigfleet_types::UnixNanos;
 use smallvec::SmallVec;
@@ -13,16 +13,16 @@ use crate::fleet::Member;
 use crate::model::resource_vector::ResourceVector;
 use crate::model::step::{Round, Step};
 
-/// What tells whether a row is the one that it was, and whether it keeps its machines when it wants something else.
+/// The cached properties of a row that tell whether new demand invalidates its steps.
 #[derive(Debug)]
 pub(crate) struct CachedDemand {
     precedence: Precedence,
     arrival: UnixNanos,
     /// The row is a fold.
     folded: bool,
-    /// The least that a machine of it had to have.
+    /// The minimum unit that its machines were chosen for.
     min_unit: ResourceVector,
-    /// `None`: it has its machines only for what it wanted.
+    /// `None` if any change of its aggregate invalidates its steps.
     pub(crate) bounds: Option<DemandBounds>,
 }
 
@@ -32,7 +32,8 @@ impl CachedDemand {
         Self { precedence: row.precedence, arrival: row.arrival, folded, min_unit, bounds: None }
     }
 
-    /// Takes in what the row wants now. Says whether it has the same machines, if nobody else changes.
+    /// Records the row's new demand. Returns whether it keeps the same machines, provided that no other row
+    /// changes.
     pub(crate) fn keeps_machines(&mut self, row: &Row) -> bool {
         // Rows with units are packed in every pass anyway.
         if row.units.is_some() {
@@ -45,36 +46,37 @@ impl CachedDemand {
     }
 }
 
-/// A row of a cluster after folding, and where it is seated.
+/// A row of a cluster after folding, and its index in the cluster state.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PlannedRow {
     pub(crate) ix: RowIx,
     pub(crate) at: u32,
-    /// The one of which all is known.
+    /// The version of the row that the cached state reflects.
     pub(crate) version: u64,
 }
 
-/// What tells whether a row takes its turns.
+/// The per-row state that decides whether a row's steps run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RowState {
     pub(crate) ix: RowIx,
     pub(crate) attribution: AttributionIx,
     pub(crate) profile: ProfileIx,
     pub(crate) mode: Mode,
-    /// By round: how many machines of the roster it claims.
+    /// By round: the number of the cluster's machines that it claims.
     pub(crate) held: [u32; 2],
-    /// By round: for what it takes its turn again.
+    /// By round: the changes that invalidate its step.
     pub(crate) triggers: [Trigger; 2],
-    /// It claims machines in the first round that it gives back in the second, and the roster does not show these.
+    /// It releases in the second round some machines that it claims in the first. The stored claims do not
+    /// show these.
     pub(crate) releases_own: bool,
-    /// It lacks what it lacked in the pass before, and bids for that without taking a turn.
+    /// Its request of the last pass is still valid, and is served again without running a step.
     pub(crate) repeats_request: bool,
-    /// By how many machines its verdict says that credit covers it; `None`: the verdict says something else.
+    /// The number of machines in its verdict if that says that credit covers it; otherwise `None`.
     pub(crate) served_by: Option<u32>,
 }
 
 impl RowState {
-    /// That of a row of which nothing is known.
+    /// The state of a new row: both steps have to run.
     fn new(ix: RowIx, row: &Row) -> Self {
         let triggers = [Trigger::Always; 2];
         Self {
@@ -91,33 +93,36 @@ impl RowState {
     }
 }
 
-/// One cluster. Each of its rows keeps its seat as long as it is there.
+/// The cached credit results of one cluster. A row keeps its index as long as it exists.
+///
+/// A step's result is invalidated by its [`Trigger`], or when the row's demand leaves its [`DemandBounds`].
 #[derive(Debug, Default)]
 pub(crate) struct ClusterState {
-    /// By seat.
+    /// By row handle.
     pub(crate) row_states: Vec<RowState>,
-    /// By seat.
+    /// By row handle.
     pub(crate) cached_demands: Vec<CachedDemand>,
-    /// All turns in order.
+    /// All steps, in execution order.
     pub(crate) steps: Vec<Step>,
-    /// By turn: its place in that order, from 1 on.
+    /// By step: its 1-based position in that order.
     positions: Vec<u32>,
-    /// Those of all rows, in ascending order.
+    /// The attributions of all rows, in ascending order.
     attributions: Vec<AttributionIx>,
-    /// Those of replacement rows, whose unreported machines no other row takes.
+    /// The attributions of replacement rows, whose unreported machines no other row takes.
     replacements: SmallVec<[AttributionIx; 2]>,
-    /// Since the last walk ended.
+    /// The changes since the last walk ended.
     pub(crate) changes: ChangeSet,
-    /// Seats that nobody has.
+    /// Unused row indices.
     vacant: Vec<u32>,
-    /// The rows in the order of the plan.
+    /// The rows, in the order of the fold plan.
     pub(crate) planned: Vec<PlannedRow>,
-    /// The profiles of gangs that no free machine holds whole: they fold if one of the cluster does.
+    /// The profiles of gangs that no free machine holds whole. They fold only if a machine of this cluster
+    /// does.
     pub(crate) cluster_dependent: SmallVec<[ProfileIx; 4]>,
 }
 
 impl ClusterState {
-    /// Prefetches what every walk reads.
+    /// Prefetches the lists that every walk reads.
     pub(crate) fn prefetch(&self) {
         prefetch::slice(&self.row_states);
         prefetch::slice(&self.steps);
@@ -125,13 +130,14 @@ impl ClusterState {
         prefetch::slice(&self.attributions);
     }
 
-    /// Tells whether a machine is there for a turn: no earlier one claims it.
+    /// Returns a test for whether a machine is available to a step, which means that no earlier step claims
+    /// it.
     pub(crate) fn open_to(&self, step: Step) -> impl Fn(&Member) -> bool + Copy {
         let (positions, now) = (&self.positions[..], self.positions[step.at()]);
         move |member| positions[member.claim.get().at()] >= now
     }
 
-    /// The place of a turn in the order of the cluster, from 1 on.
+    /// The 1-based position of a step in the cluster's execution order.
     pub(crate) fn position(&self, step: Step) -> u32 {
         self.positions[step.at()]
     }
@@ -140,29 +146,29 @@ impl ClusterState {
         self.row_states[handle as usize].repeats_request
     }
 
-    /// How many machines of the roster are claimed.
+    /// The number of the cluster's machines that are claimed.
     pub(crate) fn claimed(&self) -> usize {
         self.row_states.iter().flat_map(|row_state| row_state.held).sum::<u32>() as usize
     }
 
-    /// Whether a stamp names a Need of today.
+    /// Whether an attribution names a current row.
     pub(crate) fn names(&self, attribution: AttributionIx) -> bool {
         self.attributions.binary_search(&attribution).is_ok()
     }
 
-    /// Whether a stamp names a replacement row.
+    /// Whether an attribution names a replacement row.
     pub(crate) fn is_replacement(&self, attribution: AttributionIx) -> bool {
         self.replacements.contains(&attribution)
     }
 
-    /// Takes the claim off a machine, which is news to later turns.
+    /// Removes the claim on a machine, which makes it available to later steps.
     pub(crate) fn release(&mut self, member: &Member, claims: &mut Claims) {
         member.claim.set(Step::NOBODY);
         claims.set(member.slot, Claim::NOBODY);
         self.changes.added(member.class, member.attribution);
     }
 
-    /// A machine with this claim on it is gone, or an earlier turn took it.
+    /// Invalidates a step, because a machine that it claimed left or was taken by an earlier step.
     pub(crate) fn lose(&mut self, claim: Step) {
         if let Some(handle) = claim.row() {
             let (row_state, round) = (&mut self.row_states[handle as usize], claim.round() as usize);
@@ -171,7 +177,7 @@ impl ClusterState {
         }
     }
 
-    /// Whether the row at its place in the table is the one that it was, though it may want something else.
+    /// Whether the demand table still has the same row at this index. Its amounts may have changed.
     pub(crate) fn is_same_row(&self, planned: &PlannedRow, demand: &Demand) -> bool {
         if planned.version == demand.version(planned.ix) {
             return true;
@@ -192,7 +198,7 @@ impl ClusterState {
         })
     }
 
-    /// Gives a row a seat. It has no turns before [`Self::schedule`].
+    /// Adds a row and returns its index. It has no steps until [`Self::schedule`].
     pub(crate) fn add_row(&mut self, ix: RowIx, row: &Row) -> u32 {
         let (row_state, cached) = (RowState::new(ix, row), CachedDemand::new(row));
         if let Some(at) = self.vacant.pop() {
@@ -205,7 +211,7 @@ impl ClusterState {
         u32::try_from(self.cached_demands.len() - 1).unwrap_or(u32::MAX)
     }
 
-    /// Takes seats, which are in ascending order, and their turns. [`Self::schedule`] has to follow.
+    /// Removes rows, given in ascending order, and their steps. [`Self::schedule`] must follow.
     pub(crate) fn remove_rows(&mut self, handles: &[u32]) {
         self.steps.retain(|step| step.row().is_some_and(|at| handles.binary_search(&at).is_err()));
         for at in handles {
@@ -215,7 +221,7 @@ impl ClusterState {
         self.vacant.extend(handles);
     }
 
-    /// Gives rows, which are in precedence order, their turns among the others.
+    /// Merges the steps of new rows, given in precedence order, into the execution order.
     pub(crate) fn schedule(&mut self, added: &[(u32, &Row)], demand: &Demand) {
         let firsts = self.steps.iter().filter(|step| step.round() == Round::First);
         let known: Vec<u32> = firsts.filter_map(|step| step.row()).collect();
@@ -236,6 +242,7 @@ impl ClusterState {
         self.steps.clear();
         self.steps.reserve(2 * all.len());
         let precedence = |at: &u32| self.cached_demands[*at as usize].precedence;
+        // All rows of one precedence run their first round before any runs its second.
         for equals in all.chunk_by(|a, b| precedence(a) == precedence(b)) {
             for round in [Round::First, Round::Second] {
                 self.steps.extend(equals.iter().map(|at| Step::of(*at, round)));
@@ -247,6 +254,7 @@ impl ClusterState {
         self.attributions.clear();
         self.attributions.extend(all.iter().map(|at| self.row_states[*at as usize].attribution));
         self.attributions.sort_unstable();
+        // Replacement rows have the lowest precedence, so they are at the end.
         let last =
             all.iter().rev().take_while(|at| precedence(at).0).map(|at| &self.row_states[*at as usize]);
         self.replacements = last

@@ -1,14 +1,14 @@
-//! Preemptions.
+//! The machines that preemption took, which packing and reclaim must leave alone.
 
 use crate::base::hash::{Map, Set};
 use crate::base::index::Slot;
 
-/// What the phase took out of the others' hands.
+/// The machines that preemption took in one pass. The next pass replaces it.
 #[derive(Debug, Default)]
 pub(crate) struct PreemptionSet {
-    /// Machines that are preempted, with their effective priority.
+    /// The victims, each with its effective priority.
     pub(crate) victims: Map<Slot, i32>,
-    /// Machines kept for gangs that move.
+    /// Machines reserved for gangs that move to another domain.
     pub(crate) reserved: Set<Slot>,
 }
 

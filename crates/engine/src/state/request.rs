@@ -1,24 +1,24 @@
-//! Requests.
+//! Requests for shared machines by rows that their own cluster does not cover.
 
 use crate::base::index::{RowIx, Slot};
 use crate::model::resource_vector::ResourceVector;
 use crate::model::step::RowHandle;
 
-/// What a row asks of the free machines.
+/// A row's request for shared machines.
 #[derive(Debug)]
 pub(crate) struct AcquisitionRequest {
     pub(crate) handle: RowHandle,
     pub(crate) ix: RowIx,
-    /// What it has already.
+    /// The machines that it was credited with.
     pub(crate) credited: Vec<Slot>,
     pub(crate) shortage: Shortage,
 }
 
-/// What the credit of its own cluster leaves of a row.
+/// What the machines of its own cluster leave uncovered of a row.
 #[derive(Debug)]
 pub(crate) struct Shortage {
     pub(crate) amounts: ResourceVector,
-    /// No machine of it is as large as the largest pod.
+    /// No credited machine covers the minimum unit.
     pub(crate) min_unit: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The engine against the oracle, which reads the same rules plainly and without any index.
+//! Compares the engine with the oracle, which implements the same rules without any index.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use crate::dsl::{Decided, pass};
 use crate::random::{Case, any_case};
 
-/// The answer that both give; panics if they differ.
+/// The result of both; panics if they differ.
 pub(crate) fn decide(world: &World) -> Outcome {
     let expected = bigfleet_oracle::decide(world);
     assert_eq!(
@@ -34,7 +34,7 @@ fn engine(world: &World) -> Engine {
     engine
 }
 
-/// An outcome in which Needs tell how many machines they have, not which.
+/// An outcome with the number of machines of each Need instead of their ids.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Answer {
     outcome: Outcome,
@@ -48,7 +48,7 @@ pub(crate) fn comparable(outcome: &Outcome) -> Answer {
     Answer { outcome, machines }
 }
 
-/// What the engine said, in the words of the oracle.
+/// The engine's result in the oracle's types.
 pub(crate) fn answer(decisions: &Decided) -> Answer {
     let number = |count: u32| usize::try_from(count).unwrap();
     let verdicts = decisions.verdicts.iter().map(|v| Verdict {
@@ -114,7 +114,7 @@ fn world(case: &Case) -> World {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Actions in order, claims, residuals, verdicts and shortfalls are equal. Nothing panics on the way (P9).
+    /// Actions in order, claims, residuals, verdicts and shortfalls are equal, and nothing panics.
     #[test]
     fn agrees_with_the_oracle(case in any_case(24)) {
         let world = world(&case);

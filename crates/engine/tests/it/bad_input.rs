@@ -1,11 +1,11 @@
-//! Input at the edges costs in proportion to its size, not to the square of it. Work is counted, so that no clock decides.
+//! Extreme input costs linear and not quadratic work. The tests count work instead of measuring time.
 
 use bigfleet_engine::{Engine, Event, Policy};
 use bigfleet_types::{Operator, keys};
 
 use crate::dsl::{M, N, cluster, demand, engine, machine, need, secs};
 
-/// What one decision looks at.
+/// The number of machines that one decision examines.
 fn effort(machines: &[M], demands: &[(&str, &[N])]) -> u64 {
     let mut engine = engine(Policy::default(), machines, demands);
     engine.decide(secs(0));
@@ -44,8 +44,8 @@ fn gangs_of_one_class_cost_no_more_each_when_there_are_more() {
     assert!(whole <= 2 * half + 1000, "{half}, then {whole}");
 }
 
-/// One cluster names a thousand labels that nobody named before, and other ones with its next roll-up: machines are
-/// classed anew each time, and nothing of the past adds to the work.
+/// One cluster mentions a thousand new labels in each roll-up. Machines are reclassified each time, and
+/// earlier labels add no work.
 #[test]
 fn a_thousand_new_label_keys_from_one_cluster() {
     let fleet: Vec<M> = (0..300)
@@ -68,13 +68,13 @@ fn a_thousand_new_label_keys_from_one_cluster() {
     }
     assert!(efforts[0] <= 20 * (300 + 1000), "{efforts:?}");
     assert!(efforts[1..].iter().all(|effort| *effort == efforts[1]), "{efforts:?}");
-    // Back at the beginning: as if nothing had been.
+    // The work is the same as at the start.
     engine.apply(demand("a", &wants(0)));
     assert_eq!(engine.decide(secs(0)).actions.len(), 300);
     assert_eq!(engine.stats().machines, efforts[0]);
 }
 
-/// Nothing wanted, nothing needed of a machine, nothing offered, and numbers at their ends.
+/// Empty demand, an empty minimum unit, empty capacity, and extreme numbers.
 #[test]
 fn zeros_and_extremes() {
     let huge = "cpu=9223372036854775 memory=9223372036854775807";
@@ -97,7 +97,7 @@ fn zeros_and_extremes() {
     assert!(decisions.actions.iter().any(|action| action.machine.as_str() == "safe"));
 }
 
-/// Machines of a cluster that matters less, each alone in its rack.
+/// Machines of a cluster with a lower priority, each alone in its rack.
 fn prey(number: usize) -> (N, Vec<M>) {
     let low = need(0, &format!("cpu={}", 4 * number)).floor("cpu=4");
     let bound = |machine: M| machine.configured("low").of(&low.build());
@@ -105,7 +105,7 @@ fn prey(number: usize) -> (N, Vec<M>) {
     (low, fleet)
 }
 
-/// Of many rows that may preempt the first get all victims, and the others find out without a look at each of them.
+/// Of many preempting rows the first get all victims, and the others fail without examining each victim.
 #[test]
 fn unmet_rows_do_not_each_look_at_every_victim() {
     let (low, fleet) = prey(500);

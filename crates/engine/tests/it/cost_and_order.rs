@@ -72,7 +72,7 @@ fn ex15_devices_that_nobody_asked_for_come_last() {
     let gpu = machine("a-gpu").paid(CapacityType::BareMetal).has("cpu=8 nvidia.com/gpu=8");
     let cpu = machine("b-cpu").paid(CapacityType::BareMetal).has("cpu=8");
     assert_eq!(taken(&[gpu.clone(), cpu.clone()], need(0, "cpu=8")), ["Bootstrap b-cpu a"]);
-    // Asked for in the floor alone, the device counts as requested.
+    // A device that only the minimum unit asks for counts as requested.
     let asks = need(0, "cpu=8").floor("nvidia.com/gpu=1");
     assert_eq!(taken(&[gpu, cpu], asks), ["Bootstrap a-gpu a"]);
 }

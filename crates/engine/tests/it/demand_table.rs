@@ -1,4 +1,4 @@
-//! The demand table as its effects show it.
+//! The demand table, observed through decisions.
 
 use bigfleet_engine::{Engine, Event, Policy};
 

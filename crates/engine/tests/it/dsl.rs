@@ -1,4 +1,4 @@
-//! Short ways to write machines, Needs and expectations down.
+//! Builders for machines, Needs and expectations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -116,13 +116,13 @@ impl M {
         self
     }
 
-    /// Stamped for a Need.
+    /// Attributed to a Need.
     pub(crate) fn of(mut self, need: &Need) -> Self {
         self.machine.attribution = Attribution::of(need);
         self
     }
 
-    /// Stamped with a reclamation penalty only.
+    /// With only a reclamation penalty in its attribution.
     pub(crate) fn worth(mut self, dollars: f64) -> Self {
         let penalty = StampedPenalty::Finite(NanoDollars::from_dollars(dollars).unwrap());
         self.machine.attribution.reclamation = Some(penalty);
@@ -158,7 +158,7 @@ pub(crate) struct N {
     arrival: Option<UnixNanos>,
 }
 
-/// A Need of that priority for these amounts, with no floor.
+/// A Need of that priority for these amounts, with no minimum unit.
 pub(crate) fn need(priority: i32, aggregate: &str) -> N {
     N {
         requirements: Vec::new(),
@@ -173,7 +173,7 @@ pub(crate) fn need(priority: i32, aggregate: &str) -> N {
     }
 }
 
-/// `k` GPU machines' worth, as in the examples: floor of one machine, type `a3`.
+/// A Need for `k` GPU machines of type `a3`, with a minimum unit of one machine.
 pub(crate) fn gpu_need(priority: i32, k: i64) -> N {
     let unit = vector("nvidia.com/gpu=8");
     let mut need =
@@ -258,7 +258,7 @@ pub(crate) fn demand(name: &str, needs: &[N]) -> Event {
     Event::Demand { cluster: cluster(name), rows, at: secs(1) }
 }
 
-/// An engine that knows these machines and heard this demand of these clusters.
+/// An engine with these machines and this demand, whose clusters have reported.
 pub(crate) fn engine(policy: Policy, machines: &[M], demands: &[(&str, &[N])]) -> Engine {
     let mut engine = Engine::new(policy);
     machines.iter().for_each(|machine| engine.apply(machine.event()));
@@ -320,7 +320,7 @@ pub(crate) fn claimed(decided: &Decided) -> Vec<&str> {
     decided.claimed.iter().map(MachineId::as_str).collect()
 }
 
-/// A policy that lets excess last.
+/// A policy with a reclaim delay.
 pub(crate) fn reclaim_after(seconds: u64) -> Policy {
     Policy { reclaim_after: Duration::from_secs(seconds), ..Policy::default() }
 }

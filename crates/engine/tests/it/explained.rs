@@ -1,4 +1,4 @@
-//! Explanations: complete, true, and without a trace in the decisions.
+//! Explanations are complete and true, and do not affect decisions.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,7 @@ fn count(need: &NeedExplanation, is: impl Fn(&Fate) -> bool) -> u32 {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Asking changes no decision, neither that one nor the next.
+    /// Explaining changes neither that decision nor the next.
     #[test]
     fn asking_changes_nothing(case in any_case(24)) {
         let (mut asked, mut silent) = (case.engine(), case.engine());
@@ -65,8 +65,7 @@ proptest! {
         }
     }
 
-    /// Rules that say something about the machine itself are true of it, and no other is named where one of them
-    /// comes first.
+    /// A rule about the machine itself is true of it, and takes precedence over later rules.
     #[test]
     fn rules_are_true_of_the_machines(case in any_case(24)) {
         let (decisions, explanation) = all(&case);
@@ -104,7 +103,8 @@ proptest! {
         }
     }
 
-    /// What a Need lacks is not in a free machine that it is said not to need; what is said to be claimed is.
+    /// No free machine that is reported as not needed would reduce the deficit, and machines reported as
+    /// claimed are.
     #[test]
     fn an_unmet_need_is_told_the_truth(case in any_case(24)) {
         let (decisions, explanation) = all(&case);
@@ -121,7 +121,7 @@ proptest! {
                     Rule::NotNeeded => prop_assert!(!free || !helps || verdict.preemption.is_some()),
                     Rule::BoundElsewhere => prop_assert!(
                         verdict.satisfied || fate.state == MachineState::Configuring),
-                    // Phase 2 may have withdrawn the claim since.
+                    // Preemption may have released the claim since.
                     Rule::Claimed if decisions.verdicts.iter().all(|v| v.preemption.is_none()) => {
                         prop_assert!(claimed.contains(fate.first.as_str()));
                     }
@@ -153,7 +153,7 @@ proptest! {
         }
     }
 
-    /// Victims are of lower priority and in the order of their score, runners-up after the victim if its like.
+    /// Victims have a lower priority and are in score order; comparable alternatives come after the victim.
     #[test]
     fn victims_are_weighed(case in any_case(24)) {
         let (decisions, explanation) = all(&case);
@@ -285,7 +285,8 @@ fn runners_up_of_every_kind_of_action() {
     assert!(matches!(excess.why, Why::Excess { since, .. } if since == secs(7)));
 }
 
-/// Example 45: the one victim that is large enough has no runner-up; among four equals the next by id has.
+/// The only victim that is large enough has no alternative; among four equal ones the next by id is the
+/// alternative.
 #[test]
 fn ex42_the_next_victims_are_the_next_in_the_order_of_scores() {
     let batch = gpu_need(400_000, 5);
@@ -304,7 +305,7 @@ fn ex42_the_next_victims_are_the_next_in_the_order_of_scores() {
     assert_eq!(next, ["v01", "v02", "v03"]);
 }
 
-/// Example 62: whose drains count, and why the others do not.
+/// Which drains count for a Need, and why the others do not.
 #[test]
 fn drains_count_or_say_why_not() {
     let of = |key: NeedKey, priority| Purpose::Preemption(PreemptedFor { need: key, priority });
@@ -340,7 +341,7 @@ fn drains_count_or_say_why_not() {
         ]
     );
     let gang = gpu_need(100, 2).requires(keys::ZONE, Operator::Same, &[]).group("gang");
-    // A gang counts on its own drains, not on those of one that mattered as much.
+    // A gang counts on its own drains, not on those of a Need of equal priority.
     assert_eq!(
         fates(&fleet(&gang), &[("a", &[gang.clone()])], "a"),
         [
@@ -386,7 +387,7 @@ fn the_next_victim_stands_in_for_one_of_a_gangs() {
     assert_eq!(victims(&fleet, demands), ["a00: a02", "a01: a02"]);
 }
 
-/// Example 64: what a gang has where it moves to is kept for it, and what it has where it is stays credited.
+/// A moving gang's machines in the new domain are reserved, and those in the old one stay credited.
 #[test]
 fn what_waits_for_a_gang_that_moves_says_so() {
     let gang = gpu_need(1_000_000, 4).requires(keys::ZONE, Operator::Same, &[]);

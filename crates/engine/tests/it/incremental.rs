@@ -1,4 +1,4 @@
-//! A decision that builds on the one before is the one that a fresh pass takes.
+//! An incremental decision equals a full one.
 
 use std::sync::Arc;
 
@@ -17,40 +17,41 @@ mod sequence;
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// P8: after every event of a random sequence.
+    /// Compares the two after every event of a random sequence.
     #[test]
     fn p08_remembering_is_deciding_afresh(bytes in prop::collection::vec(any::<u8>(), 200..1600)) {
         sequence::run(&bytes);
     }
 }
 
-/// What a gang acquires before it moves to another domain is in its hands when the gangs behind it look, and free when
-/// it moves no more: they are told so, though no acquisition of the decision before shows it.
+/// Machines that a gang acquires before it moves to another domain are claimed when later gangs look, and
+/// free once it stops moving. The later gangs' candidates show that, although no acquisition of the previous
+/// decision does.
 #[test]
-fn what_a_moving_gang_gave_up_is_told_when_it_stays() {
+fn candidates_show_what_a_gang_released_when_it_stops_moving() {
     sequence::run(include_bytes!("../../../decide/tests/corpus/sequence/moving"));
 }
 
-/// Who rested and is woken late, when the machine that it had is free for all, sees it though no Need saw its class before.
+/// A cached row that is invalidated late sees its former machine, now free, although no Need matched its
+/// class before.
 #[test]
-fn who_is_woken_late_sees_classes_that_are_new() {
+fn a_row_that_is_invalidated_late_sees_new_classes() {
     sequence::run(include_bytes!("../../../decide/tests/corpus/sequence/woken-late"));
 }
 
-/// Rows that are compiled anew, since a label key is new, are told apart by their versions as ever: whether gangs fold is asked
-/// again of those that changed.
+/// Rows that are recompiled for a new label key keep distinct versions, so changed gangs are folded again.
 #[test]
-fn rows_compiled_anew_have_versions_of_their_own() {
+fn recompiled_rows_get_new_versions() {
     sequence::run(include_bytes!("../../../decide/tests/corpus/sequence/numbered-anew"));
 }
 
-/// A gang that is woken in the second round sees a machine of its own that a row behind it rested on.
+/// A gang that is invalidated in the second round sees its own machine, which a later row had claimed.
 #[test]
-fn a_gang_that_comes_late_sees_its_own_machine_in_hands_behind_it() {
+fn a_gang_sees_its_own_machine_that_a_later_row_claims() {
     sequence::run(include_bytes!("../../../decide/tests/corpus/sequence/own-behind"));
 }
 
-/// A row that a higher one left its second best does not rest on it: when the higher one goes, it has its best again.
+/// A row that was left its second choice by a higher row gets its first choice back when that row goes.
 #[test]
 fn a_row_that_passed_a_taken_machine_comes_back_to_it() {
     let (high, low) = (gpu_need(10, 1), gpu_need(0, 1));
@@ -62,7 +63,7 @@ fn a_row_that_passed_a_taken_machine_comes_back_to_it() {
     assert_eq!(lines(&engine.decide(secs(1))), ["Reclaim second a"]);
 }
 
-/// What nobody's verdict changes is told with the list of before, of which nothing was copied.
+/// If no verdict changes, the previous table is returned without a copy.
 #[test]
 fn a_decision_that_changes_no_verdict_shares_the_list() {
     let mut engine = engine(Policy::default(), &[gpu("m").configured("a")], &[("a", &[gpu_need(0, 1)])]);
@@ -73,7 +74,7 @@ fn a_decision_that_changes_no_verdict_shares_the_list() {
     assert!(std::ptr::eq(&*first.verdicts, &*second.verdicts));
 }
 
-/// Who follows decisions is told of each verdict that is another one, with the one before it, and of no other.
+/// `Verdicts::changes` yields exactly the changed verdicts, each with its predecessor.
 #[test]
 fn verdicts_tell_what_changed_since_a_decision_before() {
     let own = |id: &str, name: &str| gpu(id).configured(name);
@@ -106,7 +107,7 @@ fn gang(group: &str) -> Need {
     need(0, "cpu=2").floor("cpu=2").requires(keys::ZONE, Operator::Same, &[]).group(group).build()
 }
 
-/// A row that says of itself that it is what such gangs fold into.
+/// A submitted row with the same key as the fold of such gangs.
 fn twin(aggregate: &str) -> Need {
     let (profile, group) = fold_key(&gang("")).unwrap();
     Need { profile: profile.into(), group, aggregate: vector(aggregate), ..gang("") }
@@ -117,13 +118,13 @@ fn want(engine: &mut Engine, name: &str, rows: &[&Need]) {
     engine.apply(Event::Demand { cluster: cluster(name), rows, at: secs(1) });
 }
 
-/// Decides as an engine does that knows nothing of before.
-fn decides_as_afresh(engine: &mut Engine) {
+/// Checks a decision against that of a new engine.
+fn equals_a_full_decision(engine: &mut Engine) {
     let (afresh, _) = engine.snapshot().decide(secs(1));
     assert_eq!(engine.decide(secs(1)), afresh);
 }
 
-/// A fold and a row of its key are two rows, even when one has the place in the table that the other had.
+/// A fold and a row with its key stay distinct, even when one reuses the other's index.
 #[test]
 fn a_fold_is_not_the_row_of_its_key_that_was_there() {
     let gangs: Vec<Need> = ["g1", "g2", "g3"].map(gang).to_vec();
@@ -137,19 +138,19 @@ fn a_fold_is_not_the_row_of_its_key_that_was_there() {
             for rows in [[&[&row][..], &folds], [&folds, &[&row]]] {
                 want(&mut engine, "a", rows[0]);
                 want(&mut engine, "b", &others);
-                decides_as_afresh(&mut engine);
+                equals_a_full_decision(&mut engine);
                 want(&mut engine, "a", &[]);
                 want(&mut engine, "b", &[]);
                 want(&mut engine, "a", rows[1]);
-                decides_as_afresh(&mut engine);
+                equals_a_full_decision(&mut engine);
             }
         }
     }
 }
 
-/// What machines are stamped with names a Need while some row of that key is left.
+/// An attribution names a Need as long as any row with that key remains.
 #[test]
-fn a_stamp_of_two_rows_names_a_need_when_one_of_them_goes() {
+fn an_attribution_of_two_rows_stays_live_when_one_is_removed() {
     let (row, gang, robs) = (twin("cpu=2"), gang("g"), need(10, "cpu=4").build());
     let host = machine("m").has("cpu=4").zone("z").configured("a").of(&row);
     for goes in [&row, &gang] {
@@ -157,12 +158,12 @@ fn a_stamp_of_two_rows_names_a_need_when_one_of_them_goes() {
         let mut engine = engine(Policy::default(), &[host.clone()], &[]);
         for rows in [&[&row, &gang][..], &[stays], &[stays, &robs]] {
             want(&mut engine, "a", rows);
-            decides_as_afresh(&mut engine);
+            equals_a_full_decision(&mut engine);
         }
     }
 }
 
-/// Of two rows of one key the fold comes last, whichever was there before.
+/// Of two rows with one key the fold comes last, whichever existed first.
 #[test]
 fn a_fold_comes_after_the_row_of_its_key() {
     let (row, gang) = (twin("cpu=2"), gang("g"));
@@ -171,12 +172,12 @@ fn a_fold_comes_after_the_row_of_its_key() {
         let mut engine = engine(Policy::default(), &[host.clone()], &[]);
         for rows in [&[first][..], &[&row, &gang], &[first]] {
             want(&mut engine, "a", rows);
-            decides_as_afresh(&mut engine);
+            equals_a_full_decision(&mut engine);
         }
     }
 }
 
-/// Gangs of two profiles that become the same plain row fold into one row, whichever were there before.
+/// Gangs of two profiles with the same fold key fold into one row, whichever existed first.
 #[test]
 fn gangs_of_two_profiles_share_a_fold() {
     let gang = |group: &str| need(0, "cpu=2").floor("cpu=2").group(group);
@@ -192,13 +193,13 @@ fn gangs_of_two_profiles_share_a_fold() {
         let mut engine = engine(Policy::default(), &hosts, &[]);
         for rows in [&[first][..], &[&zoned, &other], &[first], &[]] {
             want(&mut engine, "a", rows);
-            decides_as_afresh(&mut engine);
+            equals_a_full_decision(&mut engine);
         }
     }
 }
 
-/// A row gives small machines back for one as large as its floor. The fold of the same key finds them as its own in the second
-/// round, and buys nothing.
+/// A row releases small machines for one that covers its minimum unit. The fold with the same key finds them
+/// in the second round, and buys nothing.
 #[test]
 fn own_machines_that_a_row_of_the_same_key_gives_back_are_credited() {
     let row = Need { min_unit: vector("cpu=16"), ..twin("cpu=4") };
@@ -212,7 +213,7 @@ fn own_machines_that_a_row_of_the_same_key_gives_back_are_credited() {
     assert!(decisions.verdicts.iter().all(|verdict| verdict.satisfied));
 }
 
-/// A handle outlives a new label key, for which all is numbered anew, and does not pass on to the machine that gets its slot.
+/// A handle survives a rebuild, and does not pass to the next machine in its slot.
 #[test]
 fn a_handle_stands_for_its_machine_and_for_no_later_one() {
     let (stays, goes) = (gpu("stays"), gpu("goes"));
@@ -231,7 +232,7 @@ fn a_handle_stands_for_its_machine_and_for_no_later_one() {
     assert_eq!(lines(&engine.decide(secs(1))), ["Bootstrap later a", "Provision stays a"]);
 }
 
-/// Hundreds at once: with and without an owner, of clusters and Needs that nobody knew, and of machines that are gone.
+/// A batch of hundreds: with and without an owner, with unknown clusters and Needs, and for removed machines.
 #[test]
 fn many_transitions_at_once_say_what_their_records_say() {
     let fleet: Vec<_> = (0..300).map(|at| gpu(&format!("m{at}"))).collect();
@@ -263,7 +264,7 @@ fn many_transitions_at_once_say_what_their_records_say() {
     }
 }
 
-/// The action that a transition names only saves time, whatever became of the machine and of the engine's numbers since.
+/// A transition's `cause` never changes the result, even after the machine changed or the engine was rebuilt.
 #[test]
 fn the_record_of_a_transition_holds_and_not_its_cause() {
     let (ordered, key) = (gpu_need(0, 1), need(0, "").requires("new", Operator::Exists, &[]));
@@ -304,10 +305,10 @@ fn the_record_of_a_transition_holds_and_not_its_cause() {
     }
 }
 
-/// A row lets a machine of its own cluster go for as long as one is being created for nobody known: a plain one that had it only
-/// for its floor, and a gang that had it for want of a better fit.
+/// A row releases a machine of its cluster while an unowned machine exists: a plain row that held it only for
+/// its minimum unit, and a gang that had no better fit.
 #[test]
-fn a_machine_created_for_nobody_known_sways_what_a_row_takes_in_its_cluster() {
+fn an_unowned_machine_changes_what_a_row_takes_in_its_cluster() {
     let plain = need(0, "cpu=2 memory=8").floor("cpu=4");
     let gang = need(0, "cpu=12").requires("rack", Operator::Same, &[]);
     let in_rack = |id, size, rack| machine(id).has(size).label("rack", rack);

@@ -1,5 +1,4 @@
-//! The invariants of a decision, by their numbers, on random worlds. I1 and I16 stand with P1 and P3 in
-//! `properties.rs`; I3 and I25 are the shard's, I22 is that of the types.
+//! Invariants of a decision on random worlds. `properties.rs` has more.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -162,7 +161,7 @@ proptest! {
         prop_assert!(before.verdicts[0].residual.covers(&after.verdicts[0].residual));
     }
 
-    /// What is wanted behind a Need takes nothing from it.
+    /// Demand of lower precedence takes nothing from a Need.
     #[test]
     fn i08_lower_demand_takes_nothing(case in any_case(24), home in 0..3usize, aggregate in 0..3usize) {
         let before = pass(&mut case.engine(), NOW);
@@ -308,12 +307,11 @@ proptest! {
         prop_assert_eq!(claimed(&decisions), [expected]);
     }
 
-    /// Demand that stands still comes to rest (P10): within 4 x (2 + dwell) cycles nothing but expired holds is left to
-    /// do.
+    /// Constant demand converges: within 4 x (2 + dwell) cycles only expired holds cause actions.
     #[test]
     fn i13_p10_static_demand_comes_to_rest(case in any_case_that_settles(24), create in 0..4u64) {
         let settled = case.machines.iter().filter(|m| !m.machine.state.is_transitional());
-        // A machine that may be given away but not counted would go round for ever.
+        // A machine that can be acquired but not credited would cycle for ever.
         let free = settled.map(|m| m.clone().facts(|f| f.eligibility = Default::default()));
         let mut world = World::new(free.collect(), create);
         for (name, needs) in &case.demands {
@@ -368,7 +366,7 @@ proptest! {
         prop_assert!(world.step().verdicts[0].satisfied);
     }
 
-    /// P6: where a machine was acquired, its domain is at most `max_skew` ahead of the emptiest.
+    /// Where a machine was acquired, its domain is at most `max_skew` ahead of the emptiest.
     #[test]
     fn p06_what_is_acquired_keeps_the_skew(case in any_case(24).prop_filter_map("a spread", |case| {
         only(case, |row| {
@@ -417,7 +415,7 @@ proptest! {
         }
     }
 
-    /// P9: no world and no time makes the engine panic, and looking again is safe too.
+    /// No world and no time makes the engine panic, not even in a repeated decision.
     #[test]
     fn p09_every_world_has_an_answer(case in any_case(40), now in prop_oneof![Just(i64::MIN), Just(i64::MAX), any::<i64>()]) {
         let mut engine = case.engine();

@@ -9,8 +9,8 @@ mod against_oracle;
 mod bad_input;
 mod cost_and_order;
 mod demand_table;
+mod deprecated;
 mod dsl;
-mod effort;
 mod explained;
 mod incremental;
 mod invariants;
@@ -19,11 +19,12 @@ mod phase1;
 mod phase3;
 mod properties;
 mod random;
-mod told;
+mod satisfied_gangs;
+mod stats;
 mod verdicts;
 mod world;
 
-// The worked examples by number, written once for engine and oracle: `decide` asks both and wants one answer.
+// Examples shared with the oracle: `decide` runs both and requires equal results.
 use against_oracle::decide;
 
 #[path = "../../../oracle/tests/it/decide_files.rs"]

@@ -1,4 +1,4 @@
-//! Crediting and acquiring, worked examples 16 to 27, 58, 65 and 68.
+//! Credit and acquisition.
 
 use bigfleet_engine::{Eligibility, Policy, UnmetReason};
 use bigfleet_types::{MachineState, WhenUnsatisfiable, keys};

@@ -1,4 +1,4 @@
-//! Reclaim and release, worked examples 51 to 54 and 70.
+//! Reclaims and Deletes.
 
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ fn ex52_the_dearest_and_least_valuable_go_first() {
 
 #[test]
 fn ex53_the_engine_lists_all_excess_best_to_lose_first() {
-    // The cap is a rail of the shard; it keeps the head of this list.
+    // The shard's reclaim limit keeps the head of this list.
     let decisions = decide(&gpus(100, "c", |m| m.configured("a")), &[("a", &[])]);
     assert_eq!(count(&decisions, "Reclaim"), 100);
     assert_eq!(lines(&decisions)[..2], ["Reclaim c99 a", "Reclaim c98 a"]);
@@ -99,7 +99,7 @@ fn ex70_excess_must_last() {
     assert!(engine.decide(secs(100)).actions.is_empty());
     assert_eq!(engine.next_deadline(secs(100)), Some(secs(160)));
     assert!(engine.decide(secs(159)).actions.is_empty());
-    // A new record of the same state is no news.
+    // A new record with the same state does not restart the timer.
     engine.apply(gpu("c").configured("a").label("rack", "r1").event());
     assert_eq!(lines(&engine.decide(secs(160))), ["Reclaim c a"]);
 
@@ -142,7 +142,7 @@ fn next_deadline_is_the_earliest_end_of_a_wait() {
     assert_eq!(engine.next_deadline(secs(70)), Some(secs(600)));
 }
 
-/// Nobody waits until excess is due that goes now.
+/// A machine that is preempted now sets no reclaim deadline.
 #[test]
 fn excess_that_is_preempted_has_no_deadline() {
     let excess = gpu("m").configured("a").of(&gpu_need(0, 1).build());

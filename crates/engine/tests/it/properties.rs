@@ -12,7 +12,7 @@ use crate::random::{any_case, any_plain_case, any_single_need, by_id};
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// P1 and P5: each machine is claimed and acted on at most once, from the state that the action starts in.
+    /// Each machine is claimed and acted on at most once, from the state that the action starts in.
     #[test]
     fn i01_p01_p05_one_claim_and_one_legal_action_a_machine(case in any_case(24)) {
         let decisions = pass(&mut case.engine(), NOW);
@@ -41,7 +41,7 @@ proptest! {
         }
     }
 
-    /// P2: what is missing is the demand less what is claimed, after a raise to the floor.
+    /// The residual is the demand, raised to the minimum unit, less the claimed capacity.
     #[test]
     fn p02_residual_is_demand_less_claims(case in any_single_need()) {
         let decisions = pass(&mut case.engine(), NOW);
@@ -68,7 +68,7 @@ proptest! {
         prop_assert_eq!(v.satisfied, v.residual.is_empty());
     }
 
-    /// P3: neither the order of events nor what the engine knew before changes an answer.
+    /// Neither the order of events nor earlier inputs change a result.
     #[test]
     fn i16_p03_order_and_history_do_not_matter(
         (case, events) in any_case(24).prop_flat_map(|case| {
@@ -79,7 +79,7 @@ proptest! {
         looks in any::<bool>(),
     ) {
         let mut engine = Engine::new(Policy::default());
-        // Another life: other numbers for the same texts, other classes, pools that emptied.
+        // A different history: other indices for the same strings, other classes, and emptied pools.
         history.machines.iter().for_each(|m| engine.apply(m.event()));
         history.demands.iter().for_each(|(name, needs)| engine.apply(demand(name, needs)));
         engine.apply(machine("0-first").label("x", "y").configured("zz").event());
@@ -101,7 +101,7 @@ proptest! {
         prop_assert_eq!(engine.decide(NOW), case.engine().decide(NOW), "a second look changes nothing");
     }
 
-    /// P4: no Need is unmet while one behind it acquired a machine that it could have used.
+    /// No Need is unmet while a later one acquired a machine that it could have used.
     #[test]
     fn p04_nobody_behind_takes_what_one_in_front_could_use(case in any_plain_case(24)) {
         let decisions = pass(&mut case.engine(), NOW);
@@ -120,7 +120,7 @@ proptest! {
     }
 }
 
-/// What a roll-up withdraws while the shard forgets nothing else is served again in the same way.
+/// Demand that is withdrawn and submitted again is served in the same way.
 #[test]
 fn demand_that_returns_is_served_by_the_machines_that_it_left() {
     let row = need(0, "cpu=4").floor("cpu=4");
@@ -130,7 +130,7 @@ fn demand_that_returns_is_served_by_the_machines_that_it_left() {
     assert!(decide(&fleet, &[("a", rows)]).actions.is_empty());
 }
 
-/// Texts of demand that came and went do not stay for ever, and starting afresh is invisible.
+/// The strings of removed demand are freed, and the rebuild changes no result.
 #[test]
 fn churn_of_groups_changes_nothing() {
     let mut engine = Engine::new(Policy::default());

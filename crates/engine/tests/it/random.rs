@@ -10,7 +10,7 @@ use crate::dsl::{M, N, cluster, demand, machine, need, secs};
 
 pub(crate) const CLUSTERS: [&str; 3] = ["a", "b", "c"];
 
-/// A fleet, a demand, and which clusters have spoken.
+/// A fleet, its demand, and the clusters that have reported.
 #[derive(Debug, Clone)]
 pub(crate) struct Case {
     pub(crate) machines: Vec<M>,
@@ -252,8 +252,8 @@ pub(crate) fn any_plain_case(most: usize) -> impl Strategy<Value = Case> {
     })
 }
 
-/// Random worlds that must come to rest. One whose machines have an empty value of a gang's key need not: that value is no
-/// domain, but the gang accepts it once it is folded.
+/// Random worlds that must converge. One whose machines have an empty value for a gang's key need not: that
+/// value is no domain, but the gang accepts it once it is folded.
 pub(crate) fn any_case_that_settles(most: usize) -> impl Strategy<Value = Case> {
     any_case(most).prop_map(|mut case| {
         case.machines.iter_mut().for_each(|m| m.machine.labels.retain(|_, value| !value.is_empty()));
@@ -261,7 +261,7 @@ pub(crate) fn any_case_that_settles(most: usize) -> impl Strategy<Value = Case> 
     })
 }
 
-/// Random worlds with one plain Need and nothing stamped for others.
+/// Random worlds with one plain Need and no machine attributed to another.
 pub(crate) fn any_single_need() -> impl Strategy<Value = Case> {
     any_plain_case(14).prop_filter_map("has a need", |mut case| {
         let (name, row) = case.demands.iter().find_map(|(n, rows)| Some((*n, rows.first()?.clone())))?;

@@ -1,4 +1,4 @@
-//! Reasons, supply and shortfalls, worked example 56 without its gang.
+//! Unmet reasons, matching supply and shortfalls.
 
 use bigfleet_engine::UnmetReason;
 
@@ -37,7 +37,7 @@ fn supply_counts_whoever_holds_it_and_is_cut_at_256() {
     let supply = verdict(&decisions, "a", &want).supply.unwrap();
     assert_eq!((supply.idle, supply.configured, supply.speculative, supply.capped), (256, 3, 2, true));
 
-    // Without a floor, what offers nothing of the demanded is no supply either.
+    // Without a minimum unit, a machine that offers none of the requested resources is still not supply.
     let bare = need(0, "example.com/x=1");
     let decisions = decide(&fleet, &[("a", &[bare.clone()])]);
     assert_eq!(verdict(&decisions, "a", &bare).reason, UnmetReason::NoMatchingSupply);

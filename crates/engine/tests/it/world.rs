@@ -1,4 +1,4 @@
-//! A closed loop: what the engine decides happens, at once or some cycles later.
+//! A closed loop that executes the engine's actions, at once or some cycles later.
 
 use std::collections::BTreeMap;
 

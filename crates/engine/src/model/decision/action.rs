@@ -1,4 +1,4 @@
-//! Actions.
+//! Actions: the operations that a decision orders.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use bigfleet_types::{ClusterId, MachineId, Need, NeedKey};
 use crate::model::attribution::Owner;
 use crate::model::symbols::Symbols;
 
-/// What is to be done with a machine.
+/// The kind of an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ActionKind {
     /// Join an Idle machine to a cluster.
@@ -20,7 +20,7 @@ pub enum ActionKind {
     Preempt,
     /// Drain a machine that no Need claims.
     Reclaim,
-    /// Give an Idle machine back.
+    /// Return an Idle machine to its provider.
     Delete,
 }
 
@@ -59,20 +59,20 @@ impl fmt::Display for ActionKind {
     }
 }
 
-/// One thing to do.
+/// One operation on one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Action {
-    /// What.
+    /// The operation.
     pub kind: ActionKind,
-    /// With which machine.
+    /// The machine.
     pub machine: MachineId,
-    /// The destination; for Preempt and Reclaim the source; `None` for Delete.
+    /// The destination cluster; the source cluster for Preempt and Reclaim; `None` for Delete.
     pub cluster: Option<ClusterId>,
-    /// The Need served; for Preempt the preemptor; `None` for Reclaim and Delete.
+    /// The Need that is served; the preemptor for Preempt; `None` for Reclaim and Delete.
     pub need: Option<Arc<Need>>,
-    /// Whose Need that is; `None` with it.
+    /// The key of `need`.
     pub need_key: Option<NeedKey>,
-    /// The same for the engine, when it hears what became of the machine.
+    /// The engine's internal form of `need_key`, for [`crate::Transitions::push`].
     pub hint: Hint,
     /// How long the drain may take; zero unless Preempt or Reclaim.
     pub grace: Duration,
@@ -80,8 +80,10 @@ pub struct Action {
     pub preemptor_priority: i32,
 }
 
-/// The engine's own numbers for the [`Action::need_key`] beside it, which spare [`Transitions`] the look-up of its texts.
-/// They mean nothing to another engine and are no part of a decision: all hints are equal and print alike. The default is none.
+/// The engine's internal indices for an [`Action::need_key`], which save [`crate::Transitions`] a lookup.
+///
+/// A hint is meaningless to any other engine and is not part of a decision: all hints compare equal and print
+/// alike. The default is no hint.
 #[derive(Clone, Copy, Default)]
 pub struct Hint(Option<(u32, Owner)>);
 
@@ -90,7 +92,7 @@ impl Hint {
         Self(Some((symbols.epoch, owner)))
     }
 
-    /// Whom it names, unless all was numbered anew since.
+    /// The owner, unless a rebuild has renumbered the symbols since.
     pub(crate) fn owner(self, symbols: &Symbols) -> Option<Owner> {
         self.0.filter(|(epoch, _)| *epoch == symbols.epoch).map(|(_, owner)| owner)
     }

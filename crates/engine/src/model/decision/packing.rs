@@ -1,9 +1,9 @@
-//! Where the pods of rows with units are to run.
+//! The packing results of rows with units: which machines are to hold which pods.
 
 use bigfleet_types::placement::Unit;
 use bigfleet_types::{MachineId, NeedKey, Resources};
 
-/// What was decided for the units of one row.
+/// The packing of one row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Packing {
@@ -13,7 +13,7 @@ pub struct Packing {
     pub units: Vec<UnitPacking>,
 }
 
-/// What was decided for the pods of one unit.
+/// The packing of the pods of one unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct UnitPacking {
@@ -23,8 +23,8 @@ pub struct UnitPacking {
     pub unserved: u64,
     /// Why not; `None` when every pod is served.
     pub reason: Option<Unserved>,
-    /// With [`Unserved::TooLarge`]: the most that any matching machine offers pods, of each resource that the unit
-    /// requests. Otherwise empty.
+    /// With [`Unserved::TooLarge`]: the most that any matching machine offers pods, of each resource that the
+    /// unit requests. Otherwise empty.
     pub largest: Resources,
     /// The machines that are to hold the other pods, by id.
     pub machines: Vec<Placed>,

@@ -1,4 +1,4 @@
-//! The result of a decision.
+//! The complete result of a decision.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -8,19 +8,20 @@ use bigfleet_types::{Need, NeedKey, Resources};
 use super::action::Action;
 use super::verdict_table::Verdicts;
 
-/// The answer of one [`crate::Engine::decide`].
+/// The result of one [`crate::Engine::decide`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Decisions {
-    /// In emission order: acquisitions by Need in precedence order and then order of acquisition, Preempts, Reclaims
-    /// by cluster and release order, Deletes by id. At most one per machine.
+    /// At most one action per machine, in this order: acquisitions (by the precedence of their Need, then in
+    /// acquisition order), Preempts, Reclaims (by cluster, then in release order), Deletes (by id).
     pub actions: Shared<Action>,
     /// One per Need after folding, in precedence order.
     pub verdicts: Verdicts,
-    /// What no phase could meet, sorted by priority descending, then fingerprint, cluster, group.
+    /// The demand that no phase could meet, sorted by priority descending, then fingerprint, cluster and
+    /// group.
     pub shortfalls: Shared<Shortfall>,
 }
 
-/// A list. A copy is cheap and stays as it is.
+/// An immutable list that is cheap to clone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shared<T>(pub(crate) Arc<Vec<T>>);
 
@@ -59,15 +60,15 @@ impl<'a, T> IntoIterator for &'a Shared<T> {
     }
 }
 
-/// A deficit that nothing in this shard can meet now.
+/// A deficit that this shard cannot meet now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shortfall {
-    /// Whose.
+    /// The key of the Need.
     pub key: NeedKey,
     /// The Need.
     pub need: Arc<Need>,
-    /// How much.
+    /// The missing resources.
     pub deficit: Resources,
-    /// Whether something was preempted for it all the same.
+    /// Whether machines were preempted for the Need nevertheless.
     pub preempted: bool,
 }

@@ -1,16 +1,18 @@
-//! Bulletins: the best domains by what is free, kept once for tens of thousands of served gangs. When they change, no verdict is
-//! written; the verdict of such a gang is completed when it is read.
+//! Candidate domains that satisfied gangs share.
+//!
+//! Tens of thousands of satisfied gangs list the same best domains by free capacity. Each such list is stored
+//! once and merged into a gang's verdict on access, so a change of free capacity rewrites no verdict.
 
 use std::cmp::Reverse;
 
 use super::verdict::{Candidate, SameVerdict, Verdict};
 
-/// A verdict that names only the gang's own domains, with the best of a bulletin among them.
+/// Completes an abridged verdict, which lists only the gang's own domains, with a shared list.
 pub(super) fn merged(abridged: &Verdict, shared_list: &[Candidate]) -> Verdict {
     let mut verdict = abridged.clone();
     if let Some(SameVerdict { candidates, .. }) = &mut verdict.same {
         for free in shared_list {
-            // What is free in one of its own is counted there.
+            // The gang's own entry for a domain already includes its free capacity.
             if candidates.iter().all(|own| own.domain != free.domain) {
                 candidates.push(free.clone());
             }

@@ -1,38 +1,38 @@
-//! What the engine answers.
+//! Verdicts: the result of a decision for each Need.
 
 use std::sync::Arc;
 
 use bigfleet_types::{ClusterId, Need, NeedKey, Resources, UnixNanos};
 
-/// Why a Need is not satisfied. Numbers as on the wire.
+/// Why a Need is not satisfied. The numbers are those of the wire protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum UnmetReason {
     /// Satisfied.
     Unspecified = 0,
-    /// Others go first.
+    /// Needs of higher or equal precedence hold the matching machines.
     PriorityStarved = 1,
     /// No machine of the fleet could serve it.
     NoMatchingSupply = 2,
     /// No single domain can hold it.
     TopologyUnsatisfiable = 3,
-    /// Even preempting all that may be preempted does not suffice.
+    /// Preempting every eligible victim is not enough.
     PreemptionExhausted = 4,
 }
 
-/// How many machines of the whole fleet could serve a Need, whoever holds them; each count is at most 256.
+/// The number of machines in the fleet that could serve a Need, claimed or not. Each count is capped at 256.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct MatchingSupply {
-    /// Idle ones.
+    /// Idle machines.
     pub idle: u16,
-    /// Configured ones.
+    /// Configured machines.
     pub configured: u16,
-    /// Speculative ones.
+    /// Speculative machines.
     pub speculative: u16,
-    /// Whether a count was cut at 256.
+    /// Whether a count was capped.
     pub capped: bool,
 }
 
-/// What became of one Need in this pass.
+/// The result of a decision for one Need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
     /// The Need.
@@ -43,9 +43,9 @@ pub struct Verdict {
     pub arrival: UnixNanos,
     /// Whether the machines that it claims cover it.
     pub satisfied: bool,
-    /// What is missing; empty when satisfied.
+    /// The missing resources; empty when satisfied.
     pub residual: Resources,
-    /// Machines claimed, bound and newly acquired ones.
+    /// The number of machines claimed, both bound and newly acquired.
     pub claimed: u32,
     /// Of these, Idle machines to be bootstrapped.
     pub bootstraps: u32,
@@ -53,90 +53,92 @@ pub struct Verdict {
     pub provisions: u32,
     /// Why it is not satisfied.
     pub reason: UnmetReason,
-    /// What could serve it; only when it is not satisfied.
+    /// The machines that could serve it; `None` when it is satisfied.
     pub supply: Option<MatchingSupply>,
-    /// Where a gang goes; `None` for a Need without `Same` and for a folded one.
+    /// The domain of a gang; `None` for a Need without `Same` and for a fold.
     pub same: Option<SameVerdict>,
-    /// What is preempted for it, if anything.
+    /// The machines preempted for it, if any.
     pub preemption: Option<Preemption>,
     /// The gangs that were folded into this Need, by arrival, fingerprint and group; empty for any other.
     pub gangs: Gangs,
 }
 
 impl Verdict {
-    /// What no other verdict of a decision has: the key, and whether the Need is a fold. A row may bear the key of a fold.
+    /// A value that is unique within a decision: the key, and whether the Need is a fold. The key alone is
+    /// not, because a row may have the same key as a fold.
     #[must_use]
     pub fn identity(&self) -> (NeedKey, bool) {
         (self.key.clone(), !self.gangs.is_empty())
     }
 }
 
-/// Where a gang goes.
+/// The topology domain chosen for a gang.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SameVerdict {
-    /// The chosen value of its key; `None` when no value offers anything.
+    /// The chosen value of the gang's key; `None` when no domain has a useful machine.
     pub domain: Option<Arc<str>>,
-    /// Whether that domain can hold the whole gang. True for a gang that wants nothing.
+    /// Whether that domain can hold the whole gang. True for a gang that requests nothing.
     pub satisfiable: bool,
-    /// The best values by coverage, at most 6, the chosen one perhaps not among them.
+    /// The domains with the highest coverage, at most 6. The chosen one need not be among them.
     pub candidates: Vec<Candidate>,
 }
 
 impl SameVerdict {
-    /// How many it names at most.
+    /// The maximum number of candidates.
     pub(crate) const CANDIDATES: usize = 6;
 }
 
-/// A value that was considered for a gang.
+/// A domain that was considered for a gang.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidate {
-    /// The value.
+    /// The value of the gang's key.
     pub domain: Arc<str>,
-    /// How much of the scarcest resource is there, in thousandths, at most 1000.
+    /// The coverage of the scarcest resource in thousandths, at most 1000.
     pub per_mille: u16,
     /// Whether the whole gang fits.
     pub satisfiable: bool,
 }
 
-/// What is preempted for a Need in this pass.
+/// The machines preempted for a Need in one decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Preemption {
-    /// How many machines.
+    /// The number of machines.
     pub victims: u32,
-    /// Their capacity together.
+    /// Their total capacity.
     pub freed: Resources,
 }
 
-/// The gangs of a folded Need. Half a million fold in a large fleet, so each verdict is made when it is read.
+/// The gangs of a folded Need. A large fleet folds half a million gangs, so their verdicts are built on
+/// access.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Gangs {
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) needs: Option<Arc<[Arc<Need>]>>,
-    /// How many of the first are satisfied.
+    /// The length of the satisfied prefix of `needs`.
     pub(crate) satisfied: usize,
 }
 
 impl Gangs {
-    /// The gangs of a cluster in the order of arrival, fingerprint and group, of which so many of the first are
-    /// satisfied.
+    /// `needs` are the gangs of `cluster`, sorted by arrival, fingerprint and group. The first `satisfied` of
+    /// them are satisfied.
     #[must_use]
     pub fn new(cluster: ClusterId, needs: Arc<[Arc<Need>]>, satisfied: usize) -> Self {
         Self { cluster: Some(cluster), needs: Some(needs), satisfied }
     }
 
-    /// How many gangs there are.
+    /// The number of gangs.
     #[must_use]
     pub fn len(&self) -> usize {
         self.needs.as_ref().map_or(0, |needs| needs.len())
     }
 
-    /// Whether the Need is no fold.
+    /// Whether there are no gangs, which means that the Need is not a fold.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The gang at a place in the order of arrival, fingerprint and group.
+    /// The gang at an index in the order of arrival, fingerprint and group.
     #[must_use]
     pub fn get(&self, at: usize) -> Option<GangVerdict> {
         let need = self.needs.as_ref()?.get(at)?;
@@ -157,7 +159,7 @@ impl Gangs {
 /// One gang of a folded Need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GangVerdict {
-    /// The gang as its cluster wants it.
+    /// The gang as its cluster submitted it.
     pub need: Arc<Need>,
     /// Its key.
     pub key: NeedKey,

@@ -1,5 +1,7 @@
-//! All verdicts, kept by cluster: a decision copies, and who follows decisions compares, only the lists of clusters of which
-//! something changed. They are brought in precedence order when somebody first reads them so.
+//! The table of all verdicts.
+//!
+//! It is copy-on-write per cluster, so a decision copies, and a consumer compares, only the clusters that
+//! changed.
 
 use std::fmt;
 use std::ops::Deref;
@@ -11,11 +13,12 @@ use crate::base::index::SharedListIx;
 use crate::base::prefetch;
 use crate::model::step::RowHandle;
 
-/// One verdict per Need after folding. As a slice they are in precedence order, which whoever reads them first pays for; a copy
-/// is cheap and stays as it is.
+/// One verdict per Need after folding. It is immutable and cheap to clone.
 ///
-/// [`Self::changes`] and [`Self::unordered`] make nothing, and give them *abridged*: of a gang that the machines of its cluster cover,
-/// the candidates may be only those where it has a claim on something. All else is as in the slice.
+/// It dereferences to a slice in precedence order, which is sorted on first access. [`Self::changes`] and
+/// [`Self::unordered`] avoid that work and return *abridged* verdicts: for a gang that its cluster's machines
+/// cover, `candidates` may list only the domains where the gang has credit. All other fields are as in the
+/// slice.
 #[derive(Clone, Default)]
 pub struct Verdicts(Arc<Inner>);
 
@@ -26,18 +29,18 @@ struct Inner {
     ordered: OnceLock<Vec<Arc<Verdict>>>,
 }
 
-/// Those of one cluster. A Need keeps its place as long as it is there.
+/// The verdicts of one cluster, by row handle.
 type List = Vec<Entry>;
 
 #[derive(Clone, Default)]
 struct Entry {
     verdict: Option<Arc<Verdict>>,
-    /// What completes it, if it is abridged.
+    /// The shared list that completes an abridged verdict.
     shared_list: Option<SharedListIx>,
 }
 
 impl Clone for Inner {
-    /// To be changed, so the order is not worth a copy.
+    /// A clone is made only to be modified, which invalidates `ordered`.
     fn clone(&self) -> Self {
         Self {
             by_cluster: self.by_cluster.clone(),
@@ -48,8 +51,8 @@ impl Clone for Inner {
 }
 
 impl Verdicts {
-    /// The abridged verdicts that are not the same value in memory as before, each with what was in its place: `(before, now)`. Takes
-    /// time for clusters of which something changed. Both are of one engine.
+    /// The abridged verdicts that differ by pointer from `before`, as `(before, now)` pairs. Both tables must
+    /// come from one engine. Only the clusters that changed are scanned.
     pub fn changes<'v>(
         &'v self,
         before: &'v Self,
@@ -74,7 +77,7 @@ impl Verdicts {
         })
     }
 
-    /// All of them, abridged and in no particular order, which nobody has to make.
+    /// All verdicts, abridged and in no particular order.
     pub fn unordered(&self) -> impl Iterator<Item = &Arc<Verdict>> {
         self.entries().filter_map(|entry| entry.verdict.as_ref())
     }
@@ -92,12 +95,12 @@ impl Verdicts {
         self.entry(handle)?.verdict.as_deref()
     }
 
-    /// Prefetches it.
+    /// Prefetches the verdict of a row.
     pub(crate) fn prefetch(&self, handle: RowHandle) {
         self.get(handle).into_iter().for_each(prefetch::shared);
     }
 
-    /// Prefetches those of some rows, and the way to them step by step.
+    /// Prefetches the verdicts of some rows, one level of indirection at a time.
     pub(crate) fn prefetch_all(&self, handles: impl Iterator<Item = RowHandle> + Clone) {
         let list = |handle: RowHandle| self.0.by_cluster.get(handle.cluster.at()).map(|list| &**list);
         handles.clone().filter_map(list).for_each(prefetch::shared);
@@ -105,24 +108,24 @@ impl Verdicts {
         handles.for_each(|handle| self.prefetch(handle));
     }
 
-    /// The verdict of a row, to be changed. Whoever has a copy keeps the old one.
+    /// The verdict of a row for modification. Clones of the table keep the old verdict.
     pub(crate) fn edit(&mut self, handle: RowHandle) -> Option<&mut Verdict> {
         self.entry_mut(handle).verdict.as_mut().map(Arc::make_mut)
     }
 
-    /// A row came to a seat, or left it.
+    /// Sets the verdict of a new row, or clears that of a removed one.
     pub(crate) fn replace(&mut self, handle: RowHandle, verdict: Option<Verdict>) {
         *self.entry_mut(handle) = Entry { verdict: verdict.map(Arc::new), shared_list: None };
     }
 
-    /// Says what completes the verdict of a gang from now on, if anything.
+    /// Sets the shared list that completes the verdict of a gang.
     pub(crate) fn subscribe(&mut self, handle: RowHandle, shared_list: Option<SharedListIx>) {
         if self.entry(handle).is_some_and(|entry| entry.shared_list != shared_list) {
             self.entry_mut(handle).shared_list = shared_list;
         }
     }
 
-    /// Says what a bulletin names from now on.
+    /// Replaces the contents of a shared list.
     pub(crate) fn publish(&mut self, ix: SharedListIx, best: Arc<[Candidate]>) {
         let shared_lists = &mut self.inner_mut().shared_lists;
         shared_lists.resize_with(shared_lists.len().max(ix.at() + 1), Arc::default);
@@ -154,7 +157,7 @@ impl Verdicts {
             None => verdict.clone(),
         });
         let mut keyed: Vec<_> = all.map(|v| ((v.need.precedence(), v.arrival), v)).collect();
-        // A fold comes after a row that has its key.
+        // A fold sorts after a row with the same key.
         keyed.sort_by(|(a, one), (b, other)| {
             let ties = || (&one.key, !one.gangs.is_empty()).cmp(&(&other.key, !other.gangs.is_empty()));
             a.cmp(b).then_with(ties)
@@ -186,7 +189,7 @@ impl PartialEq for Verdicts {
 impl Eq for Verdicts {}
 
 impl FromIterator<Arc<Verdict>> for Verdicts {
-    /// Verdicts that are in precedence order.
+    /// The verdicts must be in precedence order.
     fn from_iter<I: IntoIterator<Item = Arc<Verdict>>>(verdicts: I) -> Self {
         let ordered: Vec<_> = verdicts.into_iter().collect();
         let by_cluster = vec![Arc::new(

@@ -1,4 +1,4 @@
-//! Explainer.
+//! Collects an explanation between the phases of a decision.
 
 use super::explanation::{Explanation, NeedExplanation, Question};
 use super::{fates, reasons};
@@ -11,7 +11,8 @@ use crate::model::policy::Policy;
 use crate::pack::Packer;
 use crate::pass::Pass;
 
-/// By row of a pass: the place of its verdict. They differ only because replacement rows are served last.
+/// For each row of a pass, the index of its verdict. The orders differ only because replacement rows are
+/// served last.
 fn places_of_verdicts(pass: &Pass<'_>) -> Vec<usize> {
     let mut order: Vec<usize> = (0..pass.rows.len()).collect();
     order.sort_by_cached_key(|at| {
@@ -23,10 +24,10 @@ fn places_of_verdicts(pass: &Pass<'_>) -> Vec<usize> {
     places
 }
 
-/// Collects an explanation on the way through a decision.
+/// Collects an explanation while a decision runs.
 pub(crate) struct Explainer<'q> {
     question: &'q Question,
-    /// Which row claimed a slot when Phase 1 was over.
+    /// By slot: the position of the row that claimed the machine at the end of allocation.
     claims: Vec<Option<usize>>,
     explanation: Explanation,
 }
@@ -36,14 +37,14 @@ impl<'q> Explainer<'q> {
         Self { question, claims: Vec::new(), explanation: Explanation::default() }
     }
 
-    /// Notes who claims what, before Phase 2 changes some of it.
+    /// Records the claims before preemption changes some of them.
     pub(crate) fn after_phase1(&mut self, pass: &Pass<'_>, outcomes: &[Outcome]) {
         let positions: Map<RowIx, usize> = outcomes.iter().map(|outcome| outcome.ix).zip(0..).collect();
         let position = |at| positions.get(&pass.claiming_row(Slot::new(at))?).copied();
         self.claims = (0..pass.fleet.slots()).map(position).collect();
     }
 
-    /// Explains Needs, and the actions so far, which are all of those that serve one.
+    /// Explains the selected Needs, and the actions of allocation and preemption.
     pub(crate) fn after_phase2(
         &mut self,
         pass: &mut Pass<'_>,
@@ -59,7 +60,7 @@ impl<'q> Explainer<'q> {
         for (position, row) in
             pass.rows.clone().into_iter().enumerate().filter(|(position, _)| asked[*position])
         {
-            // Nobody looked for a Need that wants nothing.
+            // Match results are computed lazily, and may be missing for a Need that requests nothing.
             pass.matching.update(row.profile, &pass.fleet.classes);
             let footprint = packer.footprint(outcomes[position].handle);
             let fates = fates::Fates::new(pass, &self.claims, outcomes, reported, position, footprint);
@@ -75,7 +76,7 @@ impl<'q> Explainer<'q> {
             reasons::explain(pass, &self.claims, outcomes, actions, reported, policy, &is_about);
     }
 
-    /// Explains what goes, which are the actions from `start` on.
+    /// Explains the Reclaims and Deletes, which are the actions from `start` on.
     pub(crate) fn after_phase3(
         mut self,
         fleet: &Fleet,

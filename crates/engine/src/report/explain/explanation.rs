@@ -1,7 +1,7 @@
-//! Why: what a decision saw of every machine, and who would have been next.
+//! The types of an explanation: why each Need got or did not get each machine, and what each action was
+//! chosen over.
 //!
-//! An explanation is read off a decision once its phases are done. Nobody who does not ask pays for it, and asking
-//! changes nothing.
+//! An explanation is computed after the phases, only on request, and does not change the decision.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,22 +15,22 @@ use crate::demand::Row;
 use crate::model::decision::ActionKind;
 use crate::model::symbols::Symbols;
 
-/// How many runners-up an action is given.
+/// The maximum number of alternatives listed for an action.
 pub(crate) const RUNNERS_UP: usize = 3;
-/// How many rivals a Need is told.
+/// The maximum number of rivals listed for a Need.
 pub(super) const RIVALS: usize = 6;
 
-/// What [`crate::Engine::decide_explained`] is to explain.
+/// Selects what [`crate::Engine::decide_explained`] explains.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Question {
-    /// The Needs of this cluster and what happens to its machines; `None`: everything.
+    /// Only the Needs of this cluster and the actions on its machines; `None` for all clusters.
     pub cluster: Option<ClusterId>,
     /// Only Needs whose fingerprint begins with these hex digits, and only actions for them.
     pub fingerprint: Option<String>,
 }
 
 impl Question {
-    /// Whether a Need is asked about.
+    /// Whether a Need is selected.
     #[must_use]
     pub fn is_about(&self, key: &NeedKey) -> bool {
         let begins = |digits: &String| key.fingerprint.to_string().starts_with(digits.as_str());
@@ -38,14 +38,14 @@ impl Question {
             && self.fingerprint.as_ref().is_none_or(begins)
     }
 
-    /// Whether a row is asked about, by its own name or that of a gang in it.
+    /// Whether a row is selected, by its own key or that of a gang folded into it.
     pub(super) fn is_about_row(&self, row: &Row, symbols: &Symbols) -> bool {
         let gangs = row.gangs.as_deref().unwrap_or_default();
         let is_about = |need: &Need| self.is_about(&need.key(symbols.name(row.cluster)));
         is_about(&row.need) || gangs.iter().any(|gang| is_about(gang))
     }
 
-    /// Whether an action that serves no Need asked about is asked about because of the machine's cluster.
+    /// Whether an action is selected by the cluster of its machine, regardless of its Need.
     pub(super) fn is_about_machine_of(&self, cluster: Option<&ClusterId>) -> bool {
         self.fingerprint.is_none() && self.cluster.as_ref().is_none_or(|asked| Some(asked) == cluster)
     }
@@ -54,40 +54,40 @@ impl Question {
 /// The answer to a [`Question`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Explanation {
-    /// The Needs asked about, in precedence order.
+    /// The selected Needs, in precedence order.
     pub needs: Vec<NeedExplanation>,
-    /// The actions asked about, in emission order.
+    /// The selected actions, in the order of [`crate::Decisions::actions`].
     pub actions: Vec<ActionExplanation>,
 }
 
-/// What one Need saw of the fleet.
+/// How every machine of the fleet relates to one Need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NeedExplanation {
-    /// The place of its verdict in [`crate::Decisions::verdicts`].
+    /// The index of its verdict in [`crate::Decisions::verdicts`].
     pub verdict: usize,
-    /// Every machine of the fleet by class: those that could serve in the order of acquisition, then those below the
-    /// largest pod, then those that do not match, both in the same order.
+    /// All machines by class: classes that could serve the Need, then those smaller than its largest pod,
+    /// then those that do not match. Each part is in acquisition order.
     pub classes: Vec<ClassExplanation>,
-    /// The Needs that hold machines which it could have used otherwise: those with the most, at most 6.
+    /// The Needs that hold the most machines that this one could have used, at most 6.
     pub rivals: Vec<Rival>,
 }
 
-/// Machines that a Need does not tell apart.
+/// Machines that are interchangeable for a Need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClassExplanation {
-    /// What they have in common.
+    /// Their common attributes.
     pub shape: Shape,
-    /// What one of them costs this Need an hour, the risk of an interruption included.
+    /// The hourly cost of one of them to this Need, including the interruption risk.
     pub cost: EffectiveCost,
-    /// How many kinds of devices they have that this Need did not ask for.
+    /// The number of device kinds that they have and this Need does not request.
     pub unrequested: usize,
-    /// How many there are, whatever their state.
+    /// The number of machines, in any state.
     pub machines: u32,
-    /// What became of them; the counts add up to `machines`.
+    /// The machines by rule and state; the counts add up to `machines`.
     pub fates: Vec<Fate>,
 }
 
-/// What machines of a class have in common.
+/// The common attributes of the machines of a class.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
     /// Their instance type.
@@ -96,33 +96,34 @@ pub struct Shape {
     pub zone: Arc<str>,
     /// How they are paid for.
     pub capacity_type: CapacityType,
-    /// What one of them offers.
+    /// The capacity of one machine.
     pub capacity: Resources,
-    /// What one of them costs an hour.
+    /// The hourly price of one machine.
     pub price: NanoDollars,
-    /// How likely one is interrupted.
+    /// The probability of an interruption.
     pub interruption_probability: Probability,
-    /// Their values of the other keys that the Need mentions, by key; `None`: absent, or a host that nobody names.
+    /// Their values of the other label keys that the Need mentions, sorted by key. `None` for an absent
+    /// label, or a hostname that no requirement names.
     pub labels: Vec<(Arc<str>, Option<Arc<str>>)>,
 }
 
-/// Machines of a class and state that shared a fate.
+/// Machines of one class and state to which the same rule applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fate {
-    /// What became of them.
+    /// The rule.
     pub rule: Rule,
     /// Their state.
     pub state: MachineState,
-    /// How many.
+    /// The number of machines.
     pub machines: u32,
-    /// The first of them by id.
+    /// The one with the smallest id.
     pub first: MachineId,
 }
 
-/// What a Need does with a machine, or the first rule that kept the machine from it.
+/// How a Need uses a machine, or the first rule that prevented it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Rule {
-    /// Bound to its cluster or on the way there, and counted as its supply.
+    /// Bound to the Need's cluster or being created for it, and counted as its supply.
     Credited,
     /// Idle, and acquired.
     Bootstrapped,
@@ -130,13 +131,13 @@ pub enum Rule {
     Provisioned,
     /// Preempted for it.
     Preempted,
-    /// Drains already, and will do when it is done.
+    /// Already draining, and will serve the Need afterwards.
     DrainCounted,
-    /// Kept for it in the domain that it moves to.
+    /// Reserved in the domain that the gang moves to.
     ReservedForMove,
-    /// Acquired at first, and given up again because the gang moves to another domain.
+    /// Acquired and then released, because the gang moves to another domain.
     Withdrawn,
-    /// In a state in which it serves nobody: Failed, Deleting, or draining for a reclaim.
+    /// In an unusable state: Failed, Deleting, or draining for a reclaim.
     NotUsable,
     /// Held back by the shard: cooling down, stuck, out of quota or not owned.
     Withheld,
@@ -148,15 +149,15 @@ pub enum Rule {
     ForAnotherNeed,
     /// Bound to another cluster, and the Need was met without preempting.
     BoundElsewhere,
-    /// Bound to another cluster, where it matters as much or more.
+    /// Bound to another cluster, at an equal or higher priority.
     PriorityNotLower,
-    /// Bound without stamps to a cluster that has not reported yet.
+    /// Bound, without attribution, to a cluster that has not reported yet.
     ClusterSilent,
-    /// Preempted for, or kept for, a Need that goes first.
+    /// Preempted or reserved for a Need that is served earlier.
     TakenInPhase2,
-    /// Claimed by a Need that goes first, or by an equal that has it already.
+    /// Claimed by a Need that is served earlier, or by one of equal precedence that already has it.
     Claimed,
-    /// Offers nothing that is still missing when its turn comes.
+    /// Offers none of the resources that are still missing at that point.
     NoProgress,
     /// Not in the domain of the gang.
     OtherDomain,
@@ -164,7 +165,7 @@ pub enum Rule {
     Skew,
     /// The gang cannot be completed, so nothing is bought or preempted for it.
     GangIncomplete,
-    /// Covered without it.
+    /// The Need is covered without it.
     NotNeeded,
 }
 
@@ -176,83 +177,83 @@ impl Rule {
     }
 }
 
-/// A Need that holds what another could use.
+/// A Need that holds machines that another Need could use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rival {
-    /// Who.
+    /// Its key.
     pub key: NeedKey,
     /// Its priority.
     pub priority: i32,
-    /// How many such machines it holds.
+    /// The number of such machines that it holds.
     pub machines: u32,
 }
 
-/// Why one action.
+/// The reason for one action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ActionExplanation {
-    /// The place of the action in [`crate::Decisions::actions`].
+    /// The index of the action in [`crate::Decisions::actions`].
     pub action: usize,
-    /// What the machine costs an hour whom it is for; the price alone for a Reclaim or Delete.
+    /// The hourly cost of the machine to the Need that it serves; its price for a Reclaim or Delete.
     pub cost: EffectiveCost,
-    /// What decided.
+    /// The reason.
     pub why: Why,
 }
 
-/// What decided on an action.
+/// The reason for an action, by kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Why {
-    /// A Bootstrap or Provision: the first in the order of acquisition.
+    /// A Bootstrap or Provision: the machine is first in acquisition order.
     Acquired {
-        /// What would be acquired if this machine were not there, next first; at most 3.
+        /// The machines that would be acquired without this one, best first; at most 3.
         next: Vec<Alternative>,
     },
     /// A Preempt: the best victim.
     Preempted {
         /// The victim.
         victim: Victim,
-        /// Who would be preempted if this machine were not there, next first; at most 3.
+        /// The machines that would be preempted without this one, best first; at most 3.
         next: Vec<Victim>,
     },
-    /// A Reclaim: no Need claims the machine. Within a cluster the dearest goes first, of these the one of the least
-    /// value.
+    /// A Reclaim: no Need claims the machine. Within a cluster the most expensive goes first, then the one
+    /// with the lowest reclamation penalty.
     Excess {
-        /// The stamped value of the pairing with its workload.
+        /// The reclamation penalty in its attribution.
         reclamation: StampedPenalty,
-        /// Since when nobody claims it.
+        /// Since when it has been unclaimed.
         since: UnixNanos,
     },
-    /// A Delete: no Need claims the machine, and its hold is over.
+    /// A Delete: no Need claims the machine, and its idle hold has ended.
     HoldOver {
-        /// Since when it is Idle.
+        /// Since when it has been Idle.
         since: UnixNanos,
-        /// How long machines of its type are held.
+        /// The idle hold of its capacity type.
         hold: Duration,
     },
 }
 
-/// Another machine for the same purpose.
+/// A machine that could have been acquired instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Alternative {
-    /// Which.
+    /// The machine.
     pub machine: MachineId,
     /// Whether it would be bootstrapped or provisioned.
     pub kind: ActionKind,
-    /// What it would cost the Need an hour.
+    /// Its hourly cost to the Need.
     pub cost: EffectiveCost,
 }
 
 /// A machine that a Need may preempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Victim {
-    /// Which.
+    /// The machine.
     pub machine: MachineId,
-    /// Whose it is.
+    /// The cluster that it is bound to.
     pub cluster: Option<ClusterId>,
-    /// Its priority: the stamped one or, if higher, that of the Need that claims it.
+    /// The priority in its attribution or, if higher, that of the Need that claims it.
     pub priority: i32,
-    /// Who claims it.
+    /// The Need that claims it.
     pub claimed_by: Option<NeedKey>,
-    /// Nobody claims it, and its cluster has spoken: such go first, whatever their score.
+    /// It is unclaimed and its cluster has reported. Such machines go first, whatever their score.
     pub excess: bool,
     /// Its score in nano-points; the highest goes first.
     pub score: i128,

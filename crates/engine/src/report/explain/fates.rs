@@ -1,4 +1,4 @@
-//! What became of every machine of the fleet from where one Need stands.
+//! Explains one Need: for every machine, how the Need uses it or the first rule that prevented that.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::pack::Footprint;
 use crate::pass::{Domain, Pass};
 use crate::preempt;
 
-/// How far machines of a class get: they could serve, are too small, or do not match.
+/// Whether machines of a class could serve the Need, are too small, or do not match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Suitability {
     Fits,
@@ -27,14 +27,14 @@ enum Suitability {
     Mismatch,
 }
 
-/// Sorts classes; machines with equal keys look the same to the Need.
+/// The sort key of a class in an explanation. Classes with equal keys are reported as one.
 type ClassKey =
     (Suitability, AcquireKey, [Arc<str>; 2], u8, Vec<(String, String)>, Vec<Option<Arc<str>>>, u32);
 
-/// By rule and number of the state.
+/// By rule and state number.
 type FatesOfClass = BTreeMap<(Rule, u8), Fate>;
 
-/// One Need and what the phases left.
+/// One Need and the results of the phases.
 pub(super) struct Fates<'p, 'a> {
     pass: &'p Pass<'a>,
     claims: &'p [Option<usize>],
@@ -42,18 +42,18 @@ pub(super) struct Fates<'p, 'a> {
     position: usize,
     row: &'a Row,
     outcome: &'p Outcome,
-    /// What the phases did for this Need.
+    /// The machines that serve this Need, and how.
     taken: Map<Slot, Rule>,
-    /// What Phase 2 took for Needs that go first.
+    /// The machines that preemption took for earlier Needs.
     taken_before: Set<Slot>,
-    /// All that was wanted of Phase 1, after a raise to the floor.
+    /// The aggregate, raised to the minimum unit if no credited machine covers that.
     wanted: ResourceVector,
-    /// What Phase 1 left, before anything was withdrawn.
+    /// The deficit after allocation, before any acquisition was withdrawn.
     left: ResourceVector,
-    /// What drains did not cover of that.
+    /// The part of `left` that pending drains do not cover.
     deficit: ResourceVector,
     requested: DimensionSet,
-    /// The keys that the Need mentions and that are not told anyway.
+    /// The label keys that the Need mentions, except those with a field in [`Shape`].
     labels: Vec<(Arc<str>, KeyIx)>,
     /// `None` unless the Need has units.
     footprint: Option<Footprint>,
@@ -183,7 +183,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         Rival { key, priority: row.need.profile.priority(), machines }
     }
 
-    /// The first requirement that a class fails, and where the class stands.
+    /// The first requirement that a class fails, and its sort key.
     fn class_key(&self, ix: ClassIx) -> (Option<usize>, ClassKey) {
         let class = self.pass.fleet.classes.get(ix);
         let failing = self.pass.matching.failing(self.row.profile, &class.traits);
@@ -222,7 +222,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         }
     }
 
-    /// The first rule on the way of a machine to the Need. `failing`: the requirement that its class fails.
+    /// The first rule that applies to a machine. `failing` is the requirement that its class fails.
     fn rule(&self, slot: Slot, failing: Option<usize>) -> Rule {
         if let Some(rule) = self.taken.get(&slot) {
             return rule.clone();
@@ -265,11 +265,11 @@ impl<'p, 'a> Fates<'p, 'a> {
         }
     }
 
-    /// Why Phase 1 left a machine that it could have claimed.
+    /// Why allocation did not claim a machine that it could have claimed.
     fn phase1(&self, slot: Slot, place: Place) -> Rule {
         let usable = self.row.usable_capacity(self.pass.fleet.capacity(slot));
         let is_free = matches!(place, Place::Idle | Place::Speculative);
-        // Only what is acquired has to make up for the floor.
+        // Only acquired machines have to make up for the minimum unit.
         let wanted = if is_free { &self.wanted } else { &self.row.aggregate };
         if self.is_claimed_before(slot, place) {
             Rule::Claimed
@@ -290,7 +290,8 @@ impl<'p, 'a> Fates<'p, 'a> {
         }
     }
 
-    /// Whether the machine was gone when the Need looked. Equals keep their own before any of them looks further.
+    /// Whether another row claimed the machine first. Rows of equal precedence keep their own machines before
+    /// any of them takes others.
     fn is_claimed_before(&self, slot: Slot, place: Place) -> bool {
         let Some(by) = self.claims[slot.at()] else { return false };
         let other = self.pass.rows[by];
@@ -303,7 +304,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         domain.is_some_and(|domain| !domain.has(&self.pass.fleet.classes, self.pass.fleet.class(slot)))
     }
 
-    /// What protects a machine of another cluster.
+    /// The rule that protects a machine of another cluster from preemption, if any.
     fn not_preempted(&self, slot: Slot, binding: Binding) -> Option<Rule> {
         let claimant = self.claims[slot.at()].map(|by| self.pass.rows[by]);
         let importance = preempt::effective_importance(self.pass, slot, claimant)?;
@@ -401,7 +402,7 @@ impl<'p, 'a> Fates<'p, 'a> {
     }
 }
 
-/// What a machine of a class costs a Need an hour.
+/// The hourly cost of a machine of a class to a Need.
 pub(super) fn cost(pass: &Pass<'_>, row: &Row, class: ClassIx) -> EffectiveCost {
     let traits = &pass.fleet.classes.get(class).traits;
     EffectiveCost::new(traits.price, traits.probability, row.need.profile.interruption())

@@ -1,4 +1,4 @@
-//! Why each action, and what would have been done instead: the phases are asked again without the machine.
+//! Explains actions. Alternatives are found by running the phase again without the chosen machine.
 
 use bigfleet_types::{EffectiveCost, MachineState, PenaltyBucket, Probability, StampedPenalty};
 
@@ -13,7 +13,7 @@ use crate::model::policy::Policy;
 use crate::pass::Pass;
 use crate::preempt::{self, Replay};
 
-/// Explains the actions that serve a Need and are asked about, by the position of the row and the action.
+/// Explains the actions of allocation and preemption. `is_about` selects by row position and action.
 pub(super) fn explain(
     pass: &mut Pass<'_>,
     claims: &[Option<usize>],
@@ -31,7 +31,7 @@ pub(super) fn explain(
     let mut claimed = claimed.into_iter().peekable();
     let mut explained = Vec::new();
     let mut number = 0;
-    // As in a decision: first all acquisitions, each row after the claims of those in front of it ...
+    // Replay the decision: first the acquisitions, each row seeing the claims of the rows before it.
     for (position, outcome) in outcomes.iter().enumerate() {
         let mut by_class = ByClass::default();
         for slot in &outcome.acquired {
@@ -49,7 +49,7 @@ pub(super) fn explain(
             replay.claim(slot);
         }
     }
-    // ... then all preemptions, after all claims.
+    // Then the preemptions, which see all claims.
     replay.serve_nobody();
     for (position, outcome) in outcomes.iter().enumerate() {
         let mut search: Option<Replay> = None;
@@ -74,7 +74,7 @@ pub(super) fn explain(
     explained
 }
 
-/// The answers for one row by class: machines of one class are replaced by the same.
+/// The alternatives of one row, by class. Machines of one class have the same alternatives.
 struct ByClass<T>(Map<ClassIx, T>);
 
 impl<T> Default for ByClass<T> {
@@ -89,7 +89,7 @@ impl<T: Clone> ByClass<T> {
     }
 }
 
-/// What a row would acquire, machine by machine, if the first and those found so far were not there.
+/// The machines that a row would acquire instead of `without`, found by excluding each in turn.
 fn alternatives(pass: &mut Pass<'_>, position: usize, outcome: &Outcome, without: Slot) -> Vec<Alternative> {
     let row = pass.rows[position];
     pass.serve_nobody();
@@ -119,7 +119,7 @@ fn alternatives(pass: &mut Pass<'_>, position: usize, outcome: &Outcome, without
     found.into_iter().map(alternative).collect()
 }
 
-/// Whom a row would preempt, one by one, if the first and those found so far were not there.
+/// The machines that a row would preempt instead of `without`, found by excluding each in turn.
 fn next_victims(
     pass: &Pass<'_>,
     search: &mut Replay,

@@ -1,5 +1,6 @@
-//! A fleet that lives: more machines, racks and sizes than the random sequences have, most rows served, and what is decided carried
-//! out. After every step the engine, which hears of it as that of a shard does, answers as the oracle.
+//! A changing fleet with more machines, racks and sizes than the random sequences, in which most rows are
+//! satisfied and actions are executed. After every step the engine, fed as a shard feeds it, must agree with
+//! the oracle.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +23,7 @@ const STEPS: usize = 12;
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        // The oracle takes its time.
+        // The oracle is slow.
         cases: ProptestConfig::default().cases.div_ceil(2),
         failure_persistence: None,
         max_shrink_iters: 0,
@@ -89,7 +90,7 @@ impl Life {
             }
             3 => rows[at] = other,
             4 => rows[at].min_unit = other.min_unit,
-            // It bears the key of a fold.
+            // It has the key of a fold.
             5 if let Some((profile, group)) = rows.iter().find_map(fold_key) => {
                 rows[at] = Need { profile: profile.into(), group, ..other };
             }
@@ -108,7 +109,7 @@ impl Life {
         (machine.cluster, machine.attribution, *facts) = (None, Attribution::default(), Facts::default());
         machine.state = match (action.kind, action.need_key.clone().filter(|_| bytes.one_in(6))) {
             (ActionKind::Provision, Some(need)) => {
-                // For whom is lost in a restart.
+                // A restart loses the Need that it was created for.
                 facts.created_for = bytes.one_in(2).then_some(need);
                 MachineState::Creating
             }

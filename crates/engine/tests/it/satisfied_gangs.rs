@@ -1,4 +1,4 @@
-//! What a served gang is told of what is free. It is told anew only when that changed, and must not miss it.
+//! The candidate domains of a satisfied gang follow every change of free capacity.
 
 use bigfleet_engine::{Engine, Event, Policy};
 use bigfleet_types::{MachineId, MachineState, Operator};
@@ -30,8 +30,8 @@ fn served(size: i64) -> Vec<Event> {
     (0..size).map(own).chain([demand("a", &[gang(size)]), Event::Heard(cluster("a"))]).collect()
 }
 
-/// What the gang is told after each step, which is what a fresh look at everything tells, too.
-fn told(steps: Vec<Vec<Event>>) -> Vec<String> {
+/// The gang's candidates after each step, checked against a full decision.
+fn candidates_after(steps: Vec<Vec<Event>>) -> Vec<String> {
     let (mut engine, mut all) = (Engine::new(Policy::default()), Vec::new());
     let mut step = |events: Vec<Event>| {
         all.extend(events.iter().cloned());
@@ -47,10 +47,10 @@ fn told(steps: Vec<Vec<Event>>) -> Vec<String> {
     steps.into_iter().map(&mut step).collect()
 }
 
-/// A served gang keeps its machines whatever is free; what it is told of that follows the machines, and those in front
-/// of it who take them.
+/// A satisfied gang keeps its machines whatever is free. Its candidates follow the free machines and the
+/// earlier Needs that take them.
 #[test]
-fn a_served_gang_is_told_what_becomes_free() {
+fn candidates_follow_free_machines() {
     let ahead = need(1000, "cpu=8").floor("cpu=8");
     let behind = need(0, "cpu=8").floor("cpu=8");
     let steps = vec![
@@ -62,7 +62,7 @@ fn a_served_gang_is_told_what_becomes_free() {
         vec![gone("m4")],
     ];
     assert_eq!(
-        told(steps),
+        candidates_after(steps),
         [
             "r1 1000",
             "r1 1000, r2 500",
@@ -74,35 +74,35 @@ fn a_served_gang_is_told_what_becomes_free() {
     );
 }
 
-/// A new domain has the terrain surveyed anew. What was told of the old one is older than that, however much happened
-/// there.
+/// A new domain rebuilds the capacity index. Candidates from the old index count as stale, however often that
+/// changed.
 #[test]
-fn a_served_gang_is_told_of_a_new_domain_after_much_coming_and_going() {
-    // Something is free where the gang is, too, so that its own domain tells nothing.
+fn candidates_include_a_new_domain_after_many_changes() {
+    // The gang's own domain has free machines too, so it does not reveal the change.
     let mut steps = vec![served(2), vec![free("m1", "r1")]];
     for _ in 0..5 {
         steps.extend([vec![free("m3", "r2")], vec![gone("m3")]]);
     }
     steps.push(vec![free("m4", "r3")]);
-    assert_eq!(told(steps).last().unwrap(), "r1 1000, r3 500");
+    assert_eq!(candidates_after(steps).last().unwrap(), "r1 1000, r3 500");
 }
 
 #[test]
-fn a_served_gang_that_has_something_in_many_domains_is_told() {
+fn candidates_follow_credit_in_many_domains() {
     let elsewhere = |n: usize| rack(&format!("else-{n}"), &format!("r{n}")).configured("a").event();
     let first = served(2).into_iter().chain((2..=9).map(elsewhere)).collect();
-    let told = told(vec![first, vec![free("m", "r9")], vec![gone("m")]]);
+    let told = candidates_after(vec![first, vec![free("m", "r9")], vec![gone("m")]]);
     let without = "r1 1000, r2 500, r3 500, r4 500, r5 500, r6 500";
     assert_eq!(told, [without, "r1 1000, r9 1000, r2 500, r3 500, r4 500, r5 500", without]);
 }
 
-/// The first domains by what is free stay the same, and yet one is better with what the gang has there.
+/// The best domains by free capacity stay the same, but the gang's credit improves one of them.
 #[test]
-fn a_served_gang_is_told_when_something_is_free_where_it_has_some() {
+fn candidates_follow_free_machines_in_a_domain_with_credit() {
     let elsewhere = (0..3).map(|n| rack(&format!("else-{n}"), "r2").configured("a").event());
     let others = (3..=12).flat_map(|n| [0, 1].map(|i| free(&format!("m{n}-{i}"), &format!("s{n:02}"))));
     let first = served(4).into_iter().chain(elsewhere).chain(others).collect();
-    let told = told(vec![first, vec![free("new-1", "r1"), free("new-2", "r2")]]);
+    let told = candidates_after(vec![first, vec![free("new-1", "r1"), free("new-2", "r2")]]);
     assert_eq!(
         told,
         [
@@ -112,17 +112,17 @@ fn a_served_gang_is_told_when_something_is_free_where_it_has_some() {
     );
 }
 
-/// What a Need acquired before and leaves for something that is nothing to the gang is free for the gang.
+/// A machine that another Need gives up for one that does not match the gang becomes free for the gang.
 #[test]
-fn a_served_gang_is_told_what_another_need_leaves() {
+fn candidates_follow_machines_that_another_need_releases() {
     let slot = rack("m-a", "r2").speculative().event();
     let odd = machine("m-b").has("cpu=8").label("odd", "yes").event();
     let ahead = demand("b", &[need(1000, "cpu=8").floor("cpu=8")]);
     let first = served(2).into_iter().chain([slot, ahead]).collect();
-    assert_eq!(told(vec![first, vec![odd]]), ["r1 1000", "r1 1000, r2 500"]);
+    assert_eq!(candidates_after(vec![first, vec![odd]]), ["r1 1000", "r1 1000, r2 500"]);
 }
 
-/// The verdict of no served gang is written for that, and an answer that somebody holds stays as it was, however late it is read.
+/// No satisfied gang's verdict is rewritten for that, and a result that a caller holds stays unchanged.
 #[test]
 fn other_best_domains_change_no_abridged_verdict_and_no_earlier_answer() {
     let mut engine = Engine::new(Policy::default());
@@ -135,12 +135,15 @@ fn other_best_domains_change_no_abridged_verdict_and_no_earlier_answer() {
     assert_eq!(answers.map(|verdicts| verdicts[0].same.as_ref().unwrap().candidates.len()), [2, 3]);
 }
 
-/// A gang without machines of its own is served in the second round, in which an equal in front of it acquires.
+/// A gang without its own machines is satisfied in the second round, in which an earlier equal row acquires.
 #[test]
 fn a_served_gang_follows_what_is_free_when_an_equal_begins_and_ceases_to_acquire() {
     let orphans = ["o1", "o2"].map(|id| rack(id, "r1").configured("z").event());
     let first = orphans.into_iter().chain([demand("z", &[gang(2)]), free("m3", "r2")]).collect();
     let equal = demand("a", &[need(100, "cpu=8").floor("cpu=8")]);
     let steps = vec![first, vec![equal], vec![demand("a", &[])], vec![free("m4", "r2")]];
-    assert_eq!(told(steps), ["r1 1000, r2 500", "r1 1000", "r1 1000, r2 500", "r1 1000, r2 1000"]);
+    assert_eq!(
+        candidates_after(steps),
+        ["r1 1000, r2 500", "r1 1000", "r1 1000, r2 500", "r1 1000, r2 1000"]
+    );
 }

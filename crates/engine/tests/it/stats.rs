@@ -1,36 +1,36 @@
-//! How much a decision looks at: no more than what may have changed, and every look counts.
+//! A decision examines only what may have changed, and counts everything that it examines.
 
 use bigfleet_engine::{DecisionStats, Engine, Policy};
 use bigfleet_types::{CapacityType, MachineState, Operator, WhenUnsatisfiable, keys};
 
 use crate::dsl::{M, demand, engine, gpu, gpu_need, gpus, machine, need, reclaim_after, secs};
 
-fn effort(engine: &mut Engine, at: i64) -> (u64, u64) {
+fn work(engine: &mut Engine, at: i64) -> (u64, u64) {
     engine.decide(secs(at));
     let DecisionStats { needs, machines } = engine.stats();
     (needs, machines)
 }
 
-/// A row that its own machines serve, or that wants nothing, rests while its neighbours come and go.
+/// A row that its own machines cover, or that requests nothing, runs no step when other rows come and go.
 #[test]
-fn a_served_need_has_no_turn_when_a_neighbour_comes() {
+fn a_satisfied_need_runs_no_step_when_another_is_added() {
     let (rests, nothing) = (gpu_need(5, 3), need(5, "").group("nothing"));
     let fleet = gpus(3, "c", |m| m.configured("a").of(&rests.build()));
     let mut engine = engine(Policy::default(), &fleet, &[("a", &[rests.clone(), nothing.clone()])]);
-    assert_eq!(effort(&mut engine, 0), (2, 3));
-    assert_eq!(effort(&mut engine, 1), (0, 0), "nothing happened");
+    assert_eq!(work(&mut engine, 0), (2, 3));
+    assert_eq!(work(&mut engine, 1), (0, 0), "nothing happened");
     engine.apply(demand("a", &[rests, nothing, gpu_need(5, 1).group("new")]));
-    // The new one looks once at each machine of its cluster.
-    assert_eq!(effort(&mut engine, 2), (1, 3));
+    // The new row examines each machine of its cluster once.
+    assert_eq!(work(&mut engine, 2), (1, 3));
     engine.apply(gpu("far").configured("b").event());
-    // The new one is short of a machine, and so looks again every time.
-    assert_eq!(effort(&mut engine, 3), (1, 0));
+    // The new row lacks a machine, so it is served again in every decision.
+    assert_eq!(work(&mut engine, 3), (1, 0));
 }
 
-/// A row that wants something else, and keeps what it has, has no turn, nor has a neighbour that leans on its machines;
-/// what it wants now is said all the same.
+/// A row whose demand changes within its bounds runs no step, nor does a row that uses its machines. Its
+/// verdict still shows the new demand.
 #[test]
-fn a_need_that_changes_within_its_machines_has_no_turn() {
+fn a_need_that_changes_within_its_bounds_runs_no_step() {
     let (changes, leans) = (need(5, "nvidia.com/gpu=20"), gpu_need(5, 1).group("leans"));
     let fleet = gpus(4, "c", |m| m.configured("a").of(&changes.build()));
     let mut engine = engine(Policy::default(), &fleet, &[("a", &[changes, leans.clone()])]);
@@ -49,10 +49,10 @@ fn a_need_that_changes_within_its_machines_has_no_turn() {
     }
 }
 
-/// As after a restart. Only who counts on such a machine bids in every decision; a gang that merely sees it is told, and
-/// has no turn.
+/// As after a restart. Only a row that counts on an unowned machine makes a request in every decision; a gang
+/// that merely lists it runs no step.
 #[test]
-fn a_machine_created_for_nobody_known_concerns_only_those_who_count_on_it() {
+fn an_unowned_machine_invalidates_only_the_rows_that_count_on_it() {
     let (plain, gang) = (gpu_need(0, 1), gpu_need(0, 2).requires(keys::ZONE, Operator::Same, &[]));
     let mut fleet = gpus(2, "g", |m| m.zone("y").configured("gang").of(&gang.build()));
     fleet.push(gpu("p").configured("plain").of(&plain.build()));
@@ -74,15 +74,15 @@ fn a_machine_created_for_nobody_known_concerns_only_those_who_count_on_it() {
 }
 
 #[test]
-fn what_waits_to_go_is_looked_at_when_the_time_comes() {
+fn excess_and_held_machines_are_examined_when_due() {
     let mut fleet = gpus(3, "c", |m| m.configured("a"));
     fleet.extend(gpus(2, "i", |m| m.paid(CapacityType::Spot).idle_since(secs(0))));
     let mut engine = engine(reclaim_after(60), &fleet, &[("a", &[])]);
-    // Three that nobody claims are found, and the first of them tells that none is due; so does the first of the holds.
-    assert_eq!(effort(&mut engine, 0), (0, 3 + 1));
-    assert_eq!(effort(&mut engine, 59), (0, 0));
-    assert_eq!(effort(&mut engine, 60), (0, 3 + 2));
-    assert_eq!(effort(&mut engine, 61), (0, 0));
+    // Three unclaimed machines are found, and the first shows that none is due. So does the first idle hold.
+    assert_eq!(work(&mut engine, 0), (0, 3 + 1));
+    assert_eq!(work(&mut engine, 59), (0, 0));
+    assert_eq!(work(&mut engine, 60), (0, 3 + 2));
+    assert_eq!(work(&mut engine, 61), (0, 0));
 }
 
 #[test]
@@ -96,12 +96,12 @@ fn victims_that_were_looked_at_count() {
     let want = need(9, "cpu=8 memory=4Gi");
     let mut engine = engine(Policy::default(), &fleet, &[("batch", &[batch]), ("x", &[want])]);
     let phase2 = 8;
-    assert_eq!(effort(&mut engine, 0), (2, 13 + phase2));
+    assert_eq!(work(&mut engine, 0), (2, 13 + phase2));
     engine.apply(gpu("other").state(MachineState::Idle).event());
-    assert_eq!(effort(&mut engine, 1), (1, 1 + phase2));
+    assert_eq!(work(&mut engine, 1), (1, 1 + phase2));
 }
 
-/// Needs of one profile go on where the one before stopped, however many pools there are.
+/// Needs of one profile continue where the previous one stopped, however many pools there are.
 #[test]
 fn needs_of_one_profile_do_not_each_look_at_every_pool() {
     for spread in [false, true] {
@@ -114,7 +114,7 @@ fn needs_of_one_profile_do_not_each_look_at_every_pool() {
         let shelves = need(0, "").requires("shelf", Operator::Exists, &[]);
         let rows: Vec<_> = (0..100).map(want).chain([shelves]).collect();
         let mut engine = engine(Policy::default(), &fleet, &[("a", &rows)]);
-        let (needs, machines) = effort(&mut engine, 0);
+        let (needs, machines) = work(&mut engine, 0);
         assert_eq!(needs, 101);
         assert!(machines < 700, "{machines} looks at 100 machines");
     }
