@@ -6,6 +6,7 @@
 //! shared machines is deferred to a priority queue and runs in fleet-wide order.
 
 mod acquire;
+mod checks;
 mod credit;
 mod gang;
 mod min_unit;

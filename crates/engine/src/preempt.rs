@@ -1,6 +1,7 @@
 //! Preemption (phase 2): Needs that allocation left unmet take machines of lower priority from other
 //! clusters.
 
+mod checks;
 mod drains;
 mod gang;
 mod importance;

@@ -5,8 +5,8 @@ use super::outcome::{Allocation, Outcome};
 use super::priority_queue::{self, Item};
 use super::satisfied_gangs::SatisfiedGangs;
 use super::serve::serve;
-use super::units;
 use super::walk::Walker;
+use super::{checks, units};
 use crate::base::hash::Set;
 use crate::base::index::ClusterIx;
 use crate::base::prefetch;
@@ -88,6 +88,9 @@ pub(crate) fn run<'a>(
     pass.count_examined(candidates.examined);
     units::finish(pass, packer, cluster_states, &mut allocation);
     satisfied_gangs.refresh_candidates(pass, &mut allocation);
+    if cfg!(debug_assertions) {
+        checks::check(pass, &allocation.outcomes);
+    }
     allocation
 }
 

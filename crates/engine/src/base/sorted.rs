@@ -21,9 +21,22 @@ pub(crate) fn merge_tail<T: Clone>(list: &mut [T], sorted: usize, compare: impl 
     }
 }
 
+/// Whether no two items are equal. It sorts a copy, so it is meant for debug assertions.
+pub(crate) fn are_distinct<T: Ord>(items: impl IntoIterator<Item = T>) -> bool {
+    let mut items: Vec<T> = items.into_iter().collect();
+    items.sort_unstable();
+    items.is_sorted_by(|a, b| a < b)
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+
+    #[test]
+    fn a_repeated_item_is_found_in_any_order() {
+        assert!(super::are_distinct([3, 1, 2]));
+        assert!(!super::are_distinct([3, 1, 2, 3]));
+    }
 
     proptest! {
         #[test]

@@ -9,6 +9,7 @@ use bigfleet_types::{ClusterId, Fingerprint, Group, MachineId, Need, UnixNanos};
 use super::snapshot_builder::SnapshotBuilder;
 use crate::allocate;
 use crate::base::index::ClusterIx;
+use crate::base::sorted::are_distinct;
 use crate::demand::{Demand, FoldTemplates};
 use crate::fleet::{Fleet, Handle, Transitions};
 use crate::incremental::IncrementalState;
@@ -311,6 +312,10 @@ impl Engine {
             let all = Arc::make_mut(&mut last.actions.0);
             all.truncate(last.served);
             all.extend(releases.actions);
+            debug_assert!(
+                are_distinct(all.iter().map(|action| &action.machine)),
+                "a machine gets at most one action"
+            );
         }
         ended(Phase::Phase3);
         let (actions, shortfalls) = (last.actions.clone(), last.shortfalls.clone());

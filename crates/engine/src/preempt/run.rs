@@ -4,7 +4,7 @@
 //! it can get; a gang takes all or nothing.
 
 use super::victims::Victims;
-use super::{drains, gang, units};
+use super::{checks, drains, gang, units};
 use crate::allocate::Outcome;
 use crate::model::policy::Policy;
 use crate::pack::Packer;
@@ -54,5 +54,8 @@ pub(crate) fn run<'a>(
         }
     }
     pass.count_examined(victims.examined);
+    if cfg!(debug_assertions) {
+        checks::check(pass, outcomes, &taken);
+    }
     taken
 }

@@ -107,6 +107,10 @@ pub(crate) fn run(
         (cluster, stage, Reverse(fleet.price(*slot)), reclamation, Reverse(fleet.rank(*slot)))
     });
     deletes.sort_unstable_by_key(|slot| fleet.rank(*slot));
+    let released = || reclaims.iter().chain(&deletes);
+    debug_assert!(released().all(|slot| !claims.has(*slot)), "no claimed machine is released");
+    debug_assert!(released().all(|slot| !taken.has(*slot)), "no preempted or reserved machine is released");
+    debug_assert!(released().all(|slot| fleet.releasable(*slot)), "only releasable machines are released");
     let reclaims = reclaims.iter().map(|slot| (ActionKind::Reclaim, *slot, policy.reclaim_grace));
     let deletes = deletes.iter().map(|slot| (ActionKind::Delete, *slot, Duration::ZERO));
     let actions =

@@ -112,6 +112,11 @@ impl Finding {
     }
 
     pub(super) fn write(self, verdicts: &mut Verdicts, handle: RowHandle) {
+        debug_assert_eq!(
+            self.residual.is_empty(),
+            self.reason == UnmetReason::Unspecified,
+            "a row has an unmet reason exactly when it has a residual"
+        );
         if verdicts.get(handle).is_some_and(|known| Self::read(known) != self)
             && let Some(verdict) = verdicts.edit(handle)
         {
