@@ -11,7 +11,7 @@ mod view;
 
 pub(crate) use self::context::{EligibleDomains, Pass, Visit};
 pub(crate) use self::domain_capacity::{DomainCapacityIndex, GangShape};
-pub(crate) use self::offer::{BestDomains, Coverage, MAX_CANDIDATES, Offer, OfferKind};
+pub(crate) use self::offer::{BestDomains, Coverage, Offer, OfferKind};
 pub(crate) use self::order::{Order, SpreadKey};
 pub(crate) use self::queue::{Queue, Queues, Skipped};
 pub(crate) use self::supply_cache::{Matched, SupplyCache};

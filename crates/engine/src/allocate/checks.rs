@@ -25,7 +25,8 @@ pub(super) fn check(pass: &Pass<'_>, outcomes: &[Outcome]) {
         }
         // The leader of a packed gang claims the joining machines of all its rows.
         debug_assert!(
-            outcome.is_packed || outcome.claimed().all(|slot| pass.claiming_row(slot) == Some(outcome.ix)),
+            outcome.is_packed
+                || outcome.claimed().all(|slot| pass.claiming_row(slot) == Some(outcome.request.ix)),
             "a row holds the claim on each of its machines"
         );
     }

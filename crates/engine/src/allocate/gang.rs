@@ -9,8 +9,9 @@ use super::credit::{CreditCandidates, Part, View};
 use crate::base::bits::has;
 use crate::base::index::{CapacityIx, ClassIx, KeyIx, SharedListIx, ValueIx};
 use crate::demand::Row;
+use crate::model::decision::merge_best;
 use crate::model::symbols::Symbols;
-use crate::pass::{BestDomains, Coverage, Domain, GangShape, MAX_CANDIDATES, Offer, OfferKind, Pass};
+use crate::pass::{BestDomains, Coverage, Domain, GangShape, Offer, OfferKind, Pass};
 
 /// The domain chosen for a gang.
 #[derive(Debug, Clone)]
@@ -186,18 +187,9 @@ pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: Ke
 /// Merges the best domains by `free` capacity with those where the gang has credit. Credit only adds to free
 /// capacity, so no other domain can be among the best.
 pub(super) fn merge_candidates(symbols: &Symbols, free: &[Coverage], ours: &[Coverage]) -> BestDomains {
-    let mut best = BestDomains::from_slice(free);
-    best.retain(|free| ours.iter().all(|own| own.value != free.value));
-    for own in ours {
-        let text = |coverage: &Coverage| symbols.value_text(coverage.value);
-        let is_in_front = |other: &Coverage| {
-            own.per_mille.cmp(&other.per_mille).then_with(|| text(other).cmp(&text(own))).is_lt()
-        };
-        let place = best.iter().rposition(is_in_front).map_or(0, |last| last + 1);
-        if place < MAX_CANDIDATES {
-            best.truncate(MAX_CANDIDATES - 1);
-            best.insert(place, *own);
-        }
-    }
-    best
+    let name = |coverage: &Coverage| symbols.value_text(coverage.value);
+    let precedes = |a: &Coverage, b: &Coverage| {
+        b.per_mille.cmp(&a.per_mille).then_with(|| name(a).cmp(&name(b))).is_lt()
+    };
+    merge_best(free, ours, |a, b| a.value == b.value, precedes)
 }

@@ -4,8 +4,8 @@
 use bigfleet_types::MachineState;
 
 use super::credit::{Credit, CreditCandidates, Part, View};
+use super::trim::drop_redundant;
 use crate::fleet::Member;
-use crate::model::resource_vector::Sum;
 
 /// The first machine in credit order that covers the minimum unit.
 pub(super) fn first_large<'a>(
@@ -26,18 +26,9 @@ pub(super) fn first_large<'a>(
 /// only if it is already running.
 pub(super) fn guarantee<'a>(view: &View<'a, '_>, large: &'a Member, credit: &mut Credit<'a>) {
     if view.fleet.state(large.slot) == MachineState::Configured {
-        drop_surplus(view, &mut credit.picks, large);
+        let usable = |member: &&Member| view.row.usable_capacity(view.fleet.capacity_of(member));
+        drop_redundant(&mut credit.picks, Some(&large), &view.row.aggregate, usable);
     }
     credit.picks.push(large);
     credit.min_unit_met = true;
-}
-
-/// Drops each pick, last first, without which the others and `more` still cover the row.
-fn drop_surplus(view: &View<'_, '_>, picks: &mut Vec<&Member>, more: &Member) {
-    let usable = |member: &Member| view.row.usable_capacity(view.fleet.capacity_of(member));
-    let mut sum = Sum::default();
-    picks.iter().chain([&more]).for_each(|member| sum.add(&usable(member)));
-    picks.reverse();
-    picks.retain(|member| !sum.spare(&usable(member), &view.row.aggregate));
-    picks.reverse();
 }

@@ -7,7 +7,7 @@ use crate::base::index::{RowIx, SharedListIx, Slot};
 use crate::model::resource_vector::ResourceVector;
 use crate::model::step::RowHandle;
 use crate::pass::{BestDomains, Pass};
-use crate::state::{Shortage, Unclaimed};
+use crate::state::{AcquisitionRequest, Shortage, Unclaimed};
 
 /// The result of preemption for a row that allocation could not satisfy.
 #[derive(Debug, Default, Clone)]
@@ -25,20 +25,16 @@ pub(crate) struct PreemptionResult {
 /// The result for a row that requested shared machines. Preemption completes it.
 #[derive(Debug)]
 pub(crate) struct Outcome {
-    pub(crate) handle: RowHandle,
-    pub(crate) ix: RowIx,
-    /// What credit left uncovered.
-    pub(super) shortage: Shortage,
+    /// Its `credited` is extended by the unowned machines that the row counts on.
+    pub(crate) request: AcquisitionRequest,
     /// The row has units. The packer tracks its deficit, and `missing` and `residual` are zero.
     pub(crate) is_packed: bool,
-    /// The number of leading `credited` machines that belong to its cluster. The rest are unowned.
+    /// The number of leading credited machines that belong to its cluster. The rest are unowned.
     pub(super) local: usize,
     /// The deficit after credit, raised to the minimum unit if no credited machine covers that.
     pub(crate) missing: ResourceVector,
     /// The deficit after acquisition; zero when the row is satisfied.
     pub(crate) residual: ResourceVector,
-    /// The bound and Creating machines that it claims, in credit order.
-    pub(crate) credited: Vec<Slot>,
     /// The free machines that it claims, in acquisition order.
     pub(crate) acquired: Vec<Slot>,
     /// The domain of a gang; `None` for a plain Need.
@@ -91,7 +87,7 @@ impl Outcome {
 
     /// Whether credit leaves the row uncovered, so that its outcome depends on shared machines.
     pub(crate) fn is_open(&self) -> bool {
-        self.shortage.is_any()
+        self.request.shortage.is_any()
     }
 
     /// The number of acquired machines in a state.
@@ -101,31 +97,19 @@ impl Outcome {
 
     /// The claimed machines that any cluster could have used.
     pub(super) fn shared(&self) -> impl Iterator<Item = &Slot> {
-        self.credited[self.local..].iter().chain(&self.acquired)
+        self.request.credited[self.local..].iter().chain(&self.acquired)
     }
 
     /// All machines claimed.
     pub(crate) fn claimed(&self) -> impl Iterator<Item = Slot> {
-        self.credited.iter().chain(&self.acquired).copied()
+        self.request.credited.iter().chain(&self.acquired).copied()
     }
 
     /// The outcome of a row with units. It has no machines until the packer has finished.
     pub(super) fn packed(handle: RowHandle, ix: RowIx) -> Self {
         let shortage = Shortage { amounts: ResourceVector::default(), min_unit: false };
-        let (missing, residual, credited, acquired) = Default::default();
-        let (choice, preemption) = (None, None);
-        Self {
-            handle,
-            ix,
-            shortage,
-            is_packed: true,
-            local: 0,
-            missing,
-            residual,
-            credited,
-            acquired,
-            choice,
-            preemption,
-        }
+        let request = AcquisitionRequest { handle, ix, credited: Vec::new(), shortage };
+        let (missing, residual, acquired, choice, preemption) = Default::default();
+        Self { request, is_packed: true, local: 0, missing, residual, acquired, choice, preemption }
     }
 }

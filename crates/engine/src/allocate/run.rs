@@ -102,15 +102,16 @@ pub(crate) fn keep_open(
     Carried { cluster_states, requests, .. }: Carried<'_>,
     dirty: &mut Vec<ClusterIx>,
 ) {
-    for Outcome { handle, ix, mut credited, local, shortage, choice, is_packed, .. } in
+    for Outcome { mut request, local, choice, is_packed, .. } in
         outcomes.into_iter().filter(|outcome| outcome.is_open() || outcome.is_packed)
     {
+        let handle = request.handle;
         if choice.is_some() || is_packed {
             dirty.push(handle.cluster);
         } else {
             cluster_states[handle.cluster.at()].row_states[handle.at as usize].repeats_request = true;
-            credited.truncate(local);
-            requests.push(AcquisitionRequest { handle, ix, credited, shortage });
+            request.credited.truncate(local);
+            requests.push(request);
         }
     }
 }

@@ -216,21 +216,7 @@ impl SatisfiedGangs {
 
         for ((before, group_key), equals) in self.by_time(&replay, &stale) {
             replay.inspect(before, &group_key, |symbols, index| {
-                let (best, group) = (index.best_covered(&group_key.aggregate), &self.groups[&group_key]);
-                let shared_list = (group.published.as_ref() == Some(&best)).then_some(group.shared_list);
-                for some in equals.chunks(prefetch::BATCH) {
-                    self.prefetch(some).iter().for_each(|gang| prefetch::slice(&gang.credit));
-                    for (handle, staleness) in some {
-                        let is_new = |value| {
-                            *staleness == Staleness::All || domains.contains(&(group_key.profile, value))
-                        };
-                        if let Some(gang) = self.by_handle.get_mut(handle)
-                            && (gang.update_own(index, is_new) || *staleness == Staleness::All)
-                        {
-                            choices.push((*handle, gang.choice(symbols, &best, shared_list)));
-                        }
-                    }
-                }
+                self.refresh_group(symbols, index, &group_key, &equals, &domains, choices);
             });
         }
         // Restore all claims for the phases that follow.
@@ -343,6 +329,31 @@ impl SatisfiedGangs {
         self.acquired = acquired;
         (acquirers, touched)
     }
+
+    /// Recomputes some stale gangs of one group from `index`, and appends those that changed to `choices`.
+    fn refresh_group(
+        &mut self,
+        symbols: &Symbols,
+        index: &mut DomainCapacityIndex,
+        key: &GroupKey,
+        stale: &[(RowHandle, Staleness)],
+        changed: &Domains,
+        choices: &mut Vec<(RowHandle, Choice)>,
+    ) {
+        let (best, group) = (index.best_covered(&key.aggregate), &self.groups[key]);
+        let shared_list = (group.published.as_ref() == Some(&best)).then_some(group.shared_list);
+        for batch in stale.chunks(prefetch::BATCH) {
+            self.prefetch(batch).iter().for_each(|gang| prefetch::slice(&gang.credit));
+            for (handle, staleness) in batch {
+                let is_new = |value| *staleness == Staleness::All || changed.contains(&(key.profile, value));
+                if let Some(gang) = self.by_handle.get_mut(handle)
+                    && (gang.update_own(index, is_new) || *staleness == Staleness::All)
+                {
+                    choices.push((*handle, gang.choice(symbols, &best, shared_list)));
+                }
+            }
+        }
+    }
 }
 
 impl SatisfiedGang {
@@ -408,7 +419,7 @@ impl Replay<'_, '_> {
     /// Moves to the point where `done` rows have acquired.
     fn go_to(&mut self, done: usize) {
         for at in &self.acquirers[done.min(self.done)..done.max(self.done)] {
-            self.pass.serve(self.outcomes[*at].ix);
+            self.pass.serve(self.outcomes[*at].request.ix);
             for slot in self.outcomes[*at].shared() {
                 if done < self.done { self.pass.unclaim(*slot) } else { self.pass.claim(*slot) }
             }

@@ -14,30 +14,19 @@ use crate::state::AcquisitionRequest;
 pub(super) fn serve(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
-    AcquisitionRequest { handle, ix, mut credited, shortage }: AcquisitionRequest,
+    mut request: AcquisitionRequest,
     choice: Option<Box<Choice>>,
 ) -> Option<Outcome> {
-    let (row, local) = (pass.demand.row(ix)?, credited.len());
+    let AcquisitionRequest { ix, credited, shortage, .. } = &mut request;
+    let (row, local) = (pass.demand.row(*ix)?, credited.len());
     pass.rows.push(row);
-    pass.serve(ix);
+    pass.serve(*ix);
     pass.matching.update(row.profile, &pass.fleet.classes);
     // Unowned machines are already paid for, so they are used before anything is acquired.
-    let missing = unowned::count_on(pass, queues, row, choice.as_deref(), &shortage, &mut credited);
+    let missing = unowned::count_on(pass, queues, row, choice.as_deref(), shortage, credited);
     let mut residual = missing.clone();
-    let acquired = acquire(pass, queues, row, &credited, choice.as_deref(), &mut residual);
-    Some(Outcome {
-        handle,
-        ix,
-        shortage,
-        is_packed: false,
-        local,
-        missing,
-        residual,
-        credited,
-        acquired,
-        choice,
-        preemption: None,
-    })
+    let acquired = acquire(pass, queues, row, credited, choice.as_deref(), &mut residual);
+    Some(Outcome { request, is_packed: false, local, missing, residual, acquired, choice, preemption: None })
 }
 
 /// Claims free machines for a row and subtracts them from `missing`.
@@ -74,11 +63,10 @@ pub(crate) fn acquire_instead(pass: &mut Pass<'_>, row: &Row, outcome: &Outcome)
         pass,
         &mut Queues::default(),
         row,
-        &outcome.credited,
+        &outcome.request.credited,
         outcome.choice.as_deref(),
         &mut outcome.missing.clone(),
     );
     taken.iter().for_each(|slot| pass.unclaim(*slot));
-
     taken
 }

@@ -35,6 +35,16 @@ impl Tally {
         self.counts.get(&value).copied().unwrap_or(0)
     }
 
+    /// Counts one more machine. [`Self::measure`] must follow.
+    fn add(&mut self, pass: &Pass<'_>, class: ClassIx, opens: bool) {
+        if let Some(value) = pass.fleet.classes.domain(class, self.rule.key) {
+            *self.counts.entry(value).or_default() += 1;
+            if opens {
+                self.eligible.insert(value);
+            }
+        }
+    }
+
     fn measure(&mut self) {
         self.fewest = self.eligible.iter().map(|value| self.count(*value)).min().unwrap_or(usize::MAX);
     }
@@ -55,9 +65,11 @@ impl Spread {
             let cluster_classes = cluster_classes(pass, row)
                 .filter_map(|class| pass.fleet.classes.domain(class, tally.rule.key));
             tally.eligible = free.iter().copied().chain(cluster_classes).collect();
-            tally.measure();
         }
-        machines.for_each(|slot| spread.add(pass, pass.fleet.class(slot), false));
+        for slot in machines {
+            spread.rules.iter_mut().for_each(|tally| tally.add(pass, pass.fleet.class(slot), false));
+        }
+        spread.rules.iter_mut().for_each(Tally::measure);
         spread
     }
 
@@ -65,13 +77,8 @@ impl Spread {
     /// machine.
     pub(crate) fn add(&mut self, pass: &Pass<'_>, class: ClassIx, opens: bool) {
         for tally in &mut self.rules {
-            if let Some(value) = pass.fleet.classes.domain(class, tally.rule.key) {
-                *tally.counts.entry(value).or_default() += 1;
-                if opens {
-                    tally.eligible.insert(value);
-                }
-                tally.measure();
-            }
+            tally.add(pass, class, opens);
+            tally.measure();
         }
     }
 

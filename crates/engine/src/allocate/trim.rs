@@ -1,6 +1,8 @@
 //! Drops redundant machines. Taking the cheapest first can take small machines before a large one that
 //! suffices alone.
 
+use std::borrow::Cow;
+
 use crate::base::index::Slot;
 use crate::demand::Row;
 use crate::model::resource_vector::{ResourceVector, Sum};
@@ -14,14 +16,22 @@ pub(crate) fn surplus(
     missing: &ResourceVector,
     taken: &mut Vec<Slot>,
 ) -> Vec<Slot> {
+    let usable = |slot: &Slot| row.usable_capacity(pass.fleet.capacity(*slot));
+    drop_redundant(taken, None, missing, usable)
+}
+
+/// Removes each item, last first, without which the others and `extra` still cover `wanted`. Returns the
+/// removed ones.
+pub(super) fn drop_redundant<'c, T>(
+    items: &mut Vec<T>,
+    extra: Option<&T>,
+    wanted: &ResourceVector,
+    usable: impl Fn(&T) -> Cow<'c, ResourceVector>,
+) -> Vec<T> {
     let mut sum = Sum::default();
-    taken.iter().for_each(|slot| sum.add(&row.usable_capacity(pass.fleet.capacity(*slot))));
-    let (mut kept, mut removed) = (Vec::with_capacity(taken.len()), Vec::new());
-    for slot in taken.drain(..).rev() {
-        let superfluous = sum.spare(&row.usable_capacity(pass.fleet.capacity(slot)), missing);
-        if superfluous { removed.push(slot) } else { kept.push(slot) }
-    }
-    kept.reverse();
-    *taken = kept;
+    items.iter().chain(extra).for_each(|item| sum.add(&usable(item)));
+    items.reverse();
+    let removed = items.extract_if(.., |item| sum.spare(&usable(item), wanted)).collect();
+    items.reverse();
     removed
 }

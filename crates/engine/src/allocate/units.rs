@@ -16,15 +16,15 @@ pub(super) fn finish<'a>(
 ) {
     packer.finish(pass, |pass, at, Machines { joining, shared, acquired, drains }, more| {
         let outcome = &mut allocation.outcomes[at];
-        let RowHandle { cluster, at: handle } = outcome.handle;
+        let RowHandle { cluster, at: handle } = outcome.request.handle;
         let state = &mut cluster_states[cluster.at()];
         for member in more {
             state.lose(member.claim.replace(Step::of(handle, Round::Second)));
             state.row_states[handle as usize].held[Round::Second as usize] += 1;
-            pass.claims.set(member.slot, Claim::of(outcome.ix));
+            pass.claims.set(member.slot, Claim::of(outcome.request.ix));
         }
-        (outcome.local, outcome.credited, outcome.acquired) = (joining.len(), joining, acquired);
-        outcome.credited.extend(shared);
+        (outcome.local, outcome.request.credited, outcome.acquired) = (joining.len(), joining, acquired);
+        outcome.request.credited.extend(shared);
         if !drains.is_empty() {
             outcome.preemption_mut().drains = drains;
         }

@@ -10,6 +10,7 @@ mod verdict_table;
 pub use self::action::{Action, ActionKind, Hint};
 pub use self::packing::{Packing, Placed, UnitPacking, Unserved};
 pub use self::result::{Decisions, Shared, Shortfall};
+pub(crate) use self::shared_candidates::merge_best;
 pub use self::verdict::{
     Candidate, GangVerdict, Gangs, MatchingSupply, Preemption, SameVerdict, UnmetReason, Verdict,
 };

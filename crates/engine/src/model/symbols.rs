@@ -10,13 +10,14 @@ use bigfleet_types::ClusterId;
 use super::attribution::{NeedAttribution, Owner, OwnerName};
 use super::resource_vector::Dimensions;
 use crate::base::dictionary::{Dictionary, Strings};
-use crate::base::hash::{KeyedMap, Set};
+use crate::base::hash::Set;
 use crate::base::index::{AttributionIx, ClusterIx, KeyIx, ValueIx};
 
 /// A table of interned strings.
 #[derive(Debug, Default)]
 pub(crate) struct Interner {
-    numbers: KeyedMap<Arc<str>, u32>,
+    numbers: Dictionary,
+    /// The same strings in a form that verdicts can share.
     texts: Vec<Arc<str>>,
     /// Numbers below this one are constants without a string.
     reserved: u32,
@@ -29,14 +30,11 @@ impl Interner {
 
     /// The number of a string, which is added if it is new.
     pub(crate) fn intern(&mut self, text: &str) -> u32 {
-        if let Some(number) = self.numbers.get(text) {
-            return *number;
+        let number = self.numbers.intern(text.as_bytes());
+        if number as usize == self.texts.len() {
+            self.texts.push(text.into());
         }
-        let number = u32::try_from(self.len()).unwrap_or(u32::MAX);
-        let text: Arc<str> = text.into();
-        self.texts.push(text.clone());
-        self.numbers.insert(text, number);
-        number
+        number + self.reserved
     }
 
     /// The string of a number; `None` for a reserved one.
@@ -45,7 +43,7 @@ impl Interner {
     }
 
     fn get(&self, text: &str) -> Option<u32> {
-        self.numbers.get(text).copied()
+        self.numbers.find(text.as_bytes()).map(|number| number + self.reserved)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -79,7 +77,7 @@ pub(crate) struct Symbols {
     clusters: Dictionary,
     names: Vec<ClusterId>,
     keys: Interner,
-    key_texts: Vec<Arc<str>>,
+
     values: Interner,
     attributions: Dictionary,
     /// By [`AttributionIx`]: whether it ever belonged to a gang.
@@ -105,7 +103,7 @@ impl Default for Symbols {
             clusters: Dictionary::default(),
             names: Vec::new(),
             keys: Interner::default(),
-            key_texts: Vec::new(),
+
             values,
             attributions,
             of_gangs: Vec::new(),
@@ -158,12 +156,9 @@ impl Symbols {
 
     /// Interns the key of a live requirement. A new key makes the classes stale.
     pub(crate) fn mention_key(&mut self, key: &Arc<str>) -> KeyIx {
-        let known = self.key_texts.len();
+        let known = self.keys.len();
         let ix = KeyIx::from(self.keys.intern(key));
-        if ix.at() == known {
-            self.key_texts.push(key.clone());
-            self.classes_stale = true;
-        }
+        self.classes_stale |= ix.at() == known;
         ix
     }
 
@@ -176,7 +171,7 @@ impl Symbols {
 
     /// The keys that live requirements mention, by [`KeyIx`].
     pub(crate) fn mentioned_keys(&self) -> &[Arc<str>] {
-        &self.key_texts
+        &self.keys.texts
     }
 
     pub(crate) fn value(&mut self, text: &str) -> ValueIx {
@@ -243,7 +238,7 @@ impl Symbols {
         self.values.len()
             + self.attributions.len()
             + self.names.len()
-            + self.key_texts.len()
+            + self.keys.len()
             + self.dimensions.len()
     }
 

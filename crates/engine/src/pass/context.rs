@@ -13,7 +13,7 @@ use std::sync::Arc;
 use super::domain_capacity::{DomainCapacityIndex, GangShape};
 use super::order::Order;
 use super::supply_cache::SupplyCache;
-use super::view::{SupplyView, Tier};
+use super::view::{Domain, SupplyView, Tier};
 use crate::base::hash::KeyedMap;
 use crate::base::index::{ClassIx, KeyIx, PoolIx, ProfileIx, RowIx, Slot, ValueIx};
 use crate::demand::{Demand, Row};
@@ -273,6 +273,12 @@ impl<'a> Pass<'a> {
     fn split(&mut self) -> (&mut SupplyCache, SupplyView<'_>) {
         let Self { fleet, symbols, matching, claims, supply_cache, .. } = self;
         (supply_cache, SupplyView { fleet, symbols, matching, claims })
+    }
+
+    /// The domain of a machine under the key of a gang; `None` for a plain row.
+    pub(crate) fn domain_of(&self, row: &Row, slot: Slot) -> Option<Domain> {
+        let key = self.matching.same(row.profile)?;
+        Some(Domain { key, value: self.fleet.classes.domain(self.fleet.class(slot), key)? })
     }
 }
 

@@ -10,9 +10,9 @@ use crate::model::decision::SameVerdict;
 use crate::model::resource_vector::ResourceVector;
 
 /// The maximum number of candidate domains in a verdict.
-pub(crate) const MAX_CANDIDATES: usize = SameVerdict::CANDIDATES;
+pub(super) const MAX_CANDIDATES: usize = SameVerdict::CANDIDATES;
 
-/// The best covered domains, at most [`MAX_CANDIDATES`]. Names break ties.
+/// The best covered domains, at most `MAX_CANDIDATES`. Names break ties.
 pub(crate) type BestDomains = SmallVec<[Coverage; MAX_CANDIDATES]>;
 
 /// How well one domain covers a gang.

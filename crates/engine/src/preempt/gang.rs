@@ -158,6 +158,7 @@ fn carry_out(
     outcome.acquired.drain(..).for_each(|slot| pass.unclaim(slot));
     outcome.residual = row.aggregate.clone();
     outcome
+        .request
         .credited
         .iter()
         .for_each(|slot| outcome.residual.subtract(&row.usable_capacity(pass.fleet.capacity(*slot))));

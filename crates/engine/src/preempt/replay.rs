@@ -30,11 +30,7 @@ impl Replay {
             taken.victims.extend(before.victims().iter().map(|slot| (*slot, 0)));
             taken.reserved.extend(before.reserved());
         }
-        let domain = outcome.victims().first().and_then(|slot| {
-            let key = pass.matching.same(row.profile)?;
-            let value = pass.fleet.classes.domain(pass.fleet.class(*slot), key)?;
-            Some(Domain { key, value })
-        });
+        let domain = outcome.victims().first().and_then(|slot| pass.domain_of(row, *slot));
         let recorded = outcome.choice.as_ref().and_then(|choice| choice.domain);
         let moves = domain.is_some() && domain != recorded;
         let mut deficit = if moves { row.aggregate.clone() } else { outcome.residual.clone() };

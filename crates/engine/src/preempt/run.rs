@@ -22,7 +22,7 @@ pub(crate) fn run<'a>(
 ) -> PreemptionSet {
     let mut taken = PreemptionSet::default();
     let is_unmet = |outcome: &Outcome| match outcome.is_packed {
-        true => packer.is_unmet(outcome.handle),
+        true => packer.is_unmet(outcome.request.handle),
         false => !outcome.residual.is_zero(),
     };
     let unmet: Vec<usize> = (0..outcomes.len()).filter(|at| is_unmet(&outcomes[*at])).collect();

@@ -17,7 +17,7 @@ pub(super) fn preempt<'a>(
     (victims, taken): (&mut Victims, &mut PreemptionSet),
     policy: &Policy,
 ) {
-    let handle = outcomes[at].handle;
+    let handle = outcomes[at].request.handle;
     let Some(priority) = packer.preemptor(handle) else { return };
     let groups = victims.by_harm(packer.is_useful(handle), handle.cluster, priority, taken, policy);
     for Preempted { outcome, slot, is_victim } in packer.preempt(pass, taken, handle, &groups) {

@@ -39,15 +39,15 @@ pub(crate) fn write(
         preemption: preemption(pass, outcome),
         unmet_gangs: 0,
     };
-    finding.write(verdicts, outcome.handle);
+    finding.write(verdicts, outcome.request.handle);
 
     let same = row.need.profile.same().map(|_| SameVerdict {
         domain: packed.domain.clone(),
         satisfiable: packed.domain.is_some(),
         candidates: Vec::new(),
     });
-    if verdicts.get(outcome.handle).is_some_and(|known| known.same != same)
-        && let Some(verdict) = verdicts.edit(outcome.handle)
+    if verdicts.get(outcome.request.handle).is_some_and(|known| known.same != same)
+        && let Some(verdict) = verdicts.edit(outcome.request.handle)
     {
         verdict.same = same;
     }

@@ -69,13 +69,13 @@ pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, allocation: &Alloc
             .iter()
             .filter_map(|outcome| outcome.acquired.first())
             .for_each(|slot| pass.fleet.prefetch(*slot));
-        verdicts.prefetch_all(outcomes.iter().map(|outcome| outcome.handle));
+        verdicts.prefetch_all(outcomes.iter().map(|outcome| outcome.request.handle));
         for (row, outcome) in rows.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_open()) {
-            evaluator.of(pass, row, outcome).write(verdicts, outcome.handle);
+            evaluator.of(pass, row, outcome).write(verdicts, outcome.request.handle);
             outcome
                 .choice
                 .iter()
-                .for_each(|choice| write_domain(verdicts, outcome.handle, choice, pass.symbols));
+                .for_each(|choice| write_domain(verdicts, outcome.request.handle, choice, pass.symbols));
         }
     }
 }
@@ -181,7 +181,7 @@ pub(super) fn supply_of<'c>(pass: &Pass<'_>, classes: impl Iterator<Item = &'c C
 /// How many machines a row claims, bootstraps and provisions.
 pub(super) fn machines(pass: &Pass<'_>, outcome: &Outcome) -> [u32; 3] {
     let from = |state| outcome.acquired_from(pass, state);
-    let claimed = outcome.credited.len() + outcome.acquired.len();
+    let claimed = outcome.request.credited.len() + outcome.acquired.len();
     [claimed, from(MachineState::Idle), from(MachineState::Speculative)].map(count)
 }
 

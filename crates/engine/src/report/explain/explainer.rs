@@ -39,7 +39,8 @@ impl<'q> Explainer<'q> {
 
     /// Records the claims before preemption changes some of them.
     pub(crate) fn after_phase1(&mut self, pass: &Pass<'_>, outcomes: &[Outcome]) {
-        let positions: Map<RowIx, usize> = outcomes.iter().map(|outcome| outcome.ix).zip(0..).collect();
+        let positions: Map<RowIx, usize> =
+            outcomes.iter().map(|outcome| outcome.request.ix).zip(0..).collect();
         let position = |at| positions.get(&pass.claiming_row(Slot::new(at))?).copied();
         self.claims = (0..pass.fleet.slots()).map(position).collect();
     }
@@ -62,7 +63,7 @@ impl<'q> Explainer<'q> {
         {
             // Match results are computed lazily, and may be missing for a Need that requests nothing.
             pass.matching.update(row.profile, &pass.fleet.classes);
-            let footprint = packer.footprint(outcomes[position].handle);
+            let footprint = packer.footprint(outcomes[position].request.handle);
             let fates = fates::Fates::new(pass, &self.claims, outcomes, reported, position, footprint);
             self.explanation.needs.push(NeedExplanation { verdict: places[position], ..fates.explain() });
         }

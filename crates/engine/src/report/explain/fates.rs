@@ -75,7 +75,7 @@ impl<'p, 'a> Fates<'p, 'a> {
                 taken.insert(*slot, rule.clone());
             });
         };
-        note(&outcome.credited, &Rule::Credited);
+        note(&outcome.request.credited, &Rule::Credited);
         note(outcome.victims(), &Rule::Preempted);
         note(outcome.reserved(), &Rule::ReservedForMove);
         note(outcome.drains(), &Rule::DrainCounted);
@@ -139,20 +139,26 @@ impl<'p, 'a> Fates<'p, 'a> {
 
     pub(super) fn explain(&self) -> NeedExplanation {
         let fleet = self.pass.fleet;
-        let mut suitabilities: Map<ClassIx, (Option<usize>, ClassKey)> = Map::default();
-        let mut classes: BTreeMap<ClassKey, (ClassIx, FatesOfClass)> = BTreeMap::new();
+        // Classes with equal keys share one entry of `fates_of`.
+        let mut known: Map<ClassIx, (Option<usize>, usize)> = Map::default();
+        let mut classes: BTreeMap<ClassKey, (ClassIx, usize)> = BTreeMap::new();
+        let mut fates_of: Vec<FatesOfClass> = Vec::new();
         let mut rivals: BTreeMap<usize, u32> = BTreeMap::new();
         for slot in fleet.ids.in_order() {
             let (class, state) = (fleet.class(*slot), fleet.state(*slot));
-            let (failing, key) = suitabilities.entry(class).or_insert_with(|| self.class_key(class));
-            let rule = self.rule(*slot, *failing);
+            let (failing, at) = *known.entry(class).or_insert_with(|| {
+                let (failing, key) = self.class_key(class);
+                let (_, at) = *classes.entry(key).or_insert((class, fates_of.len()));
+                fates_of.resize_with(classes.len(), BTreeMap::new);
+                (failing, at)
+            });
+            let rule = self.rule(*slot, failing);
             if matches!(rule, Rule::Claimed | Rule::PriorityNotLower)
                 && let Some(by) = self.claims[slot.at()]
             {
                 *rivals.entry(by).or_default() += 1;
             }
-            let (_, fates) = classes.entry(key.clone()).or_insert_with(|| (class, BTreeMap::new()));
-            let fate = fates.entry((rule.clone(), state.number())).or_insert_with(|| Fate {
+            let fate = fates_of[at].entry((rule.clone(), state.number())).or_insert_with(|| Fate {
                 rule,
                 state,
                 machines: 0,
@@ -164,8 +170,8 @@ impl<'p, 'a> Fates<'p, 'a> {
             rivals.into_iter().map(|(by, machines)| self.rival(by, machines)).collect();
         rivals.sort_by(|a, b| (b.machines, &a.key).cmp(&(a.machines, &b.key)));
         rivals.truncate(RIVALS);
-        let classes = classes.into_iter().map(|((_, (cost, unrequested), ..), (class, fates))| {
-            let fates: Vec<Fate> = fates.into_values().collect();
+        let classes = classes.into_iter().map(|((_, (cost, unrequested), ..), (class, at))| {
+            let fates: Vec<Fate> = std::mem::take(&mut fates_of[at]).into_values().collect();
             ClassExplanation {
                 shape: self.shape(class),
                 cost,
@@ -329,11 +335,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         }
         let usable = self.row.usable_capacity(pass.fleet.capacity(slot));
         let is_gang = self.outcome.choice.is_some();
-        let target = self.outcome.victims().first().and_then(|victim| {
-            let key = pass.matching.same(self.row.profile)?;
-            let value = pass.fleet.classes.domain(pass.fleet.class(*victim), key)?;
-            Some(Domain { key, value })
-        });
+        let target = self.outcome.victims().first().and_then(|victim| pass.domain_of(self.row, *victim));
         if let Some(rule) = self.not_preempted(slot, binding) {
             rule
         } else if self.deficit.is_zero() {

@@ -45,7 +45,7 @@ pub(super) fn explain(
             number += 1;
         }
         while let Some((by, slot)) = claimed.next_if(|(by, _)| *by <= position) {
-            replay.serve(outcomes[by].ix);
+            replay.serve(outcomes[by].request.ix);
             replay.claim(slot);
         }
     }
