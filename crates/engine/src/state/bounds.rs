@@ -118,7 +118,7 @@ mod tests {
 
     fn bounds(wanted: &[i64], machines: &[&[i64]]) -> Option<DemandBounds> {
         let mut deficit = Deficit::default();
-        deficit.reset(&dimensions(wanted));
+        deficit.reset(&vector(wanted));
         assert!(machines.iter().all(|machine| deficit.take(machine)));
         deficit.bounds()
     }
@@ -137,7 +137,7 @@ mod tests {
             (&[16, 32, 1], false),
             (&[16, 32, 0], true),
         ] {
-            assert_eq!(bounds.allows(&dimensions(wanted)), allowed, "{wanted:?}");
+            assert_eq!(bounds.allows(&vector(wanted)), allowed, "{wanted:?}");
         }
     }
 
@@ -145,8 +145,8 @@ mod tests {
         #[test]
         fn equal_machines_count_as_if_each_came_alone(wanted: [u8; 3], runs: [([u8; 3], u8); 3]) {
             let (mut alone, mut together) = (Deficit::default(), Deficit::default());
-            alone.reset(&dimensions(&wanted.map(i64::from)));
-            together.reset(&dimensions(&wanted.map(i64::from)));
+            alone.reset(&vector(&wanted.map(i64::from)));
+            together.reset(&vector(&wanted.map(i64::from)));
             for (usable, number) in runs {
                 let (usable, number) = (usable.map(|amount| i64::from(amount % 12)), usize::from(number % 40));
                 let taken = (0..number).filter(|_| alone.take(&usable)).count();
@@ -162,12 +162,12 @@ mod tests {
         assert!(bounds(&[9, 17], &[&[8, 32]]).is_none());
         assert!(bounds(&[1], &[]).is_none());
         let nothing = bounds(&[], &[]).expect("nothing is covered by nothing");
-        assert!(nothing.allows(&dimensions(&[0])) && !nothing.allows(&dimensions(&[1])));
+        assert!(nothing.allows(&vector(&[0])) && !nothing.allows(&vector(&[1])));
     }
 
     #[test]
     fn amounts_at_the_end_of_the_number_range_are_covered_in_sum() {
         let bounds = bounds(&[i64::MAX], &[&[i64::MAX - 1], &[i64::MAX]]).expect("it is covered");
-        assert!(bounds.allows(&dimensions(&[i64::MAX])) && !bounds.allows(&dimensions(&[i64::MAX - 1])));
+        assert!(bounds.allows(&vector(&[i64::MAX])) && !bounds.allows(&vector(&[i64::MAX - 1])));
     }
 }
