@@ -1,65 +1,60 @@
 //! The decision engine: which machine serves which cluster.
 //!
-//! [`Engine`] owns the fleet and the demand. [`Engine::apply`] takes every change of either, [`Engine::decide`]
-//! answers with actions, claims, one verdict per Need and the deficits that remain. Both are pure: no I/O, no clock,
-//! no randomness; what a caller applies and the time it hands in are all that a decision depends on, and neither the
-//! order of arrival nor the number of restarts changes it.
+//! [`Engine`] holds the fleet and the demand. [`Engine::apply`] takes every change of either.
+//! [`Engine::decide`] returns actions, one verdict per Need and the remaining shortfalls. Both are pure: a
+//! decision depends only on the applied inputs and the given time, and not on the order of events. Decisions
+//! are incremental, and always equal [`Engine::decide_full`].
+//!
+//! # Layers
+//!
+//! Each layer uses only those above it. `docs/algorithm.md` describes the algorithm and its caches.
+//!
+//! | Layer | Contents |
+//! |---|---|
+//! | `base` | Index types, hash tables, bit sets, prefetching |
+//! | `model` | Events, decisions, policy, symbols, resource vectors, classes, matching, cost |
+//! | `fleet` | Machine records, pools, cluster membership, the change log |
+//! | `demand` | Rows, and the folding of gangs |
+//! | `state` | Claims, cached steps and their invalidation |
+//! | `pass` | The context of one pass; queues and indexes of free machines |
+//! | `pack` | Bin packing of whole pods |
+//! | `allocate` | Phase 1: credit and acquisition |
+//! | `preempt` | Phase 2: preemption |
+//! | `reclaim` | Phase 3: Reclaim and Delete |
+//! | `report` | Actions, verdicts, shortfalls, explanations |
+//! | `incremental` | Owns all state between decisions and invalidates it |
+//! | `engine` | The public API, which runs the phases |
 
-mod actions;
-mod ahead;
-mod bits;
-mod changes;
-mod claims;
-mod class;
-mod content;
-mod cost;
-mod decision;
+mod allocate;
+mod base;
 mod demand;
-mod dictionary;
 mod engine;
-mod event;
-mod explain;
 mod fleet;
-mod fold;
-mod ids;
-mod index;
-mod intern;
-mod keyed;
-mod lanes;
-mod ledger;
-mod matching;
-mod observe;
-mod owner;
+mod incremental;
+mod model;
 mod pack;
 mod pass;
-mod phase1;
-mod phase2;
-mod phase3;
-mod place;
-mod policy;
-mod pools;
-mod roster;
-mod shape;
-mod snapshot;
-mod sorted;
-mod turn;
-mod verdict;
+mod preempt;
+mod reclaim;
+mod report;
+mod state;
 
-pub use content::{Content, Mark, Marks};
-pub use decision::{
-    Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, MatchingSupply, Packing, Placed,
+pub use demand::fold_key;
+pub use engine::{Engine, Snapshot, Standing};
+pub use fleet::{Handle, Mark, Marks, Transitions};
+pub use model::decision::{
+    Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, Hint, MatchingSupply, Packing, Placed,
     Preemption, SameVerdict, Shared, Shortfall, UnitPacking, UnmetReason, Unserved, Verdict, Verdicts,
 };
-pub use engine::Engine;
-pub use engine::query::Standing;
-pub use event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purpose};
-pub use explain::{
+pub use model::event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purpose};
+pub use model::matching::matches;
+pub use model::policy::{Policy, VictimPolicy};
+pub use model::stats::{DecisionStats, Phase};
+pub use preempt::VictimRank;
+pub use report::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,
     Rule, Shape, Victim, Why,
 };
-pub use fleet::{Handle, Hint, Transitions};
-pub use fold::fold_key;
-pub use matching::matches;
-pub use observe::{Effort, Phase};
-pub use phase2::VictimRank;
-pub use policy::{Policy, VictimPolicy};
+
+#[allow(deprecated, reason = "the former names stay public")]
+pub use engine::{Content, Effort};

@@ -4,16 +4,15 @@ use std::sync::Arc;
 
 use bigfleet_types::{EffectiveCost, MachineId, MachineState, Need, NeedKey, PenaltyBucket, UnixNanos};
 
-use super::Engine;
-use crate::decision::ActionKind;
+use super::decide::Engine;
+use crate::base::index::{PlaceIx, Slot};
 use crate::demand::Row;
-use crate::event::Eligibility;
-use crate::explain::Alternative;
-use crate::phase2::VictimRank;
-use crate::place::PlaceIx;
-use crate::pools::Slot;
+use crate::model::decision::ActionKind;
+use crate::model::event::Eligibility;
+use crate::preempt::VictimRank;
+use crate::report::Alternative;
 
-/// What the last decision made of one machine.
+/// The state of one machine after the last decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Standing {
@@ -28,15 +27,15 @@ pub struct Standing {
 }
 
 impl Engine {
-    /// The machines whose ids sort after `after`, in that order. A machine that was added since the last decision may be
-    /// missing. Finding the first takes logarithmic time.
+    /// The machines whose ids sort after `after`, in that order. A machine that was added since the last
+    /// decision may be missing. Finding the first takes logarithmic time.
     pub fn machines_after(&self, after: &str) -> impl Iterator<Item = (&str, MachineState)> + use<'_> {
         let ids = &self.fleet.ids;
         ids.in_order_after(after).map(|slot| (ids.text(*slot), self.fleet.state(*slot)))
     }
 
-    /// What the last decision made of a machine; `None` for an unknown one. Demand that was applied since then may hide or
-    /// misname the claim until the next decision.
+    /// The state of a machine after the last decision; `None` for an unknown one. Demand that was applied
+    /// since then may hide or misname the claim until the next decision.
     #[must_use]
     pub fn standing(&self, machine: &MachineId) -> Option<Standing> {
         let slot = self.fleet.ids.find(machine.as_str())?;
@@ -45,13 +44,14 @@ impl Engine {
         Some(Standing {
             claimed_by: row.map(|row| (row.key(&self.symbols), row.need.clone())),
             excess_since: self.fleet.excess_since(slot).filter(|_| is_configured),
-            taken: self.ledger.taken.has(slot),
+            taken: self.incremental.taken.has(slot),
             eligibility: self.fleet.eligibility(slot),
         })
     }
 
-    /// How harmful it would be to preempt a bound machine for demand elsewhere that has this priority and interruption
-    /// penalty. `None` if the machine matters as much, or serves a gang. Eligibility is not considered.
+    /// How harmful it would be to preempt a bound machine for demand elsewhere that has this priority and
+    /// interruption penalty. `None` if the machine is at least as important, or serves a gang. Eligibility is
+    /// not considered.
     #[must_use]
     pub fn victim_rank(&self, machine: &MachineId, preemptor: (i32, PenaltyBucket)) -> Option<VictimRank> {
         let slot = self.fleet.ids.find(machine.as_str())?;
@@ -60,20 +60,20 @@ impl Engine {
 
     fn claiming_row(&self, slot: Slot) -> Option<&Row> {
         let cluster = self.fleet.cluster(slot);
-        let row = self.ledger.claims.claimer(slot).and_then(|ix| self.demand.row(ix));
+        let row = self.incremental.claims.claimer(slot).and_then(|ix| self.demand.row(ix));
         row.filter(|row| cluster.is_none_or(|cluster| cluster == row.cluster))
     }
 
-    /// The `most` cheapest offerings that meet the Need's requirements, hold its largest pod and have a machine that the last
-    /// decision left unclaimed, each with one such machine. An offering is an instance type, zone and capacity type, Idle
-    /// or Speculative. Gang domains and spreads are not considered.
+    /// The `most` cheapest offerings that meet the Need's requirements, hold its largest pod and have a
+    /// machine that the last decision left unclaimed, each with one such machine. An offering is an instance
+    /// type, zone and capacity type, Idle or Speculative. Gang domains and spreads are not considered.
     ///
     /// Takes time in proportion to the matching machine classes. Empty when no row has the Need's profile.
     #[must_use]
     pub fn cheapest_unclaimed(&self, need: &Need, most: usize) -> Vec<Alternative> {
         let Some(profile) = self.matching.find(need.profile.fingerprint()) else { return Vec::new() };
-        let lane = |(name, amount)| Some((self.symbols.dimensions.find(name)?, amount));
-        let wanted = need.min_unit.iter().filter(|(_, amount)| *amount > 0).map(lane);
+        let dimension = |(name, amount)| Some((self.symbols.dimensions.find(name)?, amount));
+        let wanted = need.min_unit.iter().filter(|(_, amount)| *amount > 0).map(dimension);
         let Some(wanted) = wanted.collect::<Option<Vec<(usize, i64)>>>() else { return Vec::new() };
         let tiers = [(PlaceIx::IDLE, ActionKind::Bootstrap), (PlaceIx::SPECULATIVE, ActionKind::Provision)];
         // Sorted by (cost, kind, id rank), one entry for each offering.
@@ -86,7 +86,7 @@ impl Engine {
                 let is_too_expensive =
                     best.len() == most && best.last().is_some_and(|((last, ..), _, _)| *last < cost);
                 if is_too_expensive
-                    || wanted.iter().any(|(lane, amount)| traits.capacity.get(*lane) < *amount)
+                    || wanted.iter().any(|(dimension, amount)| traits.capacity.get(*dimension) < *amount)
                 {
                     continue;
                 }
@@ -109,7 +109,7 @@ impl Engine {
 
     /// Pools are claimed from the front, so a binary search finds the boundary.
     fn first_unclaimed(&self, members: &[Slot]) -> Option<Slot> {
-        let is_claimed = |slot: &Slot| self.ledger.claims.has(*slot);
+        let is_claimed = |slot: &Slot| self.incremental.claims.has(*slot);
         let slot = members.get(members.partition_point(is_claimed))?;
         (!is_claimed(slot) && self.fleet.ids.is_named(*slot)).then_some(*slot)
     }

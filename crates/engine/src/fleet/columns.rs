@@ -1,21 +1,22 @@
-//! A copy of the records, and the machines that they tell of.
+//! The machine part of a snapshot: a copy of the records, and their translation back to machines.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::{Attribution, Fingerprint, Group, Machine, MachineState, NeedKey, UnixNanos, keys};
 
-use super::{Fleet, NEVER, Record};
-use crate::content::{Mark, Marks};
-use crate::event::{Facts, PreemptedFor, Purpose};
-use crate::ids::Names;
-use crate::intern::{StampIx, Texts};
-use crate::owner::Owner;
-use crate::place::{Binding, Drain, Place};
-use crate::pools::Slot;
-use crate::shape::{Shape, ShapeIx};
+use super::ids::Names;
+use super::marks::{Mark, Marks};
+use super::record::{NEVER, Record};
+use super::table::Fleet;
+use crate::base::index::{AttributionIx, ShapeIx, Slot};
+use crate::model::attribution::Owner;
+use crate::model::event::{Facts, PreemptedFor, Purpose};
+use crate::model::place::{Binding, Drain, Place};
+use crate::model::shape::Shape;
+use crate::model::symbols::Texts;
 
-/// What is known of machines, by slot, and the tables that it refers to.
+/// A copy of the per-slot columns and of the tables that they refer to.
 #[derive(Debug)]
 pub(crate) struct Columns {
     names: Names,
@@ -27,17 +28,17 @@ pub(crate) struct Columns {
 }
 
 impl Fleet {
-    /// By slot: since when the machine is Idle or excess.
+    /// By slot: the start of the idle or excess timer.
     pub(crate) fn since(&self) -> Vec<i64> {
         self.records.iter().map(|record| record.since).collect()
     }
 }
 
 impl Columns {
-    /// No machines, but room for those of `fleet`: growing would move the whole copy at once.
-    pub(crate) fn with_room_for(fleet: &Fleet) -> Self {
+    /// An empty copy with the capacity for `fleet`, because growing would move the whole copy in one slice.
+    pub(crate) fn with_capacity_for(fleet: &Fleet) -> Self {
         Self {
-            names: fleet.ids.room_for_names(),
+            names: fleet.ids.capacity_for_names(),
             records: Vec::with_capacity(fleet.records.capacity()),
             shape_of: Vec::with_capacity(fleet.records.capacity()),
             hosts: BTreeMap::new(),
@@ -53,7 +54,8 @@ impl Columns {
         self.shape_of.extend_from_slice(&fleet.shape_of[next.clone()]);
         for slot in next.map(Slot::new) {
             self.copy_texts(fleet, slot);
-            // A shape's number is reused only for machines that are written, and `refresh` copies their shapes.
+            // A shape index is reused only by a machine that is written, and `refresh` copies the shapes of
+            // those.
             if self.shapes.get(fleet.shape_of[slot.at()].at()).is_none_or(Option::is_none) {
                 self.copy_shape(fleet, slot);
             }
@@ -106,7 +108,7 @@ impl Columns {
         (0..self.records.len()).map(Slot::new).filter(|slot| self.names.text(*slot).is_some())
     }
 
-    /// All machines by slot.
+    /// All machines, in slot order.
     pub(crate) fn machines(&self, texts: &Texts) -> impl Iterator<Item = (Machine, Facts)> {
         self.slots().filter_map(|slot| self.machine(slot, texts))
     }
@@ -136,7 +138,7 @@ impl Columns {
         match self.place(slot) {
             Some(Place::Bound(binding)) => {
                 machine.cluster = Some(texts.cluster(owner.cluster).clone());
-                machine.attribution = attribution(&binding, owner.stamp, texts);
+                machine.attribution = attribution(&binding, owner.attribution, texts);
             }
             Some(Place::CreatingFor { .. }) => {
                 facts.created_for = key(owner, texts);
@@ -155,7 +157,7 @@ impl Columns {
         self.places.get(self.records[slot.at()].place.at()).copied()
     }
 
-    /// What `marks` say of every machine.
+    /// Translates marks to machine ids.
     pub(crate) fn marked(&self, marks: &Marks) -> impl Iterator<Item = Mark> {
         self.slots().filter_map(|slot| {
             let since = match &marks.since {
@@ -172,12 +174,12 @@ impl Columns {
     }
 }
 
-/// Stamps that place a machine where it is.
-fn attribution(binding: &Binding, stamp: StampIx, texts: &Texts) -> Attribution {
+/// An attribution that reproduces a binding.
+fn attribution(binding: &Binding, attribution: AttributionIx, texts: &Texts) -> Attribution {
     if !binding.attributed {
         return Attribution::default();
     }
-    let (fingerprint, group) = texts.stamp(stamp).unzip();
+    let (fingerprint, group) = texts.attribution(attribution).unzip();
     Attribution {
         priority: Some(binding.priority),
         interruption: Some(binding.interruption),
@@ -187,8 +189,8 @@ fn attribution(binding: &Binding, stamp: StampIx, texts: &Texts) -> Attribution 
     }
 }
 
-fn key(Owner { cluster, stamp }: Owner, texts: &Texts) -> Option<NeedKey> {
-    let (fingerprint, group) = texts.stamp(stamp)?;
+fn key(Owner { cluster, attribution }: Owner, texts: &Texts) -> Option<NeedKey> {
+    let (fingerprint, group) = texts.attribution(attribution)?;
     Some(NeedKey {
         cluster: texts.cluster(cluster).clone(),
         fingerprint: Fingerprint::parse(fingerprint)?,

@@ -1,16 +1,14 @@
-//! Node reports. An entry is looked up whenever its machine enters a roster, so reports and machines may arrive in any order.
+//! Applies node reports. An entry is looked up whenever its machine joins a cluster, so reports and machines
+//! may arrive in any order.
 
 use std::sync::Arc;
 
-use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse};
+use bigfleet_types::placement::NodeReport;
 use bigfleet_types::{ClusterId, MachineId};
 
-use super::Fleet;
-use crate::intern::{ClusterIx, Map, Symbols};
-use crate::pools::Slot;
-
-/// The last report of every cluster that has one.
-pub(crate) type Reports = Map<ClusterIx, Arc<NodeReport>>;
+use super::table::Fleet;
+use crate::base::index::ClusterIx;
+use crate::model::symbols::Symbols;
 
 impl Fleet {
     /// Replaces or drops a cluster's report, and marks the machines whose entries differ as changed.
@@ -34,10 +32,11 @@ impl Fleet {
         if old.types != new.types || before.is_some() != report.is_some() {
             self.changes.none = false;
         }
-        // Machines that are not on the roster yet get their entries when they enter it.
-        if self.rosters.of(cluster).is_empty() {
+        // Machines that are not members yet get their entries when they join.
+        if self.membership.of(cluster).is_empty() {
             return;
         }
+        // Both reports are sorted by machine id, so one merge finds all differences.
         let mut rest = old.nodes.iter().peekable();
         for (id, usage) in &new.nodes {
             if rest.next_if_eq(&(id, usage)).is_some() {
@@ -55,21 +54,8 @@ impl Fleet {
 
     fn touch_reported(&mut self, cluster: ClusterIx, id: &MachineId) {
         if let Some(slot) = self.ids.find(id.as_str()).filter(|slot| self.cluster(*slot) == Some(cluster)) {
-            self.rosters.touch(self.owner(slot), slot);
+            self.membership.touch(self.owner(slot), slot);
             self.changes.none = false;
         }
-    }
-
-    /// What its own cluster reports about a bound machine.
-    pub(crate) fn usage(&self, slot: Slot) -> Option<NodeUsage> {
-        if self.reports.is_empty() {
-            return None;
-        }
-        self.reports.get(&self.cluster(slot)?)?.nodes.get(self.ids.text(slot)).copied()
-    }
-
-    /// How the node of a bound machine is used, if it is reported.
-    pub(crate) fn node_use(&self, slot: Slot) -> Option<NodeUse> {
-        self.usage(slot).map(|usage| usage.node_use)
     }
 }

@@ -1,118 +1,91 @@
-//! Transitions: a known machine is elsewhere, and of the kind that it was. Neither its name is looked up nor its labels read.
-
-use std::fmt;
+//! Transitions: the fast path for state changes of known machines, without an id lookup or a comparison of
+//! labels.
 
 use bigfleet_types::{Machine, MachineId};
 use smallvec::SmallVec;
 
-use super::Fleet;
-use super::whereabouts::Whereabouts;
-use crate::ahead;
-use crate::decision::Action;
-use crate::dictionary::{AT_ONCE, Strings};
-use crate::event::Facts;
-use crate::intern::Symbols;
-use crate::owner::{Owner, OwnerName};
-use crate::place::{PlaceIx, Places};
-use crate::pools::Slot;
+use super::location::Location;
+use super::table::Fleet;
+use crate::base::dictionary::{AT_ONCE, Strings};
+use crate::base::index::{PlaceIx, Slot};
+use crate::base::prefetch;
+use crate::model::attribution::{Owner, OwnerName};
+use crate::model::decision::{Action, Hint};
+use crate::model::event::Facts;
+use crate::model::place::Places;
+use crate::model::symbols::Symbols;
 
-/// Stands for a machine in the engine that gave it out ([`crate::Engine::handle`]), and means nothing to any other.
+/// Identifies a machine in the engine that issued it ([`crate::Engine::handle`]). It is meaningless to any
+/// other engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Handle {
     slot: Slot,
     generation: u16,
 }
 
-/// The engine's own numbers for the [`Action::need_key`] beside it, which spare [`Transitions`] the look-up of its texts.
-/// They mean nothing to another engine and are no part of a decision: all hints are equal and print alike. The default is none.
-#[derive(Clone, Copy, Default)]
-pub struct Hint(Option<(u32, Owner)>);
-
-impl Hint {
-    pub(crate) fn new(owner: Owner, symbols: &Symbols) -> Self {
-        Self(Some((symbols.numbering, owner)))
-    }
-
-    /// Whom it names, unless all was numbered anew since.
-    fn owner(self, symbols: &Symbols) -> Option<Owner> {
-        self.0.filter(|(numbering, _)| *numbering == symbols.numbering).map(|(_, owner)| owner)
-    }
-}
-
-impl PartialEq for Hint {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Hint {}
-
-impl fmt::Debug for Hint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Hint").finish_non_exhaustive()
-    }
-}
-
-/// What some [`crate::Event::Machine`] say, in order, for [`crate::Engine::apply_transitions`], which takes a fraction of the time.
+/// A batch of state changes for [`crate::Engine::apply_transitions`]. It has the effect of one
+/// [`crate::Event::Machine`] each, in a fraction of the time.
 #[derive(Debug, Clone, Default)]
 pub struct Transitions {
     all: Vec<Transition>,
-    /// Those that they name, which are few.
+    /// The few distinct places in this batch.
     places: Places,
-    /// By position: the texts of the owner, copied while they were at hand. They are read only where no hint holds.
+    /// By transition: the owner's cluster id, and below its attribution. They are read only when there is no
+    /// valid hint.
     clusters: Strings,
-    stamps: Strings,
+    attributions: Strings,
 }
 
 #[derive(Debug, Clone)]
 struct Transition {
     machine: Handle,
-    to: Whereabouts,
-    /// `None`: the machine is for nobody.
+    to: Location,
+    /// `None` if the machine has no owner.
     owner: Option<Hint>,
 }
 
 impl Transition {
-    /// `None`: it has to be looked up.
+    /// `None` if the owner has to be looked up.
     fn owner(&self, symbols: &Symbols) -> Option<Owner> {
         self.owner.map_or(Some(Owner::NOBODY), |hint| hint.owner(symbols))
     }
 }
 
 impl Transitions {
-    /// The machine of a handle has this record and these facts now. The record has to be [of the same kind](Machine::is_same_kind)
-    /// as the one before: only its state, cluster and stamps are read.
+    /// Adds the new record and facts of a machine. The record must be [of the same
+    /// kind](Machine::is_same_kind) as the previous one, because only its state, cluster and attribution are
+    /// read.
     ///
-    /// `cause`: the action of the same engine that is being carried out on the machine, if any. It only saves time: where the record
-    /// names another Need than the action, the record holds.
+    /// `cause` is the action of the same engine that is being executed on the machine, if any. It only saves
+    /// time: if the record names a different Need, the record wins.
     pub fn push(&mut self, handle: Handle, machine: &Machine, facts: &Facts, cause: Option<&Action>) {
-        let (to, name) = Whereabouts::of(machine, facts, &mut self.places);
+        let (to, name) = Location::of(machine, facts, &mut self.places);
         self.clusters.push(name.as_ref().map_or(&[], |name| name.cluster.as_str().as_bytes()));
-        self.stamps.push(name.as_ref().map_or(&[], |name| name.stamp.bytes()));
-        let is_obeyed = |action: &&Action| action.need_key.as_ref().map(OwnerName::of_need) == name;
+        self.attributions.push(name.as_ref().map_or(&[], |name| name.attribution.bytes()));
+        let is_followed = |action: &&Action| action.need_key.as_ref().map(OwnerName::of_need) == name;
         let owner =
-            name.is_some().then(|| cause.filter(is_obeyed).map(|action| action.hint).unwrap_or_default());
+            name.is_some().then(|| cause.filter(is_followed).map(|action| action.hint).unwrap_or_default());
         self.all.push(Transition { machine: handle, to, owner });
     }
 
-    /// How many there are.
+    /// The number of transitions.
     #[must_use]
     pub fn len(&self) -> usize {
         self.all.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no transitions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    /// Forgets all of them, and keeps the room for the next ones.
+    /// Removes all transitions and keeps the capacity.
     pub fn clear(&mut self) {
         self.all.clear();
         self.places.clear();
         self.clusters.clear();
-        self.stamps.clear();
+        self.attributions.clear();
     }
 }
 
@@ -121,26 +94,27 @@ impl Fleet {
         self.ids.find(id.as_str()).map(|slot| Handle { slot, generation: self.records[slot.at()].generation })
     }
 
-    /// Brings the records of some machines into the cache, and the supplies of their classes.
-    fn fetch_for(&self, some: &[Transition]) {
+    /// Prefetches the records of some machines and the supply counts of their classes.
+    fn prefetch_for(&self, some: &[Transition]) {
         let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
-        records.clone().for_each(ahead::fetch);
+        records.clone().for_each(prefetch::value);
         self.classes.read_supplies(records.map(|record| record.class));
     }
 
-    /// Takes transitions in order.
-    pub(crate) fn take(
+    /// Applies transitions in order.
+    pub(crate) fn apply_transitions(
         &mut self,
-        Transitions { all, places, clusters, stamps }: &Transitions,
+        Transitions { all, places, clusters, attributions }: &Transitions,
         symbols: &mut Symbols,
     ) {
+        // Translate the batch's own place indices to those of the fleet.
         let ours: SmallVec<[PlaceIx; 32]> =
             places.all().iter().map(|place| self.places.number(Some(place))).collect();
         for (start, some) in (0..).step_by(AT_ONCE).zip(all.chunks(AT_ONCE)) {
-            self.fetch_for(some);
+            self.prefetch_for(some);
             let unknown: SmallVec<[usize; AT_ONCE]> =
                 (start..start + some.len()).filter(|at| all[*at].owner(symbols).is_none()).collect();
-            let mut looked_up = symbols.owners(clusters, stamps, &unknown);
+            let mut looked_up = symbols.owners(clusters, attributions, &unknown);
 
             for transition @ Transition { machine: Handle { slot, generation }, to, .. } in some {
                 if let Some(owner) = transition.owner(symbols).or_else(|| looked_up.next())
@@ -163,7 +137,7 @@ mod tests {
     use crate::ActionKind;
 
     #[test]
-    fn a_transition_that_obeys_its_cause_needs_no_look_up_until_all_is_numbered_anew() {
+    fn a_hint_replaces_the_lookup_until_the_next_rebuild() {
         let key = NeedKey {
             cluster: ClusterId::trusted("a"),
             fingerprint: Fingerprint([7; 16]),
@@ -185,7 +159,7 @@ mod tests {
         let facts = Facts { created_for: Some(key), ..Facts::default() };
         transitions.push(Handle { slot: Slot::new(0), generation: 0 }, &machine, &facts, Some(&cause));
         assert_eq!(transitions.all[0].owner(&symbols), Some(owner));
-        symbols.numbering += 1;
+        symbols.epoch += 1;
         assert_eq!(transitions.all[0].owner(&symbols), None);
     }
 }

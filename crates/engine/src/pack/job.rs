@@ -1,4 +1,4 @@
-//! One row with units during a pass.
+//! A job: the packing state of one row with units during a pass.
 
 use std::sync::Arc;
 
@@ -8,20 +8,19 @@ use smallvec::SmallVec;
 
 use super::cost::Cost;
 use super::groups::Groups;
-use super::market::Market;
 use super::offer::Offers;
 use super::plan::{Catalog, Kind, Pods, Shape};
-use crate::class::ClassIx;
-use crate::cost::acquire_key;
-use crate::demand::{Row, RowIx};
-use crate::intern::KeyIx;
-use crate::lanes::Lanes;
+use super::shared_supply::SharedSupply;
+use crate::base::index::{ClassIx, KeyIx, RowIx};
+use crate::demand::Row;
+use crate::model::cost::acquire_key;
+use crate::model::resource_vector::ResourceVector;
+use crate::model::step::RowHandle;
 use crate::pass::Pass;
-use crate::turn::Seat;
 
-/// A row, the kinds of machines that match it, and how far it got.
+/// A row, the kinds of machines that match it, and its progress.
 pub(super) struct Job<'a> {
-    pub(super) seat: Seat,
+    pub(super) handle: RowHandle,
     pub(super) ix: RowIx,
     pub(super) row: &'a Row,
     pub(super) demand: &'a UnitDemand,
@@ -29,14 +28,14 @@ pub(super) struct Job<'a> {
     groups: Arc<Groups>,
     /// By group.
     kinds: SmallVec<[usize; 4]>,
-    pub(super) overhead: Lanes,
+    pub(super) overhead: ResourceVector,
     /// The pods without a machine so far.
     pub(super) left: Pods,
-    /// The first job of its gang, or its own number. That job packs all of them.
+    /// The number of the first job of its gang, or its own. The leader packs all jobs of the gang.
     pub(super) leader: usize,
-    /// Where its gang goes.
+    /// The domain chosen for its gang.
     pub(super) domain: Option<Arc<str>>,
-    /// Its place among the outcomes of the pass.
+    /// The index of its outcome.
     pub(super) outcome: usize,
 }
 
@@ -44,18 +43,18 @@ impl<'a> Job<'a> {
     /// The job of a row that has units, as the leader of a gang of its own.
     pub(super) fn new(
         pass: &mut Pass<'a>,
-        (market, offers): (&mut Market, &mut Offers<'_>),
-        seat: Seat,
+        (shared_supply, offers): (&mut SharedSupply, &mut Offers<'_>),
+        handle: RowHandle,
         ix: RowIx,
         number: usize,
     ) -> Option<Self> {
         let row = pass.demand.row(ix)?;
         let (demand, classes) = (row.units.as_deref()?, &pass.fleet.classes);
-        pass.matching.look(row.profile, classes);
-        let (overhead, dimensions) = (offers.lanes(&demand.overhead), &pass.symbols.dimensions);
+        pass.matching.update(row.profile, classes);
+        let (overhead, dimensions) = (offers.vector(&demand.overhead), &pass.symbols.dimensions);
         let requested = row.requested(dimensions);
 
-        let groups = market.groups(pass, row.profile);
+        let groups = shared_supply.groups(pass, row.profile);
         let mut kind = |ix: &ClassIx| {
             let key = acquire_key(classes.get(*ix), row.need.profile.interruption(), &requested, dimensions);
             let mut offer = offers.of(pass, *ix).clone();
@@ -73,11 +72,11 @@ impl<'a> Job<'a> {
             limit: if unit.max_per_machine == 0 { u64::MAX } else { unit.max_per_machine.into() },
         };
         Some(Self {
-            seat,
+            handle,
             ix,
             row,
             demand,
-            catalog: market.memo.catalog((demand.units.iter().map(shape).collect(), sorted)),
+            catalog: shared_supply.plan_cache.catalog((demand.units.iter().map(shape).collect(), sorted)),
             groups,
             kinds,
             overhead,
@@ -88,7 +87,7 @@ impl<'a> Job<'a> {
         })
     }
 
-    /// `None`: the class does not match.
+    /// The kind of a class; `None` if the class does not match.
     pub(super) fn kind(&self, class: ClassIx) -> Option<usize> {
         self.groups.of_class.get(&class).map(|group| self.kinds[*group])
     }
@@ -120,7 +119,7 @@ impl<'a> Job<'a> {
         self.row.need.profile.same().is_some()
     }
 
-    /// The key of a gang's domain; `None` if that is a single host, or for a row that is no gang.
+    /// The key of a gang's domain; `None` if the domain is a single host, or the row is not a gang.
     pub(super) fn domain_key(&self, pass: &Pass<'_>) -> Option<KeyIx> {
         let is_by_host = self.row.need.profile.same().is_some_and(|same| &*same.key == keys::HOSTNAME);
         pass.matching.same(self.row.profile).filter(|_| !is_by_host)

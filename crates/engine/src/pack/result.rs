@@ -1,37 +1,35 @@
-//! Reads a finished packing: what each job claims and acquires, and what became of each unit.
+//! Reads a finished packing: the machines that each job claims and acquires, and the result for each unit.
 
 use std::sync::Arc;
 
 use bigfleet_types::{ResourceName, Resources};
 
 use super::bin::{Bin, Load};
+use super::cluster::Cluster;
 use super::job::Job;
 use super::offer::PODS;
 use super::tiers::Tier;
-use super::{Cluster, Packer};
-use crate::class::ClassIx;
-use crate::decision::{Packing, Placed, UnitPacking, Unserved};
-use crate::intern::Map;
-use crate::lanes::Lanes;
+use crate::base::hash::Map;
+use crate::base::index::{ClassIx, Slot};
+use crate::model::decision::{Packing, Placed, UnitPacking, Unserved};
+use crate::model::resource_vector::ResourceVector;
 use crate::pass::Pass;
-use crate::pools::Slot;
-use crate::turn::Seat;
 
-/// The machines that a row claims in Phase 1.
+/// The machines that a row claims in allocation.
 #[derive(Debug, Default)]
 pub(crate) struct Machines {
-    /// Those of its cluster.
+    /// Machines of its cluster.
     pub(crate) joining: Vec<Slot>,
-    /// Those of no cluster that get no action.
+    /// Pooled machines that get no action.
     pub(crate) shared: Vec<Slot>,
-    /// Those to bootstrap or provision.
+    /// Machines to bootstrap or provision.
     pub(crate) acquired: Vec<Slot>,
     pub(crate) drains: Vec<Slot>,
 }
 
-/// What became of one row.
+/// The result of packing one row.
 pub(crate) struct Packed {
-    /// Its place among the outcomes of the pass.
+    /// The index of its outcome.
     pub(crate) outcome: usize,
     pub(crate) packing: Packing,
     /// The requests of its unserved pods; a pod without requests counts as one `pods`.
@@ -42,15 +40,15 @@ pub(crate) struct Packed {
 }
 
 impl Cluster<'_> {
-    /// By job.
+    /// The machines of each job.
     pub(super) fn machines(&self) -> Vec<Machines> {
         let needs_device = |load: &Load| self.jobs[load.job].needs_device(load.unit);
         let has_device_pods = |bin: &Bin, leader: usize| {
             bin.loads.iter().any(|load| self.jobs[load.job].leader == leader && needs_device(load))
         };
-        // The scheduler fills whichever node is Ready first. If that were a device machine, pods that need no device would take
-        // the room of those that do, so it is acquired only once the other machines of the row or gang are reported.
-        // A cluster without a node report would wait for ever.
+        // The scheduler fills whichever node is Ready first. If that were a device machine, pods that need no
+        // device would take the room of those that do, so it is acquired only once the other machines of the
+        // row or gang are reported. A cluster without a node report would wait for ever.
         let mut devices_wait = vec![false; self.jobs.len()];
         for bin in &self.bins {
             for leader in bin.loads.iter().map(|load| self.jobs[load.job].leader) {
@@ -72,7 +70,7 @@ impl Cluster<'_> {
         all
     }
 
-    fn results(&self, pass: &Pass<'_>) -> impl Iterator<Item = Packed> {
+    pub(super) fn results(&self, pass: &Pass<'_>) -> impl Iterator<Item = Packed> {
         let mut units: Vec<Vec<UnitPacking>> =
             self.jobs.iter().map(|job| (0..job.left.len()).map(|at| self.unit(job, at)).collect()).collect();
         let mut bins: Vec<&Bin> = self.bins.iter().collect();
@@ -99,7 +97,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// Without its machines.
+    /// The result for one unit, without its machines.
     fn unit(&self, job: &Job<'_>, at: usize) -> UnitPacking {
         let (unit, kinds) = (job.demand.units[at].clone(), &job.catalog.kinds);
         let reason = (job.left[at] > 0).then(|| match () {
@@ -111,7 +109,7 @@ impl Cluster<'_> {
         });
         let mut largest = Resources::EMPTY;
         if reason == Some(Unserved::TooLarge) {
-            let mut amounts = Lanes::default();
+            let mut amounts = ResourceVector::default();
             kinds.iter().for_each(|kind| amounts.raise(&kind.offer));
             largest = self.offers.resources(&amounts, &unit.resources);
         }
@@ -129,42 +127,10 @@ fn add_unserved(sum: Resources, UnitPacking { unit, unserved, .. }: &UnitPacking
     }
 }
 
-/// A packing as an explanation needs it.
+/// The parts of a row's packing that an explanation needs.
 pub(crate) struct Footprint {
     /// The machines with pods of the row, whichever row claims them.
     pub(crate) machines: Vec<Slot>,
     /// The classes that hold one of its pods, and whether they hold one that is unserved.
     pub(crate) classes: Map<ClassIx, bool>,
-}
-
-impl Packer<'_> {
-    /// That of the row of a seat, if it has units.
-    pub(crate) fn footprint(&self, seat: Seat) -> Option<Footprint> {
-        let cluster = self.clusters.get(&seat.cluster)?;
-        let number = *cluster.numbers.get(&seat.at)?;
-        let (job, bins) = (&cluster.jobs[number], cluster.bins.iter());
-        let holders =
-            job.classes().filter(|(_, kind)| (0..job.left.len()).any(|unit| job.catalog.holds(*kind, unit)));
-        Some(Footprint {
-            machines: bins
-                .filter(|bin| bin.loads.iter().any(|load| load.job == number))
-                .map(|bin| bin.slot)
-                .collect(),
-            classes: holders.map(|(class, kind)| (class, job.is_helped_by(kind))).collect(),
-        })
-    }
-
-    /// What became of every row with units, sorted by key.
-    pub(crate) fn results(&self, pass: &Pass<'_>) -> Vec<Packed> {
-        let mut clusters: Vec<_> = self.clusters.iter().collect();
-        clusters.sort_unstable_by_key(|(ix, _)| pass.symbols.rank(**ix));
-        let mut all = Vec::with_capacity(clusters.iter().map(|(_, cluster)| cluster.jobs.len()).sum());
-        for (_, cluster) in clusters {
-            let first = all.len();
-            all.extend(cluster.results(pass));
-            all[first..].sort_unstable_by(|a: &Packed, b| a.packing.key.cmp(&b.packing.key));
-        }
-        debug_assert!(all.is_sorted_by_key(|packed| &packed.packing.key));
-        all
-    }
 }

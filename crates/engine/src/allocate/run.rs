@@ -1,0 +1,141 @@
+//! Runs allocation: walks the dirty clusters, then serves the requests for shared machines in fleet-wide
+//! order.
+
+use super::outcome::{Allocation, Outcome};
+use super::priority_queue::{self, Item};
+use super::satisfied_gangs::SatisfiedGangs;
+use super::serve::serve;
+use super::walk::Walker;
+use super::{checks, units};
+use crate::base::hash::Set;
+use crate::base::index::ClusterIx;
+use crate::base::prefetch;
+use crate::model::step::{Round, RowHandle, Step};
+use crate::pack::Packer;
+use crate::pass::Pass;
+use crate::state::{AcquisitionRequest, ClusterState};
+
+/// The parts of the incremental state that allocation reads and updates.
+pub(crate) struct Carried<'s> {
+    pub(crate) cluster_states: &'s mut [ClusterState],
+    pub(crate) satisfied_gangs: &'s mut SatisfiedGangs,
+    pub(crate) unowned_dependents: &'s mut Set<RowHandle>,
+    pub(crate) requests: &'s mut Vec<AcquisitionRequest>,
+}
+
+/// Walks the dirty `clusters`, and serves their requests together with those carried over. With `record_all`,
+/// rows that credit covers get an outcome too.
+pub(crate) fn run<'a>(
+    pass: &mut Pass<'a>,
+    packer: &mut Packer<'a>,
+    Carried { cluster_states, satisfied_gangs, unowned_dependents, requests }: Carried<'_>,
+    clusters: &[ClusterIx],
+    record_all: bool,
+) -> Allocation {
+    let (pending, queues, allocation, candidates, credit) = Default::default();
+    let mut walker = Walker {
+        pass,
+        satisfied_gangs,
+        unowned_dependents,
+        record_all,
+        packer,
+        pending,
+        queues,
+        allocation,
+        candidates,
+        credit,
+    };
+    for (at, cluster) in clusters.iter().enumerate() {
+        prefetch_for(walker.pass, cluster_states, &clusters[at..]);
+        prefetch::touch(walker.pass.fleet.membership.of(*cluster), |member| member.slot.at());
+        walker.walk(*cluster, &mut cluster_states[cluster.at()], None);
+    }
+    // Requests of the previous pass compete again, unless their rows have just run a step.
+    for request in requests.drain(..) {
+        let state = &cluster_states[request.handle.cluster.at()];
+        if state.repeats_request(request.handle.at)
+            && let Some(row) = walker.pass.demand.row(request.ix)
+        {
+            let time = priority_queue::time(
+                walker.pass.symbols,
+                state,
+                row,
+                Step::of(request.handle.at, Round::Second),
+            );
+            walker.pending.push(time, Item::RepeatedRequest(request));
+        }
+    }
+    walker.allocation.outcomes.reserve(walker.pending.len());
+    // A resumed walk may queue more work, none of which sorts before it.
+    while let Some(item) = walker.pending.pop() {
+        match item {
+            Item::Resume(cluster, step) => {
+                walker.walk(cluster, &mut cluster_states[cluster.at()], Some(step))
+            }
+            Item::Request(request, choice) => {
+                walker.allocation.outcomes.extend(serve(walker.pass, &mut walker.queues, request, choice))
+            }
+            Item::RepeatedRequest(request)
+                if cluster_states[request.handle.cluster.at()].repeats_request(request.handle.at) =>
+            {
+                walker.allocation.rows += 1;
+                walker.allocation.outcomes.extend(serve(walker.pass, &mut walker.queues, request, None));
+            }
+            Item::RepeatedRequest(_) => {}
+        }
+    }
+    let Walker { mut allocation, candidates, .. } = walker;
+    pass.count_examined(candidates.examined);
+    units::finish(pass, packer, cluster_states, &mut allocation);
+    satisfied_gangs.refresh_candidates(pass, &mut allocation);
+    if cfg!(debug_assertions) {
+        checks::check(pass, &allocation.outcomes);
+    }
+    allocation
+}
+
+/// Carries the rows that credit does not cover over to the next pass. A plain row repeats its request. A gang
+/// or a row with units makes its cluster dirty, because its result depends on the free machines and affects
+/// the other rows there.
+pub(crate) fn keep_open(
+    outcomes: Vec<Outcome>,
+    Carried { cluster_states, requests, .. }: Carried<'_>,
+    dirty: &mut Vec<ClusterIx>,
+) {
+    for Outcome { mut request, local, choice, is_packed, .. } in
+        outcomes.into_iter().filter(|outcome| outcome.is_open() || outcome.is_packed)
+    {
+        let handle = request.handle;
+        if choice.is_some() || is_packed {
+            dirty.push(handle.cluster);
+        } else {
+            cluster_states[handle.cluster.at()].row_states[handle.at as usize].repeats_request = true;
+            request.credited.truncate(local);
+            requests.push(request);
+        }
+    }
+}
+
+/// Prefetches for the next three clusters, one level of indirection deeper for each nearer one.
+fn prefetch_for(pass: &Pass<'_>, cluster_states: &[ClusterState], clusters: &[ClusterIx]) {
+    if let Some(cluster) = clusters.get(3) {
+        prefetch::value(&cluster_states[cluster.at()]);
+        pass.fleet.membership.prefetch(*cluster);
+    }
+    if let Some(cluster) = clusters.get(2) {
+        cluster_states[cluster.at()].prefetch();
+    }
+    if let Some(cluster) = clusters.get(1) {
+        let state = &cluster_states[cluster.at()];
+        for (row_state, entry) in state.row_states.iter().zip(&state.cached_demands) {
+            let trigger = row_state.triggers[0].max(row_state.triggers[1]);
+            if state
+                .changes
+                .invalidates(trigger, row_state.attribution, || pass.matching.bits(row_state.profile))
+            {
+                pass.demand.prefetch(row_state.ix);
+                prefetch::value(&entry.bounds);
+            }
+        }
+    }
+}

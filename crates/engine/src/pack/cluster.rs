@@ -1,0 +1,138 @@
+//! The packing state of one cluster during a pass.
+
+use smallvec::SmallVec;
+
+use super::bin::Bin;
+use super::cache::PlanCache;
+use super::job::Job;
+use super::offer::Offers;
+use super::shared_supply::SharedSupply;
+use super::tiers::{Inventory, Tier};
+use crate::base::hash::{KeyedMap, Map, Set};
+use crate::base::index::{AttributionIx, ClusterIx, Slot};
+use crate::demand::Mode;
+use crate::fleet::Member;
+use crate::model::step::{Round, RowHandle};
+use crate::pass::Pass;
+use crate::state::ClusterState;
+
+/// The packing of one cluster.
+pub(super) struct Cluster<'a> {
+    pub(super) offers: Offers<'a>,
+    /// Its rows with units, in execution order.
+    pub(super) jobs: Vec<Job<'a>>,
+    /// The job number of each row handle.
+    pub(super) numbers: Map<u32, usize>,
+    /// By leader: the jobs that are packed together.
+    pub(super) members: Vec<SmallVec<[usize; 2]>>,
+    /// Its creditable, unreported machines, by id.
+    pub(super) joining: Vec<&'a Member>,
+    /// The attributions of the rows that may still need their joining machines: plain rows, and rows that are
+    /// not packed yet.
+    pub(super) unserved: Set<AttributionIx>,
+    /// The attributions of replacement rows.
+    pub(super) replacements: Set<AttributionIx>,
+    /// Joining machines that the later row they were acquired for does not need.
+    pub(super) surplus: Set<Slot>,
+    pub(super) bins: Vec<Bin>,
+}
+
+impl<'a> Cluster<'a> {
+    pub(super) fn new(
+        pass: &mut Pass<'a>,
+        shared_supply: &mut SharedSupply,
+        state: &ClusterState,
+        cluster: ClusterIx,
+    ) -> Self {
+        let (fleet, demand) = (pass.fleet, pass.demand);
+        let handles =
+            state.steps.iter().filter(|step| step.round() == Round::Second).filter_map(|step| step.row());
+        let row_states = handles.map(|at| (RowHandle { cluster, at }, &state.row_states[at as usize]));
+        // Most rows of a cluster have no pending pod.
+        let row_states: Vec<_> =
+            row_states.filter(|(_, row_state)| row_state.mode != Mode::NoUnits).collect();
+        let packed = row_states.iter().copied().filter(|(_, row_state)| row_state.mode.is_packed());
+        let demands = packed.clone().filter_map(|(_, row_state)| demand.row(row_state.ix)?.units.as_deref());
+        let mut offers = Offers::new(demands, fleet.reports.get(&cluster).map(|report| &**report));
+
+        let mut jobs = Vec::with_capacity(packed.clone().count());
+        let (mut members, mut leaders) =
+            (Vec::<SmallVec<_>>::with_capacity(jobs.capacity()), KeyedMap::default());
+        for (handle, row_state) in packed {
+            let Some(mut job) =
+                Job::new(pass, (shared_supply, &mut offers), handle, row_state.ix, jobs.len())
+            else {
+                continue;
+            };
+            let group = &job.row.need.group;
+            if let Some(key) = pass.matching.same(row_state.profile).filter(|_| !group.as_str().is_empty()) {
+                job.leader =
+                    *leaders.entry((group, key, row_state.mode == Mode::Replacement)).or_insert(job.leader);
+            }
+            members.push(SmallVec::new());
+            members[job.leader].push(jobs.len());
+            jobs.push(job);
+        }
+        let is_joining = |member: &&Member| {
+            let info = fleet.membership.info(member);
+            info.creditable && info.node_use.is_none()
+        };
+        let mut joining: Vec<&Member> = fleet.membership.of(cluster).iter().filter(is_joining).collect();
+        joining.sort_unstable_by_key(|member| fleet.rank(member.slot));
+        pass.count_examined(fleet.membership.of(cluster).len());
+        let attributions = |wanted: fn(Mode) -> bool| {
+            row_states
+                .iter()
+                .filter(|(_, row_state)| wanted(row_state.mode))
+                .map(|(_, row_state)| row_state.attribution)
+                .collect()
+        };
+        let cluster = Self {
+            offers,
+            numbers: jobs.iter().enumerate().map(|(number, job)| (job.handle.at, number)).collect(),
+            jobs,
+            members,
+            joining,
+            unserved: attributions(|_| true),
+            replacements: attributions(|mode| mode == Mode::Replacement),
+            surplus: Set::default(),
+            bins: Vec::new(),
+        };
+        Self { surplus: cluster.find_surplus(&mut shared_supply.plan_cache), ..cluster }
+    }
+
+    /// The joining machine of a slot.
+    pub(super) fn member(&self, pass: &Pass<'_>, slot: Slot) -> Option<&'a Member> {
+        let at =
+            self.joining.binary_search_by_key(&pass.fleet.rank(slot), |member| pass.fleet.rank(member.slot));
+        at.ok().map(|at| self.joining[at])
+    }
+
+    /// The joining machines that the row they were acquired for does not need, even if it gets room on no
+    /// other.
+    fn find_surplus(&self, plan_cache: &mut PlanCache) -> Set<Slot> {
+        let mut surplus = Set::default();
+        let mut by_attribution: Map<AttributionIx, Vec<&Member>> = Map::default();
+        for member in self.joining.iter().filter(|_| self.jobs.len() > 1) {
+            by_attribution.entry(member.attribution).or_default().push(member);
+        }
+        for job in self.jobs.iter().skip(1).filter(|job| !job.is_gang() && !job.is_replacement()) {
+            let Some(own_machines) = by_attribution.get(&job.row.attribution) else { continue };
+            let (kinds, mut inventory) = (job.catalog.kinds.len(), Inventory::default());
+            let joining = &mut inventory[Tier::Joining as usize];
+            joining.resize(kinds, 0);
+            own_machines
+                .iter()
+                .filter_map(|member| job.kind(member.class))
+                .for_each(|kind| joining[kind] += 1);
+            let mut needed = plan_cache.plan(&job.catalog, inventory, &job.left).used(kinds);
+            for member in own_machines {
+                match job.kind(member.class).filter(|kind| needed[*kind] > 0) {
+                    Some(kind) => needed[kind] -= 1,
+                    None => drop(surplus.insert(member.slot)),
+                }
+            }
+        }
+        surplus
+    }
+}

@@ -1,0 +1,109 @@
+//! The machines that any cluster may take, indexed once per pass for all rows with the same profiles.
+//!
+//! Packing looks at no more machines of a group than a row has pods.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::sync::Arc;
+
+use super::cache::PlanCache;
+use super::domains::Domains;
+use super::groups::{Groups, Profiles, SHARED};
+use super::source::{Availability, Source};
+use super::tiers::Tier;
+use crate::base::hash::Map;
+use crate::base::index::{KeyIx, PoolIx, ProfileIx, Slot};
+use crate::pass::Pass;
+
+/// The pools of one group and tier, merged lazily in id order.
+struct MergedPools {
+    group: usize,
+    tier: Tier,
+    /// The first machines, some of which may have been taken since.
+    ready: Vec<Slot>,
+    /// The next machine of each pool: its rank, the pool and its index there.
+    heads: BinaryHeap<Reverse<(u32, PoolIx, usize)>>,
+}
+
+struct View {
+    groups: Arc<Groups>,
+    merged_pools: Option<Vec<MergedPools>>,
+    domains: Map<KeyIx, Domains>,
+}
+
+/// The indexes of one pass by profile set. They are dropped at the end of the pass.
+pub(super) struct SharedSupply {
+    views: Map<Profiles, View>,
+    pub(super) plan_cache: PlanCache,
+}
+
+impl SharedSupply {
+    pub(super) fn new(plan_cache: PlanCache) -> Self {
+        Self { views: Map::default(), plan_cache }
+    }
+
+    /// The match results of the profiles must be up to date.
+    fn view(&mut self, pass: &Pass<'_>, profiles: &[ProfileIx]) -> (&mut View, &mut PlanCache) {
+        let new = || View {
+            groups: self.plan_cache.groups(pass, profiles),
+            merged_pools: None,
+            domains: Map::default(),
+        };
+        (self.views.entry(profiles.into()).or_insert_with(new), &mut self.plan_cache)
+    }
+
+    pub(super) fn groups(&mut self, pass: &Pass<'_>, profile: ProfileIx) -> Arc<Groups> {
+        self.view(pass, &[profile]).0.groups.clone()
+    }
+
+    pub(super) fn domains(&mut self, pass: &Pass<'_>, profiles: &[ProfileIx], key: KeyIx) -> &mut Domains {
+        let (View { groups, domains, .. }, plan_cache) = self.view(pass, profiles);
+        domains
+            .entry(key)
+            .or_insert_with(|| Domains::new(plan_cache.layout(pass, (profiles, groups), key), key))
+    }
+
+    /// Restarts the merges, which is needed after claims were released.
+    pub(super) fn rewind(&mut self) {
+        self.views.values_mut().for_each(|view| view.merged_pools = None);
+    }
+
+    /// The first `most` available machines of every group and tier.
+    pub(super) fn first(
+        &mut self,
+        availability: Availability<'_, '_>,
+        profiles: &[ProfileIx],
+        most: u64,
+    ) -> Vec<Source<'static>> {
+        let (pass, most) = (availability.pass, usize::try_from(most).unwrap_or(usize::MAX));
+        let (View { groups, merged_pools, .. }, _) = self.view(pass, profiles);
+        let head = |pool: PoolIx, at: usize| {
+            Some(Reverse((pass.fleet.rank(*pass.fleet.pools.get(pool).members().get(at)?), pool, at)))
+        };
+        let merged_pools = merged_pools.get_or_insert_with(|| {
+            let merged = |group: usize, (tier, place)| {
+                let pools = groups.classes[group].iter().filter_map(|ix| pass.fleet.pools.find(*ix, place));
+                let heads = pools.filter_map(|pool| head(pool, pass.claims.cursor(pool))).collect();
+                MergedPools { group, tier, ready: Vec::new(), heads }
+            };
+            let all = (0..groups.classes.len()).flat_map(|group| SHARED.map(|tier| merged(group, tier)));
+            all.filter(|merged| !merged.heads.is_empty()).collect()
+        });
+        let is_available = |slot: &Slot| !pass.is_claimed(*slot) && !availability.taken.has(*slot);
+        let mut sources = Vec::with_capacity(merged_pools.len());
+        for MergedPools { group, tier, ready, heads } in merged_pools {
+            ready.retain(is_available);
+            while ready.len() < most
+                && let Some(Reverse((_, pool, at))) = heads.pop()
+            {
+                ready.extend(Some(pass.fleet.pools.get(pool).members()[at]).filter(is_available));
+                heads.extend(head(pool, at + 1));
+            }
+            if !ready.is_empty() {
+                let slots = ready[..most.min(ready.len())].to_vec();
+                sources.push(Source::new(groups.classes[*group][0], *tier, 1, slots.into()));
+            }
+        }
+        sources
+    }
+}

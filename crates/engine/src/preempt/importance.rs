@@ -1,0 +1,46 @@
+//! The importance of a bound machine: the priority and penalties that a preemption has to weigh.
+
+use bigfleet_types::placement::NodeUse;
+
+use crate::base::index::Slot;
+use crate::demand::Row;
+use crate::fleet::Importance;
+use crate::pass::Pass;
+
+/// Raises an importance to that of the row that claims the machine. Penalties are raised only on a reported
+/// machine.
+pub(super) fn raised(mut importance: Importance, is_reported: bool, claiming: Option<&Row>) -> Importance {
+    if let Some(profile) = claiming.map(|row| &row.need.profile) {
+        importance.priority = importance.priority.max(profile.priority());
+        if is_reported {
+            importance.interruption = importance.interruption.max(profile.interruption().into());
+            importance.reclamation = importance.reclamation.max(profile.reclamation().into());
+        }
+    }
+    importance
+}
+
+/// The importance of a bound machine from its node report or attribution, raised to that of the row that
+/// claims it.
+pub(crate) fn effective_importance(
+    pass: &Pass<'_>,
+    slot: Slot,
+    claiming: Option<&Row>,
+) -> Option<Importance> {
+    let usage = pass.fleet.usage(slot);
+    Some(raised(Importance::of(pass.fleet.binding(slot)?, usage), usage.is_some(), claiming))
+}
+
+/// Whether pods are reported on a node.
+pub(crate) fn has_pods(node_use: Option<NodeUse>) -> bool {
+    matches!(node_use, Some(NodeUse::Movable | NodeUse::Busy))
+}
+
+/// Breaks ties between victims of equal score: empty nodes go first, then movable ones.
+pub(super) fn occupancy(node_use: Option<NodeUse>) -> u8 {
+    match node_use {
+        Some(NodeUse::Empty | NodeUse::Drained) => 0,
+        Some(NodeUse::Movable) => 1,
+        _ => 2,
+    }
+}

@@ -1,0 +1,75 @@
+//! Which machines may be victims, and the order in which they are preempted.
+
+use std::cmp::Reverse;
+
+use bigfleet_types::StampedPenalty;
+
+use super::importance::{has_pods, occupancy, raised};
+use super::score;
+use crate::base::index::{ClassIx, ClusterIx, Slot};
+use crate::fleet::Member;
+use crate::model::policy::Policy;
+use crate::pass::Pass;
+
+/// The properties that make victims interchangeable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Kind {
+    pub(super) class: ClassIx,
+    pub(super) cluster: ClusterIx,
+    /// From the node report or attribution or, if higher, from the Need that claims the machine.
+    pub(super) priority: i32,
+    interruption: StampedPenalty,
+    reclamation: StampedPenalty,
+    occupancy: u8,
+    /// It is unclaimed, no pod is reported on it, and its cluster has reported.
+    excess: bool,
+}
+
+impl Kind {
+    /// The kind of a machine; `None` if it may not be preempted. A machine without attribution is protected
+    /// until its cluster has reported.
+    pub(super) fn of(
+        pass: &Pass<'_>,
+        member: &Member,
+        cluster: ClusterIx,
+        has_reported: bool,
+    ) -> Option<Self> {
+        let importance = pass
+            .fleet
+            .membership
+            .info(member)
+            .preemptible
+            .filter(|importance| importance.attributed || has_reported)?;
+        let (claiming, node_use) = (pass.claimant(member.slot), pass.fleet.membership.info(member).node_use);
+        let importance = raised(importance, node_use.is_some(), claiming);
+        let occupancy = occupancy(node_use);
+        Some(Self {
+            class: member.class,
+            cluster,
+            priority: importance.priority,
+            interruption: importance.interruption,
+            reclamation: importance.reclamation,
+            occupancy,
+            excess: claiming.is_none() && has_reported && !has_pods(node_use),
+        })
+    }
+
+    pub(super) fn order(&self, preemptor: i32, policy: &Policy) -> Order {
+        let points =
+            score::score(&policy.victims, preemptor, self.priority, self.interruption, self.reclamation);
+        (!self.excess, Reverse(points), self.occupancy, self.reclamation, self.interruption)
+    }
+}
+
+/// Victims of one kind, in id order.
+#[derive(Debug)]
+pub(super) struct VictimGroup {
+    pub(super) kind: Kind,
+    pub(super) slots: Vec<Slot>,
+    /// Every slot before this one is taken.
+    pub(super) next: usize,
+}
+
+/// The order of victims: excess first, then higher score, lower occupancy and lower penalties. Machine ids
+/// break ties.
+pub(super) type Order = (bool, Reverse<i128>, u8, StampedPenalty, StampedPenalty);
