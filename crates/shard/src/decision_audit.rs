@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bigfleet_engine::{Action, Content, Decisions, Mark, Marks, Shortfall, Verdict};
 use bigfleet_types::{ClusterId, MachineId, NeedKey, UnixNanos};
 
-use crate::io::Published;
+use crate::published::Published;
 
 mod files;
 

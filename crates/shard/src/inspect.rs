@@ -36,7 +36,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::{Request, Response, Status};
 
 use crate::io::{Note, PlacementView, Published};
-pub(crate) use gateway::Question;
+
 pub(crate) use service::{InspectService, Sources};
 
 /// Readers served at once.

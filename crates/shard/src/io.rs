@@ -1,23 +1,21 @@
 //! What goes into the control core and what comes out of it. The core decides; the shell talks.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_engine::Decisions;
 use bigfleet_proto::gate::machine;
 pub use bigfleet_proto::gate::rollup::{Change, Ingest};
 use bigfleet_proto::v1alpha1::ShardMessage;
-use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, NeedKey, Resources, UnixNanos};
+use bigfleet_types::{Attribution, ClusterId, Machine, MachineId};
 
 use crate::decision_audit::{DecisionAudit, Divergence};
 
 mod listing;
-mod placement;
 
 pub use listing::{Known, Listing};
-pub use placement::PlacementView;
+
+pub use crate::published::{Note, PlacementView, Published};
 
 /// One call to the provider, numbered from 1 in the order in which the core asked for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -320,28 +318,4 @@ pub struct AuditRecord {
     pub detail: String,
     /// The provider's operation id; empty when there is none.
     pub operation_id: String,
-}
-
-/// What readers see of the last cycle.
-#[derive(Debug, Default)]
-pub struct Published {
-    /// The cycle; 0: nothing was computed yet.
-    pub cycle: u64,
-    /// When it was computed.
-    pub computed_at: UnixNanos,
-    /// The engine's answer.
-    pub decisions: Decisions,
-    /// For how many cycle intervals Needs have been unmet; none that is met.
-    pub unmet_age: Arc<BTreeMap<NeedKey, u32>>,
-    /// What keeps decided machines from coming, by the Need's key.
-    pub notes: BTreeMap<NeedKey, Note>,
-}
-
-/// Why machines that were decided for a Need are not coming.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Note {
-    /// For people.
-    pub cause: Arc<str>,
-    /// What is missing because of it, when the Need counts as unmet, whatever its verdict says.
-    pub missing: Option<Resources>,
 }

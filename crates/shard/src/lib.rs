@@ -4,7 +4,9 @@
 //! the thin shell around it.
 
 pub mod audit;
+mod cause;
 pub mod control;
+mod convert;
 pub mod decision_audit;
 mod durable_file;
 pub mod epoch;
@@ -16,6 +18,7 @@ pub mod options;
 pub mod outbox;
 pub mod ownership;
 pub mod provider_client;
+mod published;
 mod secret;
 pub mod service;
 mod session;

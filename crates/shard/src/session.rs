@@ -35,7 +35,7 @@ use tracing::Instrument as _;
 use crate::control::Position;
 use crate::io::{Blob, Input, SessionId};
 use crate::outbox::{Outbox, Outgoing};
-pub(crate) use message::Message;
+pub(crate) use message::{Message, Query};
 pub(crate) use registry::Sessions;
 use rollup::Mailbox;
 

@@ -1,12 +1,9 @@
-//! Answers to readers' questions, computed on request. Each call does a bounded amount of work and decides nothing.
+//! Layer 7: answers for inspection services and the coordinator, computed on request. They decide nothing.
 
-mod cycle_times;
-mod export;
-mod machines;
-mod sessions;
-mod status;
-
-pub(super) use cycle_times::CycleTimes;
-pub(crate) use machines::{MachineStanding, Scope};
-pub(crate) use sessions::SessionQuery;
-pub(crate) use status::Sample;
+pub(super) mod engine_state;
+pub(super) mod export;
+pub(super) mod machines;
+pub(super) mod report;
+pub(super) mod sessions;
+pub(super) mod status;
+pub(super) mod summary;

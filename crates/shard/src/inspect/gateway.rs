@@ -1,9 +1,8 @@
-//! Runs readers' questions on the decision thread without starving it.
+//! Runs readers' queries on the decision thread without starving it.
 //!
-//! One question is queued at a time, and after each the thread is left alone for four times as long as it took. However
+//! One query is queued at a time, and after each the thread is left alone for four times as long as it took. However
 //! many readers there are, they get at most a fifth of the thread.
 
-use std::fmt;
 use std::sync::Arc;
 
 use bigfleet_types::UnixNanos;
@@ -12,32 +11,15 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use crate::control::Control;
-use crate::session::Message;
+use crate::session::{Message, Query};
 
-const REST_FACTOR: u32 = 4;
-
-type Work = Box<dyn FnOnce(&mut Control, UnixNanos) + Send>;
-
-/// A bounded piece of work for the decision thread.
-pub(crate) struct Question(Work);
-
-impl Question {
-    pub(crate) fn answer(self, core: &mut Control, now: UnixNanos) {
-        (self.0)(core, now);
-    }
-}
-
-impl fmt::Debug for Question {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Question")
-    }
-}
+const IDLE_FACTOR: u32 = 4;
 
 /// Clones share the turn.
 #[derive(Debug, Clone)]
 pub(super) struct Gateway {
     inputs: mpsc::Sender<Message>,
-    /// When the next question may be sent. The lock is fair, so a long scan takes turns with short questions.
+    /// When the next query may be sent. The lock is fair, so a long scan takes turns with short queries.
     next_turn: Arc<Mutex<Instant>>,
 }
 
@@ -54,22 +36,22 @@ impl Gateway {
     /// UNAVAILABLE: the decision thread has ended.
     pub(super) async fn ask<T: Send + 'static>(
         &self,
-        question: impl FnOnce(&mut Control, UnixNanos) -> T + Send + 'static,
+        query: impl FnOnce(&mut Control, UnixNanos) -> T + Send + 'static,
     ) -> Result<T, Status> {
         let mut turn = self.next_turn.clone().lock_owned().await;
         if *turn > Instant::now() {
             tokio::time::sleep_until(*turn).await;
         }
         let (reply, answer) = oneshot::channel();
-        // The turn travels with the question, so a reader who hangs up cannot pass it on early.
+        // The turn travels with the query, so a reader who hangs up cannot pass it on early.
         let work = move |core: &mut Control, now| {
             let begun = Instant::now();
-            let answer = question(core, now);
-            *turn = Instant::now() + begun.elapsed() * REST_FACTOR;
+            let answer = query(core, now);
+            *turn = Instant::now() + begun.elapsed() * IDLE_FACTOR;
             // The reader may have gone.
             let _ = reply.send(answer);
         };
-        self.inputs.send(Message::Inspect(Question(Box::new(work)))).await.map_err(|_| stopping())?;
+        self.inputs.send(Message::Inspect(Query(Box::new(work)))).await.map_err(|_| stopping())?;
         answer.await.map_err(|_| stopping())
     }
 }
@@ -93,7 +75,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn readers_queue_one_question_and_rest_four_times_as_long_as_it_took() {
+    async fn readers_queue_one_query_and_wait_four_times_as_long_as_it_took() {
         let metrics = Metrics::register(&mut prometheus_client::registry::Registry::default());
         let mut core = Control::new(Config::default(), Box::new(Zeros), metrics);
         let (inputs, mut queue) = mpsc::channel(64);
@@ -107,12 +89,12 @@ mod tests {
         let readers: Vec<_> = readers.collect();
         let begun = Instant::now();
         for reader in &readers {
-            let question = queue.recv().await.unwrap();
+            let query = queue.recv().await.unwrap();
             // A reader who hangs up does not free the turn.
             reader.abort();
             tokio::task::yield_now().await;
             assert!(queue.is_empty());
-            question.deliver(&mut core, UnixNanos(0));
+            query.deliver(&mut core, UnixNanos(0));
         }
         assert_eq!(begun.elapsed().as_secs(), 10 + 9 * 4);
     }

@@ -6,6 +6,8 @@ use std::fmt::Display;
 use bigfleet_types::{ClusterId, Fingerprint};
 use tonic::Status;
 
+pub(super) use crate::convert::{count, dollars};
+
 const DEFAULT_ROWS: usize = 100;
 const MAX_ROWS: usize = 5000;
 /// A page ends with the row that passes this size, well below gRPC's default limit of 4 MiB.
@@ -93,15 +95,6 @@ pub(super) fn make_room<K: Ord + std::borrow::Borrow<Q>, Q: Ord + ?Sized, V>(
         smallest.pop_last();
     }
     fits
-}
-
-pub(crate) fn count(number: impl TryInto<i64>) -> i64 {
-    number.try_into().unwrap_or(i64::MAX)
-}
-
-#[allow(clippy::cast_precision_loss, reason = "for display; nothing decides by it")]
-pub(crate) fn dollars(nano: i128) -> f64 {
-    nano as f64 / 1e9
 }
 
 /// A search text. It ignores ASCII case, and the empty one is in everything.

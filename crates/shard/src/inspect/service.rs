@@ -295,16 +295,17 @@ impl ShardInspect for InspectService {
     ) -> Answer<wire::ListSessionsResponse> {
         let _reading = admit(&self.readers)?;
         let request = request.into_inner();
+        let (cluster, text) = (page::cluster(&request.cluster_id)?, Text::parse(&request.text)?);
         let query = SessionQuery {
-            cluster: page::cluster(&request.cluster_id)?,
-            text: Text::parse(&request.text)?,
+            cluster,
             disconnected_only: request.disconnected_only,
             held_only: request.held_only,
             after: request.page_token,
             size: page::size(request.page_size)?,
         };
         self.check_cluster(query.cluster.as_ref()).await?;
-        let (mut response, sessions) = self.gateway.ask(move |core, _| core.list_sessions(&query)).await?;
+        let (mut response, sessions) =
+            self.gateway.ask(move |core, _| core.list_sessions(&query, |id| text.is_in([id]))).await?;
         for (row, session) in response.sessions.iter_mut().zip(sessions) {
             row.outbox_frames =
                 page::count(session.map_or(0, |session| self.sources.sessions.waiting_frames(session)));

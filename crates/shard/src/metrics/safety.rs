@@ -5,7 +5,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use super::{Counters, Gauges};
-use crate::control::Cause;
+use crate::cause::Cause;
 
 /// The handles; clones share them. Names in the registry are `bigfleet_shard_` and the field's name.
 #[derive(Debug, Clone)]

@@ -89,7 +89,7 @@ impl Shell {
                 self.write_assignments(version, bytes);
             }
             if self.news.receiver_count() > 0 || *self.news.borrow() {
-                let has_news = core.has_news_for_coordinator();
+                let has_news = core.is_coordinator_report_due();
                 self.news.send_if_modified(|known| std::mem::replace(known, has_news) != has_news);
             }
             if core.ready() {

@@ -1,5 +1,7 @@
 //! What the shell hands to the deciding thread.
 
+use std::fmt;
+
 use bigfleet_proto::gate::rollup::Update;
 use bigfleet_proto::v1alpha1::{ReclaimAck, ReportAck, ShardReport};
 use bigfleet_types::UnixNanos;
@@ -8,13 +10,24 @@ use tokio::sync::oneshot;
 use crate::control::{Control, Position};
 use crate::io::{Input, SessionId};
 
+type QueryFn = Box<dyn FnOnce(&mut Control, UnixNanos) + Send>;
+
+/// A bounded piece of inspection work for the decision thread.
+pub(crate) struct Query(pub(crate) QueryFn);
+
+impl fmt::Debug for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Query")
+    }
+}
+
 /// An [`Input`], or something that `Input` has no room for.
 #[derive(Debug)]
 pub(crate) enum Message {
     Input(Input),
     Rollup { position: Position, timestamp_unix_nanos: i64, update: Result<Update, String> },
     ReclaimAck { session: SessionId, ack: ReclaimAck },
-    Inspect(crate::inspect::Question),
+    Inspect(Query),
     Report(oneshot::Sender<ShardReport>),
     CoordinatorAnswer { cycle: i64, answer: Box<ReportAck> },
     OwnershipWritten(u64),
@@ -35,7 +48,7 @@ impl Message {
                 core.rollup(now, position, timestamp_unix_nanos, update);
             }
             Self::ReclaimAck { session, ack } => core.handle_reclaim_ack(now, session, &ack),
-            Self::Inspect(question) => question.answer(core, now),
+            Self::Inspect(Query(run)) => run(core, now),
             // The reporter may have gone.
             Self::Report(reply) => drop(reply.send(core.coordinator_report(now))),
             Self::CoordinatorAnswer { cycle, answer } => core.coordinator_answer(now, cycle, *answer),

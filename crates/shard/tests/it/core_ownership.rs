@@ -159,7 +159,7 @@ fn single_domains_are_fenced_and_acknowledged_until_a_report_is_answered() {
     assert_eq!(shard.inventory(), ["m1"]);
     assert_eq!(shard.report().instruction_acks.len(), 3);
     assert_eq!(shard.answer(Coordinated::accepted()).instruction_acks, []);
-    assert!(!shard.core.has_news_for_coordinator());
+    assert!(!shard.core.is_coordinator_report_due());
 }
 
 #[test]
@@ -254,7 +254,7 @@ fn a_report_has_pools_clusters_and_only_the_shortfalls_that_machines_would_end()
     assert_eq!(shard.answer(ReportAck { want_full: true, ..Coordinated::accepted() }).cluster_ids, ["c"]);
 
     shard.rollup("c", vec![need(7, 5)]);
-    assert!(shard.core.has_news_for_coordinator());
+    assert!(shard.core.is_coordinator_report_due());
     assert_eq!(shard.report().shortfalls[0].deficit.as_ref().unwrap().resources["nvidia.com/gpu"], "24");
     shard.disconnect("c");
     assert_eq!(shard.report().shortfalls, []);

@@ -95,19 +95,19 @@ fn a_request_of_a_reissued_configure_that_nobody_answers_is_forgotten() {
         world.model.fault("m0", Op::Configure, Fault::Hang);
         world.rollup("a", vec![need(10, 1)]);
         world.seconds(10);
-        assert_eq!((world.state("m0"), world.core.questions()), (Configuring, 0));
+        assert_eq!((world.state("m0"), world.core.pending_requests()), (Configuring, 0));
         world.blobs.insert(cluster("a"), Blobs::Silent);
         world.seconds(52);
-        assert_eq!(world.core.questions(), 1, "{lost}: it is asked for a fresh blob");
+        assert_eq!(world.core.pending_requests(), 1, "{lost}: it is asked for a fresh blob");
         match lost {
             "closed" => world.disconnect("a"),
             "paused" => world.handle(bigfleet_shard::io::Input::Paused(true)),
             _ => world.seconds(31),
         }
-        assert_eq!(world.core.questions(), 0, "{lost}");
+        assert_eq!(world.core.pending_requests(), 0, "{lost}");
         assert_eq!((world.state("m0"), world.core.in_flight().count()), (Configuring, 1), "{lost}");
         world.model.arrive(&id("m0"), Configured);
         world.seconds(11);
-        assert_eq!((world.state("m0"), world.core.questions()), (Configured, 0), "{lost}");
+        assert_eq!((world.state("m0"), world.core.pending_requests()), (Configured, 0), "{lost}");
     }
 }

@@ -246,7 +246,7 @@ fn an_engine_rebuilt_from_the_core_decides_the_same() {
     a.rollup.needs = vec![listed(0, &[(3, 5)])];
     a.report(&mut world, &[("m", Busy), ("n", Drained)]);
     let mut engine = Engine::new(config().policy);
-    world.core.told(world.now).into_iter().for_each(|event| engine.apply(event));
+    world.core.engine_events(world.now).into_iter().for_each(|event| engine.apply(event));
     world.core.copy_placement_to(&mut engine);
     let (rebuilt, live) = (engine.decide(world.now), &world.published.as_ref().unwrap().decisions);
     let actions = |actions: &[bigfleet_engine::Action]| {

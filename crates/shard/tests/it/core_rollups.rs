@@ -162,7 +162,7 @@ impl Pair {
         };
         assert_eq!(decided(whole), decided(differing));
         let demand = |world: &World| {
-            let told = world.core.told(world.now);
+            let told = world.core.engine_events(world.now);
             let mut rows: Vec<_> = told
                 .into_iter()
                 .filter_map(|event| match event {

@@ -57,7 +57,7 @@ fn a_preemption_is_called_off_when_the_victims_operator_goes_before_it_cordons()
     world.rollup("a", vec![need(100, 10)]);
     world.rollup("b", vec![need(1000, 1)]);
     world.seconds(1);
-    assert_eq!(world.core.questions(), 1);
+    assert_eq!(world.core.pending_requests(), 1);
     world.disconnect("a");
     world.seconds(60);
     assert_eq!((world.calls(Op::Drain), world.count(MachineState::Configured)), (0, 10));
@@ -89,7 +89,7 @@ fn operators_that_do_not_answer_hold_up_no_other_cluster() {
     }
     world.rollup("healthy", vec![need(1, 100)]);
     world.run(Duration::from_millis(100));
-    assert_eq!((world.count(MachineState::Configured), world.core.questions()), (100, 12 * 8));
+    assert_eq!((world.count(MachineState::Configured), world.core.pending_requests()), (100, 12 * 8));
     world.seconds(31);
     let note = note(&world, &need(2000, 20).key(&cluster("stalled0")));
     assert_eq!(note, "the operator does not answer bootstrap requests");

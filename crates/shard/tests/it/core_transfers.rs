@@ -64,7 +64,7 @@ fn nothing_is_acknowledged_before_it_is_on_disk() {
     assert_eq!((report.instruction_acks.len(), open(&report)), (0, vec![]));
     shard.disk_works = true;
     shard.wait(1);
-    assert!(shard.core.has_news_for_coordinator());
+    assert!(shard.core.is_coordinator_report_due());
     assert_eq!(shard.report().instruction_acks[0].machine_ids, ["m1", "m2"]);
 }
 

@@ -377,7 +377,7 @@ impl World {
     /// What must hold at any time.
     pub(crate) fn check(&self) {
         let flying: Vec<&MachineId> = self.core.in_flight().collect();
-        assert!(self.core.questions() <= flying.len(), "questions of actions that are over are kept");
+        assert!(self.core.pending_requests() <= flying.len(), "questions of actions that are over are kept");
         for machine in self.core.machines() {
             let name = &machine.id;
             let state = machine.state;

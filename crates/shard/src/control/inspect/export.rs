@@ -3,26 +3,34 @@
 use bigfleet_decide::State;
 use bigfleet_types::UnixNanos;
 
-use crate::control::Control;
-use crate::control::audits::SLICE;
+use crate::control::handler::handler;
+use crate::control::state::audits::SLICE;
+use crate::control::state::{BufferedEngine, Inventory};
 
-impl Control {
+handler! {
+    /// Exports the engine's state.
+    struct Exporter {
+        reads { inventory: Inventory }
+        writes { engine: BufferedEngine }
+    }
+}
+
+impl Exporter<'_> {
     /// Copies one slice. Once the copy has caught up, gives the rest of the work, which needs no access to the core.
     /// A decision audit shares the copy: whichever of the two takes it first makes the other begin again.
     pub(crate) fn export_slice(&mut self, now: UnixNanos) -> Option<impl FnOnce() -> State + Send + use<>> {
-        self.feed.advance_snapshot(SLICE);
-        (!self.feed.decided().is_snapshot_behind()).then(|| self.finish_export(now))
+        self.engine.advance_snapshot(SLICE);
+        (!self.engine.decided().is_snapshot_behind()).then(|| self.finish_export(now))
     }
 
     fn finish_export(&mut self, now: UnixNanos) -> impl FnOnce() -> State + Send + use<> {
-        let (content, _) = self.feed.engine().take_snapshot();
-        let homes = self.clusters_of_moving_machines();
+        let (content, _) = self.engine.flushed().take_snapshot();
+        let homes = self.inventory.clusters_of_in_flight();
         move || crate::export::state(&content, &homes, now)
     }
 
-    /// The machines, demand and policy that the next decision would see. Takes time in proportion to the fleet.
-    #[must_use]
-    pub fn export(&mut self, now: UnixNanos) -> State {
+    /// Implements `Control::export`.
+    pub(crate) fn export(&mut self, now: UnixNanos) -> State {
         self.finish_export(now)()
     }
 }

@@ -1,4 +1,4 @@
-//! Scans the inventory in slices, by id, and says why each machine is kept or withheld.
+//! Scans the inventory in slices, by id, and explains why each machine is kept or withheld.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -8,8 +8,9 @@ use bigfleet_proto::v1alpha1::Disposition;
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, NeedKey, UnixNanos};
 
-use crate::control::Control;
-use crate::control::record::Record;
+use crate::control::handler::handler;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::{BufferedEngine, Context, Inventory, Placement};
 
 /// The work of one slice, in units of one machine that is skipped by its state.
 const SLICE_BUDGET: usize = 65_536;
@@ -51,7 +52,7 @@ pub(crate) struct MachineStanding {
 
 /// One machine of a scan.
 pub(crate) struct Scanned<'a> {
-    core: &'a Control,
+    scanner: &'a MachineScanner<'a>,
     record: &'a Record,
     now: UnixNanos,
 }
@@ -62,10 +63,12 @@ impl Scanned<'_> {
     }
 
     pub(crate) fn standing(&self) -> MachineStanding {
-        let (core, record, machine) = (self.core, self.record, self.machine());
-        let standing = core.feed.decided().standing(&machine.id);
-        let node_use =
-            machine.cluster.as_ref().and_then(|cluster| core.reports.node_use(cluster, &machine.id));
+        let (scanner, record, machine) = (self.scanner, self.record, self.machine());
+        let standing = scanner.engine.decided().standing(&machine.id);
+        let node_use = machine
+            .cluster
+            .as_ref()
+            .and_then(|cluster| scanner.placement.reports.node_use(cluster, &machine.id));
         let (disposition, until) = match (machine.state, &standing) {
             (MachineState::Failed, _) => (Disposition::Failed, None),
             (state, _) if state.is_transitional() && record.extra().stuck => (Disposition::Stuck, None),
@@ -74,7 +77,7 @@ impl Scanned<'_> {
             (MachineState::Configured, Some(standing)) => self.of_configured(standing, node_use),
             (_, Some(standing)) => self.of_free(standing),
         };
-        let action = record.flight.as_ref().and_then(|flight| Some(&flight.work.as_ref()?.action));
+        let action = record.in_flight.as_ref().and_then(|in_flight| Some(&in_flight.work.as_ref()?.action));
         let acquired_for = || action.and_then(|action| action.need_key.clone().zip(action.need.clone()));
         let claimed_by = standing.and_then(|standing| standing.claimed_by);
         let need = claimed_by.or_else(acquired_for).filter(|_| machine.state != MachineState::Failed);
@@ -86,24 +89,24 @@ impl Scanned<'_> {
         standing: &Standing,
         node_use: Option<NodeUse>,
     ) -> (Disposition, Option<UnixNanos>) {
-        let (core, machine) = (self.core, self.machine());
+        let (scanner, machine) = (self.scanner, self.machine());
         let Some(cluster) = &machine.cluster else { return (Disposition::Unspecified, None) };
-        if core.proposals.is_open(cluster, &machine.id) {
+        if scanner.placement.proposals.is_open(cluster, &machine.id) {
             (Disposition::Reclaiming, None)
         } else if standing.claimed_by.is_some() {
             (Disposition::Claimed, None)
-        } else if !core.feed.decided().heard(cluster) {
+        } else if !scanner.engine.decided().heard(cluster) {
             (Disposition::Protected, None)
         } else if node_use == Some(NodeUse::Busy) {
             (Disposition::Busy, None)
-        } else if self.record.is_cooling(self.now) {
-            (Disposition::CoolingDown, self.record.extra().cool_until)
+        } else if self.record.is_cooling_down(self.now) {
+            (Disposition::CoolingDown, self.record.extra().cooldown_until)
         } else if standing.taken {
             (Disposition::Chosen, None)
         } else if !standing.eligibility.releasable {
             (Disposition::Withheld, None)
         } else if let Some(since) = standing.excess_since {
-            (Disposition::Excess, Some(since.after(core.config.policy.reclaim_after)))
+            (Disposition::Excess, Some(since.after(scanner.ctx.config.policy.reclaim_after)))
         } else {
             (Disposition::Unspecified, None)
         }
@@ -112,10 +115,10 @@ impl Scanned<'_> {
     /// For an Idle or Speculative machine.
     fn of_free(&self, standing: &Standing) -> (Disposition, Option<UnixNanos>) {
         let (record, machine) = (self.record, self.machine());
-        let hold = self.core.config.policy.idle_hold(machine.capacity_type);
+        let hold = self.scanner.ctx.config.policy.idle_hold(machine.capacity_type);
         let hold = hold.filter(|_| machine.state == MachineState::Idle && standing.eligibility.releasable);
-        if record.is_cooling(self.now) {
-            (Disposition::CoolingDown, record.extra().cool_until)
+        if record.is_cooling_down(self.now) {
+            (Disposition::CoolingDown, record.extra().cooldown_until)
         } else if record.extra().node_failed {
             (Disposition::NodeFailed, None)
         } else if standing.claimed_by.is_some() || standing.taken {
@@ -130,29 +133,33 @@ impl Scanned<'_> {
     }
 }
 
-impl Control {
+handler! {
+    /// Reads machines for inspection.
+    struct MachineScanner {
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement }
+    }
+}
+
+impl MachineScanner<'_> {
     /// Visits the next slice of the machines in `scope` whose ids sort after `after`. Returns the id to continue after;
     /// `None` when there are no more, or `visit` has had enough.
     pub(crate) fn scan_machines(
-        &mut self,
+        &self,
         now: UnixNanos,
         scope: &Scope,
         after: &str,
         mut visit: impl FnMut(&Scanned<'_>) -> ControlFlow<()>,
     ) -> Option<String> {
-        // Hands the engine the transitions that wait, so that its states are those of the records.
-        self.feed.engine();
-        let core = &*self;
-        let is_empty = |state: &MachineState| core.fleet.tally().in_state(*state) == 0;
+        let is_empty = |state: &MachineState| self.inventory.gauges().in_state(*state) == 0;
         if !scope.states.is_empty() && scope.states.iter().all(is_empty) {
             return None;
         }
         let mut budget = SLICE_BUDGET;
-        for (id, may_match) in core.scan_candidates(scope, after) {
+        for (id, may_match) in self.scan_candidates(scope, after) {
             if may_match
-                && let Some(record) = core.fleet.get(&MachineId::trusted(id))
+                && let Some(record) = self.inventory.get(&MachineId::trusted(id))
                 && scope.contains(&record.machine)
-                && visit(&Scanned { core, record, now }).is_break()
+                && visit(&Scanned { scanner: self, record, now }).is_break()
             {
                 return None;
             }
@@ -173,11 +180,11 @@ impl Control {
         let later = move |id: &'a MachineId| (id.as_str() > after).then_some((id.as_str(), true));
         match (&scope.machine, &scope.cluster) {
             (Some(id), _) => Box::new(later(id).into_iter()),
-            (_, Some(cluster)) if self.fleet.configured(cluster) <= INDEXED_CLUSTER => {
-                Box::new(self.fleet.of(cluster).filter_map(later))
+            (_, Some(cluster)) if self.inventory.configured(cluster) <= INDEXED_CLUSTER => {
+                Box::new(self.inventory.of(cluster).filter_map(later))
             }
             _ => Box::new(
-                self.feed.decided().machines_after(after).map(|(id, state)| (id, scope.has_state(state))),
+                self.engine.decided().machines_after(after).map(|(id, state)| (id, scope.has_state(state))),
             ),
         }
     }

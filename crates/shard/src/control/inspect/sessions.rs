@@ -1,4 +1,4 @@
-//! The clusters of a shard: sessions, roll-ups and node reports.
+//! Lists the clusters of the shard with their sessions, roll-ups and node reports.
 
 use std::collections::BTreeMap;
 
@@ -7,9 +7,10 @@ use bigfleet_proto::v1alpha1::{ListSessionsResponse, SessionRow};
 use bigfleet_types::ClusterId;
 use itertools::EitherOrBoth;
 
-use crate::control::Control;
-use crate::control::config::GUARD_ROLLUPS;
-use crate::inspect::page::{Text, count};
+use crate::control::handler::handler;
+use crate::control::state::config::GUARD_ROLLUPS;
+use crate::control::state::{Demand, Inventory, Placement, Reconcile, Sessions};
+use crate::convert::count;
 use crate::io::SessionId;
 
 /// A page ends early once so many rows of demand and reported nodes have been counted for it.
@@ -18,7 +19,7 @@ const PAGE_BUDGET: usize = 100_000;
 #[derive(Debug)]
 pub(crate) struct SessionQuery {
     pub(crate) cluster: Option<ClusterId>,
-    pub(crate) text: Text,
+
     pub(crate) disconnected_only: bool,
     pub(crate) held_only: bool,
     pub(crate) after: String,
@@ -33,29 +34,43 @@ fn union<'a>(
     itertools::merge_join_by(one, other, |one, other| one.cmp(other)).map(EitherOrBoth::into_left)
 }
 
-impl Control {
+handler! {
+    /// Reads clusters for inspection.
+    struct SessionView {
+        reads {
+            inventory: Inventory,
+            sessions: Sessions,
+            placement: Placement,
+            demand: Demand,
+            reconcile: Reconcile,
+        }
+    }
+}
+
+impl SessionView<'_> {
     /// Whether the cluster has a session, demand or machines.
     pub(crate) fn knows_cluster(&self, cluster: &ClusterId) -> bool {
         self.sessions.of(cluster).is_some()
             || self.demand.get(cluster).is_some()
-            || self.fleet.of(cluster).next().is_some()
+            || self.inventory.of(cluster).next().is_some()
     }
 
     /// One page, and the session of each of its rows.
     pub(crate) fn list_sessions(
         &self,
         query: &SessionQuery,
+        matches_text: impl Fn(&str) -> bool,
     ) -> (ListSessionsResponse, Vec<Option<SessionId>>) {
         let mut clusters: Vec<&ClusterId> = match &query.cluster {
             Some(cluster) => Vec::from_iter(self.knows_cluster(cluster).then_some(cluster)),
             None => {
                 let connected = self.sessions.clusters().map(|(cluster, _)| cluster);
                 let demanding = self.demand.iter().map(|(cluster, _)| cluster);
-                union(union(connected, demanding), self.fleet.holders()).collect()
+                union(union(connected, demanding), self.inventory.configured_clusters()).collect()
             }
         };
         clusters.retain(|cluster| {
-            query.text.is_in([cluster.as_str()])
+            matches_text(cluster.as_str())
                 && !(query.disconnected_only && self.sessions.of(cluster).is_some())
                 && (!query.held_only
                     || self.demand.get(cluster).is_some_and(|demand| demand.guard.held() > 0))
@@ -81,7 +96,7 @@ impl Control {
         let demand = self.demand.get(cluster);
         let rows = || demand.into_iter().flat_map(|demand| demand.rows.in_force.values());
         let row_count = demand.map_or(0, |demand| demand.rows.in_force.len());
-        let report = self.reports.get(cluster).map(|known| &known.report.usage.nodes);
+        let report = self.placement.reports.get(cluster).map(|known| &known.report.usage.nodes);
         let mut nodes = BTreeMap::new();
         for usage in report.into_iter().flat_map(BTreeMap::values) {
             *nodes.entry(usage.node_use.name()).or_default() += 1;
@@ -92,7 +107,7 @@ impl Control {
             cluster_id: cluster.to_string(),
             connected: self.sessions.of(cluster).is_some(),
             since_unix_nanos: since.unwrap_or_default().0,
-            reported: demand.is_some_and(|demand| demand.heard),
+            reported: demand.is_some_and(|demand| demand.has_reported),
             rollup_unix_nanos: demand.and_then(|demand| demand.accepted).unwrap_or_default().0,
             rows: count(row_count),
             pending_pods: count(
@@ -101,7 +116,7 @@ impl Control {
             held_rollups: saturating_count(demand.map_or(0, |demand| demand.guard.held())),
             held_rollups_limit: saturating_count(GUARD_ROLLUPS),
             outbox_frames: 0,
-            configured_machines: self.ready().then(|| count(self.fleet.configured(cluster))),
+            configured_machines: self.reconcile.is_ready().then(|| count(self.inventory.configured(cluster))),
             reports_nodes: report.is_some(),
             nodes: nodes.into_iter().map(|(name, nodes)| (name.to_owned(), nodes)).collect(),
         }

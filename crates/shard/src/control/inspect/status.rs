@@ -1,4 +1,4 @@
-//! The state of the shard as a whole, now and for the history.
+//! Describes the shard as a whole, for the status call and the history.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,9 +9,13 @@ use bigfleet_proto::v1alpha1::{
 };
 use bigfleet_types::{CapacityType, MachineState, NeedKey, UnixNanos};
 
-use crate::control::Control;
-use crate::control::obstacle::Obstacle;
-use crate::inspect::page::{count, dollars};
+use crate::control::handler::handler;
+use crate::control::state::obstacle::Obstacle;
+use crate::control::state::{
+    Context, CycleResults, CycleSchedule, Demand, Dispatch, Inventory, Provider, Reconcile, Restrictions,
+    Sessions,
+};
+use crate::convert::{count, dollars};
 
 /// Open breakers that a status lists.
 const BREAKERS: usize = 1000;
@@ -37,55 +41,84 @@ fn breaker(obstacle: &Obstacle, now: UnixNanos) -> OpenBreaker {
     }
 }
 
-impl Control {
+handler! {
+    /// Reads the shard's status.
+    struct StatusView {
+        reads {
+            ctx: Context,
+            inventory: Inventory,
+            restrictions: Restrictions,
+            sessions: Sessions,
+            provider: Provider,
+            dispatch: Dispatch,
+            demand: Demand,
+            reconcile: Reconcile,
+            results: CycleResults,
+            schedule: CycleSchedule,
+        }
+    }
+}
+
+impl StatusView<'_> {
     /// The fields of the status that the core knows.
     pub(crate) fn status(&self, now: UnixNanos) -> GetStatusResponse {
-        let phases = self.cycle_times.last.iter().flat_map(|laps| laps.phases());
+        let phases = self.schedule.cycle_times.last.iter().flat_map(|timer| timer.phases());
         let phase_seconds: BTreeMap<String, f64> =
             phases.map(|(name, took)| (name.to_owned(), took.as_secs_f64())).collect();
         GetStatusResponse {
-            listed_unix_nanos: self.lists.last.unwrap_or_default().0,
-            cycle_interval_seconds: self.config.cycle_interval.as_secs_f64(),
+            listed_unix_nanos: self.reconcile.lists.last.unwrap_or_default().0,
+            cycle_interval_seconds: self.ctx.config.cycle_interval.as_secs_f64(),
             cycle_seconds: (!phase_seconds.is_empty()).then(|| phase_seconds.values().sum()),
             phase_seconds,
-            paused: self.is_paused(),
-            dry_run: self.config.dry_run,
-            halted: self.halted_by(now).map(|obstacle| obstacle.message.to_string()).unwrap_or_default(),
+            paused: self.ctx.is_paused(),
+            dry_run: self.ctx.config.dry_run,
+            halted: self
+                .provider
+                .halted_by(self.ctx, now)
+                .map(|obstacle| obstacle.message.to_string())
+                .unwrap_or_default(),
             breakers: self
                 .open_breakers(now)
                 .take(BREAKERS)
                 .map(|obstacle| breaker(&obstacle, now))
                 .collect(),
-            queued_actions: count(self.queue.len()),
-            operations_in_flight: count(self.fleet.in_flight().count()),
+            queued_actions: count(self.dispatch.queue.len()),
+            operations_in_flight: count(self.inventory.in_flight().count()),
             sessions: count(self.sessions.clusters().count()),
-            totals: (self.cycle > 0).then(|| self.fleet_totals()),
-            audit_records_lost: self.metrics.audit_records_lost.get(),
+            totals: (self.ctx.cycle > 0).then(|| self.fleet_totals()),
+            audit_records_lost: self.ctx.metrics.audit_records_lost.get(),
             limits: Some(wire::SafetyLimits {
-                reclaim_cap_fraction: self.config.reclaim_cap_fraction,
-                reclaim_after_seconds: self.config.policy.reclaim_after.as_secs_f64(),
-                empty_rollup_guard: self.config.empty_rollup_guard,
+                reclaim_cap_fraction: self.ctx.config.reclaim_cap_fraction,
+                reclaim_after_seconds: self.ctx.config.policy.reclaim_after.as_secs_f64(),
+                empty_rollup_guard: self.ctx.config.empty_rollup_guard,
             }),
             ..GetStatusResponse::default()
         }
     }
 
-    /// `None` before the first cycle.
-    pub(crate) fn take_sample(&mut self) -> Option<Sample> {
-        let decided = |kind| (kind, self.metrics.actions.get_or_create(&[("kind", kind)]).get());
+    /// The current totals, with the durations of the `cycles` since the previous sample.
+    pub(crate) fn sample(&self, cycles: Vec<Duration>) -> Sample {
+        let decided = |kind| (kind, self.ctx.metrics.actions.get_or_create(&[("kind", kind)]).get());
         let actions = ActionKind::ALL.map(ActionKind::name).map(decided).into();
-        (self.cycle > 0).then(|| Sample {
+        Sample {
             totals: self.fleet_totals(),
             sessions: self.sessions.clusters().count(),
-            queued_actions: self.queue.len(),
+            queued_actions: self.dispatch.queue.len(),
             actions,
-            cycles: std::mem::take(&mut self.cycle_times.unsampled),
-        })
+            cycles,
+        }
+    }
+
+    /// Everything that holds back actions for more than one Need.
+    fn open_breakers(&self, now: UnixNanos) -> impl Iterator<Item = Obstacle> {
+        let streaks = self.restrictions.failures.open().map(|(scope, streak)| streak.obstacle(scope));
+        let stock_outs = self.restrictions.cooldowns.stock_outs(now).map(|(_, obstacle)| obstacle);
+        self.provider.halted_by(self.ctx, now).into_iter().chain(streaks).chain(stock_outs)
     }
 
     /// Why a Need was not getting its machines at the last cycle.
     pub(crate) fn need_obstacle(&self, key: &NeedKey) -> Option<NeedObstacle> {
-        self.obstacle(key).map(|obstacle| NeedObstacle {
+        self.results.obstacle(key).map(|obstacle| NeedObstacle {
             cause: obstacle.cause.label().to_owned(),
             message: obstacle.message.to_string(),
             since_unix_nanos: obstacle.since.0,
@@ -94,11 +127,11 @@ impl Control {
 
     fn fleet_totals(&self) -> FleetTotals {
         let mut cells: BTreeMap<(MachineState, CapacityType), (i64, i128)> = BTreeMap::new();
-        let tally = self.fleet.tally();
-        for ((state, capacity_type, _), machines) in &tally.machines {
+        let gauges = self.inventory.gauges();
+        for ((state, capacity_type, _), machines) in &gauges.machines {
             cells.entry((*state, *capacity_type)).or_default().0 += machines;
         }
-        for (cell, price) in tally.price.iter().filter(|((state, _), _)| *state != MachineState::Speculative)
+        for (cell, price) in gauges.price.iter().filter(|((state, _), _)| *state != MachineState::Speculative)
         {
             cells.entry(*cell).or_default().1 = *price;
         }
@@ -112,10 +145,10 @@ impl Control {
         FleetTotals {
             machines: machines.collect(),
             dollars_per_hour: dollars(cells.values().map(|(_, price)| price).sum()),
-            demand_rows: self.metrics.demand_rows.get(),
-            shortfalls: self.metrics.shortfalls.get(),
+            demand_rows: self.ctx.metrics.demand_rows.get(),
+            shortfalls: self.ctx.metrics.shortfalls.get(),
             held_rollups: count(self.demand.iter().filter(|(_, demand)| demand.guard.held() > 0).count()),
-            unreported_clusters: self.metrics.unreported_clusters.get(),
+            unreported_clusters: self.ctx.metrics.unreported_clusters.get(),
         }
     }
 }

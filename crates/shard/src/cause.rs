@@ -1,0 +1,64 @@
+//! The causes for which demand gets no machine. The core reports them and the metrics label them.
+
+/// The kinds of obstacle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Paused,
+    DryRun,
+    Fenced,
+    ProviderDown,
+    NoSession,
+    OperatorSilent,
+    BootstrapRefused,
+    JoinsFailing,
+    CreatesFailing,
+    OutOfStock,
+    Stuck,
+    SilentClusterProtected,
+    QuotaExhausted,
+    NoDomains,
+}
+
+impl Cause {
+    pub(crate) const ALL: [Self; 14] = [
+        Self::Paused,
+        Self::DryRun,
+        Self::Fenced,
+        Self::ProviderDown,
+        Self::NoSession,
+        Self::OperatorSilent,
+        Self::BootstrapRefused,
+        Self::JoinsFailing,
+        Self::CreatesFailing,
+        Self::OutOfStock,
+        Self::Stuck,
+        Self::SilentClusterProtected,
+        Self::QuotaExhausted,
+        Self::NoDomains,
+    ];
+
+    /// The name in metrics and on the wire.
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Paused => "paused",
+            Self::DryRun => "dry_run",
+            Self::Fenced => "fenced",
+            Self::ProviderDown => "provider_down",
+            Self::NoSession => "no_session",
+            Self::OperatorSilent => "operator_silent",
+            Self::BootstrapRefused => "bootstrap_refused",
+            Self::JoinsFailing => "joins_failing",
+            Self::CreatesFailing => "creates_failing",
+            Self::OutOfStock => "out_of_stock",
+            Self::Stuck => "stuck",
+            Self::SilentClusterProtected => "silent_cluster_protected",
+            Self::QuotaExhausted => "quota_exhausted",
+            Self::NoDomains => "no_domains",
+        }
+    }
+
+    /// Whether somebody asked for it. What such a cause holds up is not a shortfall.
+    pub(crate) fn is_intended(self) -> bool {
+        matches!(self, Self::Paused | Self::DryRun)
+    }
+}

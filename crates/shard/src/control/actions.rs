@@ -1,0 +1,10 @@
+//! Layer 4: handlers that take an action from the queue to its outcome.
+
+pub(super) mod admission;
+pub(super) mod bootstrap;
+pub(super) mod calls;
+pub(super) mod drain;
+pub(super) mod execute;
+pub(super) mod outcome;
+pub(super) mod poll;
+pub(super) mod watchdog;

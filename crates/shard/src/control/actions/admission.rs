@@ -1,0 +1,91 @@
+//! Checks whether a decided action may start. A safety limit that blocks single actions belongs here.
+
+use bigfleet_engine::{Action, ActionKind};
+use bigfleet_types::{MachineState, NeedKey, UnixNanos};
+
+use crate::control::handler::handler;
+use crate::control::state::inventory::operation::Operation;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::placement::proposals::ReclaimStep;
+use crate::control::state::{Context, Inventory, Operators, Ownership, Placement, Restrictions, Sessions};
+
+handler! {
+    /// Checks actions against state that the engine does not have.
+    struct Admission {
+        reads {
+            ctx: Context,
+            inventory: Inventory,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            sessions: Sessions,
+            placement: Placement,
+            operators: Operators,
+        }
+    }
+}
+
+impl Admission<'_> {
+    /// Whether an action still fits the machine and may begin now. Counts those that do not.
+    pub(crate) fn is_dispatchable(&self, now: UnixNanos, action: &Action) -> bool {
+        let Some(record) = self.inventory.get(&action.machine) else { return false };
+        let machine = &record.machine;
+        let fits = match action.kind {
+            ActionKind::Bootstrap | ActionKind::Delete => machine.state == MachineState::Idle,
+            ActionKind::Provision => machine.state == MachineState::Speculative,
+            ActionKind::Reclaim | ActionKind::Preempt => {
+                machine.state == MachineState::Configured && machine.cluster == action.cluster
+            }
+        };
+        if !fits || record.in_flight.is_some() {
+            self.ctx.metrics.actions_deduped.inc();
+            return false;
+        }
+        if action.kind == ActionKind::Reclaim
+            && action.cluster.as_ref().is_some_and(|cluster| self.sessions.of(cluster).is_none())
+        {
+            self.ctx.metrics.reclaims_deferred_no_session.inc();
+            return false;
+        }
+        !self.is_blocked(now, record, action)
+    }
+
+    /// Whether an action may not begin now, for a reason that the engine does not know or did not know when it decided.
+    pub(crate) fn is_blocked(&self, now: UnixNanos, record: &Record, action: &Action) -> bool {
+        let operation = match action.kind {
+            ActionKind::Provision => Operation::Create,
+            ActionKind::Bootstrap => Operation::Configure,
+            ActionKind::Reclaim | ActionKind::Preempt => Operation::Drain,
+            ActionKind::Delete => Operation::Delete,
+        };
+        let is_refused =
+            |key: &NeedKey| self.operators.bootstraps.is_refused(&key.cluster, key.fingerprint, now);
+        if record.is_cooling_down(now)
+            || !self.ownership.owns(&record.machine)
+            || self.restrictions.cooldowns.is_unsupported(operation, record.machine.capacity_type)
+            || action.need_key.as_ref().is_some_and(is_refused)
+            || !self.restrictions.failures.admits(now, action, &record.machine)
+        {
+            return true;
+        }
+        let Some(cluster) = &action.cluster else { return false };
+        match action.kind {
+            ActionKind::Provision => {
+                self.restrictions.cooldowns.is_out_of_stock(&record.offering(), now)
+                    || !self.ownership.may_buy(action, &record.machine)
+            }
+            ActionKind::Bootstrap => self.operators.bootstraps.is_paused(cluster, now),
+            ActionKind::Reclaim => {
+                self.sessions.of(cluster).is_some()
+                    && self.placement.reclaim_step(self.ctx, self.sessions, now, cluster, &action.machine)
+                        == ReclaimStep::Wait
+            }
+            // Nobody is evicted for a cluster that cannot take the machine.
+            _ => {
+                self.restrictions.is_protected(self.ctx, self.ownership, now, cluster)
+                    || action.need_key.as_ref().is_some_and(|key| {
+                        self.operators.cannot_join(self.ctx, self.sessions, now, &key.cluster)
+                    })
+            }
+        }
+    }
+}

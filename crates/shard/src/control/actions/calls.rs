@@ -1,0 +1,98 @@
+//! Sends lifecycle calls. At most `execute_concurrency` of them (the workers) are outstanding at once.
+
+use std::time::Duration;
+
+use bigfleet_types::{MachineId, UnixNanos};
+
+use crate::control::effects::polls::PollScheduler;
+use crate::control::handler::handler;
+use crate::control::machines::proposals::ProposalHandler;
+use crate::control::machines::rollback::RollbackHandler;
+use crate::control::state::inventory::operation::Stage;
+use crate::control::state::provider::calls::{Call, ReadyCall};
+use crate::control::state::{
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Restrictions,
+    Sessions, Tombstones,
+};
+use crate::io::{Mutation, Output};
+
+handler! {
+    /// Sends or abandons the lifecycle calls of in-flight operations.
+    struct CallSender {
+        reads { ctx: Context, restrictions: Restrictions, sessions: Sessions }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            tombstones: Tombstones,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+        }
+    }
+}
+
+impl CallSender<'_> {
+    /// Sends a lifecycle call as soon as a worker is free, and at most `valid_for` from now.
+    pub(crate) fn call(&mut self, now: UnixNanos, id: &MachineId, mutation: Mutation, valid_for: Duration) {
+        let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
+        let mut latest = now.after(valid_for);
+        if !in_flight.reissued {
+            latest = latest.min(in_flight.began.after(self.ctx.config.execute_timeout));
+        }
+        let call = self.provider.calls.reserve();
+        in_flight.stage = Stage::Call { call };
+        self.provider.calls.ready.push_back(ReadyCall { call, machine: id.clone(), mutation, latest });
+        self.send_ready_calls(now);
+    }
+
+    /// Sends the calls for which there are workers, and gives up those that must not be sent any more.
+    pub(crate) fn send_ready_calls(&mut self, now: UnixNanos) {
+        while self.provider.is_halted(self.ctx) || self.provider.calls.mutations() < self.ctx.workers() {
+            let Some(ReadyCall { call, machine, mutation, latest }) = self.provider.calls.ready.pop_front()
+            else {
+                return;
+            };
+            let in_flight = self
+                .inventory
+                .in_flight_mut(&machine)
+                .filter(|in_flight| in_flight.stage == Stage::Call { call });
+            let Some(reissued) = in_flight.map(|in_flight| in_flight.reissued) else { continue };
+            let rejection = if now > latest {
+                "the action took too long"
+            } else if self.provider.is_halted(self.ctx) || !self.provider.breaker.allows(&machine, now) {
+                "halted"
+            } else {
+                let is_release = matches!(mutation, Mutation::Drain { .. } | Mutation::Delete);
+                self.provider.calls.open_as(call, Call::Mutate { id: machine.clone(), is_release });
+                self.effects.outputs.push_back(Output::Mutate { call, machine, mutation });
+                continue;
+            };
+            if reissued {
+                PollScheduler!(self).start_polling(&machine, now, None);
+            } else {
+                RollbackHandler!(self).abandon(now, &machine, "ctx_canceled", rejection);
+            }
+        }
+    }
+
+    /// Ends every action that waits for an operator: nothing of it has reached the provider.
+    pub(crate) fn abandon_waiting(&mut self, now: UnixNanos, detail: &str) {
+        ProposalHandler!(self).cancel_all(detail);
+        self.send_ready_calls(now);
+        let waiting: Vec<MachineId> = self
+            .inventory
+            .in_flight()
+            .filter(|(_, in_flight)| matches!(in_flight.stage, Stage::Blob { .. } | Stage::Instructed { .. }))
+            .map(|(id, _)| id.clone())
+            .collect();
+        for id in waiting {
+            if self.inventory.in_flight_mut(&id).is_some_and(|in_flight| in_flight.reissued) {
+                PollScheduler!(self).start_polling(&id, now, None);
+            } else {
+                RollbackHandler!(self).abandon(now, &id, "ctx_canceled", detail);
+            }
+        }
+    }
+}

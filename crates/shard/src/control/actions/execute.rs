@@ -1,0 +1,162 @@
+//! Starts queued actions. A machine has at most one action at a time, and an action at most one call.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_engine::ActionKind;
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
+
+use crate::control::actions::admission::Admission;
+use crate::control::actions::bootstrap::BootstrapHandler;
+use crate::control::actions::calls::CallSender;
+use crate::control::actions::drain::DrainHandler;
+use crate::control::effects::recorder::ActionRecorder;
+use crate::control::handler::handler;
+use crate::control::machines::update::MachineUpdater;
+use crate::control::state::inventory::operation::{Operation, Stage, Work};
+use crate::control::state::{
+    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    Restrictions, Sessions, Tombstones,
+};
+use crate::io::Mutation;
+
+/// Preempt instructions that may wait for one operator. They are urgent, but have to fit in its session's outbox.
+const PREEMPTS_PER_CLUSTER: usize = 256;
+
+handler! {
+    /// Takes actions from the queue while workers are free.
+    struct Executor {
+        reads { ctx: Context, sessions: Sessions }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            tombstones: Tombstones,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+            dispatch: Dispatch,
+        }
+    }
+}
+
+impl Executor<'_> {
+    /// Gives free workers something to do: first the calls that are ready, then new actions.
+    pub(crate) fn fill_workers(&mut self, now: UnixNanos) {
+        CallSender!(self).send_ready_calls(now);
+        let (workers, per_cluster) = (self.ctx.workers(), self.ctx.config.waits_per_cluster());
+        loop {
+            self.operators
+                .requests
+                .take_answered()
+                .iter()
+                .for_each(|cluster| self.dispatch.queue.resume(cluster));
+            // While the provider is being probed nothing else begins.
+            if self.provider.is_halted(self.ctx)
+                || self.provider.breaker.is_blocking(now)
+                || self.provider.breaker.is_probing()
+                || self.provider.calls.mutations() >= workers
+                || self.dispatch.resumes_at(self.ctx, self.operators, now).is_some()
+            {
+                return;
+            }
+            let requests = &self.operators.requests;
+            let is_busy = |kind, cluster: &ClusterId| {
+                let limit = if kind == ActionKind::Preempt { PREEMPTS_PER_CLUSTER } else { per_cluster };
+                requests.of(cluster).len() >= limit
+            };
+            // An eighth of the workers is kept for giving capacity back.
+            let releases_first = self.provider.calls.releases() < (workers / 8).max(1);
+            let Some(work) = self.dispatch.queue.next(releases_first, is_busy) else { return };
+            let id = work.action.machine.clone();
+            self.provider.breaker.begins(&id);
+            self.start(now, work);
+            let in_flight = self.inventory.get(&id).and_then(|record| record.in_flight.as_deref());
+            if in_flight.is_none_or(|in_flight| matches!(in_flight.stage, Stage::Poll(_))) {
+                self.provider.breaker.ends(&id);
+            }
+        }
+    }
+
+    /// Begins one action, if its machine still is what the engine saw.
+    fn start(&mut self, now: UnixNanos, work: Work) {
+        let id = work.action.machine.clone();
+        let Some(record) = self.inventory.get(&id) else {
+            self.count_action(&work);
+            return ActionRecorder!(self).record_outcome(&work, "transition_error", "inventory_miss", "");
+        };
+        if record.in_flight.is_some() {
+            self.ctx.metrics.actions_deduped.inc();
+            return;
+        }
+        if self.dispatch.pacing.is_outdated(&work.action)
+            || Admission!(self).is_blocked(now, record, &work.action)
+        {
+            return;
+        }
+        let machine = record.machine.clone();
+        self.count_action(&work);
+        // After a probe starts, the next cycle finds other machines for the rest of the demand.
+        self.effects.needs_cycle |= self.restrictions.failures.begins(&work.action, &machine);
+        let work = ActionRecorder!(self).mark_started(now, work);
+        match work.kind() {
+            ActionKind::Provision => self.start_create(now, work, &machine),
+            ActionKind::Bootstrap => BootstrapHandler!(self).start_bootstrap(now, work, &machine),
+            ActionKind::Reclaim | ActionKind::Preempt => DrainHandler!(self).start_drain(now, work, &machine),
+            ActionKind::Delete => {
+                if machine.state != MachineState::Idle {
+                    return ActionRecorder!(self).record_outcome(&work, "success", "", "");
+                }
+                self.inventory.start_operation(now, &id, Operation::Delete, work);
+                MachineUpdater!(self).set_state(now, &id, MachineState::Deleting);
+                CallSender!(self).call(now, &id, Mutation::Delete, Duration::MAX);
+            }
+        }
+    }
+
+    /// Counts an action that will end in exactly one outcome.
+    fn count_action(&mut self, work: &Work) {
+        self.dispatch.pacing.started();
+        if !self.placement.proposals.continues(&work.action) {
+            self.ctx.metrics.actions.get_or_create(&[("kind", work.kind().name())]).inc();
+        }
+    }
+
+    fn start_create(&mut self, now: UnixNanos, work: Work, machine: &Arc<Machine>) {
+        let Some((_, _, key)) = work.target() else {
+            return ActionRecorder!(self).record_outcome(&work, "transition_error", "missing_profile", "");
+        };
+        if machine.state != MachineState::Speculative {
+            return ActionRecorder!(self).record_outcome(&work, "transition_error", "stale_state", "");
+        }
+        let key = key.clone();
+        self.inventory.start_operation(now, &machine.id, Operation::Create, work);
+        let promised = machine.capacity().clone();
+        MachineUpdater!(self).change(now, &machine.id, |record| {
+            let mut machine = Machine::clone(&record.machine);
+            machine.state = MachineState::Creating;
+            machine.last_error = Arc::default();
+            record.machine = Arc::new(machine);
+            record.extra_mut().created_for = Some(key);
+            record.advertised = promised;
+        });
+        CallSender!(self).call(now, &machine.id, Mutation::Create, Duration::MAX);
+    }
+
+    /// The wait of a stage is over.
+    pub(crate) fn on_stage_timeout(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
+        if in_flight.deadline > now {
+            return;
+        }
+        match &in_flight.stage {
+            Stage::Blob { .. } => {
+                BootstrapHandler!(self).on_blob_lost(now, id, "the operator did not answer in time")
+            }
+            Stage::Instructed { .. } => DrainHandler!(self).drain(now, id),
+            Stage::Call { .. } | Stage::Poll(_) => {}
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Handles responses to Get: polls of machines in transition, and rechecks of machines whose List record looked stale.
+
+use bigfleet_types::{MachineId, UnixNanos};
+use tracing::warn;
+
+use crate::control::handler::handler;
+use crate::control::machines::observe::Observer;
+use crate::control::state::config::{FIRST_POLL_DELAY, MAX_POLL_INTERVAL};
+use crate::control::state::inventory::operation::{Stage, Unconfirmed};
+use crate::control::state::{
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
+    Restrictions, Sessions, ShortfallTracker, Tombstones,
+};
+use crate::io::{CallError, CallId, Refused, Reported};
+
+handler! {
+    /// Applies the provider's responses to Get calls.
+    struct PollHandler {
+        reads { ctx: Context, sessions: Sessions }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            tombstones: Tombstones,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+            reconcile: Reconcile,
+            shortfalls: ShortfallTracker,
+        }
+    }
+}
+
+impl PollHandler<'_> {
+    /// The Get of a watch came back.
+    pub(crate) fn on_poll_result(
+        &mut self,
+        now: UnixNanos,
+        call: CallId,
+        id: &MachineId,
+        result: Result<Reported, CallError>,
+    ) {
+        self.provider.gets.done();
+        let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
+        let Stage::Poll(poll) = &mut in_flight.stage else { return };
+        if poll.get != Some(call) {
+            return;
+        }
+        let unknown = matches!(result, Err(CallError::NotFound));
+        // Two answers must agree, of which the call that began this may be one.
+        let gone = unknown && (poll.unknown || poll.unconfirmed == Some(Unconfirmed::NotFound));
+        poll.get = None;
+        poll.unknown = if result.is_ok() { false } else { poll.unknown || unknown };
+        poll.pause =
+            if unknown && !gone { FIRST_POLL_DELAY } else { (poll.pause * 2).min(MAX_POLL_INTERVAL) };
+        poll.due = now.after(poll.pause);
+        let due = poll.due;
+        match result {
+            Ok(reported) => {
+                self.reconcile.removals.found(id);
+                self.apply_response(now, id, &reported);
+            }
+            Err(_) if gone => self.reconcile.on_not_found(self.ctx, now, id),
+            // Nothing learnt; the watchdog is there if this lasts.
+            Err(_) => {}
+        }
+        let still_polled = self.inventory.in_flight_mut(id).is_some_and(
+            |in_flight| matches!(&in_flight.stage, Stage::Poll(poll) if poll.due == due && poll.get.is_none()),
+        );
+        if still_polled {
+            self.provider.gets.poll(due, id.clone());
+        }
+    }
+
+    /// A Get for our own eyes came back.
+    pub(crate) fn on_recheck_result(
+        &mut self,
+        now: UnixNanos,
+        id: &MachineId,
+        generation: u64,
+        result: Result<Reported, CallError>,
+    ) {
+        self.provider.gets.done();
+        let is_awaited =
+            matches!(result, Ok(_) | Err(CallError::NotFound)) && self.ownership.stop_awaiting(id);
+        if self
+            .inventory
+            .get(id)
+            .map_or(!is_awaited, |record| record.in_flight.is_some() || record.changed > generation)
+        {
+            return;
+        }
+        match result {
+            Ok(reported) => self.apply_response(now, id, &reported),
+            Err(CallError::NotFound) if self.reconcile.removals.absent.contains(id) => {
+                self.reconcile.on_not_found(self.ctx, now, id)
+            }
+            // It was listed a moment ago. If it is gone, so it is from the next List.
+            Err(error) => warn!(machine = %id, %error, "a Get failed; the next List asks again"),
+        }
+    }
+
+    fn apply_response(&mut self, now: UnixNanos, id: &MachineId, reported: &Reported) {
+        self.ctx.count_violations(&reported.violations);
+        match &reported.record {
+            Ok(machine) if machine.id == *id => {
+                if let Some(in_flight) = self.inventory.in_flight_mut(id)
+                    && machine.state == in_flight.operation.state()
+                    && let Stage::Poll(poll) = &mut in_flight.stage
+                {
+                    // It was taken after all.
+                    poll.unconfirmed = None;
+                }
+                Observer!(self).adopt(now, machine);
+            }
+            Ok(machine) => {
+                let message = format!("id: is {} in the answer to a Get of {id}", machine.id);
+                Observer!(self).reject_record(now, Some(id), &Refused { reason: "structural", message });
+            }
+            Err(refused) => Observer!(self).reject_record(now, Some(id), refused),
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Starts decision audits, which compare an incremental decision with a full one, and handles their results.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_types::{ClusterId, MachineId, UnixNanos};
+use tracing::error;
+
+use crate::control::handler::handler;
+use crate::control::state::audits::{Chosen, SLICE};
+use crate::control::state::{Audits, BufferedEngine, Context, Effects, Inventory};
+use crate::decision_audit::{DecisionAudit, Divergence};
+use crate::io::{Output, Published};
+
+handler! {
+    /// Schedules decision audits.
+    struct DecisionAuditor {
+        reads { ctx: Context, inventory: Inventory }
+        writes { effects: Effects, engine: BufferedEngine, audits: Audits }
+    }
+}
+
+impl DecisionAuditor<'_> {
+    /// Returns the clusters of the machines in transition if the decision just taken is to be audited.
+    pub(crate) fn prepare_audit(&mut self, now: UnixNanos) -> Option<BTreeMap<MachineId, ClusterId>> {
+        let (interval, cycles) =
+            (self.ctx.config.decision_audit_interval, self.ctx.config.decision_audit_cycles);
+        if !(self.audits.is_due(now, interval, cycles)
+            && self.audits.is_affordable(now, self.inventory.len(), self.engine.version()))
+        {
+            return None;
+        }
+        Some(self.inventory.clusters_of_in_flight())
+    }
+
+    /// `answer` was decided at `version` of the engine and is to be audited.
+    pub(crate) fn choose_for_audit(
+        &mut self,
+        answer: Arc<Published>,
+        homes: BTreeMap<MachineId, ClusterId>,
+        version: u64,
+    ) {
+        self.audits.chosen = Some(Chosen { answer, homes, version });
+    }
+
+    /// Copies one slice of the engine's state if an audit is due. Inputs and cycles go on between slices. Once the copy has
+    /// caught up, the last decision is audited; if the engine has changed since that decision, the next one is.
+    pub(crate) fn copy_for_audit(&mut self) {
+        if self.audits.chosen.is_some() || self.engine.is_copying_snapshot() {
+            self.engine.advance_snapshot(SLICE);
+        }
+        if self.engine.is_copying_snapshot() {
+            return;
+        }
+        let chosen = self.audits.chosen.take().filter(|chosen| chosen.version == self.engine.version());
+        let Some(Chosen { answer, homes, version }) = chosen else { return };
+        let ((content, marks), now) = (self.engine.take_snapshot(), answer.computed_at);
+        self.audits.begin(now, version);
+        let audit = DecisionAudit { cycle: answer.cycle, now, content, homes, marks, answer };
+        self.effects.outputs.push_back(Output::AuditDecision(Box::new(audit)));
+    }
+
+    /// An audit ended.
+    pub(crate) fn on_audit_result(&mut self, cycle: u64, result: Result<Option<Divergence>, String>) {
+        self.audits.running = false;
+        let divergence = match result {
+            Ok(divergence) => divergence,
+            Err(reason) => {
+                self.ctx.metrics.decision_audits_failed.inc();
+                error!(cycle, "a decision audit ended without an answer: {reason}; another one follows");
+                return;
+            }
+        };
+        self.ctx.metrics.decision_audits.inc();
+        let Some(Divergence { rows, first, kept }) = divergence else { return };
+        self.ctx.metrics.decision_divergences.inc();
+        error!(
+            cycle,
+            rows,
+            "a decision differs from a full pass over the same state: a defect of this program; what was decided wrongly \
+             has been executed; the next decision looks at everything"
+        );
+        for row in first {
+            error!(cycle, "differs: {row}");
+        }
+        match kept {
+            Some(Ok(path)) => {
+                error!(cycle, path = %path.display(), "state and both answers are kept; report them")
+            }
+            Some(Err(reason)) => {
+                error!(cycle, "state and answers are lost: {reason}; make room in --data-dir");
+            }
+            None => {}
+        }
+        self.engine.flushed().forget();
+        self.effects.needs_cycle = true;
+        #[cfg(feature = "faults")]
+        {
+            self.audits.noticed += 1;
+        }
+    }
+
+    /// Has the engine overlook what changed, as long as nobody notices.
+    #[cfg(feature = "faults")]
+    pub(crate) fn plant_fault(&mut self) {
+        if self.ctx.config.overlook && self.audits.noticed == 0 && self.ctx.cycle > 1 {
+            self.engine.flushed().overlook();
+        }
+    }
+}

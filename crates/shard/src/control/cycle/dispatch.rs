@@ -1,0 +1,174 @@
+//! Applies the safety limits to the actions of a decision and queues the rest.
+
+use std::collections::BTreeMap;
+
+use bigfleet_engine::{Action, ActionKind, Decisions, Hint};
+use bigfleet_types::{ClusterId, UnixNanos};
+use tracing::info;
+
+use crate::control::actions::admission::Admission;
+use crate::control::effects::recorder::ActionRecorder;
+use crate::control::handler::handler;
+use crate::control::inputs::lending::victim_rank;
+use crate::control::state::dispatch::limits::cap_actions;
+use crate::control::state::dispatch::queue::work_key;
+use crate::control::state::inventory::operation::Work;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::placement::proposals::ReclaimStep;
+use crate::control::state::{
+    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    Restrictions, Sessions,
+};
+use crate::ownership::Stage;
+
+/// Open proposals of one cluster. Making or calling off all of them at once must fit in the session's outbox.
+const MAX_OPEN: usize = 256;
+
+handler! {
+    /// Replaces the action queue after a decision.
+    struct Dispatcher {
+        reads {
+            ctx: Context,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            sessions: Sessions,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+        }
+        writes { effects: Effects, dispatch: Dispatch }
+    }
+}
+
+impl Dispatcher<'_> {
+    /// Hands what still fits to the workers.
+    pub(crate) fn dispatch(&mut self, now: UnixNanos, decisions: &Decisions) {
+        let for_other_shards = self.drains_for_other_shards();
+        let mut actions: Vec<&Action> = Vec::with_capacity(decisions.actions.len());
+        // Proposals whose node is empty now. They counted against the reclaim cap when they were made.
+        let mut drains: Vec<&Action> = Vec::new();
+        self.dispatch.suppressed = Default::default();
+        let halted = self.provider.breaker.is_blocking(now) || self.provider.fence.is_latched();
+        for action in decisions
+            .actions
+            .iter()
+            .chain(&for_other_shards)
+            .filter(|action| !halted && Admission!(self).is_dispatchable(now, action))
+        {
+            if self.placement.proposals.continues(action) {
+                drains.push(action)
+            } else {
+                actions.push(action)
+            }
+        }
+        self.order_proposals(now, &mut actions);
+        let inventory = self.inventory;
+        let fraction = self.ctx.config.reclaim_cap_fraction;
+        let capped = self
+            .dispatch
+            .reclaim_limiter
+            .cap_reclaims(now, fraction, &mut actions, |cluster| inventory.configured(cluster));
+        self.ctx.metrics.reclaims_capped.inc_by(u64::try_from(capped).unwrap_or(u64::MAX));
+        actions.splice(0..0, drains);
+        let limit = usize::try_from(self.ctx.config.max_actions_per_cycle).unwrap_or(usize::MAX);
+        let deferred = cap_actions(limit, &mut actions);
+        if deferred > 0 {
+            self.ctx.metrics.actions_deferred.inc_by(u64::try_from(deferred).unwrap_or(u64::MAX));
+            self.effects.needs_cycle = true;
+            // The limit sets the pace: a longer gap would lower the rate that was asked for.
+            self.dispatch.pacing.decided(0);
+        }
+
+        self.dispatch
+            .queue
+            .replace(actions.iter().map(|action| Work::new((*action).clone(), self.ctx.cycle)));
+        self.dispatch.posted = actions.into_iter().map(work_key).collect();
+    }
+
+    /// Paused or dry run: nothing is executed. An action is counted and recorded in the first cycle that decides it.
+    pub(crate) fn suppress(&mut self, decisions: &Decisions, paused: bool) {
+        self.dispatch.queue.clear();
+        self.dispatch.posted.clear();
+        let (was_paused, mut recorded) = std::mem::take(&mut self.dispatch.suppressed);
+        if was_paused != paused {
+            recorded.clear();
+        }
+        self.dispatch.suppressed = (paused, decisions.actions.iter().map(work_key).collect());
+        for action in decisions.actions.iter().filter(|action| !recorded.contains(&work_key(action))) {
+            let labels = [("kind", action.kind.name())];
+            let work = Work::new(action.clone(), self.ctx.cycle);
+            if paused {
+                self.ctx.metrics.actions_suppressed.get_or_create(&labels).inc();
+                ActionRecorder!(self).write_audit_record(&work, "suppressed", "", "");
+            } else {
+                self.ctx.metrics.actions_dryrun.get_or_create(&labels).inc();
+                info!(
+                    kind = action.kind.name(), machine = %action.machine,
+                    cluster = action.cluster.as_ref().map_or("", |cluster| cluster.as_str()),
+                    reason = action.kind.reason(), grace_seconds = action.grace.as_secs(),
+                    "dry run: would do this"
+                );
+                ActionRecorder!(self).write_audit_record(&work, "dryrun", "", "");
+            }
+        }
+    }
+
+    /// Moves the Reclaims of machines that refused before to the end, so that they cannot use up the reclaim cap, and
+    /// drops the proposals for which a cluster has no room.
+    fn order_proposals(&self, now: UnixNanos, actions: &mut Vec<&Action>) {
+        if self.placement.reports.iter().next().is_none() {
+            return;
+        }
+        if !self.placement.proposals.refused.is_empty() {
+            actions.sort_by_cached_key(|action| {
+                let cluster = action.cluster.as_ref().filter(|_| action.kind == ActionKind::Reclaim)?;
+                let (at, was_empty) = self.placement.proposals.refused.get(&action.machine)?;
+                // A node that has become empty since goes before those with pods.
+                (*was_empty || !self.placement.is_reported_empty(cluster, &action.machine)).then_some(at)
+            });
+        }
+        let mut open: BTreeMap<&ClusterId, usize> = BTreeMap::new();
+        actions.retain(|action| {
+            let Some(cluster) = action.cluster.as_ref().filter(|_| action.kind == ActionKind::Reclaim) else {
+                return true;
+            };
+            if self.placement.reclaim_step(self.ctx, self.sessions, now, cluster, &action.machine)
+                != ReclaimStep::Propose
+            {
+                return true;
+            }
+            let open = open
+                .entry(cluster)
+                .or_insert_with(|| self.placement.proposals.open.get(cluster).map_or(0, BTreeMap::len));
+            *open += 1;
+            *open <= MAX_OPEN
+        });
+    }
+
+    /// The Preempts for other shards that have not begun. Only a lending that is on disk evicts.
+    fn drains_for_other_shards(&self) -> Vec<Action> {
+        let mut actions = Vec::new();
+        for (transfer, lending) in self.ownership.state.transfers.lendings() {
+            let Stage::Draining { priority, .. } = lending.stage else { continue };
+            if !self.ownership.durable.1.transfers.lendings().contains_key(transfer) {
+                continue;
+            }
+            let records = lending.machines.keys().filter_map(|id| self.inventory.get_by_str(id));
+            for Record { machine, .. } in records.filter(|record| record.in_flight.is_none()) {
+                actions.extend(victim_rank(self.engine, machine, lending.stage).map(|rank| Action {
+                    kind: ActionKind::Preempt,
+                    machine: machine.id.clone(),
+                    cluster: machine.cluster.clone(),
+                    need: None,
+                    need_key: None,
+                    hint: Hint::default(),
+                    grace: rank.grace(),
+                    preemptor_priority: priority,
+                }));
+            }
+        }
+        actions
+    }
+}

@@ -1,0 +1,129 @@
+//! Sends capacity hints: how many machines are available for each profile that a cluster asks for.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_proto::v1alpha1::available_capacity_update::Confidence;
+use bigfleet_proto::v1alpha1::shard_message::Payload;
+use bigfleet_proto::v1alpha1::{AvailableCapacityUpdate, ShardMessage};
+use bigfleet_types::{Fingerprint, NanoDollars, Profile, UnixNanos};
+
+use crate::control::handler::handler;
+use crate::control::state::sent::hints::{CapacityHint, Matching};
+use crate::control::state::{Context, Demand, Effects, Inventory, Restrictions, SentCaches, Sessions};
+use crate::io::{Lane, Output};
+
+/// A hint that stays the same is sent again after this time: operators drop what they do not hear for long.
+const REFRESH: Duration = Duration::from_secs(300);
+
+handler! {
+    /// Sends capacity hints to operators.
+    struct HintPublisher {
+        reads {
+            ctx: Context,
+            inventory: Inventory,
+            restrictions: Restrictions,
+            sessions: Sessions,
+            demand: Demand,
+        }
+        writes { effects: Effects, sent: SentCaches }
+    }
+}
+
+impl HintPublisher<'_> {
+    /// Sends the hints that changed and are due: of `all` clusters, or of those whose demand changed.
+    pub(crate) fn send_hints(&mut self, now: UnixNanos, all: bool) {
+        let mut hints = std::mem::take(&mut self.sent.hints);
+        let mut computed: BTreeMap<Fingerprint, CapacityHint> = BTreeMap::new();
+        let mut demanded: BTreeSet<Fingerprint> = BTreeSet::new();
+        let mut frames = Vec::new();
+        let none = BTreeMap::new();
+        let stale = std::mem::take(&mut hints.stale);
+        let clusters: Vec<_> = if all {
+            self.sessions.clusters().collect()
+        } else {
+            stale.iter().filter_map(|cluster| Some((cluster, self.sessions.of(cluster)?))).collect()
+        };
+        for (cluster, session) in clusters {
+            let demand = self.demand.get(cluster);
+            let profiles = demand.map_or(&none, |demand| &demand.rows.profiles);
+            let sent = hints.sent.entry(cluster.clone()).or_default();
+            sent.retain(|fingerprint, _| profiles.contains_key(fingerprint));
+            for (fingerprint, used) in profiles.iter().filter(|(_, used)| !used.is_replacement_only()) {
+                let (fingerprint, profile) = (*fingerprint, &used.profile);
+                demanded.insert(fingerprint);
+                let last = sent.get(&fingerprint);
+                if last.is_some_and(|(_, at)| now.since(*at) < self.ctx.config.available_capacity_interval) {
+                    continue;
+                }
+                let matching = hints.matching.entry(fingerprint).or_default();
+                let hint = *computed.entry(fingerprint).or_insert_with(|| self.hint(now, profile, matching));
+                if last.is_some_and(|(before, at)| !hint.differs_from(*before) && now.since(*at) < REFRESH) {
+                    continue;
+                }
+                sent.insert(fingerprint, (hint, now));
+                frames.push((session, frame(profile, hint)));
+            }
+        }
+        if all {
+            hints.matching.retain(|fingerprint, _| demanded.contains(fingerprint));
+        }
+        self.sent.hints = hints;
+        for (session, update) in frames {
+            let lane = Lane::Coalescing(update.supersedes_key.clone());
+            let message = Box::new(ShardMessage { payload: Some(Payload::AvailableCapacity(update)) });
+            self.effects.outputs.push_back(Output::Send { session, lane, message });
+        }
+    }
+
+    fn hint(&self, now: UnixNanos, profile: &Profile, matching: &mut Matching) -> CapacityHint {
+        let capacity_counts = self.inventory.capacity_counts();
+        for (number, class) in capacity_counts.from(matching.seen) {
+            if bigfleet_engine::matches(profile, &class.sample) {
+                matching.classes.push(number);
+            }
+        }
+        matching.seen = capacity_counts.next();
+        matching.classes.retain(|number| capacity_counts.class(*number).is_some());
+        let (mut idle, mut speculative, mut later) = (0u32, 0u32, 0u32);
+        let (mut idle_cost, mut speculative_cost) = (None, None);
+        let cheaper = |known: &mut Option<NanoDollars>, price: Option<&NanoDollars>| {
+            *known = known.iter().chain(price).min().copied();
+        };
+        for class in matching.classes.iter().filter_map(|number| capacity_counts.class(*number)) {
+            let slots = class.speculative.values().sum::<u32>();
+            idle = idle.saturating_add(class.idle.values().sum());
+            later = later.saturating_add(class.later);
+            cheaper(&mut idle_cost, class.idle.keys().next());
+            let sample = &class.sample;
+            let key = (sample.instance_type.clone(), sample.zone.clone(), sample.capacity_type);
+            if self.restrictions.cooldowns.is_out_of_stock(&key, now)
+                || self.restrictions.failures.withholds(&key)
+            {
+                later = later.saturating_add(slots);
+            } else {
+                speculative = speculative.saturating_add(slots);
+                cheaper(&mut speculative_cost, class.speculative.keys().next());
+            }
+        }
+        let confidence = match (idle, speculative, later) {
+            (1.., _, _) => Confidence::High,
+            (0, 1.., _) => Confidence::Medium,
+            (0, 0, 1..) => Confidence::Low,
+            (0, 0, 0) => Confidence::None,
+        };
+        let cost = idle_cost.or(speculative_cost).unwrap_or(NanoDollars::ZERO);
+        CapacityHint { count: idle.saturating_add(speculative), confidence, cost }
+    }
+}
+
+fn frame(profile: &Profile, hint: CapacityHint) -> AvailableCapacityUpdate {
+    AvailableCapacityUpdate {
+        supersedes_key: format!("available:{}", profile.fingerprint()),
+        requirements: profile.requirements().iter().map(Into::into).collect(),
+        resources: None,
+        available_count: i32::try_from(hint.count).unwrap_or(i32::MAX),
+        confidence: hint.confidence.into(),
+        cost_per_hour: hint.cost.dollars(),
+    }
+}

@@ -1,0 +1,235 @@
+//! Finds the obstacles that keep machines from reaching a Need.
+//!
+//! The engine decides as if every action succeeded. Without these notes, a verdict would call a Need satisfied while its pods keep
+//! waiting.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_engine::{Action, ActionKind, Decisions, Shortfall};
+use bigfleet_types::{Fingerprint, Need, NeedKey, Resources, UnixNanos, duration};
+
+use crate::cause::Cause;
+use crate::control::handler::handler;
+use crate::control::state::inventory::operation::{InFlight, Poll, Stage, Unconfirmed};
+use crate::control::state::inventory::record::Record;
+use crate::control::state::obstacle::Obstacle;
+use crate::control::state::restrictions::failures::FailureScope;
+use crate::control::state::{
+    Context, CycleResults, Demand, Inventory, Operators, Ownership, Provider, Reconcile, Restrictions,
+    Sessions,
+};
+use crate::io::Note;
+
+/// Notes on the verdicts of one cycle.
+#[derive(Debug, Default)]
+pub(crate) struct Notes {
+    /// By the Need's key.
+    pub(crate) by_need: BTreeMap<NeedKey, Note>,
+    /// Deficits that the engine does not know of.
+    pub(crate) shortfalls: Vec<Shortfall>,
+}
+
+/// The capacity that a Need counts on and that an obstacle holds up.
+struct Delayed {
+    obstacle: Obstacle,
+    need: Arc<Need>,
+    capacity: Resources,
+}
+
+handler! {
+    /// Annotates the verdicts of a cycle.
+    struct ObstacleFinder {
+        reads {
+            ctx: Context,
+            inventory: Inventory,
+            ownership: Ownership,
+            sessions: Sessions,
+            operators: Operators,
+            provider: Provider,
+            demand: Demand,
+            reconcile: Reconcile,
+        }
+        writes { restrictions: Restrictions, results: CycleResults }
+    }
+}
+
+impl ObstacleFinder<'_> {
+    /// Finds what of `decisions` will not happen. Call it before any of them has begun.
+    pub(crate) fn find_obstacles(&mut self, now: UnixNanos, decisions: &Decisions) -> Notes {
+        self.restrictions.protection.expire(now);
+        let mut notes = Notes::default();
+        let mut obstacles = BTreeMap::new();
+        for (key, Delayed { obstacle, need, capacity }) in self.delayed_capacity(now, decisions) {
+            let is_short = !obstacle.cause.is_intended() && !self.demand.is_replacement(&key);
+            let residual =
+                self.results.open_verdicts.get(&key).map_or(&Resources::EMPTY, |verdict| &verdict.residual);
+            let missing = is_short.then(|| at_most(&residual.add(&capacity), &need.aggregate));
+            let shortfall = |deficit| Shortfall { key: key.clone(), need, deficit, preempted: false };
+            notes.shortfalls.extend(missing.clone().map(shortfall));
+            notes.by_need.insert(key.clone(), Note { cause: obstacle.message.clone(), missing });
+            obstacles.insert(key, obstacle);
+        }
+        for (key, obstacle) in self.unavailable_supply(now, &obstacles) {
+            notes.by_need.insert(key.clone(), Note { cause: obstacle.message.clone(), missing: None });
+            obstacles.insert(key, obstacle);
+        }
+        for (key, obstacle) in &mut obstacles {
+            if let Some(before) =
+                self.results.obstacles.get(key).filter(|before| before.cause == obstacle.cause)
+            {
+                obstacle.since = obstacle.since.min(before.since);
+            }
+        }
+        for cause in Cause::ALL {
+            let needs = obstacles.values().map(|obstacle| i64::from(obstacle.cause == cause)).sum();
+            self.ctx.safety_metrics.obstructed_needs.get_or_create(&[("cause", cause.label())]).set(needs);
+        }
+        self.results.obstacles = obstacles;
+        notes
+    }
+
+    /// By Need, the machines that were chosen or are on their way and that something holds up.
+    fn delayed_capacity(&self, now: UnixNanos, decisions: &Decisions) -> BTreeMap<NeedKey, Delayed> {
+        let halted = self.provider.halted_by(self.ctx, now);
+        let chosen = decisions.actions.iter().map(|action| (action, None));
+        let started = self
+            .inventory
+            .in_flight()
+            .filter_map(|(_, in_flight)| Some((&in_flight.work.as_ref()?.action, Some(in_flight))));
+        let mut held: BTreeMap<NeedKey, Delayed> = BTreeMap::new();
+        // The actions of a Need follow each other, and mostly nothing holds them up.
+        let mut unhindered: Option<&NeedKey> = None;
+        for (action, in_flight) in chosen.chain(started) {
+            let (Some(key), Some(need)) = (&action.need_key, &action.need) else { continue };
+            if in_flight.is_none() && unhindered == Some(key) && self.restrictions.failures.is_empty() {
+                continue;
+            }
+            let Some(record) = self.inventory.get(&action.machine) else { continue };
+            let obstacle = match in_flight {
+                None => halted.clone().or_else(|| {
+                    self.operators.bootstrap_obstacle(self.ctx, self.sessions, now, &key.cluster)
+                }),
+                Some(in_flight) => self.operation_obstacle(record, in_flight),
+            };
+            let Some(obstacle) = obstacle.or_else(|| self.join_obstacle(now, action, key, record)) else {
+                unhindered = Some(key);
+                continue;
+            };
+            let new = || Delayed { obstacle, need: need.clone(), capacity: Resources::EMPTY };
+            let held = held.entry(key.clone()).or_insert_with(new);
+            // What a preemption would free is part of the verdict's residual already.
+            if action.kind != ActionKind::Preempt {
+                held.capacity = held.capacity.add(record.machine.capacity());
+            }
+        }
+        held
+    }
+
+    /// Why the machine of an action cannot be expected to join.
+    fn join_obstacle(
+        &self,
+        now: UnixNanos,
+        action: &Action,
+        key: &NeedKey,
+        record: &Record,
+    ) -> Option<Obstacle> {
+        if let Some(reason) = self.operators.bootstraps.refusal(&key.cluster, key.fingerprint) {
+            let message = format!("the operator refuses to bootstrap it: {reason}");
+            return Some(Obstacle::new(Cause::BootstrapRefused, message, now));
+        }
+        if self.operators.bootstraps.is_silent(&key.cluster)
+            && record
+                .in_flight
+                .as_ref()
+                .is_some_and(|in_flight| matches!(in_flight.stage, Stage::Blob { .. }))
+        {
+            return self.operators.bootstrap_obstacle(self.ctx, self.sessions, now, &key.cluster);
+        }
+        if let Some(obstacle) = self.ownership.oversized_gang(key) {
+            return Some(obstacle.clone());
+        }
+        if self.restrictions.failures.is_empty() {
+            return None;
+        }
+        let [cluster, offering] = FailureScope::joins(&key.cluster, &record.machine);
+        let creates = (action.kind == ActionKind::Provision).then(|| FailureScope::creates(&record.machine));
+        let scopes = [offering, cluster].into_iter().chain(creates);
+        let mut open: Vec<_> =
+            scopes.filter_map(|scope| Some((self.restrictions.failures.get(&scope)?, scope))).collect();
+        // One that has stopped probing needs a person.
+        open.sort_by_key(|(streak, _)| !streak.is_capped);
+        open.first().map(|(streak, scope)| streak.obstacle(scope))
+    }
+
+    /// Why an operation under way makes no progress.
+    fn operation_obstacle(&self, record: &Record, in_flight: &InFlight) -> Option<Obstacle> {
+        let (id, state, since) = (&record.machine.id, record.state(), record.state_since);
+        let (cause, message) = match &in_flight.stage {
+            // The engine no longer counts on it.
+            _ if record.extra().withheld => return None,
+            _ if self.provider.outage.is_some() => return self.provider.outage.clone(),
+            Stage::Poll(Poll { unconfirmed: Some(Unconfirmed::NoAnswer), .. }) => {
+                (Cause::ProviderDown, format!("the provider did not answer a call for machine {id}"))
+            }
+            _ if self.reconcile.removals.is_unknown(id) => {
+                (Cause::ProviderDown, format!("the provider does not know machine {id}"))
+            }
+            _ if record.extra().stuck => (
+                Cause::Stuck,
+                format!(
+                    "machine {id} has been {state} for more than {}",
+                    duration::print(self.ctx.transition_timeout(record))
+                ),
+            ),
+            _ => return None,
+        };
+        Some(Obstacle::new(cause, message, since))
+    }
+
+    /// For unmet Needs, machines that would serve them and that the engine may not use.
+    fn unavailable_supply(
+        &mut self,
+        now: UnixNanos,
+        known: &BTreeMap<NeedKey, Obstacle>,
+    ) -> Vec<(NeedKey, Obstacle)> {
+        let failing =
+            self.restrictions.failures.open().filter(|(scope, _)| matches!(scope, FailureScope::Creates(_)));
+        let failing = failing.map(|(scope, streak)| (&streak.machine, streak.obstacle(scope)));
+        let offerings: Vec<_> = failing
+            .chain(self.restrictions.cooldowns.stock_outs(now))
+            .chain(self.ownership.withheld_offerings())
+            .collect();
+        let no_domains = self.ownership.lack_of_domains(now);
+        let mut by_profile: BTreeMap<Fingerprint, Option<Obstacle>> = BTreeMap::new();
+        let mut found = Vec::new();
+        for verdict in self
+            .results
+            .open_verdicts
+            .iter()
+            .filter(|verdict| !verdict.satisfied && !known.contains_key(&verdict.key))
+        {
+            let profile = &verdict.need.profile;
+            let offering = offerings.iter().find(|(machine, _)| {
+                machine.capacity().covers(&verdict.need.min_unit)
+                    && bigfleet_engine::matches(profile, machine)
+            });
+            let obstacle =
+                offering.map(|(_, obstacle)| obstacle).or(no_domains.as_ref()).cloned().or_else(|| {
+                    let limit = self.ctx.settings.silent_cluster_protection;
+                    let protected =
+                        || self.restrictions.protection.obstacle(now, limit, profile, self.inventory);
+                    by_profile.entry(verdict.key.fingerprint).or_insert_with(protected).clone()
+                });
+            found.extend(obstacle.map(|obstacle| (verdict.key.clone(), obstacle)));
+        }
+        found
+    }
+}
+
+/// The amounts of `limit`, each lowered to that of `amounts`.
+fn at_most(amounts: &Resources, limit: &Resources) -> Resources {
+    Resources::from_amounts(
+        limit.iter().map(|(name, most)| (name.clone(), most.min(amounts.get(name.as_str())))),
+    )
+}

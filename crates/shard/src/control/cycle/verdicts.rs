@@ -1,0 +1,209 @@
+//! Publishes the verdicts on units: to operators as a `PlacementUpdate`, to inspection services and as metrics.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_engine::{ActionKind, Packing, Placed, UnitPacking, Unserved};
+use bigfleet_proto::v1alpha1::shard_message::Payload;
+use bigfleet_proto::v1alpha1::unit_verdict::Reason;
+use bigfleet_proto::v1alpha1::{MachineComing, PlacementUpdate, RowVerdict, ShardMessage, UnitVerdict};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
+use prost::Message as _;
+
+use crate::control::handler::handler;
+use crate::control::state::{
+    BufferedEngine, Context, CycleResults, Demand, Effects, Inventory, Operators, Placement, Provider,
+    SentCaches, Sessions,
+};
+use crate::convert::count;
+use crate::io::{Lane, Note, Output, PlacementView};
+use crate::metrics::UNSERVED_REASONS;
+
+/// Bytes of verdicts in one update. A frame above the transport's limit would end the session again and again, so rows
+/// beyond this get their verdict once earlier ones are served.
+const MAX_ROW_BYTES: usize = bigfleet_net::limits::OPERATOR_FRAME_BYTES / 2;
+
+handler! {
+    /// Publishes the placement results of a cycle.
+    struct VerdictPublisher {
+        reads {
+            ctx: Context,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            sessions: Sessions,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+            demand: Demand,
+        }
+        writes { effects: Effects, results: CycleResults, sent: SentCaches }
+    }
+}
+
+impl VerdictPublisher<'_> {
+    /// Publishes the packings of the decision just taken. Call it before any of its actions has begun.
+    pub(crate) fn publish_verdicts(&mut self, now: UnixNanos, notes: &BTreeMap<NeedKey, Note>) {
+        let mut view = PlacementView {
+            pending: self.demand.pending().clone(),
+            verdicts: BTreeMap::new(),
+            undelivered: self.being_acquired(),
+        };
+        let mut unserved = [0_i64; UNSERVED_REASONS.len()];
+        for packing in self.engine.decided().packings().iter().filter(|packing| !packing.units.is_empty()) {
+            let key = &packing.key;
+            let undelivered = self.undelivered(packing);
+            let note = match notes.get(key) {
+                Some(note) => note.cause.to_string(),
+                None => self.delay(now, &key.cluster, &undelivered).unwrap_or_default(),
+            };
+            let verdict = RowVerdict {
+                profile_fingerprint: key.fingerprint.to_string(),
+                group: key.group.as_str().to_owned(),
+                units: packing.units.iter().map(|unit| self.unit_verdict(unit)).collect(),
+                note,
+            };
+            view.verdicts.insert(key.clone(), verdict);
+            match undelivered.len() {
+                0 => view.undelivered.remove(key),
+                n => view.undelivered.insert(key.clone(), u32::try_from(n).unwrap_or(u32::MAX)),
+            };
+            if !self.demand.is_replacement(key) {
+                for unit in &packing.units {
+                    unserved[reason(unit.reason).1] += count(unit.unserved);
+                }
+            }
+        }
+        let metrics = &self.ctx.placement_metrics;
+        for (reason, pods) in UNSERVED_REASONS.into_iter().zip(unserved) {
+            metrics.unserved_pods.get_or_create(&[("reason", reason)]).set(pods);
+        }
+        metrics.pending_pods.set(count(view.pending.values().map(|row| row.pending_pods).sum::<u64>()));
+        metrics.blocked_pods.set(count(view.pending.values().map(|row| row.blocked_pods).sum::<u64>()));
+        metrics.machines_awaiting_repair.set(self.inventory.gauges().awaiting_repair());
+        self.send_placement_updates(&view.verdicts);
+        self.results.view = Arc::new(view);
+    }
+
+    /// By Need, the machines that are about to be acquired or are being created or configured.
+    fn being_acquired(&self) -> BTreeMap<NeedKey, u32> {
+        let mut counts: BTreeMap<NeedKey, u32> = BTreeMap::new();
+        for verdict in
+            self.results.open_verdicts.iter().filter(|verdict| verdict.bootstraps + verdict.provisions > 0)
+        {
+            counts.insert(verdict.key.clone(), verdict.bootstraps + verdict.provisions);
+        }
+        let actions =
+            self.inventory.in_flight().filter_map(|(_, in_flight)| Some(&in_flight.work.as_ref()?.action));
+        let acquisitions = actions.filter(|action| action.kind != ActionKind::Preempt);
+        for key in acquisitions.filter_map(|action| action.need_key.as_ref()) {
+            *counts.entry(key.clone()).or_default() += 1;
+        }
+        counts
+    }
+
+    /// The machines of a packing that are not yet Configured for its cluster, each once.
+    fn undelivered(&self, packing: &Packing) -> Vec<&Machine> {
+        let placed = packing.units.iter().flat_map(|unit| &unit.machines);
+        let ids: BTreeSet<&MachineId> = placed.map(|placed| &placed.machine).collect();
+        let machines = ids.into_iter().filter_map(|id| self.inventory.machine(id));
+        let delivered = |machine: &Machine| {
+            machine.state == MachineState::Configured
+                && machine.cluster.as_ref() == Some(&packing.key.cluster)
+        };
+        machines.filter(|machine| !delivered(machine)).collect()
+    }
+
+    /// Why machines that still need a call to the provider do not get it.
+    fn delay(&self, now: UnixNanos, cluster: &ClusterId, undelivered: &[&Machine]) -> Option<String> {
+        let waits = undelivered.iter().any(|machine| machine.state != MachineState::Configuring);
+        let obstacle = self
+            .provider
+            .halted_by(self.ctx, now)
+            .or_else(|| self.operators.bootstrap_obstacle(self.ctx, self.sessions, now, cluster));
+        obstacle.filter(|_| waits).map(|obstacle| obstacle.message.to_string())
+    }
+
+    fn unit_verdict(&self, packing: &UnitPacking) -> UnitVerdict {
+        UnitVerdict {
+            unit: Some((&packing.unit).into()),
+            unserved: count(packing.unserved),
+            reason: reason(packing.reason).0.into(),
+            machines: packing.machines.iter().map(|placed| self.machine_coming(placed)).collect(),
+            largest: packing.largest.to_strings(),
+        }
+    }
+
+    fn machine_coming(&self, placed: &Placed) -> MachineComing {
+        let machine = self.inventory.machine(&placed.machine);
+        MachineComing {
+            machine_id: placed.machine.to_string(),
+            pods: count(placed.pods),
+            instance_type: machine.map(|machine| machine.instance_type.to_string()).unwrap_or_default(),
+            zone: machine.map(|machine| machine.zone.to_string()).unwrap_or_default(),
+            preempted: placed.preempted,
+        }
+    }
+
+    /// Sends an update to every session with a report in force that has not had this one.
+    fn send_placement_updates(&mut self, verdicts: &BTreeMap<NeedKey, RowVerdict>) {
+        let mut by_cluster: BTreeMap<&ClusterId, Vec<&RowVerdict>> = BTreeMap::new();
+        for (key, verdict) in verdicts {
+            by_cluster.entry(&key.cluster).or_default().push(verdict);
+        }
+        let mut clusters = std::mem::take(&mut self.sent.updates.stale);
+        let version = self.placement.labels.version();
+        let new_labels = std::mem::replace(&mut self.sent.updates.labels_version, version) != version;
+        if new_labels {
+            clusters.extend(self.placement.reports.iter().map(|(cluster, _)| cluster.clone()));
+        }
+        self.sent.updates.stale = by_cluster.keys().map(|cluster| (*cluster).clone()).collect();
+        clusters.extend(self.sent.updates.stale.iter().cloned());
+        for cluster in &clusters {
+            let Some(known) = self.placement.reports.get(cluster) else { continue };
+            let session = known.position.session;
+            if self.sessions.of(cluster) != Some(session) {
+                continue;
+            }
+            let (rows, keys) = (by_cluster.remove(cluster).unwrap_or_default(), &known.report.label_keys);
+            let before = self.sent.updates.sent.get(cluster);
+            let is_current = before.is_some_and(|sent| {
+                !new_labels
+                    && sent.rows.iter().eq(rows.iter().copied())
+                    && sent.labels.iter().map(|label| label.key.as_str()).eq(keys.iter().map(|key| &**key))
+            });
+            if is_current {
+                continue;
+            }
+            let labels = keys.iter().map(|key| self.placement.labels.values(key)).collect();
+            let mut bytes = 0;
+            let rows = rows.into_iter().take_while(|row| {
+                bytes += row.encoded_len();
+                bytes <= MAX_ROW_BYTES
+            });
+            let update = PlacementUpdate { rows: rows.cloned().collect(), labels };
+            if before != Some(&update) {
+                let message =
+                    Box::new(ShardMessage { payload: Some(Payload::PlacementUpdate(update.clone())) });
+                self.effects.outputs.push_back(Output::Send {
+                    session,
+                    lane: Lane::Coalescing("placement".to_owned()),
+                    message,
+                });
+            }
+            self.sent.updates.sent.insert(cluster.clone(), update);
+        }
+    }
+}
+
+/// The reason on the wire, and its position in [`UNSERVED_REASONS`].
+fn reason(unserved: Option<Unserved>) -> (Reason, usize) {
+    match unserved {
+        Some(Unserved::NoMatchingMachine) => (Reason::NoMatchingMachine, 0),
+        Some(Unserved::TooLarge) => (Reason::TooLarge, 1),
+        Some(Unserved::NoDomain) => (Reason::NoDomain, 3),
+        // Only replacement rows have a cost limit, and those are not counted.
+        Some(Unserved::TooExpensive) => (Reason::TooExpensive, 2),
+        Some(_) => (Reason::OutOfCapacity, 2),
+        None => (Reason::Unspecified, 2),
+    }
+}

@@ -1,0 +1,449 @@
+//! [`Control`] and its event loop: routes inputs and timers to handlers, and runs the steps of a cycle.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_engine::Decisions;
+use bigfleet_proto::gate::rollup::{Heading, Ingest, Update};
+use bigfleet_proto::v1alpha1::ReclaimAck;
+use bigfleet_types::chance::Chance;
+use bigfleet_types::{MachineId, UnixNanos};
+use bytes::Bytes;
+use tracing::info;
+
+use crate::audit::Started;
+use crate::control::actions::bootstrap::BootstrapHandler;
+use crate::control::actions::calls::CallSender;
+use crate::control::actions::drain::DrainHandler;
+use crate::control::actions::execute::Executor;
+use crate::control::actions::outcome::OutcomeHandler;
+use crate::control::actions::poll::PollHandler;
+use crate::control::actions::watchdog::Watchdog;
+use crate::control::cycle::audits::DecisionAuditor;
+use crate::control::cycle::dispatch::Dispatcher;
+use crate::control::cycle::gauges::GaugePublisher;
+use crate::control::cycle::hints::HintPublisher;
+use crate::control::cycle::loans::LoanReviewer;
+use crate::control::cycle::node_reports::NodeReportSync;
+use crate::control::cycle::obstacles::{Notes, ObstacleFinder};
+use crate::control::cycle::quotas::QuotaReviewer;
+use crate::control::cycle::verdicts::VerdictPublisher;
+use crate::control::effects::reads::ProviderReader;
+use crate::control::inputs::ownership::OwnershipHandler;
+use crate::control::inputs::reconcile::ListHandler;
+use crate::control::inputs::rollups::RollupHandler;
+use crate::control::inputs::sessions::SessionHandler;
+use crate::control::machines::engine_sync::EngineSync;
+use crate::control::machines::failures::FailureHandler;
+use crate::control::machines::proposals::ProposalHandler;
+use crate::control::machines::protection::ProtectionHandler;
+use crate::control::machines::rollback::RollbackHandler;
+use crate::control::machines::update::MachineUpdater;
+use crate::control::state::config::Config;
+use crate::control::state::effects::timers::Timer;
+use crate::control::state::provider::calls::Call;
+use crate::control::state::schedule::phase_timer::{CyclePhase, PhaseTimer};
+use crate::control::state::sessions::Position;
+use crate::control::state::{
+    Audits, BufferedEngine, Context, CycleResults, CycleSchedule, Demand, Dispatch, Effects, Inventory,
+    Operators, Ownership, Placement, Provider, Reconcile, Restrictions, SentCaches, Sessions,
+    ShortfallTracker, Tombstones,
+};
+use crate::io::{AuditRecord, CallError, Input, Known, Listing, Output, Published, SessionId};
+use crate::metrics::Metrics;
+
+/// Work for every cluster (hints, gauges) is done in at most one cycle in this time for each 100 sessions.
+const SWEEP_GAP: Duration = Duration::from_millis(100);
+
+/// The control core of one shard.
+pub struct Control {
+    pub(super) ctx: Context,
+    pub(super) effects: Effects,
+    pub(super) inventory: Inventory,
+    pub(super) engine: BufferedEngine,
+    pub(super) ownership: Ownership,
+    pub(super) restrictions: Restrictions,
+    pub(super) sessions: Sessions,
+    pub(super) tombstones: Tombstones,
+    pub(super) placement: Placement,
+    pub(super) operators: Operators,
+    pub(super) provider: Provider,
+    pub(super) dispatch: Dispatch,
+    pub(super) demand: Demand,
+    pub(super) reconcile: Reconcile,
+    pub(super) shortfalls: ShortfallTracker,
+    pub(super) results: CycleResults,
+    pub(super) sent: SentCaches,
+    pub(super) audits: Audits,
+    pub(super) schedule: CycleSchedule,
+}
+
+impl Control {
+    /// A core that knows nothing yet. `rng` makes the ids of requests to operators: it must not be guessable.
+    #[must_use]
+    pub fn new(config: Config, rng: Box<dyn Chance>, metrics: Metrics) -> Self {
+        metrics.epoch.set(config.epoch);
+        metrics.begin_at_zero();
+        Self {
+            engine: BufferedEngine::new(config.policy.clone()),
+            ctx: Context::new(config, metrics),
+            effects: Effects::new(rng),
+            inventory: Inventory::default(),
+            ownership: Ownership::default(),
+            restrictions: Restrictions::default(),
+            sessions: Sessions::default(),
+            tombstones: Tombstones::default(),
+            placement: Placement::default(),
+            operators: Operators::default(),
+            provider: Provider::default(),
+            dispatch: Dispatch::default(),
+            demand: Demand::default(),
+            reconcile: Reconcile::default(),
+            shortfalls: ShortfallTracker::default(),
+            results: CycleResults::default(),
+            sent: SentCaches::default(),
+            audits: Audits::default(),
+            schedule: CycleSchedule::default(),
+        }
+    }
+
+    /// Takes in what happened. Time never goes back.
+    pub fn handle(&mut self, now: UnixNanos, input: Input) {
+        let response = match &input {
+            Input::Listed { result, .. } => Some(result.as_ref().err()),
+            Input::Got { result, .. } => Some(result.as_ref().err()),
+            Input::Acked { result, .. } => Some(result.as_ref().err()),
+            _ => None,
+        };
+        if let Some(error) = response {
+            self.effects.needs_cycle |= self.provider.update_outage(now, error);
+        }
+        match input {
+            Input::Listed { call, known, result } => {
+                if let Some(Call::List { generation, is_delta }) = self.provider.calls.close(call) {
+                    self.timed(|core| core.on_listed(now, (generation, is_delta), known, result));
+                }
+            }
+            Input::Got { call, result } => match self.provider.calls.close(call) {
+                Some(Call::Poll(id)) => {
+                    self.timed(|core| PollHandler!(core).on_poll_result(now, call, &id, result))
+                }
+                Some(Call::Recheck { id, generation }) => {
+                    self.timed(|core| PollHandler!(core).on_recheck_result(now, &id, generation, result));
+                }
+                _ => {}
+            },
+            Input::Acked { call, result } => {
+                if let Some(Call::Mutate { id, .. }) = self.provider.calls.close(call) {
+                    OutcomeHandler!(self).on_response(now, call, &id, result);
+                }
+            }
+            Input::SessionOpened { session, cluster } => {
+                SessionHandler!(self).on_opened(now, session, &cluster)
+            }
+            Input::HelloAgain { session } => SessionHandler!(self).on_repeated_hello(session),
+            Input::SessionClosed { session } => SessionHandler!(self).on_closed(now, session),
+            Input::Rollup { session, timestamp_unix_nanos, rows } => {
+                self.rollup(now, self.sessions.position(session), timestamp_unix_nanos, rows.map(Into::into));
+            }
+            Input::Blob { session, request_id, answer } => {
+                self.sessions.count_answer(session);
+                BootstrapHandler!(self).on_blob(now, session, &request_id, answer);
+            }
+            Input::ReclaimAcked { session, instruction_id } => {
+                self.sessions.count_answer(session);
+                DrainHandler!(self).on_reclaim_acked(now, session, &instruction_id);
+            }
+            Input::DecisionAudited { cycle, result } => DecisionAuditor!(self).on_audit_result(cycle, result),
+            Input::Paused(paused) => {
+                let before = self.ctx.is_paused();
+                self.ctx.pause_file = paused;
+                if self.ctx.is_paused() {
+                    self.stop_actions(now, "paused");
+                }
+                self.effects.needs_cycle |= before != self.ctx.is_paused();
+            }
+            Input::Stopping => {
+                self.ctx.stopping = true;
+                self.stop_actions(now, "stopping");
+            }
+        }
+    }
+
+    /// Takes in an encoded `ClusterCapacityNeeds`, with its extensions, through the same checks as a real session.
+    /// `ingest` remembers the session's earlier roll-ups: use a new one for each session. A refusal is acknowledged to the
+    /// operator and changes nothing.
+    pub fn handle_rollup_bytes(
+        &mut self,
+        now: UnixNanos,
+        session: SessionId,
+        ingest: &mut Ingest,
+        bytes: Bytes,
+    ) {
+        let Some(cluster) = self.sessions.cluster_of(session) else { return };
+        let timestamp = Heading::of(&bytes).map_or(0, |heading| heading.timestamp_unix_nanos);
+        let update = ingest.accept_update(cluster, &bytes).map_err(|refused| refused.to_string());
+        self.rollup(now, self.sessions.position(session), timestamp, update);
+    }
+
+    /// A roll-up arrived, or something that should have been one.
+    pub(crate) fn rollup(
+        &mut self,
+        now: UnixNanos,
+        position: Position,
+        timestamp: i64,
+        rows: Result<Update, String>,
+    ) {
+        RollupHandler!(self).on_rollup(now, position, timestamp, rows)
+    }
+
+    /// Takes in an operator's answer to a reclaim instruction. Unlike [`Input::ReclaimAcked`] it can refuse a proposal, by
+    /// starting no node.
+    pub fn handle_reclaim_ack(&mut self, now: UnixNanos, session: SessionId, ack: &ReclaimAck) {
+        let instruction_id = ack.instruction_id.clone();
+        let refused = self
+            .placement
+            .proposal_of(&self.sessions, session, &instruction_id)
+            .filter(|_| ack.nodes_started <= 0);
+        let Some((cluster, id)) = refused else {
+            return self.handle(now, Input::ReclaimAcked { session, instruction_id });
+        };
+        self.sessions.count_answer(session);
+        if let Some(proposal) =
+            self.placement.proposals.get(&cluster, &id).filter(|proposal| proposal.accepted.is_none())
+        {
+            // No pod was disturbed, so another machine may take its place under the cap.
+            self.dispatch.reclaim_limiter.refund(&cluster, proposal.sent);
+        }
+        ProposalHandler!(self).on_refused(now, &cluster, &id);
+    }
+
+    /// Applies a List. The first successful one also releases what waited for the inventory.
+    fn on_listed(
+        &mut self,
+        now: UnixNanos,
+        request: (u64, bool),
+        known: Box<Known>,
+        result: Result<Listing, CallError>,
+    ) {
+        let is_first = result.is_ok() && !self.reconcile.is_ready();
+        if is_first {
+            ProtectionHandler!(self).start_protection(now);
+        }
+        ListHandler!(self).on_list_result(now, request, known, result);
+        if is_first {
+            info!(machines = self.inventory.len(), "first List applied");
+            self.effects.needs_cycle = true;
+            SessionHandler!(self).send_resync_markers();
+            RollupHandler!(self).ingest_waiting(now);
+        }
+    }
+
+    /// Drops the queued actions and abandons those that have not reached the provider.
+    fn stop_actions(&mut self, now: UnixNanos, detail: &str) {
+        self.dispatch.queue.clear();
+        CallSender!(self).abandon_waiting(now, detail);
+    }
+
+    /// Does what is due at `now`: timers, and at most one decision cycle.
+    pub fn poll(&mut self, now: UnixNanos) {
+        self.poll_decisions(now);
+        self.copy_for_audit();
+    }
+
+    /// Copies one slice of the engine's state if an audit is due. Inputs and cycles go on between slices. Once the copy has
+    /// caught up, the last decision is audited; if the engine has changed since that decision, the next one is.
+    pub(crate) fn copy_for_audit(&mut self) {
+        DecisionAuditor!(self).copy_for_audit()
+    }
+
+    /// [`Self::poll`] without the copy for a decision audit.
+    pub(crate) fn poll_decisions(&mut self, now: UnixNanos) {
+        self.run_timers(now);
+        if self.cycle_due().is_some_and(|at| at <= now) {
+            self.run_cycle(now);
+        }
+        self.work(now);
+    }
+
+    /// Timers and the List, without a cycle.
+    pub(crate) fn run_timers(&mut self, now: UnixNanos) {
+        while let Some(timer) = self.effects.timers.pop_due(now) {
+            match timer {
+                Timer::Stage(id) => Executor!(self).on_stage_timeout(now, &id),
+                Timer::Cooldown(id) => MachineUpdater!(self).end_cooldown(now, &id),
+                Timer::Watchdog(id) => Watchdog!(self).check_transition(now, &id),
+                Timer::StockOut(offering) => EngineSync!(self).refresh_offering(now, &offering),
+                Timer::Protection(cluster) => ProtectionHandler!(self).protection_expired(now, cluster),
+                Timer::Wake => self.effects.needs_cycle = true,
+            }
+        }
+        RollbackHandler!(self).remove_departed(now);
+        ProviderReader!(self).request_list(now);
+    }
+
+    /// Lets free workers begin and sends the Gets that are due.
+    pub(crate) fn work(&mut self, now: UnixNanos) {
+        Executor!(self).fill_workers(now);
+        ProviderReader!(self).send_gets(now);
+    }
+
+    /// When [`Control::poll`] has something to do if nothing else happens; may lie in the past.
+    #[must_use]
+    pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
+        if self.ctx.stopping {
+            return None;
+        }
+        if self.engine.is_copying_snapshot() {
+            return Some(now);
+        }
+        [
+            self.effects.timers.first(),
+            self.reconcile.lists.at,
+            self.provider.gets.next(),
+            self.cycle_due(),
+            self.dispatch.resumes_at(&self.ctx, &self.operators, now),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    /// When the next cycle is due.
+    fn cycle_due(&self) -> Option<UnixNanos> {
+        if !self.reconcile.is_ready() || self.ctx.stopping {
+            return None;
+        }
+        let Some(last) = self.schedule.last_cycle else { return Some(UnixNanos(i64::MIN)) };
+        let (in_flight, cycle_time) =
+            (self.inventory.in_flight_count(), self.schedule.cycle_times.sustained());
+        let soonest =
+            last.after(self.dispatch.pacing.gap(self.ctx.config.cycle_min_gap, in_flight, cycle_time));
+        let wanted = if self.effects.needs_cycle {
+            Some(soonest)
+        } else {
+            self.schedule.deadline.map(|at| at.max(soonest))
+        };
+        let latest = last.after(self.ctx.config.cycle_interval);
+        Some(wanted.map_or(latest, |at| at.min(latest)))
+    }
+
+    /// Runs one cycle, whether or not it is due.
+    pub(crate) fn run_cycle(&mut self, now: UnixNanos) {
+        let reconciled = std::mem::take(&mut self.schedule.reconcile_time);
+        let mut timer = PhaseTimer::begin(self.schedule.stopwatch.as_ref(), reconciled);
+        self.prepare_decision(now);
+        timer.end(CyclePhase::Other, self.schedule.stopwatch.as_ref());
+
+        let clock = self.schedule.stopwatch.as_ref();
+        let decisions = self.engine.decide(now, &mut |phase| timer.end(phase.into(), clock));
+        self.schedule.deadline = self.engine.decided().next_deadline(now).filter(|at| *at > now);
+        let audited = DecisionAuditor!(self).prepare_audit(now).map(|homes| (homes, self.engine.version()));
+        let is_sweep = self.is_sweep_due(now);
+        let notes = self.apply_decision(now, &decisions, is_sweep);
+        timer.end(CyclePhase::Emit, self.schedule.stopwatch.as_ref());
+
+        Executor!(self).fill_workers(now);
+        timer.end(CyclePhase::Execute, self.schedule.stopwatch.as_ref());
+
+        let published = self.publish_decision(now, decisions, notes, is_sweep);
+        if let Some((homes, version)) = audited {
+            DecisionAuditor!(self).choose_for_audit(published, homes, version);
+        }
+        timer.end(CyclePhase::Other, self.schedule.stopwatch.as_ref());
+        timer.observe(&self.ctx.metrics);
+        self.schedule.cycle_times.record(timer);
+    }
+
+    /// Brings the engine's input up to date.
+    fn prepare_decision(&mut self, now: UnixNanos) {
+        self.ctx.cycle += 1;
+        self.schedule.last_cycle = Some(now);
+        self.ctx.metrics.actuation_paused.set(i64::from(self.ctx.is_paused()));
+        NodeReportSync!(self).apply_reports(now);
+        FailureHandler!(self).review_failures(now);
+        if let Some(before) = LoanReviewer!(self).review_loans(now) {
+            OwnershipHandler!(self).on_state_edited(now, &before);
+        }
+        QuotaReviewer!(self).review_quotas(now);
+        self.effects.needs_cycle = false;
+        #[cfg(feature = "faults")]
+        DecisionAuditor!(self).plant_fault();
+    }
+
+    /// Whether this cycle refreshes the hints and gauges of every cluster.
+    fn is_sweep_due(&self, now: UnixNanos) -> bool {
+        let hundreds = u32::try_from(self.sessions.len() / 100).unwrap_or(u32::MAX);
+        let gap = SWEEP_GAP.saturating_mul(hundreds).min(self.ctx.config.cycle_interval);
+        now.since(self.schedule.last_sweep) >= gap
+    }
+
+    /// Reports the decision to operators and queues its actions. No action starts here.
+    fn apply_decision(&mut self, now: UnixNanos, decisions: &Decisions, is_sweep: bool) -> Notes {
+        self.dispatch.pacing.decided(decisions.actions.len());
+        self.results.open_verdicts.update(&decisions.verdicts);
+        self.inventory.sweep();
+        let is_in_transition =
+            |id: &MachineId| self.inventory.get(id).is_some_and(|record| record.state().is_transitional());
+        self.effects.timers.prune(is_in_transition);
+        HintPublisher!(self).send_hints(now, is_sweep);
+        QuotaReviewer!(self).find_oversized_gangs(now, &decisions.actions);
+        let notes = ObstacleFinder!(self).find_obstacles(now, decisions);
+        VerdictPublisher!(self).publish_verdicts(now, &notes.by_need);
+        ProposalHandler!(self).review_proposals(now, &decisions.actions);
+        if self.ctx.is_paused() || self.ctx.config.dry_run {
+            Dispatcher!(self).suppress(decisions, self.ctx.is_paused());
+        } else {
+            Dispatcher!(self).dispatch(now, decisions);
+        }
+        notes
+    }
+
+    /// Updates shortfalls and gauges, and publishes the decision to the inspection services.
+    fn publish_decision(
+        &mut self,
+        now: UnixNanos,
+        decisions: Decisions,
+        notes: Notes,
+        is_sweep: bool,
+    ) -> Arc<Published> {
+        let unmet_age = self.shortfalls.update(
+            now,
+            self.ctx.config.cycle_interval,
+            &decisions.shortfalls,
+            notes.shortfalls,
+            &self.results.open_verdicts,
+            &self.inventory,
+        );
+        if is_sweep {
+            self.schedule.last_sweep = now;
+            GaugePublisher!(self).drop_expired_series(now);
+            GaugePublisher!(self).publish_demand(now);
+        }
+        GaugePublisher!(self).publish(now);
+        let (cycle, notes) = (self.ctx.cycle, notes.by_need);
+        let published = Arc::new(Published { cycle, computed_at: now, decisions, unmet_age, notes });
+        self.effects.outputs.push_back(Output::Publish(published.clone()));
+        published
+    }
+
+    /// Runs `work` and books its time as reconcile time.
+    fn timed(&mut self, work: impl FnOnce(&mut Self)) {
+        let read = |core: &Self| core.schedule.stopwatch.as_ref().map(|read| read());
+        let begun = read(self);
+        work(self);
+        if let (Some(begun), Some(ended)) = (begun, read(self)) {
+            self.schedule.reconcile_time += ended.saturating_sub(begun);
+        }
+    }
+
+    /// Takes what is to be done, in order.
+    pub fn drain_outputs(&mut self) -> impl Iterator<Item = Output> + '_ {
+        self.effects.outputs.drain(..)
+    }
+
+    /// Takes the audit records, in order.
+    pub(crate) fn drain_audited(&mut self) -> impl Iterator<Item = (AuditRecord, Arc<Started>)> + use<> {
+        std::mem::take(&mut self.effects.audit_trail.records).into_iter()
+    }
+}

@@ -1,0 +1,99 @@
+//! Builds node state updates and reclaim instructions for operators.
+
+use std::time::Duration;
+
+use bigfleet_engine::Action;
+use bigfleet_proto::v1alpha1::shard_message::Payload;
+use bigfleet_proto::v1alpha1::{self as wire, ShardMessage};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, keys};
+
+use crate::control::handler::handler;
+use crate::control::state::{Effects, Inventory, Sessions};
+use crate::io::{Lane, Output, SessionId};
+
+handler! {
+    /// Sends messages about machines to the operator of their cluster.
+    struct OperatorSender {
+        reads { inventory: Inventory, sessions: Sessions }
+        writes { effects: Effects }
+    }
+}
+
+impl OperatorSender<'_> {
+    /// Tells a cluster about a machine, if its operator is there.
+    pub(crate) fn send_node_state(&mut self, cluster: &ClusterId, machine: &Machine, state: MachineState) {
+        let Some(session) = self.sessions.of(cluster) else { return };
+        let update = node_update(cluster, machine, state);
+        let lane = Lane::Coalescing(update.supersedes_key.clone());
+        let message = Box::new(ShardMessage { payload: Some(Payload::NodeStateUpdate(update)) });
+        self.effects.outputs.push_back(Output::Send { session, lane, message });
+    }
+
+    /// Tells an operator that it is to undo what an instruction made it begin. In the lane of instructions, so that it
+    /// comes behind the one that it calls off, whatever else waits.
+    pub(crate) fn send_drain_cancelled(&mut self, id: &MachineId) {
+        let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
+        let Some(cluster) = &machine.cluster else { return };
+        let Some(session) = self.sessions.of(cluster) else { return };
+        self.effects.send(session, Payload::NodeStateUpdate(node_update(cluster, &machine, machine.state)));
+    }
+
+    /// Sends a reclaim instruction and returns its id.
+    pub(crate) fn send_instruction(&mut self, session: SessionId, action: &Action, proposal: bool) -> String {
+        let instruction = self.effects.new_request_id();
+        let message = wire::ReclaimInstruction {
+            instruction_id: instruction.clone(),
+            nodes: vec![action.machine.to_string()],
+            grace_period_seconds: seconds(action.grace),
+            preemptor_priority: action.preemptor_priority,
+            machine_ids: vec![action.machine.to_string()],
+            proposal,
+        };
+        // A state told before must not be heard after it: CONFIGURED behind an instruction calls it off.
+        let lane = Lane::Behind(node_key(&action.machine));
+        let message = Box::new(ShardMessage { payload: Some(Payload::ReclaimInstruction(message)) });
+        self.effects.outputs.push_back(Output::Send { session, lane, message });
+        instruction
+    }
+}
+
+pub(crate) fn seconds(duration: Duration) -> i64 {
+    i64::try_from(duration.as_secs()).unwrap_or(i64::MAX)
+}
+
+/// The labels that the machine's node will carry: all that requirements are matched against, or the scheduler would reject
+/// a node that was acquired for the pod. The hostname is the kubelet's to set.
+pub(crate) fn node_labels(machine: &Machine) -> std::collections::BTreeMap<String, String> {
+    let mut labels: std::collections::BTreeMap<String, String> =
+        machine.labels.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
+    for key in
+        [keys::INSTANCE_TYPE, keys::INSTANCE_TYPE_BETA, keys::ZONE, keys::ZONE_BETA, keys::CAPACITY_TYPE]
+    {
+        if let Some(value) = machine.attribute(key) {
+            labels.insert(key.to_owned(), value.to_owned());
+        }
+    }
+    labels
+}
+
+/// The key under which the frames of a machine's state replace each other.
+pub(crate) fn node_key(id: &MachineId) -> String {
+    format!("node:{id}")
+}
+
+fn node_update(cluster: &ClusterId, machine: &Machine, state: MachineState) -> wire::NodeStateUpdate {
+    let failed = state == MachineState::Failed;
+    wire::NodeStateUpdate {
+        supersedes_key: node_key(&machine.id),
+        machine_id: machine.id.to_string(),
+        cluster_id: cluster.to_string(),
+        state: i32::from(state.number()),
+        provider_id: machine.host.as_ref().map(|host| host.reference.to_string()).unwrap_or_default(),
+        last_error: if failed { machine.last_error.to_string() } else { String::new() },
+        labels: node_labels(machine),
+        resources: Some(machine.capacity().into()),
+        price_per_hour: machine.price.dollars(),
+        interruption_probability: machine.interruption_probability.value(),
+        ..wire::NodeStateUpdate::default()
+    }
+}

@@ -1,0 +1,115 @@
+//! Counts the outcomes of actions and writes their audit records.
+//!
+//! [`AuditRecord`] and [`Output`] are public and cannot gain fields. A caller that wants the details (action id, Need, costs,
+//! alternatives) therefore takes the records from `Control::drain_audited` instead of the outputs.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use bigfleet_engine::ActionKind;
+use bigfleet_types::{Need, UnixNanos};
+
+use crate::audit::{ALTERNATIVES, Offer, Started};
+use crate::control::handler::handler;
+use crate::control::state::inventory::operation::Work;
+use crate::control::state::{BufferedEngine, Context, Effects, Inventory};
+use crate::io::{AuditRecord, Output};
+
+handler! {
+    /// Records the start and the outcome of actions.
+    struct ActionRecorder {
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine }
+        writes { effects: Effects }
+    }
+}
+
+impl ActionRecorder<'_> {
+    /// Notes the id, the time and the costs of an action that starts. Call it before the machine changes.
+    pub(crate) fn mark_started(&mut self, now: UnixNanos, work: Work) -> Work {
+        if !self.effects.audit_trail.enabled || work.started.is_some() {
+            return work;
+        }
+        let acquires = matches!(work.kind(), ActionKind::Bootstrap | ActionKind::Provision);
+        let cheapest = work.action.need.as_ref().filter(|_| acquires).map(|need| self.cheapest_offers(need));
+        let started = Started { at: Some(now), cheapest, ..self.describe_action(&work) };
+        Work { started: Some(Arc::new(started)), ..work }
+    }
+
+    /// Counts and records what became of an action.
+    pub(crate) fn record_outcome(
+        &mut self,
+        work: &Work,
+        outcome: &'static str,
+        detail: &str,
+        operation_id: &str,
+    ) {
+        let labels = [("kind", work.kind().name()), ("outcome", outcome)];
+        self.ctx.metrics.action_execute_outcomes.get_or_create(&labels).inc();
+        self.write_audit_record(work, outcome, detail, operation_id);
+    }
+
+    /// Records what became of an action.
+    pub(crate) fn write_audit_record(
+        &mut self,
+        work: &Work,
+        outcome: &'static str,
+        detail: &str,
+        operation_id: &str,
+    ) {
+        let action = &work.action;
+        let drains = matches!(action.kind, ActionKind::Reclaim | ActionKind::Preempt);
+        let record = AuditRecord {
+            cycle: self.ctx.cycle,
+            decided_cycle: work.decided_cycle,
+            kind: action.kind.name(),
+            machine: action.machine.to_string(),
+            cluster: action.cluster.as_ref().map(ToString::to_string).unwrap_or_default(),
+            reason: action.kind.reason(),
+            grace_seconds: if drains { action.grace.as_secs() } else { 0 },
+            outcome,
+            detail: detail.to_owned(),
+            operation_id: operation_id.to_owned(),
+        };
+        self.emit_audit(work, record);
+    }
+
+    fn emit_audit(&mut self, work: &Work, record: AuditRecord) {
+        if self.effects.audit_trail.enabled {
+            let action = work.started.clone().unwrap_or_else(|| Arc::new(self.describe_action(work)));
+            self.effects.audit_trail.records.push((record, action));
+        } else {
+            self.effects.outputs.push_back(Output::Audit(Box::new(record)));
+        }
+    }
+
+    fn describe_action(&mut self, work: &Work) -> Started {
+        self.effects.audit_trail.actions += 1;
+        let action = &work.action;
+        let machine = self.inventory.machine(&action.machine);
+        let victim = machine.filter(|_| action.kind == ActionKind::Preempt);
+        Started {
+            number: self.effects.audit_trail.actions,
+            at: None,
+            need: action.need_key.clone().zip(action.need.clone()),
+            chosen: machine.map(|machine| Offer::new(machine, action.need.as_deref())),
+            victim: victim.map(|machine| Box::new(machine.attribution.clone())),
+            cheapest: None,
+        }
+    }
+
+    fn cheapest_offers(&mut self, need: &Need) -> Arc<[Offer]> {
+        if std::mem::replace(&mut self.effects.audit_trail.cached_cycle, self.ctx.cycle) != self.ctx.cycle {
+            self.effects.audit_trail.cheapest = HashMap::new();
+        }
+        let key = (need.profile.fingerprint(), need.min_unit.clone());
+        if let Some(offers) = self.effects.audit_trail.cheapest.get(&key) {
+            return offers.clone();
+        }
+        // One more than is shown: the chosen machine's own offering is usually among them.
+        let cheapest = self.engine.decided().cheapest_unclaimed(need, ALTERNATIVES + 1);
+        let machines = cheapest.iter().filter_map(|alternative| self.inventory.machine(&alternative.machine));
+        let offers: Arc<[Offer]> = machines.map(|machine| Offer::new(machine, Some(need))).collect();
+        self.effects.audit_trail.cheapest.insert(key, offers.clone());
+        offers
+    }
+}

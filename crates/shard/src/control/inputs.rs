@@ -1,0 +1,10 @@
+//! Layer 5: handlers for sessions, roll-ups, Lists and the coordinator's answers.
+
+pub(super) mod coordinator;
+pub(super) mod instructions;
+pub(super) mod lending;
+pub(super) mod ownership;
+pub(super) mod reconcile;
+pub(super) mod removals;
+pub(super) mod rollups;
+pub(super) mod sessions;

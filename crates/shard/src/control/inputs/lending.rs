@@ -1,0 +1,113 @@
+//! Chooses the machines to lend to another shard.
+
+use std::collections::BTreeMap;
+
+use bigfleet_engine::VictimRank;
+use bigfleet_proto::gate::selector::Selector;
+use bigfleet_types::{Machine, MachineState, PenaltyBucket};
+use tracing::info;
+
+use crate::control::handler::handler;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::{BufferedEngine, Inventory, Ownership};
+use crate::ownership::{Lending, LentMachine, Stage, quota_region};
+
+/// The most machines that a shard has lent at once. Every report lists them.
+const MAX_LENT: usize = 10_000;
+
+/// What a shard is asked to lend.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Source {
+    Idle,
+    Slots,
+    /// Configured machines, preempted for demand of this priority.
+    Victims(i32),
+}
+
+handler! {
+    /// Sets machines aside for a transfer.
+    struct Lender {
+        reads { inventory: Inventory, engine: BufferedEngine }
+        writes { ownership: Ownership }
+    }
+}
+
+impl Lender<'_> {
+    /// Sets machines aside for shard `to`. Returns whether there were any. The caller then calls `on_state_edited`.
+    pub(crate) fn lend(&mut self, transfer: &str, to: &str, source: Source, selector: &Selector) -> bool {
+        let (state, stage) = match source {
+            Source::Idle => (MachineState::Idle, Stage::Released),
+            Source::Slots => (MachineState::Speculative, Stage::Released),
+            Source::Victims(priority) => {
+                let interruption = selector.profile.interruption().number();
+                (MachineState::Configured, Stage::Draining { priority, interruption })
+            }
+        };
+        let ownership = &*self.ownership;
+        let records = self.inventory.iter().map(|(_, record)| record);
+        let records = records.filter(|record| record.state() == state && selects(selector, &record.machine));
+        let mut candidates: Vec<_> = records
+            .filter(|record| self.may_lend(record, to))
+            .filter_map(|record| {
+                let machine = &*record.machine;
+                let rank = if state == MachineState::Configured {
+                    Some(victim_rank(self.engine, machine, stage)?)
+                } else {
+                    None
+                };
+                Some(((rank, machine.price, &machine.id), machine))
+            })
+            .collect();
+        candidates.sort_unstable_by_key(|(order, _)| *order);
+
+        let mut room = ownership.quotas.room();
+        // The borrower may buy a lent slot, and it counts against our quota.
+        let chosen = candidates.into_iter().map(|(_, machine)| machine).filter(|machine| {
+            state != MachineState::Speculative || ownership.reserve_quota(&mut room, machine).is_ok()
+        });
+        let lent = |machine: &Machine| {
+            let domain = ownership.state.assignment.domain_of(machine);
+            let quota_region = quota_region(machine).filter(|_| domain.is_some()).map(str::to_owned);
+            let domain = domain.map(|(key, value)| (key.to_owned(), value.to_owned()));
+            (machine.id.to_string(), LentMachine { domain, quota_region })
+        };
+        let count = selector.count.min(MAX_LENT.saturating_sub(ownership.state.transfers.lent().len()));
+        let machines: BTreeMap<_, _> = chosen.take(count).map(lent).collect();
+        if machines.is_empty() {
+            return false;
+        }
+        info!(transfer, to, machines = machines.len(), %state, "lending machines to another shard");
+        self.ownership.state.transfers.lend(transfer, Lending { to: to.to_owned(), stage, machines });
+        true
+    }
+
+    /// Whether the machine is ours to lend, and no Need or safety limit of ours objects.
+    fn may_lend(&self, record: &Record, to: &str) -> bool {
+        let (machine, state) = (&record.machine, &self.ownership.state);
+        let Some(standing) = self.engine.decided().standing(&machine.id) else { return false };
+        let is_ours = match state.transfers.borrowed().get(machine.id.as_str()) {
+            // Only its lender can have it back; a chain of loans would hide the holder from it.
+            Some(lender) => lender == to && machine.state == MachineState::Configured,
+            None => state.assignment.domain_of(machine).is_some(),
+        };
+        let is_free = if machine.state == MachineState::Configured {
+            standing.eligibility.preemptible && !standing.taken
+        } else {
+            standing.eligibility.acquirable && standing.claimed_by.is_none()
+        };
+        is_ours && is_free && record.in_flight.is_none() && self.ownership.owns_unbound(machine)
+    }
+}
+
+fn selects(selector: &Selector, machine: &Machine) -> bool {
+    (selector.capacity_types.is_empty() || selector.capacity_types.contains(&machine.capacity_type))
+        && machine.capacity().covers(&selector.min_unit)
+        && bigfleet_engine::matches(&selector.profile, machine)
+}
+
+/// `None` unless the stage is a drain and the machine matters less than its preemptor.
+pub(crate) fn victim_rank(engine: &BufferedEngine, machine: &Machine, stage: Stage) -> Option<VictimRank> {
+    let Stage::Draining { priority, interruption } = stage else { return None };
+    let interruption = PenaltyBucket::from_wire(interruption.into()).ok()?;
+    engine.decided().victim_rank(&machine.id, (priority, interruption))
+}

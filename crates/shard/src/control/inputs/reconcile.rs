@@ -1,0 +1,207 @@
+//! Reconciles the inventory with the provider's Lists.
+//!
+//! A List reaches the core as a difference from the previous one, whether the provider sent all machines or a delta. An unchanged
+//! record is examined again only if the local record has changed since, or if it could not be applied then.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{ClusterId, Machine, MachineId, UnixNanos};
+use tracing::warn;
+
+use crate::control::handler::handler;
+use crate::control::inputs::removals::RemovalHandler;
+use crate::control::machines::observe::Observer;
+use crate::control::state::config::SETTLED_FOR;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::{
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
+    Restrictions, Sessions, ShortfallTracker, Tombstones,
+};
+use crate::io::{CallError, Known, Listing, Refused, Reported};
+
+handler! {
+    /// Applies the provider's responses to List calls.
+    struct ListHandler {
+        reads { ctx: Context, sessions: Sessions }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            tombstones: Tombstones,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+            reconcile: Reconcile,
+            shortfalls: ShortfallTracker,
+        }
+    }
+}
+
+impl ListHandler<'_> {
+    /// A List came back.
+    pub(crate) fn on_list_result(
+        &mut self,
+        now: UnixNanos,
+        (generation, is_delta): (u64, bool),
+        mut known: Box<Known>,
+        result: Result<Listing, CallError>,
+    ) {
+        let Listing { whole, changed, gone, violations } = match result {
+            Ok(listing) => listing,
+            Err(error) => {
+                self.reconcile.lists.known = known;
+                self.reconcile.lists.failures = self.reconcile.lists.failures.saturating_add(1);
+                let pause = Duration::from_secs(1 << self.reconcile.lists.failures.min(4))
+                    .min(self.ctx.config.cycle_interval);
+                // A provider that comes back may have lost its revisions.
+                (self.reconcile.lists.at, self.reconcile.lists.full_at) = (Some(now.after(pause)), now);
+                warn!(%error, ready = self.reconcile.is_ready(), "the provider's List failed; the last known inventory stays");
+                return;
+            }
+        };
+        self.reconcile.lists.failures = 0;
+        self.reconcile.lists.at =
+            Some(self.reconcile.lists.asked.after(self.ctx.config.cycle_interval).max(now));
+        if !is_delta {
+            self.reconcile.lists.full_at =
+                self.reconcile.lists.asked.after(self.ctx.settings.full_reconcile_interval);
+        }
+        let first = self.reconcile.lists.last.replace(now).is_none();
+
+        self.ctx.count_violations(&violations);
+        self.ctx
+            .safety_metrics
+            .lists
+            .get_or_create(&[("kind", if is_delta { "delta" } else { "full" })])
+            .inc();
+
+        if !is_delta {
+            self.reconcile.removals.has_record_without_id =
+                changed.iter().any(|reported| reported.id.is_none());
+        }
+        let mut unverified = self.inventory.take_unverified();
+        if whole {
+            self.inventory.reserve(changed.len().saturating_sub(self.inventory.len()));
+        }
+        for Reported { id, record, violations } in changed {
+            self.apply_record(now, generation, id.as_ref(), record.as_ref(), &violations);
+            if let (Some(id), false) = (&id, first) {
+                unverified.remove(id);
+                self.share_record(&mut known, id);
+            }
+        }
+        for id in &unverified {
+            if let Some(machine) = known.get(id).cloned() {
+                self.apply_unchanged(now, generation, &machine, is_delta);
+                self.share_record(&mut known, id);
+            }
+        }
+        if whole {
+            let held = self.inventory.iter().map(|(id, _)| id);
+            self.reconcile.removals.absent = held.filter(|id| !known.contains(id)).cloned().collect();
+        } else {
+            self.reconcile.removals.absent.extend(gone.into_iter().chain(unverified));
+        }
+        if RemovalHandler!(self).remove_missing(now, generation, &known, is_delta) && !is_delta {
+            // If this List was cut short, no delta would bring the machines back.
+            self.reconcile.lists.full_at = now;
+        }
+        if is_delta && self.reconcile.removals.is_holding() {
+            self.reconcile.lists.at = Some(now);
+        }
+        self.reconcile.lists.known = known;
+        self.review_ownership_after_list();
+        if self.ownership.needs_whole_list() {
+            self.reconcile.list_now(now);
+        }
+    }
+
+    /// Keeps one copy of a record on which we and the provider agree.
+    fn share_record(&self, known: &mut Known, id: &MachineId) {
+        if let Some(record) = self.inventory.get(id) {
+            known.share(&record.machine);
+        }
+    }
+
+    /// A record that this List did not change, of a machine that changed here or could not be judged.
+    fn apply_unchanged(&mut self, now: UnixNanos, generation: u64, theirs: &Arc<Machine>, is_delta: bool) {
+        let id = &theirs.id;
+        // A delta does not confirm what it leaves out: a lost change must not undo a binding or bring back a machine.
+        if is_delta
+            && self
+                .inventory
+                .get(id)
+                .is_none_or(|record| record.in_flight.is_none() && contradicts(record, theirs))
+        {
+            self.inventory.mark_unverified(id);
+            return self.provider.gets.recheck(id.clone());
+        }
+        self.apply_record(now, generation, Some(id), Ok(theirs), &[]);
+    }
+
+    /// One record, in the order of its guards.
+    fn apply_record(
+        &mut self,
+        now: UnixNanos,
+        generation: u64,
+        id: Option<&MachineId>,
+        theirs: Result<&Arc<Machine>, &Refused>,
+        violations: &[&'static str],
+    ) {
+        if let Some((id, record)) = id.and_then(|id| Some((id, self.inventory.get(id)?))) {
+            // Its watch sees more than a List does. When that ends, the next List is heard.
+            if record.in_flight.is_some() {
+                return;
+            }
+            let stale = record.changed > generation;
+            let settled = now.since(record.settled) < SETTLED_FOR;
+            let contradicts = theirs.is_ok_and(|theirs| contradicts(record, theirs));
+            if stale || (contradicts && settled) {
+                self.inventory.mark_unverified(id);
+                if contradicts {
+                    self.provider.gets.recheck(id.clone());
+                }
+                return;
+            }
+        }
+        // One that comes back would else count beside its replacement until the List notices.
+        if let Some(id) = id.filter(|id| self.reconcile.removals.is_denied(now, id)) {
+            return self.inventory.mark_unverified(id);
+        }
+        if let Some(id) =
+            id.filter(|id| self.inventory.get(id).is_none() && self.ownership.list_may_predate(id))
+        {
+            return self.inventory.mark_unverified(id);
+        }
+        self.ctx.count_violations(violations);
+        match theirs {
+            Ok(machine) => {
+                Observer!(self).adopt(now, machine);
+                self.inventory.mark_verified(&machine.id);
+            }
+            Err(refused) => Observer!(self).reject_record(now, id, refused),
+        }
+    }
+
+    /// After a List: repeats the Gets that failed, and forgets clusters that have neither a session nor a machine.
+    fn review_ownership_after_list(&mut self) {
+        let ownership = &mut *self.ownership;
+        ownership.awaited.iter().for_each(|id| self.provider.gets.recheck(id.clone()));
+        let clusters = ownership.state.clusters.len();
+        // A provider that is briefly empty at the start must not make us forget whom we serve.
+        if self.inventory.len() > 0 {
+            ownership.state.clusters.retain(|cluster| {
+                let cluster = ClusterId::trusted(cluster.as_str());
+                self.sessions.of(&cluster).is_some() || self.inventory.of(&cluster).next().is_some()
+            });
+        }
+        ownership.version += u64::from(ownership.state.clusters.len() < clusters);
+    }
+}
+
+fn contradicts(record: &Record, theirs: &Machine) -> bool {
+    theirs.state != record.state() || theirs.cluster != record.machine.cluster
+}

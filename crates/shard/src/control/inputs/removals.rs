@@ -1,0 +1,78 @@
+//! Removes the machines that the provider no longer has, subject to the guard in [`Removals`].
+
+use std::collections::BTreeSet;
+
+use bigfleet_types::{MachineId, UnixNanos};
+use tracing::warn;
+
+use crate::control::handler::handler;
+use crate::control::machines::rollback::RollbackHandler;
+use crate::control::state::config::SETTLED_FOR;
+use crate::control::state::{
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
+    Restrictions, Sessions, Tombstones,
+};
+use crate::io::Known;
+
+handler! {
+    /// Removes missing machines after a List.
+    struct RemovalHandler {
+        reads { ctx: Context, restrictions: Restrictions, sessions: Sessions }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            tombstones: Tombstones,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+            reconcile: Reconcile,
+        }
+    }
+}
+
+impl RemovalHandler<'_> {
+    /// Removes what is gone according to the List that was asked for at `generation`. Returns whether anything was.
+    pub(crate) fn remove_missing(
+        &mut self,
+        now: UnixNanos,
+        generation: u64,
+        known: &Known,
+        is_delta: bool,
+    ) -> bool {
+        let (removals, inventory) = (&mut self.reconcile.removals, &*self.inventory);
+        removals.denied.retain(|_, since| now.since(*since) < SETTLED_FOR);
+        removals.absent.retain(|id| inventory.get(id).is_some() && !known.contains(id));
+        removals.unknown.retain(|id, _| {
+            removals.absent.contains(id) || inventory.get(id).is_some_and(|record| record.in_flight.is_some())
+        });
+        let is_older =
+            |id: &&MachineId| inventory.get(id).is_some_and(|record| record.inserted <= generation);
+        let mut missing: BTreeSet<MachineId> = removals.absent.iter().filter(is_older).cloned().collect();
+        for (id, unknown) in removals.unknown.iter_mut().filter(|_| !is_delta) {
+            unknown.listed = known.contains(id);
+            if unknown.confirmed {
+                missing.insert(id.clone());
+            }
+        }
+        let mut gone = removals.guard(missing, inventory.len(), is_delta);
+        // The Gets on a machine in transition see more than a List does.
+        gone.retain(|id| {
+            removals.is_unknown(id) || inventory.get(id).is_some_and(|record| record.in_flight.is_none())
+        });
+        if removals.has_record_without_id {
+            gone.extract_if(.., |id| !removals.is_unknown(id)).for_each(|id| self.provider.gets.recheck(id));
+        }
+        let held = removals.held.as_ref().map_or(0, |held| held.missing.len());
+        self.ctx.metrics.removals_quarantined.set(i64::try_from(held).unwrap_or(i64::MAX));
+        for id in &gone {
+            warn!(machine = %id, "the provider no longer has this machine; removed");
+            if self.reconcile.removals.unknown.remove(id).is_some() && known.contains(id) {
+                self.reconcile.removals.denied.insert(id.clone(), now);
+            }
+            RollbackHandler!(self).remove(now, id);
+        }
+        !gone.is_empty()
+    }
+}

@@ -1,0 +1,124 @@
+//! Handles operators that connect and disconnect.
+
+use bigfleet_engine::ActionKind;
+use bigfleet_types::{ClusterId, MachineId, MachineState, UnixNanos};
+use tracing::info;
+
+use crate::control::actions::bootstrap::BootstrapHandler;
+use crate::control::actions::drain::DrainHandler;
+use crate::control::effects::acks::AckSender;
+use crate::control::effects::messages::OperatorSender;
+use crate::control::handler::handler;
+use crate::control::machines::proposals::ProposalHandler;
+use crate::control::machines::protection::ProtectionHandler;
+use crate::control::machines::rollback::RollbackHandler;
+use crate::control::state::inventory::operation::Stage;
+use crate::control::state::{
+    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
+};
+use crate::io::{CloseReason, Output, SessionId};
+
+handler! {
+    /// Opens and closes operator sessions.
+    struct SessionHandler {
+        reads { ctx: Context, reconcile: Reconcile }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            sessions: Sessions,
+            tombstones: Tombstones,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+            dispatch: Dispatch,
+            sent: SentCaches,
+        }
+    }
+}
+
+impl SessionHandler<'_> {
+    /// An operator said Hello: it is greeted and told of all its machines.
+    pub(crate) fn on_opened(&mut self, now: UnixNanos, session: SessionId, cluster: &ClusterId) {
+        let before = self.sessions.install(now, session, cluster);
+        let event = if before.is_some() { "replaced" } else { "installed" };
+        self.ctx.metrics.session_lifecycle.get_or_create(&[("event", event)]).inc();
+        info!(%cluster, event, "session");
+        // First of all, whatever the end of the older session sets off.
+        AckSender!(self).acknowledge(session, "hello", 0, String::new());
+        if let Some((before, opened)) = before {
+            self.effects.outputs.push_back(Output::Close { session: before, reason: CloseReason::Replaced });
+            self.on_operator_gone(now, cluster, opened, "session replaced");
+        } else {
+            self.ctx.metrics.active_sessions.inc();
+        }
+        let ids: Vec<MachineId> = self.inventory.of(cluster).cloned().collect();
+        for id in ids {
+            let Some(machine) = self.inventory.get(&id).map(|record| record.machine.clone()) else {
+                continue;
+            };
+            // An Idle machine that is meant for the cluster was shown as Creating, and will be shown as Configuring.
+            if machine.state != MachineState::Idle {
+                OperatorSender!(self).send_node_state(cluster, &machine, machine.state);
+            }
+        }
+        for (machine, state) in self.tombstones.of(now, cluster) {
+            OperatorSender!(self).send_node_state(cluster, &machine, state);
+        }
+        // Before the first List there is more to tell; the marker follows it then.
+        if self.reconcile.is_ready() {
+            AckSender!(self).send_resync_marker(session);
+        }
+        self.sent.hints.refresh(cluster);
+        // Drains may have waited for it.
+        self.effects.needs_cycle = true;
+    }
+
+    /// Hello once more on an open stream.
+    pub(crate) fn on_repeated_hello(&mut self, session: SessionId) {
+        if self.sessions.cluster_of(session).is_some() {
+            AckSender!(self).acknowledge(session, "hello", 0, String::new());
+        }
+    }
+
+    /// A stream ended.
+    pub(crate) fn on_closed(&mut self, now: UnixNanos, session: SessionId) {
+        let Some((cluster, opened)) = self.sessions.uninstall(now, session) else { return };
+        self.ctx.metrics.session_lifecycle.get_or_create(&[("event", "removed")]).inc();
+        self.ctx.metrics.active_sessions.dec();
+        info!(%cluster, event = "removed", "session");
+        self.on_operator_gone(now, &cluster, opened, "session closed");
+    }
+
+    /// What a cluster's operator was asked will not be answered.
+    fn on_operator_gone(&mut self, now: UnixNanos, cluster: &ClusterId, opened: UnixNanos, detail: &str) {
+        ProtectionHandler!(self).set_reporting(now, cluster, false);
+        self.sent.hints.forget(cluster);
+        self.sent.updates.forget(cluster);
+        ProposalHandler!(self).end_proposals_of(cluster, detail);
+        self.tombstones.written(now, cluster, opened);
+        for id in self.operators.requests.of(cluster).to_vec() {
+            let Some(in_flight) = self.inventory.in_flight_mut(&id) else { continue };
+            let kind = in_flight.work.as_ref().map(|work| work.kind());
+            match (&in_flight.stage, kind) {
+                (Stage::Blob { .. }, _) => BootstrapHandler!(self).on_blob_lost(now, &id, detail),
+                // Never urgent, and nobody is there to see to disruption budgets.
+                (Stage::Instructed { .. }, Some(ActionKind::Reclaim)) => {
+                    self.ctx.metrics.reclaims_deferred_no_session.inc();
+                    RollbackHandler!(self).abandon(now, &id, "no_session", detail);
+                }
+                (Stage::Instructed { .. }, _) => DrainHandler!(self).drain(now, &id),
+                _ => {}
+            }
+        }
+    }
+
+    /// The first List has been applied: every connected operator has been told of all its machines.
+    pub(crate) fn send_resync_markers(&mut self) {
+        let sessions: Vec<SessionId> = self.sessions.clusters().map(|(_, session)| session).collect();
+        sessions.into_iter().for_each(|session| AckSender!(self).send_resync_marker(session));
+    }
+}

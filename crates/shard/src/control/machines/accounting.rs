@@ -1,0 +1,115 @@
+//! Keeps quota usage, the served clusters and the set of departing machines consistent with the inventory.
+
+use bigfleet_types::{ClusterId, MachineId};
+use tracing::warn;
+
+use crate::control::handler::handler;
+use crate::control::state::ownership::quotas::{Quotas, Usage};
+use crate::control::state::{Effects, Inventory, Ownership};
+use crate::convert::count;
+use crate::ownership::Slice;
+
+handler! {
+    /// Updates the ownership counters after a change.
+    struct OwnershipAccounting {
+        reads { inventory: Inventory }
+        writes { effects: Effects, ownership: Ownership }
+    }
+}
+
+impl OwnershipAccounting<'_> {
+    /// A machine was added, changed or removed.
+    pub(crate) fn track_ownership(&mut self, id: &MachineId) {
+        if self.inventory.get(id).is_some_and(|record| !self.ownership.owns(&record.machine)) {
+            self.ownership.departing.insert(id.clone());
+        }
+        self.recharge_quota(id);
+    }
+
+    /// A roll-up of the cluster was accepted.
+    pub(crate) fn mark_served(&mut self, cluster: &ClusterId) {
+        if self.ownership.serves(cluster) {
+            return;
+        }
+        self.ownership.state.clusters.insert(cluster.to_string());
+        self.ownership.version += 1;
+        for id in self.inventory.of(cluster).cloned().collect::<Vec<_>>() {
+            self.recharge_quota(&id);
+        }
+        if let Some(owner) = self.ownership.bound_elsewhere.get(cluster) {
+            warn!(
+                %cluster, %owner,
+                "another shard bound machines to this cluster; this shard neither counts nor reclaims them. If the \
+                 cluster has moved here, restart with --adopt-machines-of={owner}"
+            );
+        }
+    }
+
+    /// Counts everything again, because the slices are new.
+    pub(crate) fn recount_quotas(&mut self) {
+        let Ownership { state, quotas, metrics, .. } = &mut *self.ownership;
+        let usage = |slice: &Slice| Usage { slice: slice.clone(), held: 0, lent: 0, withheld: None };
+        let slices = state.assignment.quotas.iter().map(usage).collect();
+        *quotas = Quotas { slices, is_stale: true, ..Quotas::default() };
+        metrics.quota_limit.clear();
+        metrics.quota_used.clear();
+        for id in self.inventory.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.recharge_quota(&id);
+        }
+        self.count_lent_quota();
+        self.effects.needs_cycle = true;
+    }
+
+    /// Brings the count in line with one machine, which may have been removed.
+    pub(crate) fn recharge_quota(&mut self, id: &MachineId) {
+        if self.ownership.quotas.slices.is_empty() {
+            return;
+        }
+        let region = self.inventory.get(id).and_then(|record| self.ownership.charge_of(&record.machine));
+        let quotas = &mut self.ownership.quotas;
+        if quotas.charged.get(id).map(|region| &**region) == region {
+            return;
+        }
+        if let Some(before) = quotas.charged.remove(id) {
+            quotas.covering(&before).for_each(|usage| usage.held -= 1);
+        }
+        if let Some(region) = region {
+            quotas.charged.insert(id.clone(), region.into());
+            quotas.covering(region).for_each(|usage| usage.held += 1);
+            self.effects.needs_cycle |=
+                quotas.covering(region).any(|usage| usage.room() == 0 && usage.withheld.is_none());
+        }
+    }
+
+    pub(crate) fn count_lent_quota(&mut self) {
+        let Ownership { state, quotas, returning, .. } = &mut *self.ownership;
+        let lent = state.transfers.lendings().values().flat_map(|lending| lending.machines.values());
+        let regions = lent.filter_map(|machine| machine.quota_region.as_deref());
+        let regions = regions.chain(returning.values().map(String::as_str));
+        for usage in &mut quotas.slices {
+            usage.lent = regions.clone().filter(|region| usage.slice.covers(region)).count();
+        }
+    }
+
+    /// Stops counting returned machines as lent once the provider has said what became of them.
+    pub(crate) fn settle_returned_quota(&mut self) {
+        let Ownership { returning, awaited, durable: (_, durable), .. } = &mut *self.ownership;
+        let before = returning.len();
+        returning.retain(|id, _| {
+            self.inventory.get(id).is_none()
+                && (awaited.contains(id) || durable.transfers.lent().contains(id.as_str()))
+        });
+        if returning.len() < before {
+            self.count_lent_quota();
+        }
+    }
+
+    pub(crate) fn publish_ownership(&self) {
+        let Ownership { state, durable: (_, durable), metrics, .. } = &*self.ownership;
+
+        metrics.assignment_revision.set(i64::try_from(durable.assignment.revision).unwrap_or(i64::MAX));
+        metrics.domains.set(count(state.assignment.domain_count()));
+        metrics.lent_machines.set(count(state.transfers.lent().len()));
+        metrics.borrowed_machines.set(count(state.transfers.borrowed().len()));
+    }
+}

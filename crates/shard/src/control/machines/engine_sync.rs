@@ -1,0 +1,75 @@
+//! Keeps the engine's copy of each machine current.
+//!
+//! The engine caches the facts of a machine. Code that changes an input of [`FactsView`] other than the machine's record must
+//! call one of the `refresh_*` methods for the affected machines.
+
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
+
+use crate::control::handler::handler;
+use crate::control::machines::facts::FactsView;
+use crate::control::state::inventory::record::{Offering, Record};
+use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Ownership, Restrictions};
+
+handler! {
+    /// Sends machines and their facts to the engine.
+    struct EngineSync {
+        reads { ctx: Context, ownership: Ownership, restrictions: Restrictions }
+        writes { effects: Effects, inventory: Inventory, engine: BufferedEngine }
+    }
+}
+
+impl EngineSync<'_> {
+    /// Hands the engine the present record. `before`: the one that it has.
+    pub(crate) fn sync_machine(&mut self, now: UnixNanos, id: &MachineId, before: Option<&Machine>) {
+        let Some(record) = self.inventory.get(id) else { return };
+        let is_same_kind = |before: &Machine| {
+            before.is_same_kind(&record.machine)
+                && !self.restrictions.shapes.is_reduced(before)
+                && !self.restrictions.shapes.is_reduced(&record.machine)
+        };
+        if let Some(handle) = record.handle.filter(|_| before.is_some_and(is_same_kind)) {
+            let cause =
+                record.in_flight.as_ref().and_then(|in_flight| Some(&in_flight.work.as_ref()?.action));
+            let facts = FactsView!(self).facts(now, record);
+            return self.engine.transitions().push(handle, &record.machine, &facts, cause);
+        }
+        let event = FactsView!(self).as_event(now, record);
+        let engine = self.engine.flushed();
+        engine.apply(event);
+        self.inventory.set_handle(id, engine.handle(id));
+    }
+
+    /// Hands the engine every machine for which `concerned` holds, because a judgement about it changed.
+    pub(crate) fn refresh_where(&mut self, now: UnixNanos, concerned: impl Fn(&Record) -> bool) {
+        let records = self.inventory.iter().map(|(_, record)| record).filter(|record| concerned(record));
+        let mut machines: Vec<_> = records.map(|record| record.machine.clone()).collect();
+        machines.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+        for machine in &machines {
+            self.sync_machine(now, &machine.id, Some(machine));
+        }
+        self.effects.needs_cycle |= !machines.is_empty();
+    }
+
+    /// [`Self::refresh_where`] for the Configured machines of one cluster.
+    pub(crate) fn refresh_cluster(&mut self, now: UnixNanos, cluster: &ClusterId) {
+        let records = self.inventory.of(cluster).filter_map(|id| self.inventory.get(id));
+        let configured = records.filter(|record| record.state() == MachineState::Configured);
+        for machine in configured.map(|record| record.machine.clone()).collect::<Vec<_>>() {
+            self.sync_machine(now, &machine.id, Some(&machine));
+            self.effects.needs_cycle = true;
+        }
+    }
+
+    /// Tells the engine again whether the slots of an offering can be had.
+    pub(crate) fn refresh_offering(
+        &mut self,
+        now: UnixNanos,
+        (instance_type, zone, capacity_type): &Offering,
+    ) {
+        self.refresh_where(now, |Record { machine, .. }| {
+            machine.state == MachineState::Speculative
+                && (&machine.instance_type, &machine.zone, machine.capacity_type)
+                    == (instance_type, zone, *capacity_type)
+        });
+    }
+}

@@ -1,0 +1,86 @@
+//! Derives what the engine is told about a machine, including whether it may acquire, preempt or release it.
+
+use bigfleet_engine::{Eligibility, Event, Facts};
+use bigfleet_types::{MachineState, UnixNanos};
+
+use crate::control::handler::handler;
+use crate::control::state::inventory::operation::Operation;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::{Context, Ownership, Restrictions};
+
+handler! {
+    /// Computes the engine's view of a machine.
+    struct FactsView {
+        reads { ctx: Context, ownership: Ownership, restrictions: Restrictions }
+    }
+}
+
+impl FactsView<'_> {
+    /// A record as the engine hears of it.
+    pub(crate) fn as_event(&self, now: UnixNanos, record: &Record) -> Event {
+        Event::Machine {
+            machine: self.restrictions.shapes.reduced(&record.machine),
+            facts: self.facts(now, record),
+        }
+    }
+
+    pub(crate) fn facts(&self, now: UnixNanos, record: &Record) -> Facts {
+        Facts {
+            eligibility: self.eligibility(now, record),
+            idle_since: self.idle_since(record),
+            created_for: record.extra().created_for.clone(),
+            preempted_for: record.extra().purpose.clone(),
+            excess_since: None,
+        }
+    }
+
+    /// Since when the engine is to hold an Idle machine. One whose node failed is of no use, so its hold is over at once.
+    fn idle_since(&self, record: &Record) -> Option<UnixNanos> {
+        let since = record.idle_since()?;
+        let hold = self
+            .ctx
+            .config
+            .policy
+            .idle_hold(record.machine.capacity_type)
+            .filter(|_| record.extra().node_failed);
+        let skipped = hold.map_or(0, |hold| i64::try_from(hold.as_nanos()).unwrap_or(i64::MAX));
+        Some(UnixNanos(since.0.saturating_sub(skipped)))
+    }
+
+    /// What the engine may do with a machine.
+    fn eligibility(&self, now: UnixNanos, record: &Record) -> Eligibility {
+        let capacity = record.machine.capacity_type;
+        let has = |operation| !self.restrictions.cooldowns.is_unsupported(operation, capacity);
+        let cooling = record.is_cooling_down(now);
+        match record.state() {
+            _ if record.extra().withheld => Eligibility::WITHHELD,
+            MachineState::Speculative
+                if cooling
+                    || !has(Operation::Create)
+                    || self.restrictions.cooldowns.is_out_of_stock(&record.offering(), now)
+                    || self.restrictions.failures.withholds(&record.offering())
+                    || self.ownership.withholds(&record.machine).is_some() =>
+            {
+                Eligibility::WITHHELD
+            }
+            MachineState::Idle if cooling => Eligibility::WITHHELD,
+            MachineState::Idle => Eligibility {
+                acquirable: has(Operation::Configure) && !record.extra().node_failed,
+                releasable: has(Operation::Delete),
+                ..Eligibility::ALL
+            },
+            MachineState::Configured => {
+                let may_leave = !cooling && has(Operation::Drain);
+                let protected = record.machine.cluster.as_ref().is_some_and(|cluster| {
+                    self.restrictions.is_protected(self.ctx, self.ownership, now, cluster)
+                });
+                Eligibility {
+                    preemptible: may_leave && !protected && self.ownership.owns_unbound(&record.machine),
+                    releasable: may_leave,
+                    ..Eligibility::ALL
+                }
+            }
+            _ => Eligibility::ALL,
+        }
+    }
+}

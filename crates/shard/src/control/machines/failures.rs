@@ -1,0 +1,172 @@
+//! Turns the results of operations into restrictions (circuit breakers, stock-outs, reduced shapes) and updates the engine.
+
+use std::sync::Arc;
+
+use bigfleet_types::{MachineId, MachineState, Resources, UnixNanos};
+use tracing::{error, info, warn};
+
+use crate::control::effects::recorder::ActionRecorder;
+use crate::control::handler::handler;
+use crate::control::machines::engine_sync::EngineSync;
+use crate::control::state::effects::timers::Timer;
+use crate::control::state::inventory::operation::{InFlight, Operation};
+use crate::control::state::inventory::record::{Offering, Record};
+use crate::control::state::obstacle::shortened;
+use crate::control::state::restrictions::failures::{FailureScope, subject};
+use crate::control::state::restrictions::shapes::has_no_host_yet;
+use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Ownership, Restrictions};
+
+handler! {
+    /// Applies the results of operations to [`Restrictions`].
+    struct FailureHandler {
+        reads { ctx: Context, ownership: Ownership }
+        writes { effects: Effects, inventory: Inventory, engine: BufferedEngine, restrictions: Restrictions }
+    }
+}
+
+impl FailureHandler<'_> {
+    /// An operation that the provider had accepted did not succeed.
+    pub(crate) fn operation_failed(
+        &mut self,
+        now: UnixNanos,
+        id: &MachineId,
+        in_flight: &InFlight,
+        cause: &str,
+    ) {
+        let holds_host = self.inventory.machine(id).is_some_and(|machine| machine.host.is_some());
+        warn!(machine = %id, operation = %in_flight.operation.name(), holds_host, cause, "an accepted operation failed");
+        if let Some(work) = &in_flight.work {
+            ActionRecorder!(self).write_audit_record(work, "failed", cause, &in_flight.operation_id);
+        }
+        self.count_failure(now, id, in_flight, cause);
+    }
+
+    /// Counts a failed or rejected operation against its offering or cluster.
+    pub(crate) fn count_failure(
+        &mut self,
+        now: UnixNanos,
+        id: &MachineId,
+        in_flight: &InFlight,
+        cause: &str,
+    ) {
+        let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
+        let cause: Arc<str> = shortened(cause).into();
+        for scope in self.scopes(id, in_flight) {
+            let Some(until) = self.restrictions.failures.failed(now, &scope, &machine, &cause) else {
+                continue;
+            };
+            self.effects.timers.set(until, Timer::Wake);
+            self.effects.needs_cycle = true;
+            if let Some(streak) = self.restrictions.failures.get(&scope) {
+                let next_probe_seconds = until.since(now).as_secs();
+                error!(next_probe_seconds, "{}", streak.obstacle(&scope).message);
+            }
+        }
+    }
+
+    /// An operation reached its target state.
+    pub(crate) fn count_success(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight) {
+        if self.restrictions.failures.is_empty() {
+            return;
+        }
+        for scope in self.scopes(id, in_flight) {
+            if self.restrictions.failures.succeeded(&scope) {
+                info!(machine = %id, "{} succeed again", subject(&scope));
+                if let FailureScope::Creates(offering) = &scope {
+                    EngineSync!(self).refresh_offering(now, offering);
+                }
+            }
+        }
+    }
+
+    /// The scopes in which the result of an operation counts.
+    fn scopes(&self, id: &MachineId, in_flight: &InFlight) -> Vec<FailureScope> {
+        let Some(machine) = self.inventory.machine(id) else { return Vec::new() };
+        let cluster = in_flight.work.as_ref().and_then(|work| work.action.cluster.as_ref());
+        match (in_flight.operation, cluster.or(machine.cluster.as_ref())) {
+            (Operation::Create, _) => vec![FailureScope::creates(machine)],
+            (Operation::Configure, Some(cluster)) => FailureScope::joins(cluster, machine).into(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Before a decision: ends probes that came to nothing, applies the limit on lost hosts, and tells the engine which
+    /// offerings it may use.
+    pub(crate) fn review_failures(&mut self, now: UnixNanos) {
+        // Between its Create or Drain and its Configure, a probe is Idle until a cycle has seen it.
+        let between_stages = self.ctx.config.cycle_interval.saturating_mul(2);
+        let is_probing = |record: &Record| {
+            record.in_flight.is_some()
+                || record.idle_since().is_some_and(|since| now.since(since) < between_stages)
+        };
+        let mut changed = Vec::new();
+        for (scope, streak) in self.restrictions.failures.open_mut(now) {
+            streak.probe.take_if(|id| !self.inventory.get(id).is_some_and(is_probing));
+            streak
+                .hosts
+                .retain(|id| self.inventory.get(id).is_some_and(|record| holds_lost_host(now, record)));
+            let is_capped = streak.hosts.len() >= scope.host_limit(self.ctx.settings.max_failed_hosts);
+            if !std::mem::replace(&mut streak.is_capped, is_capped) && is_capped {
+                error!("{}", streak.obstacle(scope).message);
+            }
+            let is_blocking = streak.is_blocking(now);
+            if std::mem::replace(&mut streak.was_blocking, is_blocking) != is_blocking
+                && let FailureScope::Creates(offering) = scope
+            {
+                changed.push(offering.clone());
+            }
+        }
+        changed.iter().for_each(|offering| EngineSync!(self).refresh_offering(now, offering));
+    }
+
+    pub(crate) fn on_stock_out(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(record) = self.inventory.get(id) else { return };
+        let class = record.offering();
+        if let Some(until) = self.restrictions.cooldowns.out_of_stock(&record.machine, now) {
+            warn!(instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), "out of stock");
+            EngineSync!(self).refresh_offering(now, &class);
+            self.effects.timers.set(until, Timer::StockOut(class));
+        }
+    }
+
+    pub(crate) fn on_unsupported(&mut self, now: UnixNanos, id: &MachineId, operation: Operation) {
+        let Some(capacity) = self.inventory.get(id).map(|record| record.machine.capacity_type) else {
+            return;
+        };
+        if self.restrictions.cooldowns.mark_unsupported(operation, capacity) {
+            warn!(
+                operation = %operation.name(), capacity_type = capacity.name(),
+                "the provider does not implement this operation; not tried again until a restart"
+            );
+            EngineSync!(self).refresh_where(now, |record| record.machine.capacity_type == capacity);
+        }
+    }
+
+    pub(crate) fn learn_shape(
+        &mut self,
+        now: UnixNanos,
+        class: Offering,
+        promised: &Resources,
+        delivered: &Resources,
+    ) {
+        let known = self.restrictions.shapes.len();
+        if !self.restrictions.shapes.delivered(class.clone(), promised, delivered) {
+            return;
+        }
+        if self.restrictions.shapes.len() > known {
+            warn!(
+                instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), %promised, %delivered,
+                "hosts of this class offer less than their slots promise; its slots now count for the smallest host"
+            );
+            self.ctx.metrics.over_advertised_shapes.inc();
+        }
+        EngineSync!(self)
+            .refresh_where(now, |record| has_no_host_yet(&record.machine) && record.offering() == class);
+    }
+}
+
+/// Whether a machine that failed an operation still costs money and serves nobody.
+fn holds_lost_host(now: UnixNanos, record: &Record) -> bool {
+    record.machine.host.is_some()
+        && (record.state() == MachineState::Failed || record.extra().withheld || record.is_cooling_down(now))
+}

@@ -1,0 +1,270 @@
+//! Applies provider records to the inventory. The provider is the source of truth, so its record overrides the local one.
+
+use std::sync::Arc;
+
+use bigfleet_proto::gate::machine::other_owner;
+use bigfleet_types::{
+    Attribution, ClusterId, Machine, MachineId, MachineState, Observed, Resources, UnixNanos,
+};
+use tracing::warn;
+
+use crate::control::effects::polls::PollScheduler;
+use crate::control::handler::handler;
+use crate::control::machines::failures::FailureHandler;
+use crate::control::machines::rollback::RollbackHandler;
+use crate::control::machines::update::MachineUpdater;
+use crate::control::state::inventory::operation::{InFlight, Operation, Poll, Stage};
+use crate::control::state::inventory::record::Offering;
+use crate::control::state::{
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Restrictions,
+    Sessions, ShortfallTracker, Tombstones,
+};
+use crate::io::Refused;
+
+/// A CONFIGURING record without a cluster, of a machine that we are not configuring.
+pub(crate) struct MissingCluster;
+
+handler! {
+    /// Adopts provider records and finishes the operations that they complete.
+    struct Observer {
+        reads { ctx: Context, sessions: Sessions }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            tombstones: Tombstones,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+            shortfalls: ShortfallTracker,
+        }
+    }
+}
+
+impl Observer<'_> {
+    /// Takes over what the provider says of a machine, and ends the operation that this completes.
+    pub(crate) fn adopt(&mut self, now: UnixNanos, reported: &Arc<Machine>) {
+        let id = &reported.id;
+        let is_known = self.inventory.get(id).is_some();
+        if other_owner(reported).is_some() || !(is_known || self.ownership.owns(reported)) {
+            self.ownership.skip(reported);
+            return RollbackHandler!(self).disown(now, id);
+        }
+        let Some(record) = self.inventory.get(id) else {
+            let lacks_cluster = reported.state == MachineState::Configuring && reported.cluster.is_none();
+            if lacks_cluster {
+                return self.reject_record(now, Some(id), &no_cluster());
+            }
+            MachineUpdater!(self).insert(now, reported.clone());
+            self.effects.needs_cycle = true;
+            return self.sync_operation(now, id, reported.state);
+        };
+        let before = record.machine.clone();
+        let Ok(merged) = merge(&before, reported) else {
+            return self.reject_record(now, Some(id), &no_cluster());
+        };
+        if let Some(machine) = merged {
+            let after = machine.state;
+            self.count_transition(record.in_flight.as_deref(), &before, &machine);
+            let owned = record.in_flight.is_some();
+            let delivery = self.delivery(id, &machine);
+            MachineUpdater!(self).change(now, id, |record| {
+                if !owned && before.state != machine.state && record.extra().cooldown_until.is_some() {
+                    // The provider moved it on its own: whatever ailed it may be over.
+                    record.extra_mut().cooldown_until = None;
+                }
+                // Another host under the same id is a repair.
+                if record.extra().node_failed && before.host != machine.host && before.state == machine.state
+                {
+                    record.extra_mut().node_failed = false;
+                }
+                record.machine = Arc::new(machine);
+            });
+            self.effects.needs_cycle |= before.state != after || !owned;
+            if let Some((class, promised, delivered)) = delivery {
+                FailureHandler!(self).learn_shape(now, class, &promised, &delivered);
+            }
+        }
+        self.sync_operation(now, id, before.state);
+    }
+
+    /// A record was refused: the last good one stays.
+    pub(crate) fn reject_record(&mut self, now: UnixNanos, id: Option<&MachineId>, refused: &Refused) {
+        self.ctx.metrics.machines_rejected.get_or_create(&[("reason", refused.reason)]).inc();
+        if !self.effects.log_limiter.allows_record(id, refused.reason, now) {
+            return;
+        }
+        warn!(
+            machine = id.map_or("", MachineId::as_str),
+            reason = refused.reason,
+            "provider record refused: {}; the last good one stays",
+            refused.message
+        );
+    }
+
+    fn count_transition(&self, in_flight: Option<&InFlight>, before: &Machine, after: &Machine) {
+        let observed = before.state.observe(after.state);
+        let rebound = after.cluster != before.cluster && before.state == after.state;
+        if observed == Observed::Unchanged && !rebound {
+            return;
+        }
+        let rolls_back = observed == Observed::Regression
+            && in_flight.is_some_and(|f| matches!(&f.stage, Stage::Poll(Poll { unconfirmed: Some(_), .. })));
+        if rolls_back {
+            return;
+        }
+        let labels = [("from", before.state.name()), ("to", after.state.name()), ("class", observed.name())];
+        self.ctx.metrics.observed_transitions.get_or_create(&labels).inc();
+        if observed == Observed::Unexpected || rebound {
+            warn!(
+                machine = %after.id, from = %before.state, to = %after.state,
+                cluster = after.cluster.as_ref().map_or("", ClusterId::as_str),
+                last_error = %after.last_error,
+                "the provider moved a machine on its own; adopted"
+            );
+        }
+    }
+
+    /// What a slot promised and its host delivers, when the host turns up.
+    fn delivery(&self, id: &MachineId, after: &Machine) -> Option<(Offering, Resources, Resources)> {
+        let record = self.inventory.get(id)?;
+        let arrives = matches!(after.state, MachineState::Idle | MachineState::Configured);
+        let promised = Some(&record.advertised)
+            .filter(|promised| !promised.is_empty() && arrives && after.state != record.state())?;
+        Some((record.offering(), promised.clone(), after.capacity().clone()))
+    }
+
+    /// Brings the operation under way in line with the machine's state.
+    fn sync_operation(&mut self, now: UnixNanos, id: &MachineId, before: MachineState) {
+        let Some(record) = self.inventory.get(id) else { return };
+        let state = record.state();
+        let in_progress = Operation::of(state);
+        if let Some(in_flight) = &record.in_flight {
+            if !matches!(in_flight.stage, Stage::Poll(_)) || in_progress == Some(in_flight.operation) {
+                return;
+            }
+            self.finish(now, id, before);
+        }
+        if let Some(operation) = in_progress {
+            PollScheduler!(self).poll_external_transition(now, id, operation);
+        }
+    }
+
+    /// The operation came to an end, good or bad.
+    fn finish(&mut self, now: UnixNanos, id: &MachineId, before: MachineState) {
+        let Some(in_flight) = self.inventory.finish_operation(id, now) else { return };
+        self.provider.breaker.ends(id);
+        self.effects.needs_cycle = true;
+        let Some(record) = self.inventory.get(id) else { return };
+        let (state, operation) = (record.state(), in_flight.operation);
+        let is_unconfirmed = matches!(&in_flight.stage, Stage::Poll(Poll { unconfirmed: Some(_), .. }));
+        if operation.state().target() == Some(state) && before == operation.state() {
+            self.on_success(now, id, &in_flight);
+        } else if state == MachineState::Failed {
+            let cause = record.machine.last_error.clone();
+            FailureHandler!(self).operation_failed(now, id, &in_flight, &cause);
+            // It rests by being Failed; what matters is that the strike counts when it comes back.
+            MachineUpdater!(self).change(now, id, |record| {
+                record.extra_mut().failures_in_a_row = record.extra().failures_in_a_row.saturating_add(1)
+            });
+        } else if operation.state().origin() == Some(state) && !is_unconfirmed {
+            FailureHandler!(self).operation_failed(
+                now,
+                id,
+                &in_flight,
+                "the provider undid the operation without an error",
+            );
+            MachineUpdater!(self).back_off(now, id);
+        }
+    }
+
+    fn on_success(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight) {
+        if self.inventory.get(id).is_some_and(|record| record.extra().failures_in_a_row > 0) {
+            MachineUpdater!(self).change(now, id, |record| {
+                record.extra_mut().failures_in_a_row = 0;
+                record.extra_mut().cooldown_until = None;
+            });
+        }
+        FailureHandler!(self).count_success(now, id, in_flight);
+        let took = now.since(in_flight.began).as_secs_f64();
+        match in_flight.operation {
+            Operation::Configure => {
+                if in_flight.work.is_some() {
+                    self.ctx.metrics.configure_phase_seconds.observe(took);
+                }
+                if let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone())
+                    && let (Some(cluster), Some(fingerprint)) =
+                        (&machine.cluster, &machine.attribution.fingerprint)
+                    && let Some(latency) = self.shortfalls.bound(now, cluster, fingerprint)
+                {
+                    self.ctx.metrics.provisioning_latency_seconds.observe(latency.as_secs_f64());
+                }
+            }
+            Operation::Drain if in_flight.work.is_some() => {
+                self.ctx.metrics.drain_phase_seconds.observe(took)
+            }
+            _ => {}
+        }
+    }
+}
+
+fn no_cluster() -> Refused {
+    Refused {
+        reason: "structural",
+        message: "cluster: must not be empty on a CONFIGURING machine that we are not configuring".to_owned(),
+    }
+}
+
+/// The record to keep: the provider's word, with our stamps where the binding is the same. `None`: nothing changed.
+pub(crate) fn merge(ours: &Machine, theirs: &Machine) -> Result<Option<Machine>, MissingCluster> {
+    let failed = theirs.state == MachineState::Failed;
+    let mut cluster = theirs.cluster.as_ref();
+    if cluster.is_none() && (failed || theirs.state == MachineState::Configuring) {
+        cluster = ours.cluster.as_ref();
+    }
+    if theirs.state.is_bound() && cluster.is_none() {
+        return Err(MissingCluster);
+    }
+    let bound = (theirs.state.is_bound() || failed) && cluster.is_some();
+    let ours_holds = bound && cluster == ours.cluster.as_ref() && !ours.attribution.is_empty();
+    let none = Attribution::default();
+    let attribution = match (bound, ours_holds) {
+        (false, _) => &none,
+        (true, true) => &ours.attribution,
+        (true, false) => &theirs.attribution,
+    };
+    let same = ours.state == theirs.state
+        && ours.price == theirs.price
+        && ours.interruption_probability == theirs.interruption_probability
+        && ours.cluster.as_ref() == cluster
+        && ours.host == theirs.host
+        && ours.capacity_type == theirs.capacity_type
+        && ours.instance_type == theirs.instance_type
+        && ours.zone == theirs.zone
+        && ours.last_error == theirs.last_error
+        && ours.attribution == *attribution
+        && ours.allocatable == theirs.allocatable
+        && ours.resources == theirs.resources
+        && ours.labels == theirs.labels;
+    if same {
+        return Ok(None);
+    }
+    // Every answer brings its own copies of texts and vectors; ours are shared with other machines.
+    let kind = if ours.is_same_kind(theirs) { ours } else { theirs };
+    Ok(Some(Machine {
+        id: ours.id.clone(),
+        state: theirs.state,
+        host: shared(&ours.host, &theirs.host),
+        cluster: shared(&ours.cluster.as_ref(), &cluster).cloned(),
+        last_error: shared(&ours.last_error, &theirs.last_error),
+        attribution: attribution.clone(),
+        ..kind.clone()
+    }))
+}
+
+/// `theirs`, by way of `ours` if they are equal.
+fn shared<T: PartialEq + Clone>(ours: &T, theirs: &T) -> T {
+    if ours == theirs { ours.clone() } else { theirs.clone() }
+}

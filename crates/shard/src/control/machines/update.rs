@@ -1,0 +1,228 @@
+//! Applies a change to a machine record and propagates it.
+//!
+//! Every change of a record goes through this handler, so that the engine, operators, quotas and watchdog always agree.
+
+use std::sync::Arc;
+
+use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, Rollback, UnixNanos};
+
+use crate::control::effects::messages::OperatorSender;
+use crate::control::handler::handler;
+use crate::control::machines::accounting::OwnershipAccounting;
+use crate::control::machines::engine_sync::EngineSync;
+use crate::control::machines::proposals::ProposalHandler;
+use crate::control::state::effects::timers::Timer;
+use crate::control::state::inventory::operation::Stage;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::placement::reports::binding;
+use crate::control::state::restrictions::cooldowns::cooldown_after;
+use crate::control::state::{
+    BufferedEngine, Context, Effects, Inventory, Ownership, Placement, Restrictions, Sessions, Tombstones,
+};
+
+/// What an operator knew before a change.
+struct Previous {
+    machine: Arc<Machine>,
+    notified_cluster: Option<ClusterId>,
+}
+
+handler! {
+    /// Changes machine records.
+    struct MachineUpdater {
+        reads { ctx: Context, restrictions: Restrictions, sessions: Sessions }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            tombstones: Tombstones,
+            placement: Placement,
+        }
+    }
+}
+
+impl MachineUpdater<'_> {
+    /// Changes a machine, and tells everyone whom it concerns.
+    pub(crate) fn change(&mut self, now: UnixNanos, id: &MachineId, edit: impl FnOnce(&mut Record)) {
+        let Some(record) = self.inventory.get(id) else { return };
+        let previous = Previous {
+            machine: record.machine.clone(),
+            notified_cluster: record.notified_cluster().cloned(),
+        };
+        self.inventory.change(id, now, edit);
+        self.propagate(now, id, Some(previous));
+    }
+
+    /// Adds a machine, and tells everyone whom it concerns.
+    pub(crate) fn insert(&mut self, now: UnixNanos, machine: Arc<Machine>) {
+        let id = machine.id.clone();
+        self.inventory.insert(machine, now);
+        self.propagate(now, &id, None);
+    }
+
+    fn propagate(&mut self, now: UnixNanos, id: &MachineId, before: Option<Previous>) {
+        OwnershipAccounting!(self).track_ownership(id);
+        EngineSync!(self).sync_machine(now, id, before.as_ref().map(|previous| &*previous.machine));
+        let Some(record) = self.inventory.get(id) else { return };
+        let (machine, state) = (record.machine.clone(), record.state());
+        let notified_cluster = record.notified_cluster().cloned();
+        let waits_for_its_cluster = state == MachineState::Idle;
+        let moved = before.as_ref().is_none_or(|previous| previous.machine.state != state);
+        if moved && state.is_transitional() {
+            let timeout = self.ctx.transition_timeout(record);
+            self.effects.timers.set(record.state_since.after(timeout), Timer::Watchdog(id.clone()));
+        }
+        if let (true, Some(since)) = (moved, record.idle_since())
+            && let Some(hold) = self.ctx.config.policy.idle_hold(machine.capacity_type)
+        {
+            self.effects.timers.set(since.after(hold), Timer::Wake);
+        }
+        let instructed = record
+            .in_flight
+            .as_deref()
+            .is_some_and(|in_flight| matches!(in_flight.stage, Stage::Instructed { .. }));
+        self.track_placement(id, before.as_ref().map(|previous| &*previous.machine), Some(&machine));
+        if let Some(cluster) = &notified_cluster
+            && !waits_for_its_cluster
+        {
+            // After an instruction this state means that the drain is off, and nothing else may say so.
+            let instructed = instructed || self.placement.proposals.is_open(cluster, id);
+            let must_notify = before.as_ref().is_none_or(|previous| {
+                let differs = !instructed && looks_different(&previous.machine, &machine);
+                previous.notified_cluster != notified_cluster || moved || differs
+            });
+            self.tombstones.forget(cluster, id);
+            if must_notify {
+                OperatorSender!(self).send_node_state(cluster, &machine, state);
+            }
+        }
+        let former = before
+            .and_then(|previous| previous.notified_cluster)
+            .filter(|former| Some(former) != notified_cluster.as_ref());
+        if let Some(former) = former {
+            let state = match state {
+                MachineState::Speculative | MachineState::Deleting | MachineState::Failed => state,
+                _ => MachineState::Idle,
+            };
+            self.end_binding(now, &former, &machine, state);
+        }
+    }
+
+    /// Propagates the removal of a record from the inventory.
+    pub(crate) fn after_removal(&mut self, now: UnixNanos, record: &Record) {
+        self.track_placement(&record.machine.id, Some(&record.machine), None);
+        if let Some(cluster) = record.notified_cluster() {
+            self.end_binding(now, cluster, &record.machine, MachineState::Speculative);
+        }
+        self.effects.needs_cycle = true;
+    }
+
+    fn end_binding(
+        &mut self,
+        now: UnixNanos,
+        cluster: &ClusterId,
+        machine: &Arc<Machine>,
+        state: MachineState,
+    ) {
+        let opened = self.sessions.opened(cluster);
+        let lost = self.tombstones.remember(now, opened, cluster, machine.clone(), state);
+        self.ctx.metrics.endings_dropped.inc_by(u64::try_from(lost).unwrap_or(u64::MAX));
+        OperatorSender!(self).send_node_state(cluster, machine, state);
+    }
+
+    /// Keeps reports, proposals and label values in step with a machine that appeared, changed or was removed.
+    fn track_placement(&mut self, id: &MachineId, before: Option<&Machine>, after: Option<&Machine>) {
+        self.placement.labels.update(before, after);
+        let (former, present) = (before.and_then(binding), after.and_then(binding));
+        let configured = after.is_some_and(|machine| machine.state == MachineState::Configured);
+        // A provider can be seen to go from one binding straight to the next in the same cluster.
+        let rejoins = after.is_some_and(|machine| machine.state == MachineState::Configuring)
+            && before.is_some_and(|machine| machine.state != MachineState::Configuring);
+        if former != present || rejoins {
+            if let Some(cluster) = former {
+                self.placement.reports.binding_changed(cluster, id, false);
+            }
+            if let Some(cluster) = present {
+                self.placement.reports.binding_changed(cluster, id, before.is_some());
+            }
+        }
+        if let Some(cluster) = former.filter(|_| !configured || former != present) {
+            ProposalHandler!(self).machine_left(cluster, id);
+        }
+        if let Some(cluster) = present.filter(|_| configured) {
+            // For bindings that were made without a bootstrap request.
+            self.placement.reports.binding_known(cluster, id, self.sessions.position_of(cluster));
+        }
+    }
+
+    pub(crate) fn set_state(&mut self, now: UnixNanos, id: &MachineId, state: MachineState) {
+        self.change(now, id, |record| record.machine = with_state(&record.machine, state));
+    }
+
+    /// Undoes a transition that the provider is known not to have taken.
+    pub(crate) fn roll_back_state(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(record) = self.inventory.get(id) else { return };
+        let Ok(origin) = record.state().roll_back(Rollback) else { return };
+        self.change(now, id, |record| record.machine = with_state(&record.machine, origin));
+    }
+
+    /// A failed operation: the machine rests.
+    pub(crate) fn back_off(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(record) = self.inventory.get(id) else { return };
+        let failures_in_a_row = record.extra().failures_in_a_row.saturating_add(1);
+        self.cool_down(now, id, failures_in_a_row, now.after(cooldown_after(failures_in_a_row)));
+    }
+
+    /// Withholds a machine until a time.
+    pub(crate) fn cool_down(
+        &mut self,
+        now: UnixNanos,
+        id: &MachineId,
+        failures_in_a_row: u32,
+        until: UnixNanos,
+    ) {
+        self.change(now, id, |record| {
+            record.extra_mut().failures_in_a_row = failures_in_a_row;
+            record.extra_mut().cooldown_until =
+                Some(record.extra().cooldown_until.map_or(until, |known| known.max(until)));
+        });
+        self.effects.timers.set(until, Timer::Cooldown(id.clone()));
+    }
+
+    /// A cool-down may be over.
+    pub(crate) fn end_cooldown(&mut self, now: UnixNanos, id: &MachineId) {
+        let over = |record: &Record| record.extra().cooldown_until.is_some_and(|until| until <= now);
+        if self.inventory.get(id).is_some_and(over) {
+            self.change(now, id, |record| record.extra_mut().cooldown_until = None);
+            self.effects.needs_cycle = true;
+        }
+    }
+}
+
+/// The machine in another state; what the state cannot have is gone.
+pub(crate) fn with_state(machine: &Arc<Machine>, state: MachineState) -> Arc<Machine> {
+    let mut machine = Machine::clone(machine);
+    machine.state = state;
+    if !state.is_bound() && state != MachineState::Failed {
+        machine.cluster = None;
+        machine.attribution = Attribution::default();
+        machine.last_error = Arc::default();
+    }
+    if matches!(state, MachineState::Speculative | MachineState::Creating) {
+        machine.host = None;
+    }
+    Arc::new(machine)
+}
+
+/// Whether a same-state change matters to an operator.
+fn looks_different(before: &Machine, after: &Machine) -> bool {
+    before.labels != after.labels
+        || before.capacity() != after.capacity()
+        || before.host != after.host
+        || before.last_error != after.last_error
+        || before.instance_type != after.instance_type
+        || before.zone != after.zone
+        || before.capacity_type != after.capacity_type
+        || before.price != after.price
+        || before.interruption_probability != after.interruption_probability
+}

@@ -1,0 +1,45 @@
+//! Layer 1: the data of the core, in the groups that handlers borrow. Nothing here calls a handler.
+
+pub(super) mod audits;
+pub(super) mod backoff;
+pub(super) mod config;
+pub(super) mod context;
+pub(super) mod demand;
+pub(super) mod dispatch;
+pub(super) mod effects;
+pub(super) mod inventory;
+pub(super) mod obstacle;
+pub(super) mod operators;
+pub(super) mod ownership;
+pub(super) mod placement;
+pub(super) mod provider;
+pub(super) mod reconcile;
+pub(super) mod restrictions;
+pub(super) mod results;
+pub(super) mod schedule;
+pub(super) mod sent;
+pub(super) mod sessions;
+pub(super) mod settings;
+pub(super) mod shortfalls;
+pub(super) mod tombstones;
+pub(super) mod transition_buffer;
+
+pub(super) use audits::Audits;
+pub(super) use context::Context;
+pub(super) use demand::Demand;
+pub(super) use dispatch::Dispatch;
+pub(super) use effects::Effects;
+pub(super) use inventory::Inventory;
+pub(super) use operators::Operators;
+pub(super) use ownership::Ownership;
+pub(super) use placement::Placement;
+pub(super) use provider::Provider;
+pub(super) use reconcile::Reconcile;
+pub(super) use restrictions::Restrictions;
+pub(super) use results::CycleResults;
+pub(super) use schedule::CycleSchedule;
+pub(super) use sent::SentCaches;
+pub(super) use sessions::Sessions;
+pub(super) use shortfalls::ShortfallTracker;
+pub(super) use tombstones::Tombstones;
+pub(super) use transition_buffer::BufferedEngine;

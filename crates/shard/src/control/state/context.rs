@@ -1,0 +1,90 @@
+//! Configuration, metrics and run mode: state that every handler may read and only `Control` changes.
+
+use std::time::Duration;
+
+use bigfleet_types::MachineState;
+use prometheus_client::registry::Registry;
+
+use crate::control::state::config::Config;
+use crate::control::state::inventory::operation::InFlight;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::settings::Settings;
+use crate::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
+
+/// The shortest pause after a refusal, so that a `reclaim_after` of zero does not repeat a proposal in every cycle.
+const MIN_REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+const MIN_DRAIN_TIMEOUT: Duration = Duration::from_secs(900);
+
+/// The read-only environment of the handlers.
+pub(crate) struct Context {
+    pub(crate) config: Config,
+    pub(crate) settings: Settings,
+    pub(crate) metrics: Metrics,
+    pub(crate) placement_metrics: PlacementMetrics,
+    pub(crate) safety_metrics: SafetyMetrics,
+    /// The number of the current or last cycle; 0 before the first.
+    pub(crate) cycle: u64,
+    /// Whether the PAUSE file exists.
+    pub(crate) pause_file: bool,
+    pub(crate) stopping: bool,
+}
+
+impl Context {
+    pub(crate) fn new(config: Config, metrics: Metrics) -> Self {
+        Self {
+            settings: Settings::default().defer_to(&config.stuck),
+            config,
+            metrics,
+            placement_metrics: PlacementMetrics::register(&mut Registry::default()),
+            safety_metrics: SafetyMetrics::register(&mut Registry::default()),
+            cycle: 0,
+            pause_file: false,
+            stopping: false,
+        }
+    }
+
+    /// Whether actuation is paused, by flag or by file.
+    pub(crate) fn is_paused(&self) -> bool {
+        self.config.actuation_paused || self.pause_file
+    }
+
+    /// What to add to a message about fencing when concurrent calls may be the cause.
+    pub(crate) fn fencing_hint(&self) -> &'static str {
+        if self.config.execute_concurrency <= 1 {
+            return "";
+        }
+        "; if no other process of this shard runs, the provider probably keeps one fencing mark per shard instead of one \
+         per machine: start the shard with --execute-concurrency=1"
+    }
+
+    pub(crate) fn workers(&self) -> usize {
+        usize::try_from(self.config.execute_concurrency.max(1)).unwrap_or(usize::MAX)
+    }
+
+    /// How long the machine may stay in its transition.
+    pub(crate) fn transition_timeout(&self, record: &Record) -> Duration {
+        let state = record.state();
+        let of_type = self.settings.stuck_after_by_type.get(&(record.machine.capacity_type, state));
+        let limit = of_type.copied().unwrap_or_else(|| self.config.stuck.of(state));
+        if state != MachineState::Draining {
+            return limit;
+        }
+        self.drain_grace(record.in_flight.as_deref()).saturating_add(limit).max(MIN_DRAIN_TIMEOUT)
+    }
+
+    pub(crate) fn drain_grace(&self, in_flight: Option<&InFlight>) -> Duration {
+        let given = in_flight.and_then(|in_flight| in_flight.work.as_ref()).map(|work| work.action.grace);
+        given.unwrap_or(self.config.policy.reclaim_grace)
+    }
+
+    pub(crate) fn pause_after_refusal(&self) -> Duration {
+        self.config.policy.reclaim_after.max(MIN_REFUSAL_PAUSE)
+    }
+
+    /// Counts what was odd about a record.
+    pub(crate) fn count_violations(&self, violations: &[&'static str]) {
+        for kind in violations {
+            self.metrics.provider_contract_violations.get_or_create(&[("kind", *kind)]).inc();
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Actions that are decided and not yet started. Every cycle replaces them all.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use bigfleet_engine::{Action, ActionKind};
+use bigfleet_types::{ClusterId, MachineId};
+
+use crate::control::state::inventory::operation::Work;
+
+/// Names an action across cycles.
+pub type WorkKey = (MachineId, ActionKind, Option<ClusterId>);
+
+pub(crate) fn work_key(action: &Action) -> WorkKey {
+    (action.machine.clone(), action.kind, action.cluster.clone())
+}
+
+/// The action queue.
+#[derive(Debug, Default)]
+pub(crate) struct Queue {
+    preempts: KindQueue,
+    acquisitions: KindQueue,
+    releases: KindQueue,
+    /// Whether the action before was a release: releases and others take turns.
+    after_release: bool,
+}
+
+/// Actions of one kind in the engine's order. Those of a cluster whose operator is busy are set aside once, so that taking
+/// an action never searches the line.
+#[derive(Debug, Default)]
+struct KindQueue {
+    waiting: VecDeque<Work>,
+    /// By cluster, each with its position in the line. All of them precede `waiting`.
+    parked: BTreeMap<ClusterId, VecDeque<(u64, Work)>>,
+    /// Parked clusters whose operator has answered since, by the position of their first action.
+    resumed: BTreeSet<(u64, ClusterId)>,
+    position: u64,
+    len: usize,
+}
+
+impl KindQueue {
+    fn next(&mut self, is_busy: impl Fn(&ClusterId) -> bool) -> Option<Work> {
+        while let Some((_, cluster)) = self.resumed.pop_first() {
+            let Some(parked) = self.parked.get_mut(&cluster).filter(|_| !is_busy(&cluster)) else { continue };
+            let Some((_, work)) = parked.pop_front() else { continue };
+            self.resume(&cluster);
+            self.len -= 1;
+            return Some(work);
+        }
+        while let Some(work) = self.waiting.pop_front() {
+            self.position += 1;
+            match work.action.cluster.as_ref().filter(|cluster| is_busy(cluster)) {
+                Some(cluster) => {
+                    self.parked.entry(cluster.clone()).or_default().push_back((self.position, work))
+                }
+                None => {
+                    self.len -= 1;
+                    return Some(work);
+                }
+            }
+        }
+        None
+    }
+
+    fn resume(&mut self, cluster: &ClusterId) {
+        if let Some((position, _)) = self.parked.get(cluster).and_then(VecDeque::front) {
+            self.resumed.insert((*position, cluster.clone()));
+        }
+    }
+}
+
+impl Queue {
+    /// Replaces all actions by those of a cycle, in its order.
+    pub(crate) fn replace(&mut self, works: impl Iterator<Item = Work>) {
+        self.clear();
+        for work in works {
+            let queue = match work.kind() {
+                ActionKind::Preempt => &mut self.preempts,
+                ActionKind::Bootstrap | ActionKind::Provision => &mut self.acquisitions,
+                ActionKind::Reclaim | ActionKind::Delete => &mut self.releases,
+            };
+            queue.waiting.push_back(work);
+            queue.len += 1;
+        }
+    }
+
+    pub(crate) fn clear(&mut self) {
+        *self = Self { after_release: self.after_release, ..Self::default() };
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.preempts.len + self.acquisitions.len + self.releases.len
+    }
+
+    /// The cluster's operator has one request less to answer.
+    pub(crate) fn resume(&mut self, cluster: &ClusterId) {
+        [&mut self.preempts, &mut self.acquisitions, &mut self.releases]
+            .into_iter()
+            .for_each(|queue| queue.resume(cluster));
+    }
+
+    /// The next action: Preempts, then acquisitions in the order of their Needs. While `releases_first` holds, releases take
+    /// turns with them. `is_busy` says whether an action of a kind has to wait for a cluster's operator.
+    pub(crate) fn next(
+        &mut self,
+        releases_first: bool,
+        is_busy: impl Fn(ActionKind, &ClusterId) -> bool,
+    ) -> Option<Work> {
+        let take = |queue: &mut KindQueue, kind| queue.next(|cluster| is_busy(kind, cluster));
+        let others = self.preempts.len + self.acquisitions.len > 0;
+        if releases_first
+            && !(others && self.after_release)
+            && let Some(release) = take(&mut self.releases, ActionKind::Reclaim)
+        {
+            self.after_release = true;
+            return Some(release);
+        }
+        self.after_release = false;
+        take(&mut self.preempts, ActionKind::Preempt)
+            .or_else(|| take(&mut self.acquisitions, ActionKind::Bootstrap))
+            .or_else(|| take(&mut self.releases, ActionKind::Reclaim))
+    }
+}

@@ -1,0 +1,50 @@
+//! Pending effects: outputs for the shell, timers and the request for another cycle.
+
+pub(crate) mod audit_trail;
+pub(crate) mod log_limiter;
+pub(crate) mod timers;
+
+use std::collections::VecDeque;
+
+use bigfleet_proto::v1alpha1::ShardMessage;
+use bigfleet_proto::v1alpha1::shard_message::Payload;
+use bigfleet_types::chance::Chance;
+
+use self::audit_trail::AuditTrail;
+use self::log_limiter::LogLimiter;
+use self::timers::Timers;
+use crate::io::{Lane, Output, SessionId};
+
+/// What handlers have asked for and has not happened yet.
+pub(crate) struct Effects {
+    pub(crate) outputs: VecDeque<Output>,
+    pub(crate) timers: Timers,
+    /// Set when something changed that the next cycle must see. Cleared just before the engine decides.
+    pub(crate) needs_cycle: bool,
+    pub(crate) audit_trail: AuditTrail,
+    pub(crate) log_limiter: LogLimiter,
+    rng: Box<dyn Chance>,
+}
+
+impl Effects {
+    pub(crate) fn new(rng: Box<dyn Chance>) -> Self {
+        Self {
+            outputs: VecDeque::new(),
+            timers: Timers::default(),
+            needs_cycle: false,
+            audit_trail: AuditTrail::default(),
+            log_limiter: LogLimiter::default(),
+            rng,
+        }
+    }
+
+    pub(crate) fn new_request_id(&mut self) -> String {
+        format!("{:016x}", self.rng.next_u64())
+    }
+
+    /// Sends a frame that must not get lost.
+    pub(crate) fn send(&mut self, session: SessionId, payload: Payload) {
+        let message = Box::new(ShardMessage { payload: Some(payload) });
+        self.outputs.push_back(Output::Send { session, lane: Lane::Fifo, message });
+    }
+}

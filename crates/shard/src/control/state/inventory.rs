@@ -1,0 +1,255 @@
+//! All machines, with the indexes and gauges that every change keeps up to date.
+
+pub(crate) mod capacity_counts;
+pub(crate) mod gauges;
+pub(crate) mod operation;
+pub(crate) mod record;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::RandomState;
+use std::sync::Arc;
+
+use bigfleet_engine::Handle;
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
+use hashbrown::HashMap;
+
+use self::capacity_counts::CapacityCounts;
+use self::gauges::InventoryGauges;
+use self::operation::{InFlight, Operation, Stage, Work};
+use self::record::Record;
+use crate::metrics::Metrics;
+
+/// The inventory.
+#[derive(Debug, Default)]
+pub(crate) struct Inventory {
+    records: HashMap<MachineId, Box<Record>, RandomState>,
+    indexes: Indexes,
+    in_flight: BTreeSet<MachineId>,
+    /// Machines of which the next List is to be heard although it says what the one before said.
+    unverified: BTreeSet<MachineId>,
+    generation: u64,
+}
+
+/// What follows from the records alone.
+#[derive(Debug, Default)]
+struct Indexes {
+    by_cluster: BTreeMap<ClusterId, BTreeSet<MachineId>>,
+    configured: BTreeMap<ClusterId, usize>,
+    capacity_counts: CapacityCounts,
+    gauges: InventoryGauges,
+}
+
+impl Inventory {
+    pub(crate) fn get(&self, id: &MachineId) -> Option<&Record> {
+        self.records.get(id).map(|record| &**record)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    /// All records, in no particular order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&MachineId, &Record)> {
+        self.records.iter().map(|(id, record)| (id, &**record))
+    }
+
+    /// So many more records are to come.
+    pub(crate) fn reserve(&mut self, more: usize) {
+        self.records.reserve(more);
+    }
+
+    /// Moves on with every change: what was known at one value may be stale at a later one.
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    /// Machines by what they are.
+    pub(crate) fn capacity_counts(&self) -> &CapacityCounts {
+        &self.indexes.capacity_counts
+    }
+
+    /// Frees what vanished machines left behind.
+    pub(crate) fn sweep(&mut self) {
+        self.indexes.capacity_counts.sweep();
+    }
+
+    /// Counts of machines.
+    pub(crate) fn gauges(&self) -> &InventoryGauges {
+        &self.indexes.gauges
+    }
+
+    /// Writes the gauges.
+    pub(crate) fn publish(&mut self, metrics: &Metrics) {
+        self.indexes.gauges.publish(metrics);
+    }
+
+    /// Machines of which a cluster's operator hears, by id.
+    pub(crate) fn of(&self, cluster: &ClusterId) -> impl Iterator<Item = &MachineId> {
+        self.indexes.by_cluster.get(cluster).into_iter().flatten()
+    }
+
+    /// Configured machines of a cluster.
+    pub(crate) fn configured(&self, cluster: &ClusterId) -> usize {
+        self.indexes.configured.get(cluster).copied().unwrap_or(0)
+    }
+
+    /// Clusters with Configured machines, by id.
+    pub(crate) fn configured_clusters(&self) -> impl Iterator<Item = &ClusterId> {
+        self.indexes.configured.keys()
+    }
+
+    /// What the last List said of a machine is not what we hold, or we do not know.
+    pub(crate) fn mark_unverified(&mut self, id: &MachineId) {
+        self.unverified.insert(id.clone());
+    }
+
+    /// What the last List said of a machine is what we hold.
+    pub(crate) fn mark_verified(&mut self, id: &MachineId) {
+        self.unverified.remove(id);
+    }
+
+    /// Machines of which this List is to be heard whatever it says.
+    pub(crate) fn take_unverified(&mut self) -> BTreeSet<MachineId> {
+        std::mem::take(&mut self.unverified)
+    }
+
+    /// Machines with an operation under way, by id.
+    pub(crate) fn in_flight(&self) -> impl Iterator<Item = (&MachineId, &InFlight)> {
+        self.in_flight.iter().filter_map(|id| Some((id, self.records.get(id)?.in_flight.as_deref()?)))
+    }
+
+    /// How many machines have an operation under way.
+    pub(crate) fn in_flight_count(&self) -> usize {
+        self.in_flight.len()
+    }
+
+    /// Adds a machine that is not there yet.
+    pub(crate) fn insert(&mut self, machine: Arc<Machine>, now: UnixNanos) {
+        self.generation += 1;
+        let id = machine.id.clone();
+        let record = Box::new(Record::new(machine, now, self.generation));
+        self.indexes.count(&id, &record, 1);
+        self.unverified.insert(id.clone());
+        self.records.insert(id, record);
+    }
+
+    /// Changes a record; side tables follow a change of state.
+    pub(crate) fn change(&mut self, id: &MachineId, now: UnixNanos, edit: impl FnOnce(&mut Record)) {
+        let Some(record) = self.records.get_mut(id) else { return };
+        self.indexes.count(id, record, -1);
+        let before = record.state();
+        edit(record);
+        if record.state() != before {
+            record.entered(before, now);
+        }
+        record.compact();
+        self.generation += 1;
+        record.changed = self.generation;
+        self.indexes.count(id, record, 1);
+        self.unverified.insert(id.clone());
+    }
+
+    /// Notes what the engine knows a machine by, which is no change of the machine.
+    pub(crate) fn set_handle(&mut self, id: &MachineId, handle: Option<Handle>) {
+        if let Some(record) = self.records.get_mut(id) {
+            record.handle = handle;
+        }
+    }
+
+    /// Takes a machine out.
+    pub(crate) fn remove(&mut self, id: &MachineId) -> Option<Box<Record>> {
+        let record = self.records.remove(id)?;
+        self.indexes.count(id, &record, -1);
+        self.in_flight.remove(id);
+        self.unverified.insert(id.clone());
+        self.generation += 1;
+        Some(record)
+    }
+
+    /// The operation under way.
+    pub(crate) fn in_flight_mut(&mut self, id: &MachineId) -> Option<&mut InFlight> {
+        self.records.get_mut(id)?.in_flight.as_deref_mut()
+    }
+
+    /// Begins an operation, or replaces it.
+    pub(crate) fn set_in_flight(&mut self, id: &MachineId, in_flight: InFlight) {
+        if let Some(record) = self.records.get_mut(id) {
+            record.in_flight = Some(Box::new(in_flight));
+            self.in_flight.insert(id.clone());
+        }
+    }
+
+    /// Ends an operation.
+    pub(crate) fn finish_operation(&mut self, id: &MachineId, now: UnixNanos) -> Option<InFlight> {
+        self.in_flight.remove(id);
+        let record = self.records.get_mut(id)?;
+        let in_flight = record.in_flight.take()?;
+        self.unverified.insert(id.clone());
+        record.settled = now;
+        Some(*in_flight)
+    }
+
+    /// One machine as the core knows it.
+    pub(crate) fn machine(&self, id: &MachineId) -> Option<&Machine> {
+        self.get(id).map(|record| &*record.machine)
+    }
+
+    pub(crate) fn get_by_str(&self, id: &str) -> Option<&Record> {
+        self.get(&MachineId::trusted(id))
+    }
+
+    /// The engine does not keep the cluster of every machine in transition.
+    pub(crate) fn clusters_of_in_flight(&self) -> BTreeMap<MachineId, ClusterId> {
+        let moving = self.in_flight().filter_map(|(id, _)| self.machine(id));
+        moving.filter_map(|machine| Some((machine.id.clone(), machine.cluster.clone()?))).collect()
+    }
+
+    pub(crate) fn start_operation(
+        &mut self,
+        now: UnixNanos,
+        id: &MachineId,
+        operation: Operation,
+        work: Work,
+    ) {
+        // Replaced before anyone looks: every path sends a call or asks an operator next.
+        let stage = Stage::Instructed { instruction: String::new() };
+        self.set_in_flight(
+            id,
+            InFlight {
+                operation,
+                work: Some(Box::new(work)),
+                stage,
+                began: now,
+                deadline: now,
+                operation_id: String::new(),
+                reissued: false,
+            },
+        );
+    }
+}
+
+impl Indexes {
+    /// Adds (`sign` 1) or takes away (`sign` -1) a record.
+    fn count(&mut self, id: &MachineId, record: &Record, sign: i64) {
+        self.gauges.count(record, sign);
+        self.capacity_counts.count(record, sign > 0);
+        if let Some(cluster) = record.notified_cluster() {
+            let ids = self.by_cluster.entry(cluster.clone()).or_default();
+            if sign > 0 {
+                ids.insert(id.clone());
+            } else {
+                ids.remove(id);
+            }
+            if ids.is_empty() {
+                self.by_cluster.remove(cluster);
+            }
+        }
+        if let (MachineState::Configured, Some(cluster)) = (record.state(), &record.machine.cluster) {
+            let count = self.configured.entry(cluster.clone()).or_default();
+            *count = if sign > 0 { *count + 1 } else { count.saturating_sub(1) };
+            if *count == 0 {
+                self.configured.remove(cluster);
+            }
+        }
+    }
+}

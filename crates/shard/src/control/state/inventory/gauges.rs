@@ -1,0 +1,152 @@
+//! Gauges over the inventory, kept up to date change by change.
+
+use std::collections::BTreeMap;
+
+use bigfleet_types::{CapacityType, MachineState, PenaltyBucket, StampedPenalty};
+
+use crate::control::state::inventory::record::Record;
+use crate::convert::dollars;
+use crate::metrics::Metrics;
+
+/// Label values of penalty buckets; index 0 is a machine or row without one.
+pub(crate) const BUCKETS: [&str; 28] = [
+    "unspecified",
+    "0",
+    "0.5",
+    "1",
+    "2",
+    "4",
+    "8",
+    "16",
+    "32",
+    "64",
+    "128",
+    "256",
+    "512",
+    "1024",
+    "2048",
+    "4096",
+    "8192",
+    "16384",
+    "32768",
+    "65536",
+    "131072",
+    "262144",
+    "524288",
+    "1048576",
+    "2097152",
+    "4194304",
+    "8388608",
+    "pinned",
+];
+
+type GaugeKey = (MachineState, CapacityType, usize);
+
+/// Counts and sums over all records.
+#[derive(Debug, Default)]
+pub(crate) struct InventoryGauges {
+    pub(crate) machines: BTreeMap<GaugeKey, i64>,
+    pub(crate) price: BTreeMap<(MachineState, CapacityType), i128>,
+    risk: BTreeMap<CapacityType, i128>,
+    failed: BTreeMap<&'static str, i64>,
+    stuck: BTreeMap<&'static str, i64>,
+    unattributed: i64,
+    cooling: i64,
+    awaiting_repair: i64,
+    failed_hosts: i64,
+    changed: bool,
+}
+
+fn bucket(penalty: Option<StampedPenalty>) -> usize {
+    let Some(penalty) = penalty else { return 0 };
+    let fits = |bucket: &PenaltyBucket| StampedPenalty::from(*bucket) >= penalty;
+    usize::from(PenaltyBucket::all().find(fits).unwrap_or(PenaltyBucket::PINNED).number())
+}
+
+impl InventoryGauges {
+    /// Adds (`sign` 1) or takes away (`sign` -1) a record.
+    pub(crate) fn count(&mut self, record: &Record, sign: i64) {
+        let machine = &record.machine;
+        let (state, capacity) = (machine.state, machine.capacity_type);
+        let penalty = machine.attribution.interruption;
+        let weight = i128::from(sign);
+        *self.machines.entry((state, capacity, bucket(penalty))).or_default() += sign;
+        *self.price.entry((state, capacity)).or_default() += weight * i128::from(machine.price.nano());
+        if let (true, Some(StampedPenalty::Finite(dollars))) = (state.is_bound(), penalty) {
+            let probability = i128::from(machine.interruption_probability.nano());
+            let risk = i128::from(dollars.nano()) * probability / 1_000_000_000;
+            *self.risk.entry(capacity).or_default() += weight * risk;
+        }
+        if state == MachineState::Failed {
+            self.failed_hosts += sign * i64::from(machine.host.is_some());
+            *self
+                .failed
+                .entry(record.extra().failed_from.map_or("unknown", MachineState::name))
+                .or_default() += sign;
+        }
+        if record.extra().stuck {
+            *self.stuck.entry(state.name()).or_default() += sign;
+        }
+        if state.is_bound() && machine.attribution.is_empty() {
+            self.unattributed += sign;
+        }
+        if record.extra().cooldown_until.is_some() {
+            self.cooling += sign;
+        }
+        if record.extra().node_failed && state == MachineState::Idle {
+            self.awaiting_repair += sign;
+        }
+        self.changed = true;
+    }
+
+    /// Machines in a state.
+    pub(crate) fn in_state(&self, state: MachineState) -> usize {
+        let cells = self.machines.iter().filter(|((s, _, _), _)| *s == state);
+        cells.map(|(_, n)| usize::try_from(*n).unwrap_or(0)).sum()
+    }
+
+    /// Idle machines whose node failed.
+    pub(crate) fn awaiting_repair(&self) -> i64 {
+        self.awaiting_repair
+    }
+
+    /// Failed machines that hold a host.
+    pub(crate) fn failed_hosts(&self) -> i64 {
+        self.failed_hosts
+    }
+
+    /// Machines in a cool-down.
+    pub(crate) fn cooling(&self) -> i64 {
+        self.cooling
+    }
+
+    /// Writes the gauges; cells that emptied are written as zero.
+    pub(crate) fn publish(&mut self, metrics: &Metrics) {
+        if !std::mem::take(&mut self.changed) {
+            return;
+        }
+        for ((state, capacity, bucket), count) in &self.machines {
+            let labels = [
+                ("state", state.name()),
+                ("capacity_type", capacity.name()),
+                ("interruption_penalty_bucket", BUCKETS[*bucket]),
+            ];
+            metrics.inventory_machines.get_or_create(&labels).set(*count);
+        }
+        for ((state, capacity), nano) in &self.price {
+            let labels = [("state", state.name()), ("capacity_type", capacity.name())];
+            metrics.capacity_dollars_per_hour.get_or_create(&labels).set(dollars(*nano));
+        }
+        for (capacity, nano) in &self.risk {
+            let labels = [("capacity_type", capacity.name())];
+            metrics.expected_interruption_dollars_per_hour.get_or_create(&labels).set(dollars(*nano));
+        }
+        for (cause, count) in &self.failed {
+            metrics.failed_machines.get_or_create(&[("cause", *cause)]).set(*count);
+        }
+        for (state, count) in &self.stuck {
+            metrics.stuck_transitions.get_or_create(&[("state", *state)]).set(*count);
+        }
+        metrics.unattributed_bound_machines.set(self.unattributed);
+    }
+}

@@ -1,0 +1,137 @@
+//! Operations under way: at most one a machine, each an explicit little state machine.
+
+use std::hash::Hash;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_engine::{Action, ActionKind};
+use bigfleet_types::{ClusterId, MachineState, Need, NeedKey, UnixNanos};
+
+use crate::io::CallId;
+
+/// The four lifecycle operations.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Operation {
+    Create,
+    Configure,
+    Drain,
+    Delete,
+}
+
+impl Operation {
+    /// The name of the provider call.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Create => "Create",
+            Self::Configure => "Configure",
+            Self::Drain => "Drain",
+            Self::Delete => "Delete",
+        }
+    }
+
+    /// The state that a machine has during the operation.
+    pub(crate) fn state(self) -> MachineState {
+        match self {
+            Self::Create => MachineState::Creating,
+            Self::Configure => MachineState::Configuring,
+            Self::Drain => MachineState::Draining,
+            Self::Delete => MachineState::Deleting,
+        }
+    }
+
+    /// The outcome label for an error of this operation.
+    pub(crate) fn error_outcome(self) -> &'static str {
+        if self == Self::Configure { "configure_error" } else { "transition_error" }
+    }
+
+    /// The operation that a machine in this state is in.
+    pub(crate) fn of(state: MachineState) -> Option<Self> {
+        match state {
+            MachineState::Creating => Some(Self::Create),
+            MachineState::Configuring => Some(Self::Configure),
+            MachineState::Draining => Some(Self::Drain),
+            MachineState::Deleting => Some(Self::Delete),
+            _ => None,
+        }
+    }
+}
+
+/// What the engine wanted, as the worker keeps it.
+#[derive(Debug, Clone)]
+pub(crate) struct Work {
+    pub(crate) action: Action,
+    pub(crate) decided_cycle: u64,
+    /// For its audit records; set when it starts.
+    pub(crate) started: Option<Arc<crate::audit::Started>>,
+}
+
+impl Work {
+    /// An action that has not started.
+    pub(crate) fn new(action: Action, decided_cycle: u64) -> Self {
+        Self { action, decided_cycle, started: None }
+    }
+
+    pub(crate) fn kind(&self) -> ActionKind {
+        self.action.kind
+    }
+
+    /// Cluster, Need and key of an acquisition.
+    pub(crate) fn target(&self) -> Option<(&ClusterId, &Arc<Need>, &NeedKey)> {
+        Some((self.action.cluster.as_ref()?, self.action.need.as_ref()?, self.action.need_key.as_ref()?))
+    }
+}
+
+/// One operation under way.
+#[derive(Debug, Clone)]
+pub(crate) struct InFlight {
+    pub(crate) operation: Operation,
+    /// `None`: the provider reports a transition that this process did not start.
+    pub(crate) work: Option<Box<Work>>,
+    pub(crate) stage: Stage,
+    /// When this operation began.
+    pub(crate) began: UnixNanos,
+    /// When the present wait of the stages `Blob` and `Instructed` is over.
+    pub(crate) deadline: UnixNanos,
+    pub(crate) operation_id: String,
+    /// The watchdog has sent the call once more.
+    pub(crate) reissued: bool,
+}
+
+/// Where an operation stands.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// Waiting for the operator's blob.
+    Blob { request: String, asked: UnixNanos, again: bool },
+    /// Waiting for the operator to begin the drain.
+    Instructed { instruction: String },
+    /// Waiting for a free worker, or for the provider's acknowledgement.
+    Call { call: CallId },
+    /// Watching it by Get.
+    Poll(Poll),
+}
+
+/// A watch by Get.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Poll {
+    /// The Get on its way.
+    pub(crate) get: Option<CallId>,
+    /// The next pause between Gets.
+    pub(crate) pause: Duration,
+    /// The next Get is listed in the queue under this time.
+    pub(crate) due: UnixNanos,
+    /// The provider refused the operation or did not answer: if it shows the state before, nothing happened.
+    pub(crate) unconfirmed: Option<Unconfirmed>,
+    /// The last answer did not know the machine. One such answer may be a read that lags behind a write.
+    pub(crate) unknown: bool,
+}
+
+/// Why the outcome of a call is in doubt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unconfirmed {
+    /// The provider said no.
+    Refused,
+    /// The provider did not know the machine.
+    NotFound,
+    /// The provider did not answer.
+    NoAnswer,
+}

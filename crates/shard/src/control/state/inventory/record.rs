@@ -1,0 +1,144 @@
+//! What the shard knows of one machine.
+
+use std::sync::{Arc, LazyLock};
+
+use bigfleet_engine::{Handle, Purpose};
+use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Resources, UnixNanos};
+
+use crate::control::state::inventory::operation::InFlight;
+
+/// One machine: the provider's record and what the shard adds to it. Kept small, for a shard has 500,000.
+#[derive(Debug, Clone)]
+pub(crate) struct Record {
+    pub(crate) machine: Arc<Machine>,
+    /// What the engine knows it by, once it has heard of it.
+    pub(crate) handle: Option<Handle>,
+    pub(crate) state_since: UnixNanos,
+    /// The local generation of its last change.
+    pub(crate) changed: u64,
+    /// The local generation of its first sight.
+    pub(crate) inserted: u64,
+    /// When an operation of ours on it last ended; the earliest time if none did.
+    pub(crate) settled: UnixNanos,
+    /// From Create, or first sight, to Configured: what the machine promised. Empty at other times.
+    pub(crate) advertised: Resources,
+    pub(crate) in_flight: Option<Box<InFlight>>,
+    /// `None` while all of it has its default.
+    extra: Option<Box<Extra>>,
+}
+
+/// The part of a [`Record`] that few machines have.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Extra {
+    /// Creating machines: for which Need.
+    pub(crate) created_for: Option<NeedKey>,
+    /// Idle machines: the cluster that saw it being created.
+    pub(crate) meant_for: Option<ClusterId>,
+    /// Draining machines: why.
+    pub(crate) purpose: Purpose,
+    /// Failed machines: what they were doing.
+    pub(crate) failed_from: Option<MachineState>,
+    /// Operations that failed in a row.
+    pub(crate) failures_in_a_row: u32,
+    /// Withheld until then.
+    pub(crate) cooldown_until: Option<UnixNanos>,
+    /// In one transition for longer than its limit.
+    pub(crate) stuck: bool,
+    /// Stuck for so long that the engine is not to count on it.
+    pub(crate) withheld: bool,
+    /// Draining or Idle after its node was reported FAILED: not to be acquired until it is deleted or repaired.
+    pub(crate) node_failed: bool,
+}
+
+static NO_EXTRA: LazyLock<Extra> = LazyLock::new(Extra::default);
+
+/// An offering, whose machines run out together: (instance type, zone, capacity type).
+pub(crate) type Offering = (Arc<str>, Arc<str>, CapacityType);
+
+pub(crate) fn offering_of(machine: &Machine) -> Offering {
+    (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type)
+}
+
+impl Record {
+    pub(crate) fn new(machine: Arc<Machine>, now: UnixNanos, generation: u64) -> Self {
+        let state = machine.state;
+        let joins_later =
+            matches!(state, MachineState::Creating | MachineState::Idle | MachineState::Configuring);
+        let unknown_drain = || Box::new(Extra { purpose: Purpose::Unknown, ..Extra::default() });
+        Self {
+            handle: None,
+            state_since: now,
+            changed: generation,
+            inserted: generation,
+            settled: UnixNanos(i64::MIN),
+            advertised: if joins_later { machine.capacity().clone() } else { Resources::EMPTY },
+            in_flight: None,
+            extra: (state == MachineState::Draining).then(unknown_drain),
+            machine,
+        }
+    }
+
+    pub(crate) fn extra(&self) -> &Extra {
+        self.extra.as_deref().unwrap_or(&NO_EXTRA)
+    }
+
+    pub(crate) fn extra_mut(&mut self) -> &mut Extra {
+        self.extra.get_or_insert_default()
+    }
+
+    /// Frees the [`Extra`] if it says nothing.
+    pub(crate) fn compact(&mut self) {
+        self.extra.take_if(|extra| **extra == *NO_EXTRA);
+    }
+
+    /// Since when it is Idle, if it is.
+    pub(crate) fn idle_since(&self) -> Option<UnixNanos> {
+        (self.state() == MachineState::Idle).then_some(self.state_since)
+    }
+
+    pub(crate) fn state(&self) -> MachineState {
+        self.machine.state
+    }
+
+    /// The cluster whose operator hears of this machine: the one that it belongs to, is created for or was created
+    /// for.
+    pub(crate) fn notified_cluster(&self) -> Option<&ClusterId> {
+        let created_for = self.extra().created_for.as_ref().map(|key| &key.cluster);
+        self.machine.cluster.as_ref().or(created_for).or(self.extra().meant_for.as_ref())
+    }
+
+    pub(crate) fn offering(&self) -> Offering {
+        offering_of(&self.machine)
+    }
+
+    pub(crate) fn is_cooling_down(&self, now: UnixNanos) -> bool {
+        self.extra().cooldown_until.is_some_and(|until| until > now)
+    }
+
+    /// Brings the side tables in line with a change of state.
+    pub(crate) fn entered(&mut self, before: MachineState, now: UnixNanos) {
+        let state = self.state();
+        self.state_since = now;
+        if matches!(state, MachineState::Speculative | MachineState::Failed | MachineState::Configured) {
+            self.advertised = Resources::EMPTY;
+        }
+        if self.extra.is_none() && state != MachineState::Failed {
+            return;
+        }
+        let extra = self.extra_mut();
+        extra.stuck = false;
+        extra.withheld = false;
+        if state != MachineState::Creating {
+            let key = extra.created_for.take();
+            let is_created = state == MachineState::Idle;
+            extra.meant_for = key.map(|key| key.cluster).filter(|_| is_created);
+        }
+        if state != MachineState::Draining {
+            extra.purpose = Purpose::None;
+        }
+        // Deleting may be rolled back. Any other state means that the provider replaced, repaired or kept the host.
+        extra.node_failed &=
+            matches!(state, MachineState::Draining | MachineState::Idle | MachineState::Deleting);
+        extra.failed_from = (state == MachineState::Failed).then_some(before);
+    }
+}

@@ -1,0 +1,36 @@
+//! Why demand gets no machine although the engine found one, or could have: the causes and their messages.
+
+use std::sync::Arc;
+
+use bigfleet_types::UnixNanos;
+
+use crate::cause::Cause;
+use crate::control::state::inventory::record::Offering;
+
+/// How much of a peer's message is quoted.
+const QUOTED_CHARS: usize = 200;
+
+/// One reason for a delay.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Obstacle {
+    pub(crate) cause: Cause,
+    /// For people. It holds no age, because every change of it is sent to the operator and becomes an Event.
+    pub(crate) message: Arc<str>,
+    pub(crate) since: UnixNanos,
+}
+
+impl Obstacle {
+    pub(crate) fn new(cause: Cause, message: impl Into<Arc<str>>, since: UnixNanos) -> Self {
+        Self { cause, message: message.into(), since }
+    }
+}
+
+pub(crate) fn describe_offering((instance_type, zone, capacity_type): &Offering) -> String {
+    let zone = if zone.is_empty() { String::new() } else { format!(" in {zone}") };
+    format!("{capacity_type} {instance_type}{zone}")
+}
+
+/// A peer's message on one line and of bounded length.
+pub(crate) fn shortened(message: &str) -> String {
+    message.trim().chars().take(QUOTED_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect()
+}

@@ -1,0 +1,199 @@
+//! Keeps the inventory to the machines that this shard owns, and hands changes of ownership to the disk.
+//!
+//! A loss takes effect at once and a gain only when it is on disk. A change is written only after the calls on the machines that
+//! it takes away have ended, so everything that the disk says may be reported to the coordinator.
+
+pub(crate) mod loans;
+pub(crate) mod quotas;
+pub(crate) mod reporting;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_engine::Action;
+use bigfleet_proto::gate::machine::{OwnIds, other_owner};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
+
+use self::loans::LoanTimers;
+use self::quotas::{Quotas, Usage};
+use self::reporting::Reporting;
+use crate::cause::Cause;
+use crate::control::state::inventory::operation::{Poll, Stage};
+use crate::control::state::inventory::record::Record;
+use crate::control::state::obstacle::Obstacle;
+use crate::metrics::OwnershipMetrics;
+use crate::ownership::{Settings, State, quota_region};
+
+/// The ownership state of one process.
+#[derive(Debug)]
+pub(crate) struct Ownership {
+    /// `None` until [`Control::start_ownership`]: the shard owns all machines and serves all clusters.
+    pub(crate) own_ids: Option<OwnIds>,
+    pub(crate) settings: Settings,
+    pub(crate) state: State,
+    /// Counts the changes of `state`.
+    pub(crate) version: u64,
+    /// The state on disk, and its version.
+    pub(crate) durable: (u64, State),
+    pub(crate) writing: Option<(u64, State)>,
+    /// Machines that may have to leave the inventory. They stay while a call on them is open.
+    pub(crate) departing: BTreeSet<MachineId>,
+    /// Machines gained by a transfer. Only a Get that began afterwards is fresh enough to admit one.
+    pub(crate) awaited: BTreeSet<MachineId>,
+    /// Machines that came back from a loan and are not in the inventory yet, with the region whose quota they use.
+    pub(crate) returning: BTreeMap<MachineId, String>,
+    /// Domains were gained. Their machines are admitted from a whole List that has not been requested yet.
+    pub(crate) needs_whole_list: bool,
+    /// For clusters with machines that another shard bound: that shard.
+    pub(crate) bound_elsewhere: BTreeMap<ClusterId, Arc<str>>,
+    pub(crate) quotas: Quotas,
+    pub(crate) loans: LoanTimers,
+    pub(crate) reporting: Reporting,
+    pub(crate) metrics: OwnershipMetrics,
+}
+
+impl Default for Ownership {
+    fn default() -> Self {
+        let settings = Settings::default();
+        let state = State::new(settings.id.as_str());
+        Self {
+            own_ids: None,
+            settings,
+            durable: (0, state.clone()),
+            state,
+            version: 0,
+            writing: None,
+            departing: BTreeSet::new(),
+            awaited: BTreeSet::new(),
+            returning: BTreeMap::new(),
+            needs_whole_list: false,
+            bound_elsewhere: BTreeMap::new(),
+            quotas: Quotas::default(),
+            loans: LoanTimers::default(),
+            reporting: Reporting::default(),
+            metrics: OwnershipMetrics::register(&mut Default::default()),
+        }
+    }
+}
+
+impl Ownership {
+    /// Whether the machine is ours when it is unbound, or would be after a drain.
+    pub(crate) fn owns_unbound(&self, machine: &Machine) -> bool {
+        self.state.owns_unbound(machine) && self.durable.1.owns_unbound(machine)
+    }
+
+    /// Whether the machine belongs in the inventory. That includes bound machines without an owner, which
+    /// [`Self::serves`] protects until their cluster reports here.
+    pub(crate) fn owns(&self, machine: &Machine) -> bool {
+        if machine.cluster.is_some() { other_owner(machine).is_none() } else { self.owns_unbound(machine) }
+    }
+
+    /// Whether the cluster has reported to this shard, before a restart too.
+    pub(crate) fn serves(&self, cluster: &ClusterId) -> bool {
+        self.own_ids.is_none() || self.state.clusters.contains(cluster.as_str())
+    }
+
+    pub(crate) fn coordinator_term(&self) -> i64 {
+        self.state.coordinator_term
+    }
+
+    pub(crate) fn awaits(&self, id: &MachineId) -> bool {
+        self.awaited.contains(id)
+    }
+
+    /// A Get of the machine was answered. Returns whether it was awaited.
+    pub(crate) fn stop_awaiting(&mut self, id: &MachineId) -> bool {
+        self.awaited.remove(id)
+    }
+
+    /// Whether a List may be older than our ownership of the machine.
+    pub(crate) fn list_may_predate(&self, id: &MachineId) -> bool {
+        self.needs_whole_list || self.awaits(id)
+    }
+
+    pub(crate) fn needs_whole_list(&self) -> bool {
+        self.needs_whole_list
+    }
+
+    /// A List is being requested. Returns whether it has to be read whole.
+    pub(crate) fn take_whole_list(&mut self) -> bool {
+        std::mem::take(&mut self.needs_whole_list)
+    }
+
+    /// Notes a machine that is not admitted to the inventory.
+    pub(crate) fn skip(&mut self, machine: &Machine) {
+        if let (Some(cluster), Some(owner)) = (&machine.cluster, other_owner(machine)) {
+            self.bound_elsewhere.insert(cluster.clone(), owner.clone());
+        }
+    }
+
+    /// Why the shard has no machines at all, if that is for lack of domains.
+    pub(crate) fn lack_of_domains(&self, now: UnixNanos) -> Option<Obstacle> {
+        let message = "this shard has no domain, so it owns no free machine; assign one with `bigfleet ctl assign-domain`";
+        let assignment = &self.state.assignment;
+        (assignment.restricted && assignment.domain_count() == 0)
+            .then(|| Obstacle::new(Cause::NoDomains, message, now))
+    }
+}
+
+/// Whether a call on the machine is being prepared, or its outcome is unknown.
+pub(crate) fn has_open_call(record: &Record) -> bool {
+    record
+        .in_flight
+        .as_ref()
+        .is_some_and(|in_flight| !matches!(in_flight.stage, Stage::Poll(Poll { unconfirmed: None, .. })))
+}
+
+impl Ownership {
+    /// The slices that buying this machine would count against, with their positions.
+    fn slices_of<'a>(&'a self, machine: &'a Machine) -> impl Iterator<Item = (usize, &'a Usage)> + Clone {
+        let is_borrowed = || self.state.transfers.borrowed().contains_key(machine.id.as_str());
+        let covers = move |usage: &Usage| {
+            quota_region(machine).is_some_and(|region| usage.slice.covers(region)) && !is_borrowed()
+        };
+        self.quotas.slices.iter().enumerate().filter(move |(_, usage)| covers(usage))
+    }
+
+    /// Takes one machine out of `room`.
+    ///
+    /// # Errors
+    /// The position of a slice that has no room for it.
+    pub(crate) fn reserve_quota(&self, room: &mut [usize], machine: &Machine) -> Result<(), usize> {
+        let slices = self.slices_of(machine).map(|(at, _)| at);
+        if let Some(full) = slices.clone().find(|at| room[*at] == 0) {
+            return Err(full);
+        }
+        slices.for_each(|at| room[at] -= 1);
+        Ok(())
+    }
+
+    /// Whether the quota allows this Provision to start.
+    pub(crate) fn may_buy(&self, action: &Action, machine: &Machine) -> bool {
+        self.slices_of(machine).all(|(_, usage)| usage.room() > 0)
+            && action.need_key.as_ref().is_none_or(|key| self.oversized_gang(key).is_none())
+    }
+
+    /// Why nothing is bought for a gang.
+    pub(crate) fn oversized_gang(&self, key: &NeedKey) -> Option<&Obstacle> {
+        self.quotas.oversized_gangs.get(key)
+    }
+
+    /// Why a slot is withheld from the engine.
+    pub(crate) fn withholds<'a>(&'a self, slot: &'a Machine) -> Option<&'a Obstacle> {
+        self.slices_of(slot).find_map(|(_, usage)| usage.withheld.as_ref())
+    }
+
+    pub(crate) fn withheld_offerings(&self) -> impl Iterator<Item = (&Arc<Machine>, Obstacle)> {
+        self.quotas.withheld_offerings.iter().map(|(slot, obstacle)| (slot, obstacle.clone()))
+    }
+
+    /// The region whose slices count a machine of the inventory.
+    pub(crate) fn charge_of<'a>(&self, machine: &'a Machine) -> Option<&'a str> {
+        let (id, transfers) = (machine.id.as_str(), &self.state.transfers);
+        let counts = (machine.host.is_some() || machine.state == MachineState::Creating)
+            && machine.cluster.as_ref().is_none_or(|cluster| self.serves(cluster))
+            && !transfers.lent().contains(id)
+            && !transfers.borrowed().contains_key(id);
+        quota_region(machine).filter(|_| counts)
+    }
+}

@@ -1,0 +1,64 @@
+//! Reports to the coordinator, and its answers. No decision waits for either.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_proto::gate::saturating_count;
+use bigfleet_proto::v1alpha1::{self as wire, InstructAck};
+use bigfleet_types::{Fingerprint, Machine, Profile, Resources, UnixNanos};
+
+use crate::control::state::shortfalls::ProfileDeficit;
+
+/// What has been reported, and what is still to be.
+#[derive(Debug, Default)]
+pub(crate) struct Reporting {
+    pub(crate) cycle: i64,
+    /// The last report, until it is answered.
+    pub(crate) unanswered: Option<Sent>,
+    /// The durable version in the last report, and whether that had shortfalls.
+    pub(crate) reported: (u64, bool),
+    /// By instruction id, with the version that has to be on disk before each is sent.
+    pub(crate) acks: BTreeMap<String, (u64, InstructAck)>,
+    /// An acknowledgement was added since the last report.
+    pub(crate) has_new_acks: bool,
+    /// The cluster ids that the leader has.
+    pub(crate) known_clusters: Vec<String>,
+    pub(crate) wants_assignment: bool,
+    /// The profiles of the last report's shortfalls, with what one machine must offer.
+    pub(crate) requested: Vec<(Arc<Profile>, Resources)>,
+    /// When a machine that was requested for the profile last went back unused.
+    pub(crate) returned_unused: BTreeMap<Fingerprint, UnixNanos>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Sent {
+    pub(crate) acks: Vec<String>,
+    pub(crate) clusters: Vec<String>,
+}
+
+impl Reporting {
+    /// A borrowed machine goes back unused. If a shortfall asked for just such a machine, its description is incomplete, and
+    /// another drain would evict in vain.
+    pub(crate) fn note_returned_unused(&mut self, now: UnixNanos, machine: &Machine) {
+        for (profile, unit) in &self.requested {
+            if machine.capacity().covers(unit) && bigfleet_engine::matches(profile, machine) {
+                self.returned_unused.insert(profile.fingerprint(), now);
+            }
+        }
+    }
+
+    pub(crate) fn shortfall(&self, entry: &ProfileDeficit, unit: &Resources) -> wire::Shortfall {
+        let profile = &entry.need.profile;
+        // Without a unit the coordinator orders no drain. A selector cannot express a spread.
+        let may_drain =
+            profile.spread().is_empty() && !self.returned_unused.contains_key(&profile.fingerprint());
+        wire::Shortfall {
+            requirements: profile.requirements().iter().map(Into::into).collect(),
+            deficit: Some((&entry.deficit).into()),
+            priority: profile.priority(),
+            age_cycles: saturating_count(entry.age),
+            interruption_penalty_bucket: wire::PenaltyBucket::from(profile.interruption()).into(),
+            min_unit: may_drain.then(|| unit.into()),
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The values that labels have in the fleet, for the keys that operators ask about. Kept up to date change by change, so
+//! that a cycle never scans the fleet for them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_proto::v1alpha1::LabelValues;
+use bigfleet_types::{Machine, MachineState};
+
+use crate::control::state::inventory::Inventory;
+
+/// The most values that an answer lists for one key.
+const MAX_VALUES: usize = 1024;
+
+/// For each tracked key, how many machines that are not Failed have each value.
+#[derive(Debug, Default)]
+pub(crate) struct LabelIndex {
+    keys: BTreeMap<Arc<str>, BTreeMap<String, usize>>,
+    version: u64,
+}
+
+fn value<'a>(machine: Option<&'a Machine>, key: &str) -> Option<&'a str> {
+    machine.filter(|machine| machine.state != MachineState::Failed)?.attribute(key)
+}
+
+impl LabelIndex {
+    /// Changes whenever a tracked key gains or loses a value.
+    pub(crate) fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// Tracks exactly these keys. Each new one costs a scan of the fleet.
+    pub(crate) fn track(&mut self, keys: &BTreeSet<&Arc<str>>, inventory: &Inventory) {
+        self.keys.retain(|key, _| keys.contains(key));
+        for key in keys {
+            self.keys.entry(Arc::clone(key)).or_insert_with(|| {
+                let mut counts = BTreeMap::new();
+                for value in inventory.iter().filter_map(|(_, record)| value(Some(&record.machine), key)) {
+                    add(&mut counts, value);
+                }
+                counts
+            });
+        }
+    }
+
+    /// A machine appeared, changed or was removed.
+    pub(crate) fn update(&mut self, before: Option<&Machine>, after: Option<&Machine>) {
+        for (key, counts) in &mut self.keys {
+            let (before, after) = (value(before, key), value(after, key));
+            if before != after {
+                let lost = before.is_some_and(|value| subtract(counts, value));
+                let gained = after.is_some_and(|value| add(counts, value));
+                self.version += u64::from(lost || gained);
+            }
+        }
+    }
+
+    /// The values of a tracked key, sorted.
+    pub(crate) fn values(&self, key: &str) -> LabelValues {
+        let values = self.keys.get(key).into_iter().flat_map(BTreeMap::keys);
+        LabelValues { key: key.to_owned(), values: values.take(MAX_VALUES).cloned().collect() }
+    }
+}
+
+/// Returns whether the value is new.
+fn add(counts: &mut BTreeMap<String, usize>, value: &str) -> bool {
+    match counts.get_mut(value) {
+        Some(count) => {
+            *count += 1;
+            false
+        }
+        None => counts.insert(value.to_owned(), 1).is_none(),
+    }
+}
+
+/// Returns whether the value is gone.
+fn subtract(counts: &mut BTreeMap<String, usize>, value: &str) -> bool {
+    let Some(count) = counts.get_mut(value) else { return false };
+    *count -= 1;
+    *count == 0 && counts.remove(value).is_some()
+}

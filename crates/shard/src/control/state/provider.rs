@@ -1,0 +1,74 @@
+//! Outstanding provider calls and the provider's health.
+
+pub(crate) mod breaker;
+pub(crate) mod calls;
+
+use bigfleet_types::UnixNanos;
+
+use self::breaker::{Breaker, Fence};
+use self::calls::{Calls, Gets};
+use crate::cause::Cause;
+use crate::control::state::context::Context;
+
+use crate::control::state::obstacle::{Obstacle, shortened};
+use crate::io::CallError;
+
+/// The state of the connection to the provider.
+#[derive(Debug, Default)]
+pub(crate) struct Provider {
+    pub(crate) calls: Calls,
+    pub(crate) gets: Gets,
+    pub(crate) breaker: Breaker,
+    pub(crate) fence: Fence,
+    /// Set when a call does not reach the provider, and cleared when one does.
+    pub(crate) outage: Option<Obstacle>,
+}
+
+impl Provider {
+    /// Whether nothing new may begin.
+    pub(crate) fn is_halted(&self, ctx: &Context) -> bool {
+        ctx.is_paused() || ctx.stopping || ctx.config.dry_run || self.fence.is_latched()
+    }
+
+    /// Why nothing at all begins, or reaches the provider.
+    pub(crate) fn halted_by(&self, ctx: &Context, now: UnixNanos) -> Option<Obstacle> {
+        if ctx.is_paused() {
+            Some(Obstacle::new(Cause::Paused, "paused", now))
+        } else if ctx.config.dry_run {
+            Some(Obstacle::new(Cause::DryRun, "dry run", now))
+        } else if self.fence.is_latched() {
+            let message = format!(
+                "the provider takes this shard for an older one; it must be restarted{}",
+                ctx.fencing_hint()
+            );
+            Some(Obstacle::new(Cause::Fenced, message, now))
+        } else {
+            let open = || {
+                self.breaker
+                    .is_open()
+                    .then(|| Obstacle::new(Cause::ProviderDown, "the provider does not answer", now))
+            };
+            self.outage.clone().or_else(open)
+        }
+    }
+
+    /// Records whether a call reached the provider. Returns whether an outage began or ended.
+    pub(crate) fn update_outage(&mut self, now: UnixNanos, error: Option<&CallError>) -> bool {
+        let problem = match error {
+            Some(CallError::Ambiguous { message, .. }) => Some(("does not answer", message)),
+            Some(CallError::Denied(message)) => Some(("denies access", message)),
+            _ => None,
+        };
+        let changed = problem.is_some() != self.outage.is_some();
+        if changed {
+            self.outage = problem.map(|(problem, message)| {
+                Obstacle::new(
+                    Cause::ProviderDown,
+                    format!("the provider {problem}: {}", shortened(message)),
+                    now,
+                )
+            });
+        }
+        changed
+    }
+}

@@ -1,0 +1,48 @@
+//! The progress of reconciliation with the provider's Lists.
+
+pub(crate) mod lists;
+pub(crate) mod removals;
+
+use bigfleet_types::{MachineId, UnixNanos};
+
+use self::lists::Lists;
+use self::removals::Removals;
+use crate::control::state::context::Context;
+
+/// The List schedule and the machines that may be gone.
+#[derive(Debug, Default)]
+pub(crate) struct Reconcile {
+    pub(crate) lists: Lists,
+    pub(crate) removals: Removals,
+}
+
+impl Reconcile {
+    /// Whether the first List has been applied. Never goes back.
+    pub(crate) fn is_ready(&self) -> bool {
+        self.lists.last.is_some()
+    }
+
+    /// Asks for the next List at once, at most once a cycle interval. The Lists that the removal guard counts stay apart.
+    pub(crate) fn list_early(&mut self, ctx: &Context, now: UnixNanos) {
+        if self.lists.at.is_some()
+            && !self.removals.is_holding()
+            && now.since(self.lists.early) >= ctx.config.cycle_interval
+        {
+            (self.lists.at, self.lists.early) = (Some(now), now);
+        }
+    }
+
+    /// Asks for the next List at once, unless the removal guard needs its Lists apart.
+    pub(crate) fn list_now(&mut self, now: UnixNanos) {
+        if self.lists.at.is_some() && !self.removals.is_holding() {
+            self.lists.at = Some(now);
+        }
+    }
+
+    /// Two calls in a row answered NOT_FOUND for a machine in transition, or one for a machine that the List lacks.
+    pub(crate) fn on_not_found(&mut self, ctx: &Context, now: UnixNanos, id: &MachineId) {
+        let unknown = self.removals.unknown.entry(id.clone()).or_default();
+        unknown.confirmed = unknown.listed;
+        self.list_early(ctx, now);
+    }
+}

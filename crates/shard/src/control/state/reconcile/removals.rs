@@ -1,0 +1,93 @@
+//! The one way by which machines leave the inventory, and its guard.
+//!
+//! A provider that is briefly empty lacks machines in its List, names them in `removed_ids` and answers NOT_FOUND for them.
+//! None of these removes a machine by itself: all meet here after a List, where many at once need three full Lists that agree.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bigfleet_types::{MachineId, UnixNanos};
+use tracing::{error, warn};
+
+use crate::control::state::config::{GUARD_LISTS, GUARD_REMOVALS, SETTLED_FOR};
+
+/// Machines that may be gone.
+#[derive(Debug, Default)]
+pub(crate) struct Removals {
+    /// Machines that we hold and the provider's Lists lack.
+    pub(crate) absent: BTreeSet<MachineId>,
+    /// Absent machines and machines in transition for which Gets answer NOT_FOUND.
+    pub(crate) unknown: BTreeMap<MachineId, Unknown>,
+    /// The last full List had a record without an id, which may be that of an absent machine.
+    pub(crate) has_record_without_id: bool,
+    pub(crate) held: Option<Held>,
+    /// Machines that were removed although Lists still had them, and when. Those Lists are behind.
+    pub(crate) denied: BTreeMap<MachineId, UnixNanos>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Unknown {
+    /// A List has had the machine since the first NOT_FOUND.
+    pub(crate) listed: bool,
+    /// A Get answered NOT_FOUND after that List, so the provider was not merely empty for a moment.
+    pub(crate) confirmed: bool,
+}
+
+/// Removals that wait for more Lists to agree.
+#[derive(Debug)]
+pub(crate) struct Held {
+    pub(crate) missing: BTreeSet<MachineId>,
+    lists: u32,
+}
+
+impl Removals {
+    /// A Get found the machine.
+    pub(crate) fn found(&mut self, id: &MachineId) {
+        self.unknown.remove(id);
+    }
+
+    pub(crate) fn is_unknown(&self, id: &MachineId) -> bool {
+        self.unknown.contains_key(id)
+    }
+
+    pub(crate) fn is_denied(&self, now: UnixNanos, id: &MachineId) -> bool {
+        self.denied.get(id).is_some_and(|since| now.since(*since) < SETTLED_FOR)
+    }
+
+    pub(crate) fn is_holding(&self) -> bool {
+        self.held.is_some()
+    }
+
+    /// Whether only a full List can settle what is pending.
+    pub(crate) fn needs_full_list(&self) -> bool {
+        self.is_holding() || !self.unknown.is_empty()
+    }
+
+    /// Of `missing`, those that may be removed from a fleet of this size now.
+    pub(crate) fn guard(
+        &mut self,
+        missing: BTreeSet<MachineId>,
+        inventory: usize,
+        is_delta: bool,
+    ) -> BTreeSet<MachineId> {
+        let held = self.held.take();
+        if missing.len() < GUARD_REMOVALS || missing.len() * 10 <= inventory {
+            return missing;
+        }
+        let agreed = held.map(|held| Held { missing: &held.missing & &missing, ..held });
+        let mut held = agreed.filter(|held| !held.missing.is_empty()).unwrap_or(Held { missing, lists: 0 });
+        held.lists += u32::from(!is_delta);
+        let (missing, lists) = (held.missing.len(), held.lists);
+        if lists >= GUARD_LISTS {
+            warn!(missing, "{GUARD_LISTS} full Lists in a row lack these machines; they are removed");
+            return held.missing;
+        }
+        error!(
+            missing,
+            inventory,
+            lists,
+            "the provider lacks many machines; they stay until {GUARD_LISTS} full Lists in a row agree"
+        );
+        self.held = Some(held);
+        BTreeSet::new()
+    }
+}

@@ -1,0 +1,38 @@
+//! Restrictions on the use of machines, learned from failures and from silent clusters.
+
+pub(crate) mod cooldowns;
+pub(crate) mod failures;
+pub(crate) mod protection;
+pub(crate) mod shapes;
+
+use bigfleet_types::{ClusterId, UnixNanos};
+
+use self::cooldowns::Cooldowns;
+use self::failures::Failures;
+use self::protection::Protection;
+use self::shapes::Shapes;
+use crate::control::state::context::Context;
+use crate::control::state::ownership::Ownership;
+
+/// Inputs of a machine's eligibility. After changing one, refresh the affected machines with `EngineSync`.
+#[derive(Debug, Default)]
+pub(crate) struct Restrictions {
+    pub(crate) cooldowns: Cooldowns,
+    pub(crate) failures: Failures,
+    pub(crate) shapes: Shapes,
+    pub(crate) protection: Protection,
+}
+
+impl Restrictions {
+    /// Whether the machines of a cluster cannot be preempted.
+    pub(crate) fn is_protected(
+        &self,
+        ctx: &Context,
+        ownership: &Ownership,
+        now: UnixNanos,
+        cluster: &ClusterId,
+    ) -> bool {
+        self.protection.since(now, ctx.settings.silent_cluster_protection, cluster).is_some()
+            || !ownership.serves(cluster)
+    }
+}

@@ -1,0 +1,115 @@
+//! Strikes, stock-outs and operations that a provider does not have.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{CapacityType, Machine, UnixNanos};
+
+use crate::cause::Cause;
+use crate::control::state::backoff::Backoff;
+use crate::control::state::inventory::operation::Operation;
+use crate::control::state::inventory::record::{Offering, offering_of};
+use crate::control::state::obstacle::{Obstacle, describe_offering};
+
+/// How long a machine rests after its n-th failed operation in a row.
+pub(crate) fn cooldown_after(failures_in_a_row: u32) -> Duration {
+    let doubled = |first: u64, times: u32, last: u64| {
+        Duration::from_secs(first.saturating_mul(1 << times.min(20)).min(last))
+    };
+    match failures_in_a_row {
+        0 => Duration::ZERO,
+        1..=4 => doubled(5, failures_in_a_row - 1, 300),
+        _ => doubled(1800, failures_in_a_row - 5, 4 * 3600),
+    }
+}
+
+/// An offering for which the provider answered RESOURCE_EXHAUSTED.
+#[derive(Debug)]
+struct StockOut {
+    pause: Backoff,
+    since: UnixNanos,
+    machine: Arc<Machine>,
+}
+
+/// Cool-downs that are not those of one machine.
+#[derive(Debug, Default)]
+pub(crate) struct Cooldowns {
+    stock_outs: BTreeMap<Offering, StockOut>,
+    unsupported: BTreeSet<(u8, CapacityType)>,
+}
+
+impl Cooldowns {
+    /// The machine's offering is out of stock. Gives the end of its cool-down, or `None` when it rests already.
+    pub(crate) fn out_of_stock(&mut self, machine: &Arc<Machine>, now: UnixNanos) -> Option<UnixNanos> {
+        let class = offering_of(machine);
+        let since = self.stock_outs.get(&class).map_or(now, |out| out.since);
+        let before = self.stock_outs.get(&class).map(|out| out.pause);
+        if before.is_some_and(|backoff| backoff.until > now) {
+            return None;
+        }
+        let backoff = Backoff::next(before, now, Duration::from_secs(30), Duration::from_secs(600));
+        self.stock_outs.insert(class, StockOut { pause: backoff, since, machine: machine.clone() });
+        Some(backoff.until)
+    }
+
+    /// A Create of the class was accepted.
+    pub(crate) fn in_stock(&mut self, class: &Offering) {
+        self.stock_outs.remove(class);
+    }
+
+    pub(crate) fn is_out_of_stock(&self, class: &Offering, now: UnixNanos) -> bool {
+        self.stock_outs.get(class).is_some_and(|out| out.pause.until > now)
+    }
+
+    /// The offerings that rest, each with one of its machines.
+    pub(crate) fn stock_outs(&self, now: UnixNanos) -> impl Iterator<Item = (&Arc<Machine>, Obstacle)> {
+        self.stock_outs.iter().filter(move |(_, out)| out.pause.until > now).map(|(class, out)| {
+            let message = format!(
+                "{} is out of stock; it is tried again with a growing pause",
+                describe_offering(class)
+            );
+            (&out.machine, Obstacle::new(Cause::OutOfStock, message, out.since))
+        })
+    }
+
+    /// How many classes rest.
+    pub(crate) fn stock_out_count(&self, now: UnixNanos) -> usize {
+        self.stock_outs.values().filter(|out| out.pause.until > now).count()
+    }
+
+    /// The provider does not have this operation for this capacity type. Gives whether that is news.
+    pub(crate) fn mark_unsupported(&mut self, operation: Operation, capacity: CapacityType) -> bool {
+        self.unsupported.insert((operation as u8, capacity))
+    }
+
+    pub(crate) fn is_unsupported(&self, operation: Operation, capacity: CapacityType) -> bool {
+        self.unsupported.contains(&(operation as u8, capacity))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bigfleet_types::{MachineId, MachineState};
+
+    use super::*;
+
+    #[test]
+    fn strikes_double_and_have_a_second_ladder() {
+        let seconds = |n| cooldown_after(n).as_secs();
+        assert_eq!([1, 2, 3, 4].map(seconds), [5, 10, 20, 40]);
+        assert_eq!([5, 6, 7, 8, 9, 40].map(seconds), [1800, 3600, 7200, 14_400, 14_400, 14_400]);
+    }
+
+    #[test]
+    fn stock_outs_of_one_burst_count_once() {
+        let slot = Arc::new(Machine::new(MachineId::trusted("m"), MachineState::Speculative));
+        let mut cool = Cooldowns::default();
+        let at = |s: u64| UnixNanos(0).after(Duration::from_secs(s));
+        assert_eq!(cool.out_of_stock(&slot, at(0)), Some(at(30)));
+        assert_eq!(cool.out_of_stock(&slot, at(1)), None);
+        assert_eq!(cool.out_of_stock(&slot, at(30)), Some(at(90)));
+        cool.in_stock(&offering_of(&slot));
+        assert_eq!(cool.out_of_stock(&slot, at(200)), Some(at(230)));
+    }
+}

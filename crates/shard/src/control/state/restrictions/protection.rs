@@ -1,0 +1,124 @@
+//! The machines of a cluster that is not reporting cannot be preempted.
+//!
+//! The priority stamped on a machine is that of the Need it was bound for. Only a roll-up says what runs on it now, and
+//! only a connected operator evicts the pods in order.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{ClusterId, Fingerprint, Machine, MachineState, Profile, UnixNanos};
+
+use crate::cause::Cause;
+use crate::control::state::inventory::Inventory;
+use crate::control::state::obstacle::Obstacle;
+
+/// For how long a search of the protected clusters that found nothing is not repeated.
+const SEARCH_PAUSE: Duration = Duration::from_secs(10);
+
+/// Which clusters are reporting.
+#[derive(Debug, Default)]
+pub(crate) struct Protection {
+    /// `None` from a cluster's first accepted roll-up of a session; else when that session ended.
+    pub(crate) silent_since: BTreeMap<ClusterId, Option<UnixNanos>>,
+    /// Since when all other clusters count as silent.
+    pub(crate) started: Option<UnixNanos>,
+    /// For protected clusters, the machine with the lowest priority of each kind. Filled on demand, dropped with the protection.
+    pub(crate) samples: BTreeMap<ClusterId, Vec<Arc<Machine>>>,
+    /// The protected clusters that hold machines, listed at most once a cycle.
+    protected: Option<Vec<ClusterId>>,
+    /// By profile: when it was last searched for, and the cluster found.
+    pub(crate) searches: BTreeMap<Fingerprint, (UnixNanos, Option<ClusterId>)>,
+}
+
+fn priority(machine: &Machine) -> i32 {
+    machine.attribution.priority.unwrap_or(0)
+}
+
+fn samples(cluster: &ClusterId, inventory: &Inventory) -> Vec<Arc<Machine>> {
+    let mut lowest = BTreeMap::new();
+    let records = inventory.of(cluster).filter_map(|id| inventory.get(id));
+    for record in records.filter(|record| record.state() == MachineState::Configured) {
+        let known = lowest.entry(record.offering()).or_insert(&record.machine);
+        if priority(&record.machine) < priority(known) {
+            *known = &record.machine;
+        }
+    }
+    lowest.into_values().cloned().collect()
+}
+
+impl Protection {
+    /// Since when the cluster is protected, if it is. `limit` is how long a protection lasts.
+    pub(crate) fn since(
+        &self,
+        now: UnixNanos,
+        limit: Option<Duration>,
+        cluster: &ClusterId,
+    ) -> Option<UnixNanos> {
+        let since = self.silent_since.get(cluster).copied().unwrap_or(Some(self.started.unwrap_or(now)));
+        since.filter(|since| limit.is_none_or(|limit| now.since(*since) < limit))
+    }
+
+    /// Names a protected cluster that has a machine which a Need of `profile` might otherwise preempt.
+    pub(crate) fn obstacle(
+        &mut self,
+        now: UnixNanos,
+        limit: Option<Duration>,
+        profile: &Profile,
+        inventory: &Inventory,
+    ) -> Option<Obstacle> {
+        let is_current = |(at, found): &&(UnixNanos, Option<ClusterId>)| {
+            now.since(*at) < SEARCH_PAUSE
+                && found.iter().all(|cluster| self.since(now, limit, cluster).is_some())
+        };
+        let found = match self.searches.get(&profile.fingerprint()).filter(is_current) {
+            Some((_, found)) => found.clone(),
+            None => {
+                let found = self.search(now, limit, profile, inventory);
+                self.searches.insert(profile.fingerprint(), (now, found.clone()));
+                found
+            }
+        };
+        let cluster = found?;
+        let message = format!(
+            "machines of cluster {cluster} that could serve it are not preempted, because that cluster is not reporting; \
+             reconnect its operator or set --preempt-silent-after"
+        );
+        Some(Obstacle::new(Cause::SilentClusterProtected, message, self.since(now, limit, &cluster)?))
+    }
+
+    fn search(
+        &mut self,
+        now: UnixNanos,
+        limit: Option<Duration>,
+        profile: &Profile,
+        inventory: &Inventory,
+    ) -> Option<ClusterId> {
+        let protected = self.protected.take().unwrap_or_else(|| {
+            inventory
+                .configured_clusters()
+                .filter(|cluster| self.since(now, limit, cluster).is_some())
+                .cloned()
+                .collect()
+        });
+        let is_victim = |machine: &Arc<Machine>| {
+            priority(machine) < profile.priority() && bigfleet_engine::matches(profile, machine)
+        };
+        let found = protected.iter().find(|cluster| {
+            self.samples
+                .entry((*cluster).clone())
+                .or_insert_with(|| samples(cluster, inventory))
+                .iter()
+                .any(is_victim)
+        });
+        let found = found.cloned();
+        self.protected = Some(protected);
+        found
+    }
+
+    /// Drops the caches that are good for one cycle or one [`SEARCH_PAUSE`].
+    pub(crate) fn expire(&mut self, now: UnixNanos) {
+        self.protected = None;
+        self.searches.retain(|_, (at, _)| now.since(*at) < SEARCH_PAUSE);
+    }
+}

@@ -1,0 +1,27 @@
+//! The results of the last cycle.
+
+pub(crate) mod open_verdicts;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_types::NeedKey;
+
+use self::open_verdicts::OpenVerdicts;
+use crate::control::state::obstacle::Obstacle;
+use crate::io::PlacementView;
+
+/// What the last cycle found. Each cycle replaces all of it.
+#[derive(Debug, Default)]
+pub(crate) struct CycleResults {
+    pub(crate) open_verdicts: OpenVerdicts,
+    pub(crate) obstacles: BTreeMap<NeedKey, Obstacle>,
+    pub(crate) view: Arc<PlacementView>,
+}
+
+impl CycleResults {
+    /// Why the Need was not getting its machines at the last cycle.
+    pub(crate) fn obstacle(&self, key: &NeedKey) -> Option<&Obstacle> {
+        self.obstacles.get(key)
+    }
+}

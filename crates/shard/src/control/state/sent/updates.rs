@@ -1,0 +1,26 @@
+//! Caches the last `PlacementUpdate` of each cluster. An entry is dropped when the cluster's session ends.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bigfleet_proto::v1alpha1::PlacementUpdate;
+use bigfleet_types::ClusterId;
+
+/// The last update that each cluster's session was sent.
+#[derive(Debug, Default)]
+pub(crate) struct SentUpdates {
+    pub(crate) sent: BTreeMap<ClusterId, PlacementUpdate>,
+    /// Clusters whose update may change although the next cycle has no verdict for them.
+    pub(crate) stale: BTreeSet<ClusterId>,
+    pub(crate) labels_version: u64,
+}
+
+impl SentUpdates {
+    /// The cluster's report or session is new.
+    pub(crate) fn refresh(&mut self, cluster: &ClusterId) {
+        self.stale.insert(cluster.clone());
+    }
+
+    pub(crate) fn forget(&mut self, cluster: &ClusterId) {
+        self.sent.remove(cluster);
+    }
+}

@@ -1,0 +1,113 @@
+//! Operators: who is connected, and which endings they may have missed.
+
+use std::collections::BTreeMap;
+
+use bigfleet_types::{ClusterId, UnixNanos};
+
+use crate::control::state::context::Context;
+use crate::io::SessionId;
+
+/// A place in the frames of a cluster's operator. Roll-ups take longer through the shell than answers, so the order of
+/// arrival at the core does not say what the operator knew when it sent one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Position {
+    pub(crate) session: SessionId,
+    /// Bootstrap responses and reclaim acknowledgements of the session up to here.
+    pub(crate) answers: u64,
+}
+
+impl Default for Position {
+    /// Before every session.
+    fn default() -> Self {
+        Self { session: SessionId(0), answers: 0 }
+    }
+}
+
+/// The connected operators.
+#[derive(Debug, Default)]
+pub(crate) struct Sessions {
+    by_cluster: BTreeMap<ClusterId, (SessionId, UnixNanos)>,
+    /// The cluster, and how many answers have arrived.
+    by_session: BTreeMap<SessionId, (ClusterId, u64)>,
+
+    /// Clusters without a session, since when, and whether their series have been taken out.
+    pub(crate) gone: BTreeMap<ClusterId, (UnixNanos, bool)>,
+}
+
+impl Sessions {
+    pub(crate) fn of(&self, cluster: &ClusterId) -> Option<SessionId> {
+        self.by_cluster.get(cluster).map(|(session, _)| *session)
+    }
+
+    /// Since when the cluster's session has been open.
+    pub(crate) fn opened(&self, cluster: &ClusterId) -> Option<UnixNanos> {
+        self.by_cluster.get(cluster).map(|(_, at)| *at)
+    }
+
+    /// When the cluster's last session ended, while it has none.
+    pub(crate) fn closed(&self, cluster: &ClusterId) -> Option<UnixNanos> {
+        self.gone.get(cluster).map(|(since, _)| *since)
+    }
+
+    /// The cluster that a session speaks for, as long as it is the newest of that cluster.
+    pub(crate) fn cluster_of(&self, session: SessionId) -> Option<&ClusterId> {
+        self.by_session.get(&session).map(|(cluster, _)| cluster)
+    }
+
+    /// Whether a cluster has been away for so long that it no longer counts in metrics.
+    pub(crate) fn is_forgotten(&self, cluster: &ClusterId) -> bool {
+        self.gone.get(cluster).is_some_and(|(_, forgotten)| *forgotten)
+    }
+
+    /// A bootstrap response or a reclaim acknowledgement arrived.
+    pub(crate) fn count_answer(&mut self, session: SessionId) {
+        if let Some((_, answers)) = self.by_session.get_mut(&session) {
+            *answers += 1;
+        }
+    }
+
+    /// The position after the last answer that arrived.
+    pub(crate) fn position(&self, session: SessionId) -> Position {
+        Position { session, answers: self.by_session.get(&session).map_or(0, |(_, answers)| *answers) }
+    }
+
+    /// [`Self::position`] in the cluster's session.
+    pub(crate) fn position_of(&self, cluster: &ClusterId) -> Position {
+        self.of(cluster).map_or_else(Position::default, |session| self.position(session))
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.by_cluster.len()
+    }
+
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = (&ClusterId, SessionId)> {
+        self.by_cluster.iter().map(|(cluster, (session, _))| (cluster, *session))
+    }
+
+    pub(crate) fn install(
+        &mut self,
+        now: UnixNanos,
+        session: SessionId,
+        cluster: &ClusterId,
+    ) -> Option<(SessionId, UnixNanos)> {
+        self.gone.remove(cluster);
+        let before = self.by_cluster.insert(cluster.clone(), (session, now));
+        if let Some((before, _)) = before {
+            self.by_session.remove(&before);
+        }
+        self.by_session.insert(session, (cluster.clone(), 0));
+        before
+    }
+
+    pub(crate) fn uninstall(&mut self, now: UnixNanos, session: SessionId) -> Option<(ClusterId, UnixNanos)> {
+        let (cluster, _) = self.by_session.remove(&session)?;
+        let (_, opened) = self.by_cluster.remove(&cluster)?;
+        self.gone.insert(cluster.clone(), (now, false));
+        Some((cluster, opened))
+    }
+
+    /// Whether the cluster's machines need a bootstrap blob and no operator is connected to give it.
+    pub(crate) fn lacks_operator(&self, ctx: &Context, cluster: &ClusterId) -> bool {
+        !ctx.config.local_bootstrap && self.of(cluster).is_none()
+    }
+}

@@ -1,0 +1,45 @@
+//! The results of a cycle, as the core publishes them for inspection services and audits.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_engine::Decisions;
+use bigfleet_proto::gate::rollup::Extension;
+use bigfleet_proto::v1alpha1::RowVerdict;
+use bigfleet_types::{NeedKey, Resources, UnixNanos};
+
+/// What readers see of the last cycle.
+#[derive(Debug, Default)]
+pub struct Published {
+    /// The cycle; 0: nothing was computed yet.
+    pub cycle: u64,
+    /// When it was computed.
+    pub computed_at: UnixNanos,
+    /// The engine's answer.
+    pub decisions: Decisions,
+    /// For how many cycle intervals Needs have been unmet; none that is met.
+    pub unmet_age: Arc<BTreeMap<NeedKey, u32>>,
+    /// What keeps decided machines from coming, by the Need's key.
+    pub notes: BTreeMap<NeedKey, Note>,
+}
+
+/// Why machines that were decided for a Need are not coming.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Note {
+    /// For people.
+    pub cause: Arc<str>,
+    /// What is missing because of it, when the Need counts as unmet, whatever its verdict says.
+    pub missing: Option<Resources>,
+}
+
+/// Units, pending pods and deliveries as of the last cycle.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct PlacementView {
+    /// The rows that have units or pending pods.
+    pub pending: Arc<BTreeMap<NeedKey, Arc<Extension>>>,
+    /// What was decided for each row that has units.
+    pub verdicts: BTreeMap<NeedKey, RowVerdict>,
+    /// Machines chosen for a Need that are not yet configured for its cluster; zeros are left out.
+    pub undelivered: BTreeMap<NeedKey, u32>,
+}
