@@ -1,7 +1,6 @@
-//! The audit log: one JSON object a line for what became of each action, appended to a file by a thread of its own.
+//! The audit log: one JSON line for each outcome of an action, appended to a file by a dedicated thread.
 //!
-//! Writing never holds anybody up: when the disk is slower than the decisions, or refuses, records are lost and
-//! counted.
+//! Writing never blocks the caller. If the disk is too slow or fails, records are dropped and counted.
 
 mod entry;
 mod line;
@@ -31,9 +30,9 @@ pub(crate) use ring::Ring;
 pub(crate) use ring::tests::filled as filled_ring;
 pub use rotation::{KEPT_FILES, rotated_path};
 
-/// Records that may wait for the disk.
+/// The most records queued for the writer.
 const QUEUE: usize = 8192;
-/// Pause between two log lines about a disk that refuses.
+/// The minimum time between two log lines about write errors.
 const COMPLAINT_PAUSE: Duration = Duration::from_secs(60);
 
 /// Settings of the audit log.
@@ -60,11 +59,11 @@ impl Default for Settings {
 pub struct OpenError {
     /// The file.
     pub path: PathBuf,
-    /// What the system said.
+    /// The operating system's error.
     pub source: io::Error,
 }
 
-/// An open audit log. Dropping it without [`Audit::close`] lets the thread finish what waits.
+/// An open audit log. If it is dropped without [`Audit::close`], the thread still writes the queued records.
 #[derive(Debug)]
 pub struct Audit {
     queue: SyncSender<Message>,
@@ -72,7 +71,7 @@ pub struct Audit {
     writer: JoinHandle<()>,
 }
 
-/// A way to have the file opened anew, after it was moved aside.
+/// A handle that reopens the file, after it was moved aside.
 #[derive(Debug, Clone)]
 pub struct Reopen(SyncSender<Message>);
 
@@ -84,7 +83,7 @@ enum Message {
 }
 
 impl Audit {
-    /// Opens `path` for appending, made with mode 0644 if it is not there, and starts the thread that writes.
+    /// Opens `path` for appending, creating it with mode 0644 if needed, and starts the writer thread.
     /// Records that cannot be written are counted in `lost`.
     ///
     /// # Errors
@@ -126,7 +125,7 @@ impl Audit {
         Ok(Self { queue, lost, writer })
     }
 
-    /// Hands a record to the thread; never waits.
+    /// Queues a record without blocking.
     #[allow(clippy::boxed_local, reason = "the signature is public, and takes what `Output::Audit` holds")]
     pub fn record(&self, time: UnixNanos, record: Box<AuditRecord>) {
         self.record_entry(Arc::new(Entry { sequence: 0, time, record: *record, action: None }));
@@ -141,13 +140,13 @@ impl Audit {
         }
     }
 
-    /// A handle that has the file opened anew.
+    /// Returns a handle that reopens the file.
     #[must_use]
     pub fn reopener(&self) -> Reopen {
         Reopen(self.queue.clone())
     }
 
-    /// Writes what waits and ends the thread. Waits for the disk.
+    /// Writes the queued records and ends the thread. Blocks on the disk.
     pub fn close(self) {
         // The thread only ends on this message or by a panic, which the join reports.
         let _ = self.queue.send(Message::Close);
@@ -158,8 +157,8 @@ impl Audit {
 }
 
 impl Reopen {
-    /// Has the file opened anew, after the records that wait already. Whether it was asked; not when the queue is
-    /// full or the log is closed.
+    /// Reopens the file after the records already queued. Returns `false` if the queue is full or the log is
+    /// closed.
     #[must_use]
     pub fn reopen(&self) -> bool {
         self.0.try_send(Message::Reopen).is_ok()
@@ -188,7 +187,7 @@ struct Writer {
 impl Writer {
     fn run(mut self, messages: &Receiver<Message>) {
         loop {
-            // Flush only when nothing more waits: one system call for a burst.
+            // Flush only when the queue is empty, so that a burst takes one system call.
             let message = match messages.try_recv() {
                 Ok(message) => message,
                 Err(TryRecvError::Disconnected) => break,
@@ -276,7 +275,7 @@ impl Writer {
     fn fail(&mut self, error: &io::Error) {
         self.lost.inc_by(std::mem::take(&mut self.unflushed));
         if let Some(file) = self.file.take() {
-            // Taking the buffer apart keeps its drop from trying the write once more.
+            // `into_parts` keeps the buffer's destructor from retrying the write.
             let _ = file.into_parts();
         }
         self.complain(error);

@@ -57,7 +57,7 @@ impl Cause {
         }
     }
 
-    /// Whether somebody asked for it. What such a cause holds up is not a shortfall.
+    /// Whether an administrator asked for this. Demand delayed by such a cause is not a shortfall.
     pub(crate) fn is_intended(self) -> bool {
         matches!(self, Self::Paused | Self::DryRun)
     }

@@ -1,7 +1,8 @@
-//! Audits of decisions: a full pass over a copy of what the engine knew, compared with what the engine answered.
+//! Decision audits: compares an incremental decision with a full pass over a copy of the engine's state.
 //!
-//! The deciding thread makes the copy in slices; all else happens elsewhere. A difference is a mistake of ours, never a matter of
-//! the fleet: it is counted, told and kept in files, and the engine looks at everything anew.
+//! The decision thread makes the copy in slices, and the comparison runs on another thread. A difference is
+//! always a bug in BigFleet. It is counted, logged and saved to files, and the engine's incremental state is
+//! invalidated.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,34 +17,34 @@ mod files;
 
 pub use files::KeepError;
 
-/// How many of the rows that differ are told.
+/// The most differing rows that are logged.
 const TOLD: usize = 10;
 
-/// One audit, to be carried out.
+/// The input of one audit.
 #[derive(Debug)]
 pub struct DecisionAudit {
     /// The cycle whose decision is audited.
     pub cycle: u64,
-    /// The time that it was decided for.
+    /// The time of the decision.
     pub now: UnixNanos,
-    /// What the engine knew.
+    /// The engine's state.
     pub content: Content,
-    /// Where machines in transition are, as far as the engine does not keep it.
+    /// The clusters of the machines in transition, which the engine does not always keep.
     pub homes: BTreeMap<MachineId, ClusterId>,
-    /// What the decision left behind.
+    /// The claims and excess timers after the decision.
     pub marks: Marks,
-    /// What was decided.
+    /// The audited decision.
     pub answer: Arc<Published>,
 }
 
-/// What an audit found to be different.
+/// The differences that an audit found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Divergence {
-    /// How many actions, claims, clocks of excess, verdicts and shortfalls differ.
+    /// The number of actions, claims, excess timers, verdicts and shortfalls that differ.
     pub rows: usize,
-    /// The first of them, for people.
+    /// Human-readable descriptions of the first differences.
     pub first: Vec<String>,
-    /// Where state and answers were written, or why they were not; `None` when nobody wanted files.
+    /// Where the state and both decisions were saved, or why that failed. `None` if saving was not requested.
     pub kept: Option<Result<PathBuf, String>>,
 }
 
@@ -54,13 +55,13 @@ struct Full {
 }
 
 impl DecisionAudit {
-    /// Decides once more, on everything, and compares. Takes as long as a cold start does.
+    /// Runs a full pass and compares the results. Takes as long as a cold start.
     #[must_use]
     pub fn check(&self) -> Option<Divergence> {
         self.compare().map(|(_, divergence)| divergence)
     }
 
-    /// [`Self::check`], which leaves state and answers in files if they differ.
+    /// Like [`Self::check`], and saves the state and both decisions under `data_dir` if they differ.
     #[must_use]
     pub fn check_and_keep(&self, data_dir: &Path) -> Option<Divergence> {
         let (full, divergence) = self.compare()?;

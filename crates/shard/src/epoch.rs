@@ -1,8 +1,8 @@
-//! The shard's epoch: the number that outranks every earlier process of this shard at the provider.
+//! The shard's fencing epoch, which is higher than that of every earlier process of this shard.
 //!
-//! `<data-dir>/epoch` holds the last one taken, in decimal. A start takes the larger of its successor and the Unix
-//! time in milliseconds, so that even a shard that lost its directory outranks its predecessors. The directory is
-//! locked through `<data-dir>/lock` for as long as the [`Epoch`] lives.
+//! `<data-dir>/epoch` holds the last epoch in decimal. A new process takes the larger of that plus one and
+//! the Unix time in milliseconds, so a shard that lost its directory still supersedes its predecessors.
+//! `<data-dir>/lock` is locked while the [`Epoch`] exists.
 
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read};
@@ -13,24 +13,24 @@ use bigfleet_types::UnixNanos;
 
 use crate::durable_file;
 
-/// More than any decimal `i64` with blanks around it needs.
+/// Enough for any decimal `i64` with surrounding whitespace.
 const MAX_FILE_BYTES: u64 = 64;
 /// How much of a bad file a message shows.
 const SHOWN_BYTES: usize = 32;
 
-/// Why there is no epoch. The files are as they were before.
+/// Why no epoch could be taken. The files are unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The data directory cannot be made, or nothing can be written in it.
+    /// The data directory cannot be created or written.
     #[error(
         "cannot write {}: {source}; the shard does not start without a writable --data-dir, because it could not \
          tell itself from its predecessor",
         path.display()
     )]
     Unwritable {
-        /// What was to be written.
+        /// The path that could not be written.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// Another process holds the directory.
@@ -42,7 +42,7 @@ pub enum Error {
         /// The directory.
         dir: PathBuf,
     },
-    /// The epoch file is there and cannot be read.
+    /// The epoch file exists but cannot be read.
     #[error(
         "cannot read the epoch file {}: {source}; the shard does not start, because guessing could revive a \
          superseded process; make the file readable",
@@ -51,10 +51,10 @@ pub enum Error {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// The epoch file holds something else.
+    /// The epoch file does not contain a valid epoch.
     #[error(
         "the epoch file {} holds {held}, which is {problem}; the shard does not start, because guessing could revive \
          a superseded process; restore the file, or delete it once no other process of this shard runs: the next \
@@ -66,7 +66,7 @@ pub enum Error {
         path: PathBuf,
         /// The beginning of its content, escaped.
         held: String,
-        /// What is wrong with that.
+        /// What is wrong with the content.
         problem: &'static str,
     },
 }
@@ -96,7 +96,7 @@ pub struct Epoch {
 }
 
 impl Epoch {
-    /// Locks `dir`, made with mode 0755 if it is not there, takes the next epoch and writes it durably.
+    /// Locks `dir`, creating it with mode 0755 if needed, takes the next epoch and writes it durably.
     ///
     /// # Errors
     /// Every variant of [`Error`].
@@ -128,8 +128,8 @@ impl Epoch {
         self.value
     }
 
-    /// Whether the file still holds our epoch; blocks on the disk. A file that cannot be read says nothing about a
-    /// successor and counts as ours, with the reason.
+    /// Checks that the file still holds this epoch. Blocks on the disk. An unreadable file is no evidence of
+    /// a successor, so its error is returned as `Ok(Some(_))`.
     ///
     /// # Errors
     /// The file holds another epoch.

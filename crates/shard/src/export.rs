@@ -1,4 +1,4 @@
-//! A copy of the engine's state as the content of a `bigfleet.decide/v1` file.
+//! Converts a copy of the engine's state to a `bigfleet.decide/v1` file.
 
 use std::collections::BTreeMap;
 

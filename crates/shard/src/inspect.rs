@@ -1,8 +1,8 @@
-//! Read-only services. This file is `ShardRead.InspectNeeds`, which streams every Need of the last cycle; the modules
-//! below are `ShardInspect`, which filters and pages.
+//! Read-only services. This file implements `ShardRead.InspectNeeds`, which streams every Need of the last
+//! cycle. The submodules implement `ShardInspect`, which filters and pages.
 //!
-//! Needs are read from the cycle's own arrays, off the decision thread. Everything else is asked of that thread, in
-//! bounded slices.
+//! Needs are read from the published decision, outside the decision thread. Everything else is queried on
+//! that thread, in bounded slices.
 
 mod actions;
 mod cost;
@@ -39,7 +39,7 @@ use crate::io::{Note, PlacementView, Published};
 
 pub(crate) use service::{InspectService, Sources};
 
-/// Readers served at once.
+/// The most concurrent calls.
 const READERS: usize = 8;
 
 /// The service. Clones share everything.
@@ -99,11 +99,11 @@ impl ShardRead for ReadService {
     }
 }
 
-/// Where a row is told: the place of a verdict in the published array and, for a folded Need, that of a gang in it.
+/// The position of a row: the index of its verdict and, for a folded Need, the index of the gang.
 type Place = (usize, Option<usize>);
 
-/// The cluster's rows; every gang of a folded Need is one. By priority descending, arrival, cluster, and then by
-/// what tells rows of one cluster apart.
+/// Orders the cluster's rows, one for each gang of a folded Need: by descending priority, then arrival,
+/// cluster and key.
 fn order(published: &Published, cluster: Option<&ClusterId>) -> Vec<Place> {
     let verdicts = &published.decisions.verdicts;
     let wanted = (0..verdicts.len()).filter(|&i| cluster.is_none_or(|c| verdicts[i].key.cluster == *c));
@@ -138,7 +138,7 @@ fn frames(
         total_needs: saturating_count(rows.len()),
     };
     let needs = rows.into_iter().take(limit.unwrap_or(usize::MAX)).map(move |(i, gang)| {
-        // A reader counts until its last frame is on its way.
+        // The permit is held until the last frame is sent.
         let _reading = &permit;
         let verdict = &published.decisions.verdicts[i];
         let gang = gang.and_then(|gang| verdict.gangs.get(gang));
@@ -165,7 +165,7 @@ fn need_view(
     }
 }
 
-/// One row in words.
+/// Converts a verdict to its row.
 fn view(verdict: &Verdict, unmet_age: u32, note: Option<&Note>) -> NeedView {
     let missing = note.and_then(|note| note.missing.as_ref());
     let satisfied = verdict.satisfied && missing.is_none();
@@ -227,8 +227,8 @@ fn with_units(mut row: NeedView, key: &NeedKey, placement: &PlacementView) -> Ne
     row
 }
 
-/// One gang of a folded Need, whose machines serve all of its gangs together: counts and supply are those of the fold,
-/// what is missing is the gang's own.
+/// The row of one gang of a folded Need. The fold's machines serve all its gangs, so counts and supply are
+/// those of the fold; the deficit is the gang's own.
 fn gang_view(fold: NeedView, gang: &GangVerdict) -> NeedView {
     let satisfied = gang.satisfied;
     NeedView {

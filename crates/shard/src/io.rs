@@ -1,4 +1,5 @@
-//! What goes into the control core and what comes out of it. The core decides; the shell talks.
+//! The inputs and outputs of the control core. The core makes decisions, and the shell around it does all
+//! I/O.
 
 use std::fmt;
 use std::sync::Arc;
@@ -25,38 +26,38 @@ pub struct CallId(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(pub u64);
 
-/// Something happened.
+/// An event for the core.
 #[derive(Debug)]
 pub enum Input {
-    /// A List came back.
+    /// The result of a List.
     Listed {
         /// The call that asked for it.
         call: CallId,
-        /// What is known of the provider's Lists, for the next one.
+        /// The cache of the provider's records, returned for the next List.
         known: Box<Known>,
-        /// How it differs from the List before, or why there is no answer.
+        /// The difference from the previous List, or the error.
         result: Result<Listing, CallError>,
     },
-    /// A Get came back.
+    /// The result of a Get.
     Got {
         /// The call that asked for it.
         call: CallId,
         /// The record.
         result: Result<Reported, CallError>,
     },
-    /// A lifecycle call was answered.
+    /// The result of a lifecycle call.
     Acked {
         /// The call that asked for it.
         call: CallId,
         /// What the provider acknowledged.
         result: Result<Acknowledged, CallError>,
     },
-    /// An operator said Hello. Its answer and the replay of its machines are the core's first frames to it. A newer
-    /// session of a cluster replaces the older one.
+    /// An operator sent Hello. The core first sends the acknowledgement and a replay of the cluster's
+    /// machines. A newer session of a cluster replaces the older one.
     SessionOpened {
         /// The stream.
         session: SessionId,
-        /// Who speaks.
+        /// The operator's cluster.
         cluster: ClusterId,
     },
     /// An operator said Hello again on its stream.
@@ -64,19 +65,19 @@ pub enum Input {
         /// The stream.
         session: SessionId,
     },
-    /// A stream ended, whoever ended it.
+    /// A stream was closed by either side.
     SessionClosed {
         /// The stream.
         session: SessionId,
     },
-    /// A roll-up arrived and passed the gate, or did not.
+    /// A roll-up arrived, valid or not.
     Rollup {
         /// The stream.
         session: SessionId,
         /// The timestamp that the operator gave it: echoed, never used for order.
         timestamp_unix_nanos: i64,
-        /// All rows, or how they differ from those of the roll-up before on this stream that passed; or the reason for
-        /// refusing the message whole.
+        /// All rows, or the difference from the previous valid roll-up on this stream; or why the message is
+        /// invalid.
         rows: Result<Change, String>,
     },
     /// An operator answered a bootstrap request.
@@ -102,13 +103,13 @@ pub enum Input {
         /// What is different, if anything; or why that is not known.
         result: Result<Option<Divergence>, String>,
     },
-    /// Whether the PAUSE file is there, or the flag is set.
+    /// Whether the PAUSE file exists or the flag is set.
     Paused(bool),
     /// No new work: the process is about to stop.
     Stopping,
 }
 
-/// One record of the provider, past the gate or refused by it.
+/// One provider record, after validation.
 #[derive(Debug, Clone)]
 pub struct Reported {
     /// The id that it carries; `None` when it carries no usable one.
@@ -138,7 +139,7 @@ impl From<machine::Record> for Reported {
 pub struct Refused {
     /// `price`, `interruption_probability` or `structural`.
     pub reason: &'static str,
-    /// What is wrong, with the field path.
+    /// The problem, with the field path.
     pub message: String,
 }
 
@@ -151,10 +152,10 @@ pub struct Acknowledged {
     pub machine: Reported,
 }
 
-/// Why a call gave no answer, sorted by what to do about it.
+/// The error of a provider call, classified by how the shard must react.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CallError {
-    /// FAILED_PRECONDITION: our token was not newer than one that the provider has seen.
+    /// FAILED_PRECONDITION: the provider has seen a newer fencing token.
     Fenced(String),
     /// NOT_FOUND.
     NotFound,
@@ -164,13 +165,14 @@ pub enum CallError {
     Exhausted(String),
     /// UNAUTHENTICATED or PERMISSION_DENIED.
     Denied(String),
-    /// Another answer that says the operation was not taken: INVALID_ARGUMENT, INTERNAL, ABORTED and the like.
+    /// Another status that means the operation was not accepted: INVALID_ARGUMENT, INTERNAL, ABORTED and the
+    /// like.
     Rejected(String),
-    /// No answer: nothing is known of what the provider did.
+    /// No response, so the provider may or may not have accepted the operation.
     Ambiguous {
-        /// Whether it was our own deadline.
+        /// Whether the shard's own deadline expired.
         deadline: bool,
-        /// What the transport said.
+        /// The transport's error message.
         message: String,
     },
 }
@@ -191,7 +193,7 @@ impl fmt::Display for CallError {
 
 pub use crate::secret::Secret;
 
-/// What an operator rendered for one machine. Good for one attempt.
+/// The bootstrap data that an operator rendered for one machine. Valid for one attempt.
 #[derive(Debug)]
 pub struct Blob {
     /// Opaque: forwarded, never logged.
@@ -200,30 +202,30 @@ pub struct Blob {
     pub ttl: Duration,
 }
 
-/// Something is to be done.
+/// An effect for the shell to execute.
 #[derive(Debug)]
 pub enum Output {
     /// Ask for all machines, or for the changes since [`Known::since_revision`].
     List {
         /// Answered by [`Input::Listed`].
         call: CallId,
-        /// What is known of the List before; comes back with the answer.
+        /// The cache of the previous List. It must be returned with the result.
         known: Box<Known>,
     },
     /// Ask for one machine.
     Get {
         /// Answered by [`Input::Got`].
         call: CallId,
-        /// Which one.
+        /// The machine to change.
         machine: MachineId,
     },
-    /// Change a machine. The shell stamps the fencing token, with a fresh sequence number for each.
+    /// Make a lifecycle call. The shell adds a fencing token with a new sequence number.
     Mutate {
         /// Answered by [`Input::Acked`].
         call: CallId,
-        /// Which one.
+        /// The machine to change.
         machine: MachineId,
-        /// How.
+        /// The change.
         mutation: Mutation,
     },
     /// Send a frame to an operator.
@@ -244,18 +246,19 @@ pub enum Output {
     },
     /// Write a line to the audit log.
     Audit(Box<AuditRecord>),
-    /// Give readers a new copy of what the last cycle found.
+    /// Publish the results of the last cycle to the inspection services.
     Publish(Arc<Published>),
-    /// Compare a decision with a full pass, elsewhere. Answered by [`Input::DecisionAudited`].
+    /// Compare a decision with a full pass, on another thread. Answered by [`Input::DecisionAudited`].
     AuditDecision(Box<DecisionAudit>),
-    /// Three machines in a row fenced us: look whether the epoch file holds a higher epoch, and stop if it does.
+    /// Calls on three machines in a row were fenced: check the epoch file, and stop if it holds a higher
+    /// epoch.
     CheckEpoch,
 }
 
 /// A change of one machine.
 #[derive(Debug)]
 pub enum Mutation {
-    /// Make the host.
+    /// Create the host.
     Create,
     /// Join it to a cluster.
     Configure {
@@ -263,24 +266,24 @@ pub enum Mutation {
         cluster: ClusterId,
         /// What the operator rendered.
         blob: Secret,
-        /// For which Need; the provider stores it for us.
+        /// The Need that it is bound for. The provider stores this as metadata.
         attribution: Attribution,
     },
-    /// Take it from its cluster.
+    /// Remove it from its cluster.
     Drain {
         /// How long that may take.
         grace: Duration,
     },
-    /// Give the host back.
+    /// Delete the host.
     Delete,
 }
 
-/// How a frame travels.
+/// The ordering and delivery rule of a frame.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Lane {
     /// In order; none may be lost.
     Fifo,
-    /// The same, and what waits under this key goes ahead of it: the frame only makes sense after that one.
+    /// Like `Fifo`, but a queued coalescing frame with this key is sent first.
     Behind(String),
     /// The newest frame of a key replaces an older one that still waits.
     Coalescing(String),
@@ -289,13 +292,13 @@ pub enum Lane {
 /// Why the shard ends a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CloseReason {
-    /// A roll-up came that builds on one that never came.
+    /// A roll-up was a delta on one that was never received.
     OutOfStep,
     /// A newer session of the cluster took over.
     Replaced,
 }
 
-/// One line of the audit log: what became of one action.
+/// One line of the audit log: the outcome of one action.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct AuditRecord {
     /// The cycle count when this was written.

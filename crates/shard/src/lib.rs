@@ -1,7 +1,7 @@
-//! The shard: it owns machines and serves clusters.
+//! The shard: it owns machines and assigns them to clusters.
 //!
-//! [`control`] decides: a plain value that takes [`io::Input`] and time and gives [`io::Output`]. Everything else is
-//! the thin shell around it.
+//! [`control`] makes all decisions. It takes [`io::Input`] and the time, returns [`io::Output`] and does no
+//! I/O. The other modules are the shell that connects it to operators, the provider and the disk.
 
 pub mod audit;
 mod cause;

@@ -163,7 +163,7 @@ metrics! {
 }
 
 impl Metrics {
-    /// Makes the counters with known label values exist: what was never counted is 0, not unknown.
+    /// Creates the counters with known label values, so that they are exported as 0 before their first event.
     pub fn begin_at_zero(&self) {
         for kind in ActionKind::ALL.map(ActionKind::name) {
             for counters in [&self.actions, &self.actions_suppressed, &self.actions_dryrun] {

@@ -1,4 +1,4 @@
-//! What a shard is started with, and which values make no sense.
+//! The options of a shard and their validation.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use bigfleet_types::ShardId;
 
 use crate::control;
 
-/// Everything that may be chosen for a shard. Names are those of the flags.
+/// The options of a shard, named after its flags.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Its stable identity, `--id`.
@@ -35,13 +35,13 @@ pub struct Options {
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Settings {
-    /// Those of the core.
+    /// Settings of the control core.
     pub control: control::Settings,
-    /// Those of the audit log.
+    /// Settings of the audit log.
     pub audit: crate::audit::Settings,
-    /// Those of operator sessions.
+    /// Settings of operator sessions.
     pub session: SessionSettings,
-    /// Those for sharing a provider with other shards.
+    /// Settings for sharing a provider with other shards.
     pub ownership: crate::ownership::Settings,
     /// TLS for operators and readers; `None` is plaintext.
     pub tls: Option<bigfleet_net::tls::Tls>,
@@ -63,7 +63,7 @@ impl Default for SessionSettings {
     }
 }
 
-/// A value that makes no sense; nothing was started.
+/// An invalid option. Nothing was started.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("--{flag} is {found}: {problem}")]
 pub struct Invalid {
@@ -71,15 +71,15 @@ pub struct Invalid {
     pub flag: &'static str,
     /// Its value.
     pub found: String,
-    /// What is wrong with that.
+    /// What is wrong with the value.
     pub problem: &'static str,
 }
 
 impl Options {
-    /// The defaults of the flags around the one that has none.
+    /// The default options, with the provider's address, which has no default.
     ///
     /// # Errors
-    /// Never for these constants; the types cannot say so.
+    /// Never in practice: the defaults are valid.
     pub fn new(provider_addr: impl Into<String>) -> Result<Self, listen::Error> {
         Ok(Self {
             id: ShardId::trusted("shard-0"),
@@ -97,7 +97,7 @@ impl Options {
     /// Checks every value, without touching a file or a socket.
     ///
     /// # Errors
-    /// The first value that makes no sense.
+    /// The first invalid value.
     pub fn validate(&self) -> Result<(), Invalid> {
         let control = &self.control;
         let refuse = |flag, found: String, problem| Err(Invalid { flag, found, problem });

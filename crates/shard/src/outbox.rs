@@ -1,7 +1,8 @@
-//! Frames on their way to one operator: a lane in which nothing is lost, and one in which the newest frame of a key
-//! replaces an older one that still waits.
+//! The queue of frames for one operator. It has a FIFO lane, which drops nothing, and a coalescing lane, in
+//! which a frame replaces a queued one with the same key.
 //!
-//! The transport pulls: an operator that stops reading makes frames wait here, bounded, and stalls nobody.
+//! The transport pulls from the queue, which is bounded, so an operator that stops reading blocks nothing
+//! else.
 
 use std::collections::VecDeque;
 use std::hash::RandomState;
@@ -17,12 +18,12 @@ use tonic::Status;
 
 use crate::io::Lane;
 
-/// Frames that may wait in the lane in which nothing is lost.
+/// The capacity of the FIFO lane, in frames.
 pub const FIFO_FRAMES: usize = 1024;
 /// Keys that may wait in the coalescing lane.
 pub const COALESCING_KEYS: usize = 200_000;
 
-/// A lane has no room: the operator is too far behind to be kept.
+/// A lane is full, so the operator's session must end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the operator does not read its stream: {frames} frames wait in the {lane} lane; the session ends")]
 pub struct Full {
@@ -32,12 +33,12 @@ pub struct Full {
     pub frames: usize,
 }
 
-/// What became of a frame.
+/// The result of pushing a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pushed {
-    /// It waits.
+    /// The frame was queued.
     Queued,
-    /// It took the place of an older one of its key.
+    /// The frame replaced an older one with its key.
     Replaced,
     /// The stream has ended; it was dropped.
     Ended,
@@ -46,7 +47,7 @@ pub enum Pushed {
 /// How many frames wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Depth {
-    /// In the lane in which nothing is lost.
+    /// In the FIFO lane.
     pub fifo: usize,
     /// In the coalescing lane.
     pub coalescing: usize,
@@ -67,7 +68,7 @@ struct Queue {
     order: VecDeque<Arc<str>>,
     newest: HashMap<Arc<str>, ShardMessage, RandomState>,
     end: End,
-    /// Since when frames wait and none was taken.
+    /// Since when frames have been queued without one being read.
     stuck_since: Option<Instant>,
     reader: Option<Waker>,
 }
@@ -76,7 +77,7 @@ struct Queue {
 enum End {
     #[default]
     Open,
-    /// To be told to the peer.
+    /// The status is still to be sent to the peer.
     Ending(Status),
     Ended,
 }
@@ -209,7 +210,7 @@ impl Stream for Outgoing {
 }
 
 impl Drop for Outgoing {
-    /// The transport let go of the stream: nothing will be read any more.
+    /// The transport dropped the stream, so nothing more will be read.
     fn drop(&mut self) {
         let mut queue = held(&self.0);
         queue.clear();

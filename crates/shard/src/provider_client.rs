@@ -1,8 +1,8 @@
-//! The provider, as the shard calls it: each change stamped with a fencing token, nothing sent twice, every answer
-//! past the gate.
+//! The provider client. It adds a fencing token to every lifecycle call, never retries a call, and validates
+//! every response.
 //!
-//! The channel connects at the first call. A provider that cannot be reached is dialled again with growing pauses;
-//! calls wait for the end of the pause within their own deadline.
+//! The channel connects at the first call. An unreachable provider is redialled with exponential back-off,
+//! and calls wait for the back-off within their own deadline.
 
 mod dial;
 mod list;
@@ -36,15 +36,15 @@ const CALL_DEADLINE: Duration = Duration::from_secs(30);
 /// How long a List may take.
 const LIST_DEADLINE: Duration = Duration::from_secs(120);
 
-/// How much earlier than this side a provider may find a deadline passed.
+/// How much earlier than the shard a provider may consider a deadline expired.
 const DEADLINE_SKEW: Duration = Duration::from_millis(100);
 
-/// Where the provider is and who calls it.
+/// The provider's address and the caller's identity.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// `host:port`.
     pub addr: String,
-    /// Who calls.
+    /// The calling shard.
     pub shard: ShardId,
     /// The epoch of this process.
     pub epoch: i64,
@@ -76,10 +76,11 @@ struct Token {
 }
 
 impl ProviderClient {
-    /// A client that has not connected yet; must run on a tokio runtime. Times its calls in `metrics`.
+    /// Creates a client without connecting. Must run on a tokio runtime. Call durations are recorded in
+    /// `metrics`.
     ///
     /// # Errors
-    /// The address is none.
+    /// The address is invalid.
     pub fn new(options: Options, metrics: Metrics) -> Result<Self, channel::Error> {
         let own_ids = OwnIds::new([&options.shard]);
         Self::with_own_ids(options, own_ids, None, metrics)
@@ -111,11 +112,11 @@ impl ProviderClient {
         })))
     }
 
-    /// Every machine that the provider has, or its changes since [`Known::since_revision`], compared with what is known. That comes back, whatever the
-    /// outcome.
+    /// Lists all machines, or the changes since [`Known::since_revision`], and compares them with `known`,
+    /// which is returned in every case.
     ///
     /// # Errors
-    /// Why there is no answer.
+    /// The classified error of the call.
     pub async fn list(&self, known: Box<Known>) -> (Box<Known>, Result<Listing, CallError>) {
         let (mut lists, own_ids) = (self.0.lists.clone(), self.0.own_ids.clone());
         let since_revision = known.since_revision().cloned().unwrap_or_default();
@@ -129,7 +130,7 @@ impl ProviderClient {
                 known.expect_delta(false);
             }
             let answer = answer.into_inner();
-            // Half a million records are work of a second: not for a thread that also carries frames.
+            // Parsing 500,000 records takes about a second, which would block an async worker.
             let read = tokio::task::spawn_blocking(move || {
                 let listing = Listing::read_for(&mut known, &answer, &own_ids);
                 (known, listing)
@@ -141,14 +142,14 @@ impl ProviderClient {
             listing.map(Response::new).map_err(|error| Status::internal(error.to_string()))
         };
         let result = self.call("List", LIST_DEADLINE, send).await;
-        // What did not come back is not known any more: the next List comes whole.
+        // If the task failed, the cache is lost and the next List is applied in full.
         (held.unwrap_or_default(), result)
     }
 
-    /// One machine.
+    /// Reads one machine.
     ///
     /// # Errors
-    /// Why there is no answer.
+    /// The classified error of the call.
     pub async fn get(&self, id: &MachineId) -> Result<Reported, CallError> {
         let mut client = self.0.calls.clone();
         let request = MachineRef { id: id.to_string() };
@@ -158,11 +159,11 @@ impl ProviderClient {
         Ok(machine::record_for(&answer, &self.0.own_ids).into())
     }
 
-    /// Changes one machine, once, under a token of its own. The caller has at most one change of a machine in
-    /// flight.
+    /// Makes one lifecycle call with a new token. The caller must have at most one call outstanding per
+    /// machine.
     ///
     /// # Errors
-    /// Why there is no acknowledgement.
+    /// The classified error of the call.
     pub async fn mutate(&self, id: &MachineId, mutation: Mutation) -> Result<Acknowledged, CallError> {
         let (mut client, machine_id) = (self.0.calls.clone(), id.to_string());
         let token = || self.0.token();
@@ -238,7 +239,7 @@ impl ProviderClient {
         Ok(Acknowledged { operation_id, machine: record.into() })
     }
 
-    /// Waits for the pause between attempts to connect, calls, and sorts the answer.
+    /// Waits for the reconnection back-off, makes the call and classifies its error.
     async fn call<T, F>(
         &self,
         rpc: &'static str,

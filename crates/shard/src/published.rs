@@ -8,16 +8,16 @@ use bigfleet_proto::gate::rollup::Extension;
 use bigfleet_proto::v1alpha1::RowVerdict;
 use bigfleet_types::{NeedKey, Resources, UnixNanos};
 
-/// What readers see of the last cycle.
+/// The results of the last cycle.
 #[derive(Debug, Default)]
 pub struct Published {
     /// The cycle; 0: nothing was computed yet.
     pub cycle: u64,
     /// When it was computed.
     pub computed_at: UnixNanos,
-    /// The engine's answer.
+    /// The engine's decision.
     pub decisions: Decisions,
-    /// For how many cycle intervals Needs have been unmet; none that is met.
+    /// For how many cycle intervals each unmet Need has been unmet.
     pub unmet_age: Arc<BTreeMap<NeedKey, u32>>,
     /// What keeps decided machines from coming, by the Need's key.
     pub notes: BTreeMap<NeedKey, Note>,
@@ -26,9 +26,9 @@ pub struct Published {
 /// Why machines that were decided for a Need are not coming.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Note {
-    /// For people.
+    /// A human-readable explanation.
     pub cause: Arc<str>,
-    /// What is missing because of it, when the Need counts as unmet, whatever its verdict says.
+    /// The resulting deficit, if the Need counts as unmet regardless of its verdict.
     pub missing: Option<Resources>,
 }
 

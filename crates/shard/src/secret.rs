@@ -1,16 +1,17 @@
-//! Bootstrap blobs on their way from an operator to the provider: never printed, never kept, wiped behind the last use.
+//! Holds bootstrap blobs between the operator and the provider. They are never logged or stored, and are
+//! zeroed after use.
 
 use std::fmt;
 
 use bytes::Bytes;
 use zeroize::Zeroize as _;
 
-/// A credential. Its memory is wiped when the last of its bytes is let go of. What the transport holds of it on the way
-/// in and out is overwritten by the frames that follow.
+/// A credential, whose memory is zeroed when its last reference is dropped. Copies in the transport's buffers
+/// are overwritten by later frames.
 pub struct Secret(Bytes);
 
 impl Secret {
-    /// The credential for a message to the provider: wiped when that is gone.
+    /// Converts the credential for a provider request. The bytes are zeroed when the request is dropped.
     #[must_use]
     pub fn into_bytes(self) -> Bytes {
         self.0
@@ -18,7 +19,7 @@ impl Secret {
 }
 
 impl From<Bytes> for Secret {
-    /// Takes the bytes over, and wipes where they were if nobody else holds them.
+    /// Takes the bytes, and zeroes the original buffer if it has no other reference.
     fn from(bytes: Bytes) -> Self {
         let kept = Wiped(bytes.to_vec());
         if let Ok(mut source) = bytes.try_into_mut() {
@@ -34,7 +35,7 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Bytes that do not outlive their use.
+/// Bytes that are zeroed on drop.
 struct Wiped(Vec<u8>);
 
 impl AsRef<[u8]> for Wiped {
@@ -58,7 +59,7 @@ mod tests {
     use super::*;
 
     thread_local! {
-        /// What was left of the last secret that was let go of.
+        /// The content of the last dropped secret, after zeroing.
         pub(super) static LAST_WIPED: RefCell<Option<Vec<u8>>> = const { RefCell::new(None) };
     }
 

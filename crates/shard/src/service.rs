@@ -1,8 +1,9 @@
-//! A shard as a component: [`Shard::start`] with [`Options`] gives a [`Handle`].
+//! Runs a shard: [`Shard::start`] takes [`Options`] and returns a [`Handle`].
 //!
-//! One thread decides ([`decide`]); it owns the core and nothing in it waits for a peer or a disk. Tasks around it
-//! read sessions, call the provider and serve readers; they talk to it through one bounded queue. Only the deciding
-//! thread, the session listener and a successor's epoch end the component; the admin listener never does.
+//! The decision thread ([`decide`]) owns the control core and never waits for a peer or the disk. Async tasks
+//! read sessions, call the provider and serve inspection; they reach the thread through one bounded queue.
+//! The shard ends if the decision thread or the session listener fails, or if a newer process takes the
+//! epoch. A failure of the admin listener does not end it.
 
 mod assignments;
 mod decide;
@@ -40,7 +41,7 @@ use decide::{OsChance, Shell};
 pub use link::CoordinatorLink;
 use supervise::{Running, STREAMS_GRACE, Stops};
 
-/// Inputs that may wait for the deciding thread; whoever brings more waits.
+/// The capacity of the decision thread's queue. Senders wait when it is full.
 const INPUTS: usize = 4096;
 /// How long the start waits to learn the admin listener's port.
 const ADMIN_BOUND_WITHIN: Duration = Duration::from_secs(1);
@@ -60,13 +61,13 @@ const ACCESS: &[Rule] = &[
 /// Why a shard did not start. Nothing is left running.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// An option makes no sense.
+    /// An option is invalid.
     #[error(transparent)]
     Options(#[from] Invalid),
-    /// There is no epoch to be had.
+    /// No epoch could be taken.
     #[error(transparent)]
     Epoch(#[from] epoch::Error),
-    /// The provider's address is none.
+    /// The provider's address is invalid.
     #[error("--provider-addr: {0}")]
     Provider(#[from] channel::Error),
     /// The session listener cannot be bound.
@@ -75,22 +76,22 @@ pub enum StartError {
     /// The audit log cannot be opened.
     #[error(transparent)]
     Audit(#[from] audit::OpenError),
-    /// There is no chance to be had.
+    /// The operating system provides no random numbers.
     #[error(transparent)]
     Chance(#[from] ids::Error),
-    /// The deciding thread cannot be started.
-    #[error("cannot start the deciding thread: {0}")]
+    /// The decision thread cannot be started.
+    #[error("cannot start the decision thread: {0}")]
     Thread(std::io::Error),
 }
 
-/// Why a shard ended although nobody asked it to.
+/// Why a shard ended without a shutdown request.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
     /// Another process of this shard runs.
     #[error(transparent)]
     Superseded(#[from] Superseded),
-    /// The deciding thread panicked or ended.
-    #[error("the deciding thread ended by itself; see the panic above")]
+    /// The decision thread panicked or ended.
+    #[error("the decision thread ended by itself; see the panic above")]
     Decisions,
     /// The session listener ended.
     #[error("the session listener ended by itself: {0}")]
@@ -117,12 +118,12 @@ pub struct Handle {
 }
 
 impl Shard {
-    /// Checks the options, locks the data directory, takes an epoch and starts everything. Returns once sessions
-    /// are accepted; the first List may still be under way then. Must run on a tokio runtime, best one with
-    /// several threads.
+    /// Validates the options, locks the data directory, takes an epoch and starts the shard. Returns once
+    /// sessions are accepted, possibly before the first List. Must run on a tokio runtime, preferably
+    /// multi-threaded.
     ///
     /// # Errors
-    /// Every variant of [`StartError`]. A provider that cannot be reached is none: the shard stays unready.
+    /// Every variant of [`StartError`]. An unreachable provider is not an error: the shard stays unready.
     pub async fn start(options: Options) -> Result<Handle, StartError> {
         Self::start_with(options, Settings::default()).await
     }
@@ -148,7 +149,7 @@ impl Shard {
         let chance = OsChance::new()?;
         let clock = SystemClock::start();
         let epoch = Arc::new(Epoch::take(&options.data_dir, clock.now())?);
-        // Marks what this shard logs, wherever it runs.
+        // Adds the shard's id to every log line of its tasks.
         let span = tracing::error_span!("shard", id = %options.id, epoch = epoch.value());
         let metrics = Metrics::register(&mut registry);
         let config = control::Config { epoch: epoch.value(), ..options.control.clone() };
@@ -298,7 +299,7 @@ impl Handle {
         self.link.clone()
     }
 
-    /// Has the audit log opened anew, after it was moved aside (SIGHUP).
+    /// Reopens the audit log, after it was moved aside (SIGHUP).
     pub fn reopen_audit_log(&self) {
         if let Some(reopen) = &self.reopen
             && !reopen.reopen()
@@ -313,10 +314,10 @@ impl Handle {
         self.stop.cancel();
     }
 
-    /// Waits for the end.
+    /// Waits until the shard has ended.
     ///
     /// # Errors
-    /// Why the shard ended although nobody asked it to.
+    /// The shard ended without a shutdown request.
     pub async fn wait(&mut self) -> Result<(), Failure> {
         match (&mut self.ended).await {
             Ok(result) => result,
@@ -325,7 +326,7 @@ impl Handle {
     }
 }
 
-/// The admin listener, supervised; where it is bound.
+/// Starts the supervised admin listener and returns its address.
 async fn serve_admin(
     options: &Options,
     registry: Registry,
@@ -336,13 +337,13 @@ async fn serve_admin(
     let admin::Addr::On(addr) = &options.metrics_addr else { return (None, watch::channel(None).1) };
     let pages = Pages { registry: Arc::new(registry), readiness: readiness.clone(), build };
     let mut admin = admin::supervise(addr.clone(), pages, stop.clone());
-    // A port that is taken now is tried again for ever; the shard does not wait for that.
+    // A port in use is retried indefinitely, and start-up does not wait for that.
     let _ = tokio::time::timeout(ADMIN_BOUND_WITHIN, admin.wait_bound()).await;
     let bound = admin.bound();
     (Some(admin), bound)
 }
 
-/// The line by which an operator of the shard sees what runs.
+/// Logs the start-up line with the main settings.
 fn announce(options: &Options, addr: SocketAddr) {
     let control = &options.control;
     tracing::info!(

@@ -1,6 +1,6 @@
 //! Operator streams: `Shard.Session`.
 //!
-//! A task per stream reads and only routes; a second one takes its roll-ups through the gate, the newest first. What
+//! A task per stream reads and only routes; a second one takes its roll-ups through validation, the newest first. What
 //! the shard says waits in the stream's [`Outbox`], from which the transport pulls.
 //!
 //! | End of a stream | Status |
@@ -43,7 +43,7 @@ use rollup::Mailbox;
 const HELLO_WITHIN: Duration = Duration::from_secs(10);
 /// Bytes of roll-ups that are decoded at once, over all sessions.
 const DECODE_BUDGET_KIB: usize = 2 * 1024 * 1024;
-/// Identifiers in answers are ours, so anything longer is none.
+/// The shard generates the ids that answers carry, so a longer one is invalid.
 const ANSWER_ID_BYTES_MAX: usize = 64;
 
 /// The service. Clones share everything.
@@ -54,7 +54,7 @@ pub(crate) struct SessionService {
     decode_budget: Arc<Semaphore>,
     access: Access,
     identity_rejected: Counter,
-    /// Marks what its tasks log.
+    /// The span of its tasks' log lines.
     span: tracing::Span,
 }
 
@@ -89,7 +89,7 @@ impl Shard for SessionService {
     ) -> Result<Response<Outgoing>, Status> {
         let (outbox, outgoing) = Outbox::new();
         let (service, connection) = (self.clone(), request.extensions().get::<Connection>().cloned());
-        // The answer begins at once: an operator may wait for it before it says Hello.
+        // Send the response headers at once, because an operator may wait for them before its Hello.
         let serving = async move {
             let end = service.run(request.into_inner(), connection, &outbox).await;
             outbox.end(end);
@@ -139,7 +139,7 @@ impl SessionService {
         };
         let end = reader.run(&mut stream, &ended, &self.decode_budget).await;
         self.sessions.remove(session);
-        // Nobody listens any more only when the decision thread is gone, which ends the process.
+        // The send fails only if the decision thread has ended, which ends the process.
         let _ = self.inputs.send(Input::SessionClosed { session }.into()).await;
         end
     }
@@ -186,7 +186,8 @@ impl Reader<'_> {
         let _rollups = AbortOnDropHandle::new(tokio::spawn(task.in_current_span()));
         loop {
             let frame = tokio::select! {
-                // Whoever ended the session has put its status into the outbox already, where the first one counts.
+                // The code that ended the session has already put its status in the outbox, and the first
+                // status wins.
                 () = ended.cancelled() => return Status::aborted("the session was ended"),
                 frame = stream.message() => frame,
             };
@@ -211,7 +212,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Hands a frame on. The session ends with the status of an error.
+    /// Forwards a frame. An error ends the session with that status.
     async fn route(&mut self, payload: Option<Payload>) -> Result<(), Status> {
         let session = self.session;
         let input = match payload {
@@ -225,7 +226,7 @@ impl Reader<'_> {
                     return Ok(());
                 }
                 let request_id = std::mem::take(&mut response.request_id);
-                // Nothing but the answer holds the secret then, so that what it was read from can be wiped.
+                // After this only the answer holds the secret, so the receive buffer can be zeroed.
                 let answer = gate::session::blob(response)
                     .map(|gate::session::Blob { user_data, ttl }| Blob { user_data: user_data.into(), ttl })
                     .map_err(|error| error.to_string());
@@ -263,7 +264,7 @@ impl Reader<'_> {
         self.inputs.send(input).await.map_err(|_| stopping())
     }
 
-    /// Once a session, because a peer decides how often.
+    /// Logs once per session, so that a peer cannot flood the log.
     fn warn(&mut self, ignored: &'static str) {
         if !std::mem::replace(&mut self.warned, true) {
             tracing::warn!(cluster = %self.cluster, ignored, "ignored a frame; further ones are ignored silently");
@@ -271,7 +272,7 @@ impl Reader<'_> {
     }
 }
 
-/// What became of the stream, as its last status.
+/// Converts a transport error to the session's final status.
 fn transport_end(status: &Status) -> Status {
     match status.code() {
         // The transport's own limit; its message has both sizes.

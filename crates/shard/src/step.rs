@@ -1,5 +1,5 @@
-//! Single step: exactly one cycle at a time against a provider that answers at once and operators that always
-//! deliver. What simulations and golden scenarios run.
+//! Runs the core one cycle at a time, with a synchronous provider and operators that always answer.
+//! Simulations and golden scenarios use it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -89,7 +89,7 @@ pub struct Stepper<P> {
 }
 
 impl<P: StepProvider> Stepper<P> {
-    /// A shard at `now` that has seen nothing yet. Each cycle moves the clock by one cycle interval.
+    /// Creates an empty shard at `now`. Each cycle advances the clock by one cycle interval.
     #[must_use]
     pub fn new(mut config: Config, provider: P, metrics: Metrics, now: UnixNanos) -> Self {
         // Everything that a cycle decides is executed in it.
@@ -134,7 +134,7 @@ impl<P: StepProvider> Stepper<P> {
         session
     }
 
-    /// Hands in a cluster's complete demand.
+    /// Applies a cluster's complete demand.
     pub fn rollup(&mut self, cluster: &ClusterId, rows: Vec<Need>) {
         let session = self.connect(cluster);
         let rollup = Input::Rollup { session, timestamp_unix_nanos: self.now.0, rows: Ok(rows.into()) };
@@ -142,7 +142,7 @@ impl<P: StepProvider> Stepper<P> {
         self.carry_out();
     }
 
-    /// Reconciles, decides once, and executes all of it. Gives the actions sorted by kind and machine.
+    /// Reconciles, decides once and executes every action. Returns the actions sorted by kind and machine.
     pub fn cycle(&mut self) -> Vec<StepAction> {
         self.control.run_timers(self.now);
         self.carry_out();
@@ -166,7 +166,7 @@ impl<P: StepProvider> Stepper<P> {
         std::mem::take(&mut self.frames)
     }
 
-    /// Carries out what the core wants until it wants nothing more at this time.
+    /// Executes the core's outputs until it produces no more at the current time.
     fn carry_out(&mut self) {
         loop {
             self.control.run_timers(self.now);
@@ -203,7 +203,7 @@ impl<P: StepProvider> Stepper<P> {
     }
 }
 
-/// What an operator that always delivers, and at once, says to a frame: a blob, and that it follows instructions.
+/// The immediate answer of an ideal operator to a frame: a blob, or the acknowledgement of an instruction.
 #[must_use]
 pub fn operator_answers(session: SessionId, message: &ShardMessage) -> Option<Input> {
     match message.payload.as_ref()? {

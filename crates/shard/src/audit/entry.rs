@@ -25,7 +25,7 @@ pub(crate) struct Offer {
     cost: Option<EffectiveCost>,
 }
 
-/// What was known of an action when it started or, for one that never did, when it was recorded.
+/// The details of an action at its start or, if it never started, at its record.
 #[derive(Debug)]
 pub(crate) struct Started {
     /// Counts the actions of this process, from 1.
@@ -35,7 +35,7 @@ pub(crate) struct Started {
     pub(crate) need: Option<(NeedKey, Arc<Need>)>,
     /// `None`: the machine is gone.
     pub(crate) chosen: Option<Offer>,
-    /// For a Preempt: what the machine was bound with.
+    /// For a Preempt: the machine's attribution.
     pub(crate) victim: Option<Box<Attribution>>,
     /// The cheapest offerings for the Need, shared by its actions. The chosen one may be among them.
     pub(crate) cheapest: Option<Arc<[Offer]>>,

@@ -33,7 +33,7 @@ pub struct Line {
     pub reason: String,
     /// The grace of a drain.
     pub grace_seconds: u64,
-    /// What became of the action.
+    /// The outcome of the action.
     pub outcome: String,
     /// More about the outcome.
     pub detail: String,
@@ -111,7 +111,7 @@ pub struct Alternative {
     pub effective_cost: Option<Cost>,
 }
 
-/// Dollars, perhaps infinitely many. JSON has no such number, so that is written as `"unbounded"`.
+/// Dollars, possibly infinite. JSON has no infinity, so that is written as `"unbounded"`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Cost(pub f64);
 

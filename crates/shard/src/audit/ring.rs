@@ -12,7 +12,7 @@ use crate::io::AuditRecord;
 
 /// How many records are kept.
 const CAPACITY: usize = 10_000;
-/// Bytes that the ring keeps of a text from the provider.
+/// The most bytes that the ring keeps of a provider's message.
 const TEXT_BYTES: usize = 1024;
 
 /// Clones share the records. Readers hold the lock only to copy pointers.
@@ -24,14 +24,14 @@ fn sequences(entries: &VecDeque<Arc<Entry>>) -> Range<u64> {
 }
 
 impl Ring {
-    /// Numbers a record and keeps it in place of the oldest. Returns it uncut.
+    /// Numbers a record and stores it, evicting the oldest. Returns the record without truncation.
     pub(crate) fn push(
         &self,
         time: UnixNanos,
         record: AuditRecord,
         action: Option<Arc<Started>>,
     ) -> Arc<Entry> {
-        // Only the decision thread pushes, so nobody takes this number meanwhile.
+        // Only the decision thread pushes, so no other record can take this number.
         let entry = Arc::new(Entry { sequence: self.sequences().end, time, record, action });
         let mut kept = entry.clone();
         if entry.record.detail.len().max(entry.record.operation_id.len()) > TEXT_BYTES {

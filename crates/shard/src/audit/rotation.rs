@@ -20,9 +20,9 @@ pub(super) fn regular_size(path: &Path) -> Option<u64> {
     std::fs::symlink_metadata(path).ok().filter(std::fs::Metadata::is_file).map(|metadata| metadata.len())
 }
 
-/// Moves every file one generation on; the oldest is replaced.
+/// Renames every file to the next generation; the oldest is overwritten.
 pub(super) fn rotate(path: &Path) -> io::Result<()> {
-    // Stopping at the first gap keeps a rotation that fails again and again from pushing out the older files.
+    // Stop at the first gap, so that a rotation that fails repeatedly does not push out the older files.
     let free =
         (1..KEPT_FILES).find(|generation| !rotated_path(path, *generation).exists()).unwrap_or(KEPT_FILES);
     for generation in (1..free).rev() {

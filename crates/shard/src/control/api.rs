@@ -39,35 +39,37 @@ impl Control {
         self
     }
 
-    /// Measures cycles and their phases with this clock. Without it these histograms stay empty.
+    /// Measures cycles and their phases with this clock. Without it, the cycle histograms stay empty.
     #[must_use]
     pub fn measured_by(mut self, stopwatch: Stopwatch) -> Self {
         self.schedule.stopwatch = Some(stopwatch);
         self
     }
 
-    /// Feeds these metrics of units, node reports and proposals. Without this call they are not exported.
+    /// Uses these metrics for units, node reports and proposals. Without this call they are not exported.
     #[must_use]
     pub fn with_placement_metrics(mut self, metrics: PlacementMetrics) -> Self {
         self.ctx.placement_metrics = metrics;
         self
     }
 
-    /// Feeds these metrics of repeated failures and undelivered demand. Without this call they are not exported.
+    /// Uses these metrics for repeated failures and undelivered demand. Without this call they are not
+    /// exported.
     #[must_use]
     pub fn with_safety_metrics(mut self, metrics: SafetyMetrics) -> Self {
         self.ctx.safety_metrics = metrics;
         self
     }
 
-    /// Feeds these metrics of domains, quotas and transfers. Call it before [`Self::start_ownership`].
+    /// Uses these metrics for domains, quotas and transfers. Call it before [`Self::start_ownership`].
     #[must_use]
     pub fn with_ownership_metrics(mut self, metrics: OwnershipMetrics) -> Self {
         self.ownership.metrics = metrics;
         self
     }
 
-    /// Audit records get details and leave through [`Self::drain_audited`].
+    /// Adds details to audit records, which are then returned by [`Self::drain_audited`] instead of as
+    /// outputs.
     pub(crate) fn with_audit_details(mut self) -> Self {
         self.effects.audit_trail.enabled = true;
         self
@@ -110,7 +112,7 @@ impl Control {
         self.ctx.cycle
     }
 
-    /// What the last cycle handed to the workers, in the engine's order.
+    /// The actions that the last cycle queued, in the engine's order.
     #[must_use]
     pub fn posted(&self) -> &[WorkKey] {
         &self.dispatch.posted
@@ -123,48 +125,49 @@ impl Control {
         machines.into_iter()
     }
 
-    /// The machines that a worker or a watch owns now, by id.
+    /// The machines with an in-flight operation, by id.
     pub fn in_flight(&self) -> impl Iterator<Item = &MachineId> {
         self.inventory.in_flight().map(|(id, _)| id)
     }
 
-    /// How many questions to operators wait for an answer: bootstrap requests and reclaim instructions.
+    /// The number of bootstrap requests and reclaim instructions that wait for an operator's answer.
     #[must_use]
     pub fn pending_requests(&self) -> usize {
         self.operators.requests.len()
     }
 
-    /// The deficits that last, by key.
+    /// The current shortfalls, ordered by key.
     pub fn shortfalls(&self) -> impl Iterator<Item = (&NeedKey, &Deficit)> {
         self.shortfalls.shortfalls()
     }
 
-    /// The deficits that last by profile, as they are reported: by priority, then age, the greatest first; at most 100.
+    /// The shortfalls summed by profile, as they are reported: highest priority first, then oldest first; at
+    /// most 100.
     #[must_use]
     pub fn reported_shortfalls(&self) -> Vec<ProfileDeficit> {
         self.shortfalls.report()
     }
 
-    /// The metrics that this core feeds.
+    /// The metrics that this core updates.
     #[must_use]
     pub fn metrics(&self) -> &Metrics {
         &self.ctx.metrics
     }
 
-    /// Machines in a state.
+    /// The number of machines in a state.
     #[must_use]
     pub fn machines_in(&self, state: MachineState) -> usize {
         self.inventory.gauges().in_state(state)
     }
 
-    /// The shard ids whose bound machines are this shard's. Provider records have to pass the gate with them.
+    /// The shard ids whose bound machines belong to this shard. Pass them when validating provider records.
     #[must_use]
     pub fn own_ids(&self) -> OwnIds {
         self.ownership.own_ids.clone().unwrap_or_default()
     }
 
-    /// A version and its bytes, when the stored state has to be replaced. Call it after each poll, and answer with
-    /// [`Self::ownership_written`] or [`Self::ownership_write_failed`].
+    /// Returns a version and its bytes if the stored ownership state must be replaced. Call it after each
+    /// poll, and respond with [`Self::ownership_written`] or [`Self::ownership_write_failed`].
     pub fn take_ownership_write(&mut self) -> Option<(u64, Vec<u8>)> {
         let ownership = &mut self.ownership;
         let is_due = ownership.version > ownership.durable.0 && ownership.departing.is_empty();
@@ -175,7 +178,7 @@ impl Control {
         Some((ownership.version, ownership.state.encode()))
     }
 
-    /// The write failed. [`Self::take_ownership_write`] offers the state again.
+    /// Reports that the write failed. [`Self::take_ownership_write`] returns the state again.
     pub fn ownership_write_failed(&mut self) {
         self.ownership.writing = None;
         self.ownership.metrics.assignment_write_errors.inc();
@@ -187,11 +190,11 @@ impl Control {
         self.results.view.clone()
     }
 
-    /// Limits the shard to its own machines. Call it before the first input. `stored` is what
-    /// [`Self::take_ownership_write`] gave last, if anything.
+    /// Limits the shard to its own machines. Call it before the first input. `stored` is the last output of
+    /// [`Self::take_ownership_write`], if any.
     ///
     /// # Errors
-    /// `stored` is corrupt, of a newer format or of another shard.
+    /// `stored` is corrupt, has a newer format or belongs to another shard.
     pub fn start_ownership(
         &mut self,
         settings: ownership::Settings,
@@ -200,19 +203,19 @@ impl Control {
         OwnershipHandler!(self).start_ownership(settings, stored)
     }
 
-    /// That version is safely on disk.
+    /// Reports that `version` is durably on disk.
     pub fn ownership_written(&mut self, now: UnixNanos, version: u64) {
         OwnershipHandler!(self).ownership_written(now, version)
     }
 
-    /// Takes the answer to the report with this `cycle`. It is ignored unless it is the first answer to the latest report,
-    /// and from a leader that is not older than one seen before.
+    /// Applies the coordinator's answer to the report numbered `cycle`. Only the first answer to the latest
+    /// report counts, and only if no newer leader has been seen.
     pub fn coordinator_answer(&mut self, now: UnixNanos, cycle: i64, answer: ReportAck) {
         CoordinatorHandler!(self).coordinator_answer(now, cycle, answer)
     }
 
-    /// All that the engine knows, as events for one that knows nothing; but for arrivals that it gave itself, and for
-    /// its own clock of how long machines have been excess. In no particular order: none matters. For audits.
+    /// Returns events, in arbitrary order, that give a new engine the same machines and demand. Arrival times
+    /// that the engine assigned itself and its timers for excess machines are not included.
     ///
     /// Events cannot carry units or node reports: [`Self::copy_placement_to`] adds those.
     #[must_use]
@@ -220,13 +223,15 @@ impl Control {
         EngineStateView!(self).engine_events(now)
     }
 
-    /// Gives the units and node reports of the last cycle to an engine that has been given the events of [`Self::engine_events`].
+    /// Adds the units and node reports of the last cycle to an engine that has received
+    /// [`Self::engine_events`].
     pub fn copy_placement_to(&self, engine: &mut Engine) {
         EngineStateView!(self).copy_placement_to(engine)
     }
 
-    /// Copies one slice. Once the copy has caught up, gives the rest of the work, which needs no access to the core.
-    /// A decision audit shares the copy: whichever of the two takes it first makes the other begin again.
+    /// Copies one slice of the engine's state. Once the copy is complete, returns a closure that builds the
+    /// export without the core. Decision audits share the copy: whichever takes it first makes the other
+    /// restart.
     pub(crate) fn export_slice(&mut self, now: UnixNanos) -> Option<impl FnOnce() -> State + Send + use<>> {
         Exporter!(self).export_slice(now)
     }
@@ -242,7 +247,7 @@ impl Control {
         SessionView!(self).knows_cluster(cluster)
     }
 
-    /// One page, and the session of each of its rows.
+    /// Returns one page of clusters, and the session of each row.
     pub(crate) fn list_sessions(
         &self,
         query: &SessionQuery,
@@ -261,14 +266,14 @@ impl Control {
         StatusView!(self).need_obstacle(key)
     }
 
-    /// Whether the coordinator should hear from the shard before the next interval.
+    /// Whether a report should be sent before the next regular interval.
     #[must_use]
     pub fn is_coordinator_report_due(&self) -> bool {
         SummaryView!(self).is_coordinator_report_due()
     }
 
-    /// The next report. All that it says about domains and transfers is on disk. An answer to an earlier report is ignored
-    /// from now on.
+    /// Builds the next report. Its domains and transfers are those on disk. Answers to earlier reports are
+    /// ignored from now on.
     pub fn coordinator_report(&mut self, now: UnixNanos) -> ShardReport {
         CoordinatorReporter!(self).coordinator_report(now)
     }

@@ -52,7 +52,7 @@ use crate::control::state::{
 use crate::io::{AuditRecord, CallError, Input, Known, Listing, Output, Published, SessionId};
 use crate::metrics::Metrics;
 
-/// Work for every cluster (hints, gauges) is done in at most one cycle in this time for each 100 sessions.
+/// The minimum time between sweeps (hints and gauges of every cluster), per 100 sessions.
 const SWEEP_GAP: Duration = Duration::from_millis(100);
 
 /// The control core of one shard.
@@ -79,7 +79,8 @@ pub struct Control {
 }
 
 impl Control {
-    /// A core that knows nothing yet. `rng` makes the ids of requests to operators: it must not be guessable.
+    /// Creates a core with no machines and no demand. `rng` generates the ids of requests to operators, so it
+    /// must be unpredictable.
     #[must_use]
     pub fn new(config: Config, rng: Box<dyn Chance>, metrics: Metrics) -> Self {
         metrics.epoch.set(config.epoch);
@@ -107,7 +108,7 @@ impl Control {
         }
     }
 
-    /// Takes in what happened. Time never goes back.
+    /// Applies one input. `now` must never decrease.
     pub fn handle(&mut self, now: UnixNanos, input: Input) {
         let response = match &input {
             Input::Listed { result, .. } => Some(result.as_ref().err()),
@@ -170,9 +171,9 @@ impl Control {
         }
     }
 
-    /// Takes in an encoded `ClusterCapacityNeeds`, with its extensions, through the same checks as a real session.
-    /// `ingest` remembers the session's earlier roll-ups: use a new one for each session. A refusal is acknowledged to the
-    /// operator and changes nothing.
+    /// Applies an encoded `ClusterCapacityNeeds`, with its extensions, after the same checks as a real
+    /// session. `ingest` holds the session's earlier roll-ups: use a new one for each session. An invalid
+    /// roll-up is reported to the operator and changes nothing.
     pub fn handle_rollup_bytes(
         &mut self,
         now: UnixNanos,
@@ -186,7 +187,7 @@ impl Control {
         self.rollup(now, self.sessions.position(session), timestamp, update);
     }
 
-    /// A roll-up arrived, or something that should have been one.
+    /// Applies a roll-up, or reports why it is invalid.
     pub(crate) fn rollup(
         &mut self,
         now: UnixNanos,
@@ -197,8 +198,8 @@ impl Control {
         RollupHandler!(self).on_rollup(now, position, timestamp, rows)
     }
 
-    /// Takes in an operator's answer to a reclaim instruction. Unlike [`Input::ReclaimAcked`] it can refuse a proposal, by
-    /// starting no node.
+    /// Applies an operator's answer to a reclaim instruction. Unlike [`Input::ReclaimAcked`], it refuses a
+    /// proposal if it reports no started node.
     pub fn handle_reclaim_ack(&mut self, now: UnixNanos, session: SessionId, ack: &ReclaimAck) {
         let instruction_id = ack.instruction_id.clone();
         let refused = self
@@ -245,14 +246,15 @@ impl Control {
         CallSender!(self).abandon_waiting(now, detail);
     }
 
-    /// Does what is due at `now`: timers, and at most one decision cycle.
+    /// Runs what is due at `now`: timers, at most one decision cycle, queued actions and Gets.
     pub fn poll(&mut self, now: UnixNanos) {
         self.poll_decisions(now);
         self.copy_for_audit();
     }
 
-    /// Copies one slice of the engine's state if an audit is due. Inputs and cycles go on between slices. Once the copy has
-    /// caught up, the last decision is audited; if the engine has changed since that decision, the next one is.
+    /// Copies one slice of the engine's state if an audit is due. Inputs and cycles continue between slices.
+    /// Once the copy is complete the last decision is audited, or the next one if the engine has changed
+    /// since.
     pub(crate) fn copy_for_audit(&mut self) {
         DecisionAuditor!(self).copy_for_audit()
     }
@@ -266,7 +268,7 @@ impl Control {
         self.work(now);
     }
 
-    /// Timers and the List, without a cycle.
+    /// Fires the timers and requests a List if they are due. Runs no cycle.
     pub(crate) fn run_timers(&mut self, now: UnixNanos) {
         while let Some(timer) = self.effects.timers.pop_due(now) {
             match timer {
@@ -282,13 +284,13 @@ impl Control {
         ProviderReader!(self).request_list(now);
     }
 
-    /// Lets free workers begin and sends the Gets that are due.
+    /// Starts queued actions on free workers and sends the Gets that are due.
     pub(crate) fn work(&mut self, now: UnixNanos) {
         Executor!(self).fill_workers(now);
         ProviderReader!(self).send_gets(now);
     }
 
-    /// When [`Control::poll`] has something to do if nothing else happens; may lie in the past.
+    /// When [`Control::poll`] next has work if no input arrives. The time may be in the past.
     #[must_use]
     pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
         if self.ctx.stopping {
@@ -366,6 +368,7 @@ impl Control {
             OwnershipHandler!(self).on_state_edited(now, &before);
         }
         QuotaReviewer!(self).review_quotas(now);
+        debug_assert!(self.placement.reports.dirty.is_empty(), "the engine has every changed node report");
         self.effects.needs_cycle = false;
         #[cfg(feature = "faults")]
         DecisionAuditor!(self).plant_fault();
@@ -423,11 +426,18 @@ impl Control {
         GaugePublisher!(self).publish(now);
         let (cycle, notes) = (self.ctx.cycle, notes.by_need);
         let published = Arc::new(Published { cycle, computed_at: now, decisions, unmet_age, notes });
+        debug_assert!(
+            published
+                .notes
+                .iter()
+                .all(|(key, note)| note.missing.is_none() || published.unmet_age.contains_key(key)),
+            "a Need that an obstacle leaves short counts as unmet"
+        );
         self.effects.outputs.push_back(Output::Publish(published.clone()));
         published
     }
 
-    /// Runs `work` and books its time as reconcile time.
+    /// Runs `work` and adds its duration to the reconcile phase of the next cycle.
     fn timed(&mut self, work: impl FnOnce(&mut Self)) {
         let read = |core: &Self| core.schedule.stopwatch.as_ref().map(|read| read());
         let begun = read(self);
@@ -437,7 +447,7 @@ impl Control {
         }
     }
 
-    /// Takes what is to be done, in order.
+    /// Takes the pending outputs, in order.
     pub fn drain_outputs(&mut self) -> impl Iterator<Item = Output> + '_ {
         self.effects.outputs.drain(..)
     }

@@ -1,4 +1,4 @@
-//! What an audit keeps of a decision that was wrong: the state, and both answers.
+//! Saves the state and both decisions of an audit that found a difference.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -10,18 +10,18 @@ use bigfleet_types::MachineId;
 
 use super::{DecisionAudit, Full};
 
-/// The folder of the data directory.
+/// The subdirectory of the data directory.
 const FOLDER: &str = "decision-audit";
-/// How many audits are kept; the oldest go.
+/// The number of saved audits to keep; older ones are deleted.
 const KEPT: usize = 4;
 
 /// The files could not be written.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write {}: {source}", path.display())]
 pub struct KeepError {
-    /// What was to be written, or to go.
+    /// The path that could not be written or deleted.
     pub path: PathBuf,
-    /// What the system said.
+    /// The operating system's error.
     pub source: io::Error,
 }
 
@@ -30,12 +30,12 @@ fn at(path: &Path) -> impl FnOnce(io::Error) -> KeepError {
     move |source| KeepError { path, source }
 }
 
-/// Writes a folder of its own: all of it, or nothing that has its name.
+/// Writes one directory for the audit. It gets its final name only when it is complete.
 pub(super) fn keep(audit: &DecisionAudit, full: &Full, data_dir: &Path) -> Result<PathBuf, KeepError> {
     let folder = data_dir.join(FOLDER);
     let partial = folder.join(".partial");
     if partial.exists() {
-        // Of a process that ended while it wrote.
+        // Left by a process that ended while writing.
         fs::remove_dir_all(&partial).map_err(at(&partial))?;
     }
     fs::create_dir_all(&partial).map_err(at(&partial))?;
@@ -54,7 +54,7 @@ pub(super) fn keep(audit: &DecisionAudit, full: &Full, data_dir: &Path) -> Resul
     write("live.json", report(&content.input, &audit.answer.decisions, &live))?;
     write("full.json", report(&content.input, &full.decisions, &full.marks))?;
 
-    // Times have as many digits for the next two centuries: names sort by age.
+    // Timestamps have the same number of digits for two centuries, so names sort by age.
     let kept = folder.join(format!("{}-cycle-{}", audit.now.0, audit.cycle));
     fs::rename(&partial, &kept).map_err(at(&kept))?;
     prune(&folder)?;

@@ -8,7 +8,7 @@ use tonic::Status;
 use super::page::{self, Prefix, Text, allows};
 use crate::audit::{Entry, Ring};
 
-/// Records that one frame of a stream looks at.
+/// The most records examined for one frame of a stream.
 const FRAME_RECORDS: u64 = 500;
 
 /// The records of one process that pass a filter.
@@ -76,7 +76,7 @@ impl Actions {
         })
     }
 
-    /// The last record that a follower does not want.
+    /// The sequence number after which a follower starts.
     pub(super) fn cursor(&self, after: Option<u64>) -> Result<u64, Status> {
         let newest = self.ring.sequences().end - 1;
         match after {
@@ -90,7 +90,7 @@ impl Actions {
         }
     }
 
-    /// Waits for the next frame after `cursor`, and moves it on. A follower has no buffer but the ring.
+    /// Waits for the next frame after `cursor` and advances it. The ring is a follower's only buffer.
     pub(super) async fn next(&self, cursor: &mut u64) -> FollowActionsResponse {
         loop {
             self.ring.wait_after(*cursor).await;

@@ -27,7 +27,8 @@ pub(super) struct DomainPage {
     key: String,
     after: String,
     size: usize,
-    /// The first `size + 1` values after the token. A value that is dropped cannot come back: the largest only falls.
+    /// The first `size + 1` values after the token. An evicted value cannot return, because the largest kept
+    /// value only decreases.
     domains: BTreeMap<String, Domain>,
     unlabelled: i64,
 }

@@ -13,7 +13,7 @@ use tonic::Status;
 use super::gateway::Gateway;
 
 const CHUNK_BYTES: usize = 256 << 10;
-/// A reader that takes no chunk for this long loses its export, so that others can have theirs.
+/// An export is aborted if its client reads no chunk for this long, so that another can start.
 const READER_TIMEOUT: Duration = Duration::from_secs(30);
 const WARNINGS: usize = 20;
 
@@ -24,7 +24,8 @@ pub(super) fn start(
     turn: OwnedSemaphorePermit,
 ) -> impl Stream<Item = Result<ExportStateResponse, Status>> {
     let (sender, mut receiver) = mpsc::channel(2);
-    // A task of its own finishes the copy even if the reader hangs up: the engine tracks changes until it is taken.
+    // A separate task finishes the copy even if the client disconnects, because the engine tracks changes
+    // until the copy is taken.
     tokio::spawn(async move {
         let result = export(&gateway, sender.clone()).await;
         drop(turn);
@@ -33,7 +34,7 @@ pub(super) fn start(
     futures::stream::poll_fn(move |context| receiver.poll_recv(context))
 }
 
-/// Sends the file and gives the last message.
+/// Streams the file and returns the final message.
 async fn export(gateway: &Gateway, sender: Sender) -> Result<ExportStateResponse, Status> {
     let state = loop {
         if let Some(state) = gateway.ask(|core, now| core.export_slice(now)).await? {

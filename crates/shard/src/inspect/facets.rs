@@ -41,7 +41,8 @@ pub(super) struct Counter {
     name: &'static str,
     values: HashMap<String, Sum>,
     other: Sum,
-    /// The latest value and its rows, not yet in `values`. Neighbours mostly agree, which spares the hashing.
+    /// The latest value and its rows, not yet in `values`. Consecutive rows usually have the same value, so
+    /// this saves hashing.
     run: (String, Sum),
 }
 

@@ -81,7 +81,8 @@ impl Filter {
             && self.serving.as_ref().is_none_or(serves)
     }
 
-    /// Hands `collector` the matching machines after `after`, by id, until it has enough. Cycles run between slices.
+    /// Passes the matching machines after `after` to `collector`, by id, until it stops. Cycles run between
+    /// slices.
     pub(super) async fn scan<C: Collector>(
         self,
         gateway: &Gateway,
@@ -109,7 +110,7 @@ impl Filter {
     }
 }
 
-/// Nano-dollars an hour. A slot has a price, but nobody pays it.
+/// Nanodollars per hour. A slot has a price but is not billed.
 pub(super) fn billed(machine: &Machine) -> i64 {
     if machine.state == MachineState::Speculative { 0 } else { machine.price.nano() }
 }

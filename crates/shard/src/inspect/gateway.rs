@@ -1,7 +1,7 @@
-//! Runs readers' queries on the decision thread without starving it.
+//! Runs inspection queries on the decision thread without starving it.
 //!
-//! One query is queued at a time, and after each the thread is left alone for four times as long as it took. However
-//! many readers there are, they get at most a fifth of the thread.
+//! One query is queued at a time, and the next waits four times as long as the last one took. Queries
+//! therefore use at most a fifth of the thread, however many clients there are.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::session::{Message, Query};
 
 const IDLE_FACTOR: u32 = 4;
 
-/// Clones share the turn.
+/// Clones share one rate limit.
 #[derive(Debug, Clone)]
 pub(super) struct Gateway {
     inputs: mpsc::Sender<Message>,
@@ -43,12 +43,12 @@ impl Gateway {
             tokio::time::sleep_until(*turn).await;
         }
         let (reply, answer) = oneshot::channel();
-        // The turn travels with the query, so a reader who hangs up cannot pass it on early.
+        // The lock guard moves into the query, so a client that disconnects cannot release it early.
         let work = move |core: &mut Control, now| {
             let begun = Instant::now();
             let answer = query(core, now);
             *turn = Instant::now() + begun.elapsed() * IDLE_FACTOR;
-            // The reader may have gone.
+            // The client may have disconnected.
             let _ = reply.send(answer);
         };
         self.inputs.send(Message::Inspect(Query(Box::new(work)))).await.map_err(|_| stopping())?;
@@ -90,7 +90,7 @@ mod tests {
         let begun = Instant::now();
         for reader in &readers {
             let query = queue.recv().await.unwrap();
-            // A reader who hangs up does not free the turn.
+            // A client that disconnects does not release the lock.
             reader.abort();
             tokio::task::yield_now().await;
             assert!(queue.is_empty());

@@ -1,4 +1,4 @@
-//! `ListMachines`: a page of machines, their facets, and each disposition in words.
+//! `ListMachines`: a page of machines, their facets, and an explanation of each disposition.
 
 use std::ops::ControlFlow;
 

@@ -1,4 +1,4 @@
-//! The `ShardInspect` service: admission, and the way of each call to its data.
+//! The `ShardInspect` service: admission control, and the routing of each call to its data.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::pin::Pin;
@@ -29,7 +29,7 @@ use crate::control::{Config, Control, SessionQuery};
 use crate::options::{Options, Settings};
 use crate::session::{Message, Sessions};
 
-/// Calls that are served or wait at once, and as many followers.
+/// The most concurrent calls, and separately the most followers.
 const READERS: usize = 16;
 /// Requests are filters and tokens.
 const REQUEST_BYTES: usize = 64 << 10;
@@ -136,14 +136,14 @@ impl InspectService {
             placement: needs.placement.borrow().clone(),
         };
         let scan = tokio::task::spawn_blocking(move || {
-            // Held here, because the scan goes on when its reader hangs up.
+            // The permit is held here because the scan continues if its client disconnects.
             let _turn = turn;
             scan(snapshot)
         });
         scan.await.map_err(|error| Status::internal(format!("cannot read the Needs: {error}")))
     }
 
-    /// NOT_FOUND for an unknown cluster. Before the first cycle nobody can tell.
+    /// Returns NOT_FOUND for an unknown cluster. Before the first cycle every cluster is accepted.
     async fn check_cluster(&self, cluster: Option<&ClusterId>) -> Result<(), Status> {
         let Some(cluster) = cluster.filter(|_| self.freshness().computed).cloned() else { return Ok(()) };
         let unknown =
@@ -351,7 +351,7 @@ impl ShardInspect for InspectService {
         request: Request<wire::GetHistoryRequest>,
     ) -> Answer<wire::GetHistoryResponse> {
         let _reading = admit(&self.readers)?;
-        // Samples are recorded under this turn, so the lock below is free.
+        // Samples are recorded under this permit, so the lock below is free.
         let _turn = self.scanner.acquire().await.map_err(|_| stopping())?;
         let response = self.history.lock().unwrap_or_else(PoisonError::into_inner).read(request.get_ref())?;
         Ok(Response::new(wire::GetHistoryResponse { freshness: Some(self.freshness()), ..response }))

@@ -1,4 +1,4 @@
-//! Lists as differences from the one before.
+//! Represents a List as the difference from the previous one.
 
 use bigfleet_proto::gate::Unreadable;
 pub use bigfleet_proto::gate::machine::Known;
@@ -7,25 +7,25 @@ use bigfleet_types::MachineId;
 
 use super::{CallError, CallId, Input, Reported};
 
-/// How a List differs from the one before it. What it lacks is as it was then.
+/// The difference between a List and the previous one. Machines that it does not mention are unchanged.
 #[derive(Debug)]
 pub struct Listing {
-    /// Nothing was known before: [`Self::changed`] is all that there is.
+    /// There was no previous List, so [`Self::changed`] has every machine.
     pub whole: bool,
-    /// New records, those that are not as they were, and always those that were refused or repaired; in the order of the
-    /// answer, each id once.
+    /// The new and changed records, and always the refused or repaired ones, in response order and each id
+    /// once.
     pub changed: Vec<Reported>,
-    /// Ids that the List before had.
+    /// The ids that only the previous List had.
     pub gone: Vec<MachineId>,
-    /// Breaches of the List itself, as labels of the violations counter.
+    /// Contract violations of the List itself, as labels of the violations counter.
     pub violations: Vec<&'static str>,
 }
 
 impl Listing {
-    /// Reads the answer of a provider.
+    /// Parses a provider's response.
     ///
     /// # Errors
-    /// The bytes are no List.
+    /// The bytes are not a valid List response.
     pub fn read(known: &mut Known, bytes: &[u8]) -> Result<Self, Unreadable> {
         Self::read_for(known, bytes, &OwnIds::default())
     }

@@ -140,7 +140,7 @@ impl Assignment {
         self.domains.0.values().map(BTreeSet::len).sum()
     }
 
-    /// The domain of ours that a machine lies in.
+    /// The domain of this shard that contains the machine.
     pub(crate) fn domain_of<'a>(&'a self, machine: &'a Machine) -> Option<(&'a str, &'a str)> {
         let labels = self.keys.iter().filter_map(|key| Some((key.as_str(), machine.attribute(key)?)));
         let mut known =
@@ -148,7 +148,7 @@ impl Assignment {
         known.next().filter(|(key, value)| !self.excluded.contains(key, value))
     }
 
-    /// Whether the machine is ours while it is unbound, transfers aside.
+    /// Whether this shard owns the machine while it is unbound, ignoring transfers.
     pub(crate) fn covers(&self, machine: &Machine) -> bool {
         !self.restricted || self.domain_of(machine).is_some()
     }

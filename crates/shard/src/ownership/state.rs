@@ -26,7 +26,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// What to do about it.
+    /// The remedy, for the error message.
     pub(crate) fn remedy(&self) -> &'static str {
         match self {
             Self::Corrupt(_) => {

@@ -9,7 +9,7 @@ use bigfleet_proto::v1alpha1::OpenTransfer;
 use bigfleet_proto::v1alpha1::open_transfer::{Role, State};
 use serde::{Deserialize, Serialize};
 
-/// How far a lending has come.
+/// The stage of a lending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Stage {
@@ -109,7 +109,7 @@ impl Transfers {
         self.reindex();
     }
 
-    /// The borrower holds only these machines of the lending: the others are ours again.
+    /// Takes back the machines of a lending that the borrower no longer holds.
     pub(crate) fn take_back_all_but(&mut self, transfer: &str, held: &[String]) {
         let Some(lending) = self.lendings.get_mut(transfer) else { return };
         let held: BTreeSet<&String> = held.iter().collect();

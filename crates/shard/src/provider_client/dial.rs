@@ -1,4 +1,4 @@
-//! When to try to reach the provider again.
+//! The back-off between attempts to reach the provider.
 
 use std::error::Error;
 use std::sync::{Mutex, PoisonError};
@@ -56,7 +56,7 @@ impl Dial {
         }
     }
 
-    /// Takes note of what a call that began at `dialled` came to.
+    /// Records the result of a call that began at `dialled`.
     pub(super) fn learn(&self, dialled: Instant, error: Option<&Status>) {
         let mut state = self.state();
         let Some(status) = error.filter(|status| status.source().is_some()) else {

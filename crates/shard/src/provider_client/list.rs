@@ -1,4 +1,4 @@
-//! `List`, with its answer left as bytes: hundreds of megabytes are parsed in place.
+//! Calls `List` and keeps the response as bytes, so that hundreds of megabytes can be parsed in place.
 
 use bigfleet_proto::v1alpha1::ListFilter;
 use bytes::{Buf as _, Bytes};
@@ -27,7 +27,7 @@ pub(super) async fn call(
     lists.unary(request, PathAndQuery::from_static(PATH), Raw).await
 }
 
-/// Answers stay bytes.
+/// A codec that does not decode responses.
 #[derive(Debug, Clone, Copy, Default)]
 struct Raw;
 

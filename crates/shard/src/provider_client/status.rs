@@ -1,4 +1,4 @@
-//! gRPC statuses, sorted by what to do about them.
+//! Maps gRPC statuses to [`CallError`].
 
 use std::error::Error;
 
@@ -10,7 +10,7 @@ use crate::io::CallError;
 /// How much of a provider's message is kept.
 const MAX_MESSAGE_BYTES: usize = 1024;
 
-/// Sorts the status of a call whose own deadline has not passed.
+/// Classifies the status of a call whose own deadline has not passed.
 pub(super) fn sort(status: &Status) -> CallError {
     let message = message(status);
     // A status with a source was made on this side, from a broken connection: the request may have arrived.

@@ -1,4 +1,4 @@
-//! The deciding thread: it owns the core, feeds it and carries out what it asks for, without waiting for anybody.
+//! The decision thread. It owns the core, passes it inputs and executes its outputs without blocking.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
@@ -25,14 +25,14 @@ use crate::io::{AuditRecord, Input, Output, PlacementView, Published};
 use crate::provider_client::ProviderClient;
 use crate::session::{Message, Sessions};
 
-/// Inputs taken in before the core is asked what to do about them.
+/// The most inputs applied between two polls of the core.
 const BATCH: usize = 1024;
 /// The pause after a failed write of the assignments file.
 const WRITE_RETRY_AFTER: Duration = Duration::from_secs(5);
 /// How often the outboxes are checked.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 
-/// What the outputs of the core act on.
+/// Executes the outputs of the core.
 pub(super) struct Shell {
     pub(super) clock: SystemClock,
     pub(super) runtime: tokio::runtime::Handle,
@@ -41,7 +41,7 @@ pub(super) struct Shell {
     pub(super) unread_timeout: Duration,
     pub(super) audit: Option<Audit>,
     pub(super) ring: Ring,
-    /// Where audits of decisions leave what they find.
+    /// Where decision audits save the differences that they find.
     pub(super) data_dir: PathBuf,
     pub(super) published: watch::Sender<Arc<Published>>,
     pub(super) placement: watch::Sender<Arc<PlacementView>>,
@@ -51,7 +51,7 @@ pub(super) struct Shell {
     pub(super) epoch: Arc<Epoch>,
     pub(super) superseded: mpsc::Sender<Superseded>,
     pub(super) readiness: Readiness,
-    /// Whether there is news for the coordinator.
+    /// Whether a report to the coordinator is due early.
     pub(super) news: watch::Sender<bool>,
 }
 
@@ -65,11 +65,11 @@ impl Shell {
         span: tracing::Span,
     ) -> std::io::Result<oneshot::Receiver<()>> {
         let (ended, decided) = oneshot::channel();
-        // A runtime of its own, for its timer only: whatever the others are busy with, it wakes up.
+        // A separate runtime for the timer, so that the thread wakes up even when the main runtime is busy.
         let timer = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
         std::thread::Builder::new().name("decide".into()).spawn(move || {
             timer.block_on(self.run(core, inputs, stop).instrument(span));
-            // Nobody may be waiting any more.
+            // The receiver may have been dropped.
             let _ = ended.send(());
         })?;
         Ok(decided)
@@ -147,7 +147,7 @@ impl Shell {
 
     fn carry_out(&self, output: Output) {
         let (provider, inputs) = (self.provider.clone(), self.inputs.clone());
-        // An answer that finds the deciding thread gone has nobody left to act on it.
+        // Send errors are ignored: they mean that the decision thread has ended.
         match output {
             Output::List { call, known } => {
                 let task = async move {
@@ -174,7 +174,7 @@ impl Shell {
             Output::Close { session, reason } => self.sessions.close(session, reason),
             Output::Audit(record) => self.record(*record, None),
             Output::Publish(published) => {
-                // What readers made of the old one is as large as all demand, and not for this thread to free.
+                // The old value can be as large as all demand, so another thread frees it.
                 let old = self.published.send_replace(published);
                 self.runtime.spawn_blocking(move || drop(old));
             }
@@ -184,15 +184,15 @@ impl Shell {
                 self.runtime.spawn_blocking(move || match epoch.check() {
                     Ok(None) => {}
                     Ok(Some(error)) => tracing::error!(%error, "cannot tell whether a successor runs"),
-                    // One report is enough, and it fits.
+                    // The channel has room for one report, which is enough.
                     Err(by) => drop(superseded.try_send(by)),
                 });
             }
         }
     }
 
-    /// On a thread of its own: a full pass takes a processor for as long as a cold start does. Nobody waits for it, not
-    /// even the end of the process.
+    /// Runs an audit on its own thread, because a full pass uses a core for as long as a cold start. Shutdown
+    /// does not wait for it.
     fn audit_decision(&self, audit: Box<DecisionAudit>) {
         let (inputs, data_dir, span) = (self.inputs.clone(), self.data_dir.clone(), tracing::Span::current());
         let cycle = audit.cycle;
@@ -200,7 +200,7 @@ impl Shell {
             let _entered = span.enter();
             let result = catch_unwind(AssertUnwindSafe(|| audit.check_and_keep(&data_dir)));
             let result = result.map_err(|panic| said(&*panic));
-            // The large parts go before the answer wakes somebody up.
+            // Free the copy before the result allows the next audit.
             drop(audit);
             let _ = inputs.blocking_send(Input::DecisionAudited { cycle, result }.into());
         };
@@ -214,7 +214,7 @@ impl Shell {
     }
 }
 
-/// What a panic said.
+/// The message of a panic.
 fn said(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
@@ -228,7 +228,7 @@ async fn sleep_until(at: Option<std::time::Instant>) {
     }
 }
 
-/// Ids that nobody can guess, from the operating system.
+/// Unpredictable random numbers from the operating system.
 pub(super) struct OsChance(u64);
 
 impl OsChance {
@@ -243,8 +243,8 @@ impl Chance for OsChance {
     fn next_u64(&mut self) -> u64 {
         match ids::random_u64() {
             Ok(next) => std::mem::replace(&mut self.0, next),
-            // It worked at the start, so this does not happen; if it does, ids that can be guessed are the greater
-            // evil, and the end of this thread ends the process.
+            // The same call worked at start-up. If it fails now, ending the process is safer than using
+            // predictable ids.
             Err(error) => panic!("{error}"),
         }
     }

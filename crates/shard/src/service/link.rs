@@ -1,4 +1,5 @@
-//! The running shard as a report client sees it. The client calls the shard; the shard never calls the client.
+//! The interface between a running shard and the client that reports to the coordinator. Only the client
+//! makes calls.
 
 use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
 use tokio::sync::{mpsc, oneshot, watch};

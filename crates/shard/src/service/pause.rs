@@ -1,4 +1,4 @@
-//! The PAUSE file: while it is in the data directory, nothing is executed.
+//! Polls the PAUSE file. While it exists in the data directory, no action is executed.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use crate::session::Message;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 const COMPLAINT_PAUSE: Duration = Duration::from_secs(60);
 
-/// Tells the core whenever the file comes or goes. It looks after every cycle, and twice a second.
+/// Tells the core when the file appears or disappears. It checks after every cycle and twice a second.
 pub(super) struct Watch {
     path: PathBuf,
-    /// Paused anyway, by flag.
+    /// Whether `--actuation-paused` is set.
     flag: bool,
     there: bool,
     inputs: mpsc::Sender<Message>,
@@ -27,7 +27,7 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    /// Looks once and tells the core, so that it knows before it decides anything.
+    /// Checks once and tells the core, before its first decision.
     pub(super) async fn begin(
         options: &Options,
         inputs: mpsc::Sender<Message>,
@@ -61,7 +61,7 @@ impl Watch {
         }
     }
 
-    /// Whether the file is there. When that cannot be found out, nothing has changed.
+    /// Whether the file exists. On an error, the previous result stands.
     async fn look(&mut self) -> bool {
         match tokio::fs::try_exists(&self.path).await {
             Ok(there) => there,
@@ -82,7 +82,7 @@ impl Watch {
         } else {
             tracing::debug!(%path, "no PAUSE file");
         }
-        // Fails only when the deciding thread is gone.
+        // Fails only when the decision thread is gone.
         let _ = self.inputs.send(Input::Paused(self.flag || self.there).into()).await;
     }
 }

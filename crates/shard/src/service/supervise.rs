@@ -1,4 +1,4 @@
-//! The end of a shard: what brings it about, and in which order the parts go.
+//! Supervises a running shard and shuts its parts down in order.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::epoch::{Epoch, Superseded};
 use crate::io::Input;
 use crate::session::{Message, Sessions};
 
-/// How long streams that were told to end may take.
+/// How long streams may take to close.
 pub(super) const STREAMS_GRACE: Duration = Duration::from_secs(2);
 
-/// What is stopped one after the other.
+/// The cancellation tokens, in the order of shutdown.
 #[derive(Debug, Default)]
 pub(super) struct Stops {
     pub(super) streams: CancellationToken,
@@ -26,7 +26,7 @@ pub(super) struct Stops {
     pub(super) admin: CancellationToken,
 }
 
-/// The parts of a running shard that its end needs.
+/// The parts of a running shard that its shutdown needs.
 pub(super) struct Running {
     pub(super) stop: CancellationToken,
     pub(super) stops: Stops,
@@ -61,7 +61,7 @@ impl Running {
             Some(failure) => tracing::error!(%failure, "the shard ends"),
         }
         if !matches!(failure, Some(Failure::Decisions)) {
-            // No new work. Waits for room in the queue at most as long as for the calls in flight.
+            // Stop new work. The wait for room in the queue counts against the grace for outstanding calls.
             let quiet = async {
                 let _ = self.inputs.send(Input::Stopping.into()).await;
                 self.mutations.close();
@@ -82,7 +82,7 @@ impl Running {
         }
         self.stops.decisions.cancel();
         if !matches!(failure, Some(Failure::Decisions)) {
-            // Its last act is to write out the audit log; a disk that hangs must not keep the process.
+            // The thread ends by flushing the audit log. A hung disk must not block the exit.
             let _ = tokio::time::timeout(STREAMS_GRACE, decided).await;
         }
         self.stops.admin.cancel();

@@ -1,4 +1,4 @@
-//! What the shell hands to the deciding thread.
+//! Messages from the shell to the decision thread.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ impl fmt::Debug for Query {
     }
 }
 
-/// An [`Input`], or something that `Input` has no room for.
+/// An [`Input`], or a message that the public enum `Input` has no variant for.
 #[derive(Debug)]
 pub(crate) enum Message {
     Input(Input),

@@ -1,4 +1,4 @@
-//! Which sessions are open, and which one speaks for a cluster: the newest.
+//! The registry of open sessions. A cluster's newest session replaces the previous one.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,10 +18,11 @@ use crate::outbox::{Depth, Outbox, Pushed};
 
 /// Sessions that may be open at once.
 const MAX_SESSIONS: usize = 5_000;
-/// So many replacements of one cluster within [`FLAP_WINDOW`] mean that two operators fight.
+/// This many replacements for one cluster within [`FLAP_WINDOW`] indicate two operators with the same cluster
+/// id.
 const FLAPS: usize = 3;
 const FLAP_WINDOW: Duration = Duration::from_secs(60);
-/// How long each further accept waits then.
+/// The delay of each further session of such a cluster.
 const FLAP_WAIT: Duration = Duration::from_secs(1);
 
 /// The open sessions. Clones share them.
@@ -58,7 +59,7 @@ struct Flaps {
 }
 
 impl Flaps {
-    /// Forgets what is too old; how many are left.
+    /// Drops the expired entries and returns the number left.
     fn recent(&mut self, now: Instant) -> usize {
         self.at.retain(|at| now.saturating_duration_since(*at) < FLAP_WINDOW);
         self.at.len()
@@ -82,7 +83,7 @@ impl Sessions {
         if self.flapping(cluster) {
             tokio::time::sleep(FLAP_WAIT).await;
         }
-        // The place in the queue is taken first, so that numbers and announcements have one order.
+        // Reserve the queue slot first, so that the core sees sessions in the order of their numbers.
         let place = inputs.reserve().await.map_err(|_| stopping())?;
         let mut table = self.table();
         if table.stopping {

@@ -1,7 +1,8 @@
-//! Roll-ups on their way through the gate: one at a time a session, the newest first.
+//! Validates a session's roll-ups one at a time, skipping superseded ones.
 //!
-//! A roll-up replaces everything that its cluster said before, so one that still waits is worthless once a newer one
-//! is here, unless it has a node report that the newer one leaves out as unchanged. Of one that passed, only what differs from the one before goes on to the deciding thread.
+//! A roll-up replaces the cluster's whole demand, so a waiting one is dropped when a newer one arrives,
+//! unless it has a node report that the newer one omits as unchanged. Only the difference from the previous
+//! roll-up goes to the decision thread.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
@@ -20,7 +21,8 @@ use crate::control::Position;
 const SECURITY_LOG_PAUSE: Duration = Duration::from_secs(60);
 /// Roll-ups up to this size are checked in less time than a hand-over to another thread takes.
 const INLINE_BYTES: usize = 16 << 10;
-/// Unchanged roll-ups of all sessions go on together at multiples of this, so that they share one wake-up of each thread.
+/// Unchanged roll-ups of all sessions are forwarded together at multiples of this, so that they share one
+/// wake-up of each thread.
 const BATCH_PERIOD: Duration = Duration::from_millis(200);
 
 /// The next multiple of [`BATCH_PERIOD`].
@@ -31,7 +33,7 @@ fn next_batch() -> Instant {
     now + BATCH_PERIOD - Duration::from_nanos(u64::try_from(past).unwrap_or(0))
 }
 
-/// Room for the newest roll-up, and for the newest with a node report. Clones share it.
+/// Holds the newest roll-up, and the newest with a node report. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Mailbox(Arc<Slot>);
 
@@ -42,7 +44,7 @@ struct Slot {
 }
 
 impl Mailbox {
-    /// Puts a roll-up in, in place of one that waits.
+    /// Stores a roll-up, replacing a waiting one.
     pub(super) fn put(&self, position: Position, rollup: Bytes) {
         let mut waiting = self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         waiting.retain(|(_, older)| carries_report(older) && !carries_report(&rollup));
@@ -66,7 +68,7 @@ impl Mailbox {
         }
     }
 
-    /// Takes roll-ups through the gate until nobody wants them any more.
+    /// Validates and forwards roll-ups until the session ends.
     pub(super) async fn serve(
         self,
         cluster: ClusterId,
@@ -106,7 +108,7 @@ impl Mailbox {
     }
 }
 
-/// Waits for its share of the budget, then checks and compares on a thread that carries no frames.
+/// Waits for a share of the decode budget, then validates and compares on a blocking thread.
 async fn through_gate(
     ingest: &mut Ingest,
     message: Bytes,
@@ -129,7 +131,7 @@ async fn through_gate(
             *ingest = after;
             rows.map_err(|error| error.to_string())
         }
-        // What came before is forgotten: the next roll-up goes on whole.
+        // The previous roll-up is lost, so the next one is forwarded whole.
         Err(error) => Err(format!("the roll-up could not be checked: {error}")),
     }
 }

@@ -25,7 +25,8 @@ handler! {
 }
 
 impl Admission<'_> {
-    /// Whether an action still fits the machine and may begin now. Counts those that do not.
+    /// Whether the action still matches the machine's state and may be queued. Counts the actions that are
+    /// dropped.
     pub(crate) fn is_dispatchable(&self, now: UnixNanos, action: &Action) -> bool {
         let Some(record) = self.inventory.get(&action.machine) else { return false };
         let machine = &record.machine;
@@ -49,7 +50,8 @@ impl Admission<'_> {
         !self.is_blocked(now, record, action)
     }
 
-    /// Whether an action may not begin now, for a reason that the engine does not know or did not know when it decided.
+    /// Whether the action must not start now, for a reason that the engine does not know or that arose after
+    /// it decided.
     pub(crate) fn is_blocked(&self, now: UnixNanos, record: &Record, action: &Action) -> bool {
         let operation = match action.kind {
             ActionKind::Provision => Operation::Create,
@@ -79,7 +81,7 @@ impl Admission<'_> {
                     && self.placement.reclaim_step(self.ctx, self.sessions, now, cluster, &action.machine)
                         == ReclaimStep::Wait
             }
-            // Nobody is evicted for a cluster that cannot take the machine.
+            // A Preempt must not evict pods for a cluster that cannot take the machine.
             _ => {
                 self.restrictions.is_protected(self.ctx, self.ownership, now, cluster)
                     || action.need_key.as_ref().is_some_and(|key| {

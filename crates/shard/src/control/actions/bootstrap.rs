@@ -44,13 +44,14 @@ handler! {
 }
 
 impl BootstrapHandler<'_> {
-    /// Takes an Idle machine for a cluster and asks the operator for its blob.
+    /// Binds an Idle machine to a cluster and requests its bootstrap blob.
     pub(crate) fn start_bootstrap(&mut self, now: UnixNanos, work: Work, machine: &Arc<Machine>) {
         let Some((cluster, need, _)) = work.target() else {
             return ActionRecorder!(self).record_outcome(&work, "transition_error", "missing_profile", "");
         };
         let attribution = Attribution::of(need);
-        // Machines of one Need start in runs; they share one copy of the texts for as long as they are bound.
+        // Machines of one Need start consecutively, so reusing the last attribution lets them share its
+        // strings.
         if attribution != self.operators.last_attribution {
             self.operators.last_attribution = attribution;
         }
@@ -102,7 +103,8 @@ impl BootstrapHandler<'_> {
         in_flight.stage = Stage::Blob { request: request.clone(), asked: now, again };
         self.effects.timers.set(in_flight.deadline, Timer::Stage(id.clone()));
         self.operators.requests.insert(now, request, cluster, id.clone());
-        // An operator that still reports the machine's last binding must hear of the new one before it answers.
+        // If the operator still reports the machine's previous binding, it must receive the new state before
+        // it answers.
         let rebound =
             machine.cluster.as_ref().is_some_and(|cluster| self.placement.reports.mentions(cluster, id));
         let lane = if rebound { Lane::Behind(node_key(id)) } else { Lane::Fifo };
@@ -110,7 +112,7 @@ impl BootstrapHandler<'_> {
         self.effects.outputs.push_back(Output::Send { session, lane, message });
     }
 
-    /// The operator answered a bootstrap request.
+    /// Handles the operator's response to a bootstrap request.
     pub(crate) fn on_blob(
         &mut self,
         now: UnixNanos,
@@ -163,7 +165,7 @@ impl BootstrapHandler<'_> {
         CallSender!(self).call(now, id, mutation, valid_for);
     }
 
-    /// No blob came: nobody is to blame but the wire.
+    /// Handles a bootstrap request that timed out or lost its session. The machine is not penalised.
     pub(crate) fn on_blob_lost(&mut self, now: UnixNanos, id: &MachineId, detail: &str) {
         let cluster = self.inventory.get(id).and_then(|record| record.machine.cluster.clone());
         if self.inventory.in_flight_mut(id).is_some_and(|in_flight| in_flight.reissued) {
@@ -179,7 +181,8 @@ impl BootstrapHandler<'_> {
         }
     }
 
-    /// The operator says that it cannot render a blob: the Need stays short, the machine is free.
+    /// Handles an operator's error in rendering a blob: the profile is backed off and the machine is free
+    /// again.
     fn on_blob_refused(&mut self, now: UnixNanos, id: &MachineId, message: &str) {
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
         if let Some((cluster, need, _)) = in_flight.work.as_ref().and_then(|work| work.target()) {

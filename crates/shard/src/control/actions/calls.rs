@@ -34,7 +34,8 @@ handler! {
 }
 
 impl CallSender<'_> {
-    /// Sends a lifecycle call as soon as a worker is free, and at most `valid_for` from now.
+    /// Sends a lifecycle call when a worker is free. The call is abandoned if that takes longer than
+    /// `valid_for`.
     pub(crate) fn call(&mut self, now: UnixNanos, id: &MachineId, mutation: Mutation, valid_for: Duration) {
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
         let mut latest = now.after(valid_for);
@@ -47,7 +48,7 @@ impl CallSender<'_> {
         self.send_ready_calls(now);
     }
 
-    /// Sends the calls for which there are workers, and gives up those that must not be sent any more.
+    /// Sends the calls for which workers are free, and abandons those that expired or are blocked.
     pub(crate) fn send_ready_calls(&mut self, now: UnixNanos) {
         while self.provider.is_halted(self.ctx) || self.provider.calls.mutations() < self.ctx.workers() {
             let Some(ReadyCall { call, machine, mutation, latest }) = self.provider.calls.ready.pop_front()
@@ -67,6 +68,10 @@ impl CallSender<'_> {
                 let is_release = matches!(mutation, Mutation::Drain { .. } | Mutation::Delete);
                 self.provider.calls.open_as(call, Call::Mutate { id: machine.clone(), is_release });
                 self.effects.outputs.push_back(Output::Mutate { call, machine, mutation });
+                debug_assert!(
+                    self.provider.calls.mutations() <= self.ctx.workers(),
+                    "every call has a worker"
+                );
                 continue;
             };
             if reissued {
@@ -77,7 +82,7 @@ impl CallSender<'_> {
         }
     }
 
-    /// Ends every action that waits for an operator: nothing of it has reached the provider.
+    /// Abandons every action that has not reached the provider.
     pub(crate) fn abandon_waiting(&mut self, now: UnixNanos, detail: &str) {
         ProposalHandler!(self).cancel_all(detail);
         self.send_ready_calls(now);

@@ -100,7 +100,7 @@ impl DrainHandler<'_> {
         self.operators.requests.insert(now, instruction, cluster, id);
     }
 
-    /// The operator began a drain.
+    /// Handles the operator's acknowledgement of a reclaim instruction.
     pub(crate) fn on_reclaim_acked(&mut self, now: UnixNanos, session: SessionId, instruction_id: &str) {
         self.placement.accept_proposal(self.sessions, session, instruction_id);
         let Some(cluster) = self.sessions.cluster_of(session) else { return };
@@ -115,7 +115,7 @@ impl DrainHandler<'_> {
         }
     }
 
-    /// Cordoned, or not in time: the provider's turn.
+    /// Calls the provider's Drain, after the operator has cordoned the node or the wait for it has timed out.
     pub(crate) fn drain(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
         self.operators.requests.cancel(&in_flight.stage);
@@ -158,7 +158,7 @@ impl DrainHandler<'_> {
         CallSender!(self).call(now, id, Mutation::Drain { grace: work.action.grace }, Duration::MAX);
     }
 
-    /// Tells people what becomes of a machine whose node failed.
+    /// Logs what will happen to a machine whose node failed.
     fn log_failed_node(&self, machine: &Machine, reason: &str) {
         let deletable = self.ctx.config.policy.idle_hold(machine.capacity_type).is_some()
             && !self.restrictions.cooldowns.is_unsupported(Operation::Delete, machine.capacity_type);

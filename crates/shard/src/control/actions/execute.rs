@@ -20,7 +20,8 @@ use crate::control::state::{
 };
 use crate::io::Mutation;
 
-/// Preempt instructions that may wait for one operator. They are urgent, but have to fit in its session's outbox.
+/// The most Preempt instructions outstanding for one operator. They are urgent, but must fit in the session's
+/// outbox.
 const PREEMPTS_PER_CLUSTER: usize = 256;
 
 handler! {
@@ -43,7 +44,7 @@ handler! {
 }
 
 impl Executor<'_> {
-    /// Gives free workers something to do: first the calls that are ready, then new actions.
+    /// Fills the free workers, first with calls that are ready and then with queued actions.
     pub(crate) fn fill_workers(&mut self, now: UnixNanos) {
         CallSender!(self).send_ready_calls(now);
         let (workers, per_cluster) = (self.ctx.workers(), self.ctx.config.waits_per_cluster());
@@ -53,7 +54,7 @@ impl Executor<'_> {
                 .take_answered()
                 .iter()
                 .for_each(|cluster| self.dispatch.queue.resume(cluster));
-            // While the provider is being probed nothing else begins.
+            // No other action starts while a probe of the provider is outstanding.
             if self.provider.is_halted(self.ctx)
                 || self.provider.breaker.is_blocking(now)
                 || self.provider.breaker.is_probing()
@@ -67,20 +68,25 @@ impl Executor<'_> {
                 let limit = if kind == ActionKind::Preempt { PREEMPTS_PER_CLUSTER } else { per_cluster };
                 requests.of(cluster).len() >= limit
             };
-            // An eighth of the workers is kept for giving capacity back.
+            // An eighth of the workers is reserved for Reclaims and Deletes.
             let releases_first = self.provider.calls.releases() < (workers / 8).max(1);
             let Some(work) = self.dispatch.queue.next(releases_first, is_busy) else { return };
             let id = work.action.machine.clone();
             self.provider.breaker.begins(&id);
             self.start(now, work);
             let in_flight = self.inventory.get(&id).and_then(|record| record.in_flight.as_deref());
+            debug_assert!(
+                in_flight.is_some()
+                    || !self.inventory.machine(&id).is_some_and(|machine| machine.state.is_transitional()),
+                "a machine in transition has an in-flight operation"
+            );
             if in_flight.is_none_or(|in_flight| matches!(in_flight.stage, Stage::Poll(_))) {
                 self.provider.breaker.ends(&id);
             }
         }
     }
 
-    /// Begins one action, if its machine still is what the engine saw.
+    /// Starts one action, if its machine is still in the state that the engine saw.
     fn start(&mut self, now: UnixNanos, work: Work) {
         let id = work.action.machine.clone();
         let Some(record) = self.inventory.get(&id) else {
@@ -145,7 +151,7 @@ impl Executor<'_> {
         CallSender!(self).call(now, &machine.id, Mutation::Create, Duration::MAX);
     }
 
-    /// The wait of a stage is over.
+    /// Handles the timeout of a stage that waits for an operator.
     pub(crate) fn on_stage_timeout(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
         if in_flight.deadline > now {

@@ -24,7 +24,7 @@ use crate::control::state::{
 };
 use crate::io::{Acknowledged, CallError, CallId, Output, Refused};
 
-/// The detail of a success that the provider has yet to complete.
+/// The audit detail of an operation that the provider has accepted but not completed.
 const ACCEPTED: &str = "accepted; a record with outcome failed follows if it does not complete";
 
 handler! {
@@ -48,7 +48,7 @@ handler! {
 }
 
 impl OutcomeHandler<'_> {
-    /// A lifecycle call was answered, or was not.
+    /// Handles the result of a lifecycle call. The result of a superseded call is ignored.
     pub(crate) fn on_response(
         &mut self,
         now: UnixNanos,
@@ -67,7 +67,7 @@ impl OutcomeHandler<'_> {
         }
     }
 
-    /// The circuit breaker learns whether the provider answers at all.
+    /// Tells the circuit breaker whether the call reached the provider.
     fn update_breaker(&mut self, now: UnixNanos, id: &MachineId, result: &Result<Acknowledged, CallError>) {
         let opened = match result {
             Err(CallError::Ambiguous { .. }) => self.provider.breaker.unanswered(id, now),
@@ -120,11 +120,12 @@ impl OutcomeHandler<'_> {
             && operation == Operation::Create
             && !self.provider.is_halted(self.ctx)
             && self.has_operator(work.as_deref());
-        // From here on the watch has it; a machine that has arrived ends it at once.
+        // Polling takes over. If the machine is already in its target state, `adopt` finishes the operation
+        // at once.
         PollScheduler!(self).start_polling(id, now.after(FIRST_POLL_DELAY), None);
         if failed && !reissued {
             self.record_outcome(work.as_deref(), operation.error_outcome(), &machine.last_error, ack);
-            // The action has ended, so the watch must not record its failure a second time.
+            // The action has ended, so polling must not record its failure a second time.
             if let Some(in_flight) = self.inventory.in_flight_mut(id) {
                 in_flight.work = None;
             }
@@ -135,7 +136,7 @@ impl OutcomeHandler<'_> {
             && let Some(idle) = self.inventory.get(id).map(|record| record.machine.clone())
             && idle.state == MachineState::Idle
         {
-            // One action from slot to node: its outcome is that of its last stage.
+            // A Provision continues as a Bootstrap, and its outcome is that of the Configure.
             return BootstrapHandler!(self).start_bootstrap(now, work.clone(), &idle);
         }
         if !reissued {
@@ -149,7 +150,7 @@ impl OutcomeHandler<'_> {
         cluster.is_some_and(|cluster| !self.sessions.lacks_operator(self.ctx, cluster))
     }
 
-    /// Whether an acknowledgement is about our operation on our machine.
+    /// Checks that an acknowledgement describes this operation on this machine.
     fn check_ack(
         &self,
         id: &MachineId,
@@ -199,7 +200,7 @@ impl OutcomeHandler<'_> {
         if let CallError::Fenced(_) = error {
             self.on_fenced(now, id);
         }
-        // A call that only repeats an accepted one says nothing against the first.
+        // The failure of a reissued call does not put the accepted original in doubt.
         let unconfirmed = match error {
             CallError::Ambiguous { .. } => Unconfirmed::NoAnswer,
             CallError::NotFound => Unconfirmed::NotFound,
@@ -230,7 +231,8 @@ impl OutcomeHandler<'_> {
         PollScheduler!(self).start_polling(id, now, unconfirmed);
     }
 
-    /// Another process with a newer token has this machine, or the provider misuses the code.
+    /// Handles a fenced call: a process with a newer token has the machine, or the provider misuses the
+    /// status code.
     fn on_fenced(&mut self, now: UnixNanos, id: &MachineId) {
         error!(machine = %id, "fenced: the provider has seen a newer token than ours{}", self.ctx.fencing_hint());
         let failures_in_a_row = self.inventory.get(id).map_or(0, |record| record.extra().failures_in_a_row);

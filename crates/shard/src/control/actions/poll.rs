@@ -34,7 +34,7 @@ handler! {
 }
 
 impl PollHandler<'_> {
-    /// The Get of a watch came back.
+    /// Handles the result of a poll and schedules the next one.
     pub(crate) fn on_poll_result(
         &mut self,
         now: UnixNanos,
@@ -49,7 +49,8 @@ impl PollHandler<'_> {
             return;
         }
         let unknown = matches!(result, Err(CallError::NotFound));
-        // Two answers must agree, of which the call that began this may be one.
+        // The machine counts as gone after two NOT_FOUND results, of which the lifecycle call may be the
+        // first.
         let gone = unknown && (poll.unknown || poll.unconfirmed == Some(Unconfirmed::NotFound));
         poll.get = None;
         poll.unknown = if result.is_ok() { false } else { poll.unknown || unknown };
@@ -63,7 +64,7 @@ impl PollHandler<'_> {
                 self.apply_response(now, id, &reported);
             }
             Err(_) if gone => self.reconcile.on_not_found(self.ctx, now, id),
-            // Nothing learnt; the watchdog is there if this lasts.
+            // Polling continues. The watchdog reports the machine if the errors persist.
             Err(_) => {}
         }
         let still_polled = self.inventory.in_flight_mut(id).is_some_and(
@@ -74,7 +75,7 @@ impl PollHandler<'_> {
         }
     }
 
-    /// A Get for our own eyes came back.
+    /// Handles the result of a Get that was sent to verify a List record.
     pub(crate) fn on_recheck_result(
         &mut self,
         now: UnixNanos,
@@ -97,7 +98,7 @@ impl PollHandler<'_> {
             Err(CallError::NotFound) if self.reconcile.removals.absent.contains(id) => {
                 self.reconcile.on_not_found(self.ctx, now, id)
             }
-            // It was listed a moment ago. If it is gone, so it is from the next List.
+            // The machine was just listed. If it is gone, the next List will lack it too.
             Err(error) => warn!(machine = %id, %error, "a Get failed; the next List asks again"),
         }
     }
@@ -110,7 +111,7 @@ impl PollHandler<'_> {
                     && machine.state == in_flight.operation.state()
                     && let Stage::Poll(poll) = &mut in_flight.stage
                 {
-                    // It was taken after all.
+                    // The provider did accept the operation.
                     poll.unconfirmed = None;
                 }
                 Observer!(self).adopt(now, machine);

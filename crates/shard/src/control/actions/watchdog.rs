@@ -19,7 +19,7 @@ use crate::control::state::{
 };
 use crate::io::Mutation;
 
-/// How often a stuck machine is mentioned.
+/// The interval between warnings about one stuck machine.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(300);
 
 handler! {
@@ -41,7 +41,8 @@ handler! {
 }
 
 impl Watchdog<'_> {
-    /// Looks at a transition that may have lasted too long. Its watch has been asking all the time.
+    /// Checks whether a transition has exceeded its timeout. After three times the timeout, the engine stops
+    /// counting on it.
     pub(crate) fn check_transition(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(record) = self.inventory.get(id) else { return };
         let (state, since) = (record.state(), record.state_since);
@@ -85,8 +86,8 @@ impl Watchdog<'_> {
         }
     }
 
-    /// Sends the call of a stuck transition once more: a provider that lost the work begins again, any other one
-    /// takes it for what it is.
+    /// Repeats the call of a stuck transition once. A provider that lost the work restarts it; for any other
+    /// the call is idempotent.
     fn reissue(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(record) = self.inventory.get(id) else { return };
         let Some(in_flight) = record.in_flight.as_deref().filter(|in_flight| !in_flight.reissued) else {
@@ -105,7 +106,7 @@ impl Watchdog<'_> {
         CallSender!(self).call(now, id, mutation, Duration::MAX);
     }
 
-    /// A Configure needs a fresh blob.
+    /// Repeats a Configure, which needs a fresh blob.
     fn reconfigure(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
         let Some(cluster) = machine.cluster.clone() else { return };

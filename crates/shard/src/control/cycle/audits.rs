@@ -33,7 +33,7 @@ impl DecisionAuditor<'_> {
         Some(self.inventory.clusters_of_in_flight())
     }
 
-    /// `answer` was decided at `version` of the engine and is to be audited.
+    /// Selects `answer`, which was decided at `version` of the engine, for the next audit.
     pub(crate) fn choose_for_audit(
         &mut self,
         answer: Arc<Published>,
@@ -43,8 +43,8 @@ impl DecisionAuditor<'_> {
         self.audits.chosen = Some(Chosen { answer, homes, version });
     }
 
-    /// Copies one slice of the engine's state if an audit is due. Inputs and cycles go on between slices. Once the copy has
-    /// caught up, the last decision is audited; if the engine has changed since that decision, the next one is.
+    /// Copies one slice of the engine's state if an audit is due, and starts the audit once the copy is
+    /// complete.
     pub(crate) fn copy_for_audit(&mut self) {
         if self.audits.chosen.is_some() || self.engine.is_copying_snapshot() {
             self.engine.advance_snapshot(SLICE);
@@ -60,7 +60,7 @@ impl DecisionAuditor<'_> {
         self.effects.outputs.push_back(Output::AuditDecision(Box::new(audit)));
     }
 
-    /// An audit ended.
+    /// Handles the result of an audit. A divergence invalidates the engine's incremental state.
     pub(crate) fn on_audit_result(&mut self, cycle: u64, result: Result<Option<Divergence>, String>) {
         self.audits.running = false;
         let divergence = match result {
@@ -100,7 +100,7 @@ impl DecisionAuditor<'_> {
         }
     }
 
-    /// Has the engine overlook what changed, as long as nobody notices.
+    /// For tests: makes the engine ignore changes until an audit finds a divergence.
     #[cfg(feature = "faults")]
     pub(crate) fn plant_fault(&mut self) {
         if self.ctx.config.overlook && self.audits.noticed == 0 && self.ctx.cycle > 1 {

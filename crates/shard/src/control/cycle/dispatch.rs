@@ -21,7 +21,8 @@ use crate::control::state::{
 };
 use crate::ownership::Stage;
 
-/// Open proposals of one cluster. Making or calling off all of them at once must fit in the session's outbox.
+/// The most open proposals in one cluster. Opening or cancelling all of them at once must fit in the
+/// session's outbox.
 const MAX_OPEN: usize = 256;
 
 handler! {
@@ -43,7 +44,7 @@ handler! {
 }
 
 impl Dispatcher<'_> {
-    /// Hands what still fits to the workers.
+    /// Queues the actions that pass admission, the reclaim cap and the limit on actions per cycle.
     pub(crate) fn dispatch(&mut self, now: UnixNanos, decisions: &Decisions) {
         let for_other_shards = self.drains_for_other_shards();
         let mut actions: Vec<&Action> = Vec::with_capacity(decisions.actions.len());
@@ -77,7 +78,7 @@ impl Dispatcher<'_> {
         if deferred > 0 {
             self.ctx.metrics.actions_deferred.inc_by(u64::try_from(deferred).unwrap_or(u64::MAX));
             self.effects.needs_cycle = true;
-            // The limit sets the pace: a longer gap would lower the rate that was asked for.
+            // The limit already sets the rate. A longer gap between cycles would lower it further.
             self.dispatch.pacing.decided(0);
         }
 
@@ -85,9 +86,21 @@ impl Dispatcher<'_> {
             .queue
             .replace(actions.iter().map(|action| Work::new((*action).clone(), self.ctx.cycle)));
         self.dispatch.posted = actions.into_iter().map(work_key).collect();
+
+        let posted = &self.dispatch.posted;
+        debug_assert_eq!(self.dispatch.queue.len(), posted.len(), "every posted action is queued");
+        debug_assert!(limit == 0 || posted.len() <= limit, "the limit on actions per cycle holds");
+        debug_assert!(!halted || posted.is_empty(), "nothing is queued while the provider is blocked");
+        debug_assert!(
+            posted
+                .iter()
+                .all(|(id, ..)| self.inventory.get(id).is_some_and(|record| record.in_flight.is_none())),
+            "actions are queued only for known machines without an in-flight operation"
+        );
     }
 
-    /// Paused or dry run: nothing is executed. An action is counted and recorded in the first cycle that decides it.
+    /// Queues nothing, for a pause or dry run. Each action is counted and audited in the first cycle that
+    /// decides it.
     pub(crate) fn suppress(&mut self, decisions: &Decisions, paused: bool) {
         self.dispatch.queue.clear();
         self.dispatch.posted.clear();
@@ -115,8 +128,8 @@ impl Dispatcher<'_> {
         }
     }
 
-    /// Moves the Reclaims of machines that refused before to the end, so that they cannot use up the reclaim cap, and
-    /// drops the proposals for which a cluster has no room.
+    /// Moves the Reclaims of machines whose proposal was refused to the end, so that they cannot use up the
+    /// reclaim cap, and drops the proposals beyond [`MAX_OPEN`].
     fn order_proposals(&self, now: UnixNanos, actions: &mut Vec<&Action>) {
         if self.placement.reports.iter().next().is_none() {
             return;
@@ -147,7 +160,7 @@ impl Dispatcher<'_> {
         });
     }
 
-    /// The Preempts for other shards that have not begun. Only a lending that is on disk evicts.
+    /// The Preempts for other shards that have not started. A lending evicts pods only once it is on disk.
     fn drains_for_other_shards(&self) -> Vec<Action> {
         let mut actions = Vec::new();
         for (transfer, lending) in self.ownership.state.transfers.lendings() {

@@ -19,7 +19,7 @@ use crate::convert::count;
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 
-/// The series of a cluster that has been away for this long are taken out.
+/// The metric series of a cluster are removed after it has been disconnected for this long.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 handler! {
@@ -45,7 +45,7 @@ handler! {
 }
 
 impl GaugePublisher<'_> {
-    /// Gauges and the lines that repeat.
+    /// Updates the gauges of every cycle and writes the rate-limited warnings.
     pub(crate) fn publish(&mut self, now: UnixNanos) {
         self.shortfalls.publish(now, &self.results.open_verdicts, &self.ctx.metrics);
         self.inventory.publish(&self.ctx.metrics);
@@ -81,7 +81,7 @@ impl GaugePublisher<'_> {
 
     /// Writes the gauges of demand.
     pub(crate) fn publish_demand(&self, now: UnixNanos) {
-        // The age and the held roll-ups of clusters without series of their own: the largest of each.
+        // Clusters without their own series share one, with the largest age and the most held roll-ups.
         let mut others = None;
         for (cluster, demand) in &self.demand.clusters {
             let age = demand.accepted.map(|accepted| now.since(accepted));
@@ -128,7 +128,7 @@ impl GaugePublisher<'_> {
         metrics.failed_hosts.set(self.inventory.gauges().failed_hosts());
     }
 
-    /// Takes out the series of clusters that have been away for a day.
+    /// Removes the metric series of clusters that have been disconnected for a day.
     pub(crate) fn drop_expired_series(&mut self, now: UnixNanos) {
         for (cluster, (since, forgotten)) in &mut self.sessions.gone {
             if !*forgotten && now.since(*since) >= FORGOTTEN_AFTER {

@@ -13,7 +13,7 @@ use crate::control::state::sent::hints::{CapacityHint, Matching};
 use crate::control::state::{Context, Demand, Effects, Inventory, Restrictions, SentCaches, Sessions};
 use crate::io::{Lane, Output};
 
-/// A hint that stays the same is sent again after this time: operators drop what they do not hear for long.
+/// An unchanged hint is sent again after this time, because operators expire hints.
 const REFRESH: Duration = Duration::from_secs(300);
 
 handler! {
@@ -31,7 +31,7 @@ handler! {
 }
 
 impl HintPublisher<'_> {
-    /// Sends the hints that changed and are due: of `all` clusters, or of those whose demand changed.
+    /// Sends the changed hints that are due, for `all` clusters or only for those whose demand changed.
     pub(crate) fn send_hints(&mut self, now: UnixNanos, all: bool) {
         let mut hints = std::mem::take(&mut self.sent.hints);
         let mut computed: BTreeMap<Fingerprint, CapacityHint> = BTreeMap::new();

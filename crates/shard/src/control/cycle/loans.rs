@@ -12,7 +12,7 @@ use crate::control::state::inventory::record::Record;
 use crate::control::state::{BufferedEngine, Context, Inventory, Ownership, Provider};
 use crate::ownership::{Stage, State};
 
-/// How long a victim may wait for its drain to begin before it is spared.
+/// A victim is spared if its drain has not started within this time.
 const DRAIN_START_TIMEOUT: Duration = Duration::from_secs(120);
 /// The shortest time between two checks of all borrowed machines.
 const REVIEW_GAP: Duration = Duration::from_secs(1);
@@ -26,8 +26,8 @@ handler! {
 }
 
 impl LoanReviewer<'_> {
-    /// Advances the drains for other shards, and gives back what is not used.
-    /// Returns the ownership state from before, if it was edited.
+    /// Advances the drains for other shards and returns unused machines to their lenders. If that edits the
+    /// ownership state, returns the previous state.
     pub(crate) fn review_loans(&mut self, now: UnixNanos) -> Option<State> {
         let (spared, drained) = self.review_drains(now);
         let mut returned = self.unused_loans(now);
@@ -48,7 +48,8 @@ impl LoanReviewer<'_> {
         Some(before)
     }
 
-    /// The victims that will not be drained after all, and the transfers whose other victims have left the inventory.
+    /// Returns the victims that are spared, and the transfers whose remaining victims have all left the
+    /// inventory.
     fn review_drains(&mut self, now: UnixNanos) -> (BTreeSet<String>, BTreeSet<String>) {
         let (mut spared, mut drained, mut draining_since) =
             (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
@@ -76,7 +77,7 @@ impl LoanReviewer<'_> {
         (spared, drained)
     }
 
-    /// The borrowed machines that have been unbound and unclaimed for too long, or that we never got.
+    /// Returns the borrowed machines that have been unused for too long or never appeared in the inventory.
     fn unused_loans(&mut self, now: UnixNanos) -> BTreeSet<String> {
         let timers = &self.ownership.loans;
         if timers.reviewed.is_some_and(|at| now.since(at) < REVIEW_GAP) {

@@ -19,7 +19,7 @@ handler! {
 }
 
 impl NodeReportSync<'_> {
-    /// Gives the engine the entries that apply, for every cluster where they may have changed.
+    /// Sends the applicable entries to the engine, for every cluster whose report is marked dirty.
     pub(crate) fn apply_reports(&mut self, now: UnixNanos) {
         if std::mem::take(&mut self.placement.reports.keys_changed) {
             let keys = self.placement.reports.iter().flat_map(|(_, known)| &known.report.label_keys);
@@ -47,7 +47,7 @@ impl NodeReportSync<'_> {
         }
     }
 
-    /// The cluster's report without the entries that do not apply. Counts those once for each report.
+    /// Returns the cluster's report without the entries that do not apply. Those are counted once per report.
     fn applicable(&mut self, now: UnixNanos, cluster: &ClusterId) -> Option<Arc<NodeReport>> {
         let known = self.placement.reports.clusters.get_mut(cluster)?;
         let count = !std::mem::replace(&mut known.counted, true);

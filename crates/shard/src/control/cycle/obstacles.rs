@@ -26,11 +26,11 @@ use crate::io::Note;
 pub(crate) struct Notes {
     /// By the Need's key.
     pub(crate) by_need: BTreeMap<NeedKey, Note>,
-    /// Deficits that the engine does not know of.
+    /// Shortfalls caused by obstacles, which the engine does not know of.
     pub(crate) shortfalls: Vec<Shortfall>,
 }
 
-/// The capacity that a Need counts on and that an obstacle holds up.
+/// Capacity that a Need counts on and an obstacle delays.
 struct Delayed {
     obstacle: Obstacle,
     need: Arc<Need>,
@@ -55,7 +55,7 @@ handler! {
 }
 
 impl ObstacleFinder<'_> {
-    /// Finds what of `decisions` will not happen. Call it before any of them has begun.
+    /// Finds the parts of `decisions` that will not happen. Call it before any of the actions has started.
     pub(crate) fn find_obstacles(&mut self, now: UnixNanos, decisions: &Decisions) -> Notes {
         self.restrictions.protection.expire(now);
         let mut notes = Notes::default();
@@ -85,11 +85,18 @@ impl ObstacleFinder<'_> {
             let needs = obstacles.values().map(|obstacle| i64::from(obstacle.cause == cause)).sum();
             self.ctx.safety_metrics.obstructed_needs.get_or_create(&[("cause", cause.label())]).set(needs);
         }
+        debug_assert!(notes.by_need.keys().eq(obstacles.keys()), "every obstacle has exactly one note");
+        debug_assert!(
+            notes.shortfalls.iter().all(|shortfall| {
+                obstacles.get(&shortfall.key).is_some_and(|obstacle| !obstacle.cause.is_intended())
+            }),
+            "a pause or dry run adds no shortfall"
+        );
         self.results.obstacles = obstacles;
         notes
     }
 
-    /// By Need, the machines that were chosen or are on their way and that something holds up.
+    /// By Need, the capacity of the chosen and in-flight machines that an obstacle delays.
     fn delayed_capacity(&self, now: UnixNanos, decisions: &Decisions) -> BTreeMap<NeedKey, Delayed> {
         let halted = self.provider.halted_by(self.ctx, now);
         let chosen = decisions.actions.iter().map(|action| (action, None));
@@ -98,7 +105,7 @@ impl ObstacleFinder<'_> {
             .in_flight()
             .filter_map(|(_, in_flight)| Some((&in_flight.work.as_ref()?.action, Some(in_flight))));
         let mut held: BTreeMap<NeedKey, Delayed> = BTreeMap::new();
-        // The actions of a Need follow each other, and mostly nothing holds them up.
+        // The actions of a Need are consecutive and usually have no obstacle, so one check covers them all.
         let mut unhindered: Option<&NeedKey> = None;
         for (action, in_flight) in chosen.chain(started) {
             let (Some(key), Some(need)) = (&action.need_key, &action.need) else { continue };
@@ -118,7 +125,7 @@ impl ObstacleFinder<'_> {
             };
             let new = || Delayed { obstacle, need: need.clone(), capacity: Resources::EMPTY };
             let held = held.entry(key.clone()).or_insert_with(new);
-            // What a preemption would free is part of the verdict's residual already.
+            // The capacity that a preemption would free is already part of the verdict's residual.
             if action.kind != ActionKind::Preempt {
                 held.capacity = held.capacity.add(record.machine.capacity());
             }
@@ -126,7 +133,7 @@ impl ObstacleFinder<'_> {
         held
     }
 
-    /// Why the machine of an action cannot be expected to join.
+    /// Why the machine of an action is not expected to join its cluster.
     fn join_obstacle(
         &self,
         now: UnixNanos,
@@ -157,16 +164,16 @@ impl ObstacleFinder<'_> {
         let scopes = [offering, cluster].into_iter().chain(creates);
         let mut open: Vec<_> =
             scopes.filter_map(|scope| Some((self.restrictions.failures.get(&scope)?, scope))).collect();
-        // One that has stopped probing needs a person.
+        // Prefer a breaker that has stopped probing, because it needs manual repair.
         open.sort_by_key(|(streak, _)| !streak.is_capped);
         open.first().map(|(streak, scope)| streak.obstacle(scope))
     }
 
-    /// Why an operation under way makes no progress.
+    /// Why an in-flight operation makes no progress.
     fn operation_obstacle(&self, record: &Record, in_flight: &InFlight) -> Option<Obstacle> {
         let (id, state, since) = (&record.machine.id, record.state(), record.state_since);
         let (cause, message) = match &in_flight.stage {
-            // The engine no longer counts on it.
+            // The engine no longer counts on this machine.
             _ if record.extra().withheld => return None,
             _ if self.provider.outage.is_some() => return self.provider.outage.clone(),
             Stage::Poll(Poll { unconfirmed: Some(Unconfirmed::NoAnswer), .. }) => {
@@ -187,7 +194,7 @@ impl ObstacleFinder<'_> {
         Some(Obstacle::new(cause, message, since))
     }
 
-    /// For unmet Needs, machines that would serve them and that the engine may not use.
+    /// For each unmet Need, the obstacle that withholds matching machines from the engine, if any.
     fn unavailable_supply(
         &mut self,
         now: UnixNanos,
@@ -227,7 +234,7 @@ impl ObstacleFinder<'_> {
     }
 }
 
-/// The amounts of `limit`, each lowered to that of `amounts`.
+/// The per-resource minimum of `amounts` and `limit`, for the resources in `limit`.
 fn at_most(amounts: &Resources, limit: &Resources) -> Resources {
     Resources::from_amounts(
         limit.iter().map(|(name, most)| (name.clone(), most.min(amounts.get(name.as_str())))),

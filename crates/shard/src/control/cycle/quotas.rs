@@ -47,6 +47,10 @@ impl QuotaReviewer<'_> {
                 quotas.is_stale |= usage.withheld.take().is_some();
             }
         }
+        debug_assert!(
+            quotas.slices.iter().all(|usage| usage.room() > 0 || usage.withheld.is_some()),
+            "the slots of every exhausted slice are withheld"
+        );
         if !std::mem::take(&mut quotas.is_stale) {
             return;
         }
@@ -62,7 +66,7 @@ impl QuotaReviewer<'_> {
             withheld.map(|(slot, obstacle)| (slot.clone(), obstacle.clone())).collect();
     }
 
-    /// Finds the gangs for which the quota that the Needs before them leave is too small.
+    /// Finds the gangs that do not fit in the quota left by the Needs before them.
     pub(crate) fn find_oversized_gangs(&mut self, now: UnixNanos, actions: &[Action]) {
         let (ownership, mut found) = (&*self.ownership, BTreeMap::new());
         let mut room = ownership.quotas.room();

@@ -19,8 +19,8 @@ use crate::convert::count;
 use crate::io::{Lane, Note, Output, PlacementView};
 use crate::metrics::UNSERVED_REASONS;
 
-/// Bytes of verdicts in one update. A frame above the transport's limit would end the session again and again, so rows
-/// beyond this get their verdict once earlier ones are served.
+/// The most bytes of verdicts in one update. A frame above the transport's limit would end the session
+/// repeatedly, so further rows get their verdict once earlier ones are served.
 const MAX_ROW_BYTES: usize = bigfleet_net::limits::OPERATOR_FRAME_BYTES / 2;
 
 handler! {
@@ -41,7 +41,7 @@ handler! {
 }
 
 impl VerdictPublisher<'_> {
-    /// Publishes the packings of the decision just taken. Call it before any of its actions has begun.
+    /// Publishes the packings of the current decision. Call it before any of its actions has started.
     pub(crate) fn publish_verdicts(&mut self, now: UnixNanos, notes: &BTreeMap<NeedKey, Note>) {
         let mut view = PlacementView {
             pending: self.demand.pending().clone(),
@@ -81,6 +81,7 @@ impl VerdictPublisher<'_> {
         metrics.blocked_pods.set(count(view.pending.values().map(|row| row.blocked_pods).sum::<u64>()));
         metrics.machines_awaiting_repair.set(self.inventory.gauges().awaiting_repair());
         self.send_placement_updates(&view.verdicts);
+        debug_assert!(view.undelivered.values().all(|machines| *machines > 0), "zero counts are left out");
         self.results.view = Arc::new(view);
     }
 
@@ -113,7 +114,7 @@ impl VerdictPublisher<'_> {
         machines.filter(|machine| !delivered(machine)).collect()
     }
 
-    /// Why machines that still need a call to the provider do not get it.
+    /// Why the machines that still need a provider call do not get it.
     fn delay(&self, now: UnixNanos, cluster: &ClusterId, undelivered: &[&Machine]) -> Option<String> {
         let waits = undelivered.iter().any(|machine| machine.state != MachineState::Configuring);
         let obstacle = self
@@ -144,7 +145,7 @@ impl VerdictPublisher<'_> {
         }
     }
 
-    /// Sends an update to every session with a report in force that has not had this one.
+    /// Sends an update to every cluster that reports on its nodes and has not received the same one.
     fn send_placement_updates(&mut self, verdicts: &BTreeMap<NeedKey, RowVerdict>) {
         let mut by_cluster: BTreeMap<&ClusterId, Vec<&RowVerdict>> = BTreeMap::new();
         for (key, verdict) in verdicts {

@@ -16,13 +16,14 @@ handler! {
 }
 
 impl AckSender<'_> {
-    /// Answers a frame.
+    /// Acknowledges an operator's message. `echo` names its kind.
     pub(crate) fn acknowledge(&mut self, session: SessionId, echo: &str, timestamp: i64, reason: String) {
         let message = self.acknowledgement(echo, timestamp, reason);
         self.effects.outputs.push_back(Output::Send { session, lane: Lane::Fifo, message });
     }
 
-    /// Tells an operator that the replay is complete, in the lane of the replay so that it comes after it.
+    /// Tells an operator that the replay of its machines is complete. The marker uses the replay's lane, so
+    /// it arrives last.
     pub(crate) fn send_resync_marker(&mut self, session: SessionId) {
         let message = self.acknowledgement("resync", 0, String::new());
         self.effects.outputs.push_back(Output::Send {

@@ -20,7 +20,7 @@ handler! {
 }
 
 impl OperatorSender<'_> {
-    /// Tells a cluster about a machine, if its operator is there.
+    /// Sends a machine's state to a cluster's operator, if it is connected.
     pub(crate) fn send_node_state(&mut self, cluster: &ClusterId, machine: &Machine, state: MachineState) {
         let Some(session) = self.sessions.of(cluster) else { return };
         let update = node_update(cluster, machine, state);
@@ -29,8 +29,8 @@ impl OperatorSender<'_> {
         self.effects.outputs.push_back(Output::Send { session, lane, message });
     }
 
-    /// Tells an operator that it is to undo what an instruction made it begin. In the lane of instructions, so that it
-    /// comes behind the one that it calls off, whatever else waits.
+    /// Tells the operator to undo a drain. The message uses the FIFO lane, so it arrives after the
+    /// instruction that it cancels.
     pub(crate) fn send_drain_cancelled(&mut self, id: &MachineId) {
         let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
         let Some(cluster) = &machine.cluster else { return };
@@ -49,7 +49,8 @@ impl OperatorSender<'_> {
             machine_ids: vec![action.machine.to_string()],
             proposal,
         };
-        // A state told before must not be heard after it: CONFIGURED behind an instruction calls it off.
+        // An earlier state update must not arrive later, because CONFIGURED after an instruction cancels the
+        // drain.
         let lane = Lane::Behind(node_key(&action.machine));
         let message = Box::new(ShardMessage { payload: Some(Payload::ReclaimInstruction(message)) });
         self.effects.outputs.push_back(Output::Send { session, lane, message });
@@ -61,8 +62,8 @@ pub(crate) fn seconds(duration: Duration) -> i64 {
     i64::try_from(duration.as_secs()).unwrap_or(i64::MAX)
 }
 
-/// The labels that the machine's node will carry: all that requirements are matched against, or the scheduler would reject
-/// a node that was acquired for the pod. The hostname is the kubelet's to set.
+/// The labels of the machine's node. They include every attribute that requirements match, or the scheduler
+/// would reject a node that was acquired for the pod. The kubelet sets the hostname.
 pub(crate) fn node_labels(machine: &Machine) -> std::collections::BTreeMap<String, String> {
     let mut labels: std::collections::BTreeMap<String, String> =
         machine.labels.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
@@ -76,7 +77,7 @@ pub(crate) fn node_labels(machine: &Machine) -> std::collections::BTreeMap<Strin
     labels
 }
 
-/// The key under which the frames of a machine's state replace each other.
+/// The coalescing key of a machine's state updates.
 pub(crate) fn node_key(id: &MachineId) -> String {
     format!("node:{id}")
 }

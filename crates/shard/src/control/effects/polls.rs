@@ -15,7 +15,7 @@ handler! {
 }
 
 impl PollScheduler<'_> {
-    /// From now on the machine is watched, beginning at `due`.
+    /// Starts polling the machine at `due`, and cancels any request to its operator.
     pub(crate) fn start_polling(&mut self, id: &MachineId, due: UnixNanos, unconfirmed: Option<Unconfirmed>) {
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
         let poll = Poll { get: None, pause: FIRST_POLL_DELAY, due, unconfirmed, unknown: false };
@@ -24,7 +24,7 @@ impl PollScheduler<'_> {
         self.provider.gets.poll(due, id.clone());
     }
 
-    /// Watches a transition that this process did not start.
+    /// Starts polling a transition that this process did not start.
     pub(crate) fn poll_external_transition(&mut self, now: UnixNanos, id: &MachineId, operation: Operation) {
         let due = now.after(FIRST_POLL_DELAY);
         let poll = Poll { get: None, pause: FIRST_POLL_DELAY, due, unconfirmed: None, unknown: false };

@@ -23,7 +23,7 @@ handler! {
 }
 
 impl ProviderReader<'_> {
-    /// Asks for a List, if it is time.
+    /// Requests a List if one is due.
     pub(crate) fn request_list(&mut self, now: UnixNanos) {
         if self.ctx.stopping || self.reconcile.lists.at.is_none_or(|at| at > now) {
             return;

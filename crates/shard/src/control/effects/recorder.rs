@@ -24,7 +24,7 @@ handler! {
 }
 
 impl ActionRecorder<'_> {
-    /// Notes the id, the time and the costs of an action that starts. Call it before the machine changes.
+    /// Records the id, time and costs of an action that starts. Call it before the machine changes.
     pub(crate) fn mark_started(&mut self, now: UnixNanos, work: Work) -> Work {
         if !self.effects.audit_trail.enabled || work.started.is_some() {
             return work;
@@ -35,7 +35,7 @@ impl ActionRecorder<'_> {
         Work { started: Some(Arc::new(started)), ..work }
     }
 
-    /// Counts and records what became of an action.
+    /// Counts the outcome of an action and writes its audit record.
     pub(crate) fn record_outcome(
         &mut self,
         work: &Work,
@@ -48,7 +48,7 @@ impl ActionRecorder<'_> {
         self.write_audit_record(work, outcome, detail, operation_id);
     }
 
-    /// Records what became of an action.
+    /// Writes an audit record without counting an outcome.
     pub(crate) fn write_audit_record(
         &mut self,
         work: &Work,

@@ -81,7 +81,8 @@ impl CoordinatorHandler<'_> {
         OwnershipHandler!(self).on_state_edited(now, &before);
         let (version, reporting) = (self.ownership.version, &mut self.ownership.reporting);
         reporting.has_new_acks |= !acks.is_empty();
-        // An instruction whose acknowledgement is dropped comes again, and does no harm then.
+        // The coordinator repeats an instruction whose acknowledgement is dropped, and instructions are
+        // idempotent.
         let acks = acks.into_iter().take(MAX_ACKS.saturating_sub(reporting.acks.len()));
         reporting.acks.extend(acks.map(|ack| (ack.instruction_id.clone(), (version, ack))));
     }

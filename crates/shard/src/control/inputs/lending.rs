@@ -61,7 +61,7 @@ impl Lender<'_> {
         candidates.sort_unstable_by_key(|(order, _)| *order);
 
         let mut room = ownership.quotas.room();
-        // The borrower may buy a lent slot, and it counts against our quota.
+        // The borrower may buy a lent slot, which then counts against this shard's quota.
         let chosen = candidates.into_iter().map(|(_, machine)| machine).filter(|machine| {
             state != MachineState::Speculative || ownership.reserve_quota(&mut room, machine).is_ok()
         });
@@ -81,12 +81,13 @@ impl Lender<'_> {
         true
     }
 
-    /// Whether the machine is ours to lend, and no Need or safety limit of ours objects.
+    /// Whether this shard owns the machine, and no Need or safety limit keeps it here.
     fn may_lend(&self, record: &Record, to: &str) -> bool {
         let (machine, state) = (&record.machine, &self.ownership.state);
         let Some(standing) = self.engine.decided().standing(&machine.id) else { return false };
         let is_ours = match state.transfers.borrowed().get(machine.id.as_str()) {
-            // Only its lender can have it back; a chain of loans would hide the holder from it.
+            // A borrowed machine goes only back to its lender, who would lose track of it in a chain of
+            // loans.
             Some(lender) => lender == to && machine.state == MachineState::Configured,
             None => state.assignment.domain_of(machine).is_some(),
         };
@@ -105,7 +106,8 @@ fn selects(selector: &Selector, machine: &Machine) -> bool {
         && bigfleet_engine::matches(&selector.profile, machine)
 }
 
-/// `None` unless the stage is a drain and the machine matters less than its preemptor.
+/// The machine's rank as a victim. `None` unless `stage` is a drain and the machine ranks below its
+/// preemptor.
 pub(crate) fn victim_rank(engine: &BufferedEngine, machine: &Machine, stage: Stage) -> Option<VictimRank> {
     let Stage::Draining { priority, interruption } = stage else { return None };
     let interruption = PenaltyBucket::from_wire(interruption.into()).ok()?;

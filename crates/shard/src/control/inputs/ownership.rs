@@ -18,11 +18,11 @@ use crate::control::state::{
 };
 use crate::ownership::{Error, Settings, State};
 
-/// Which machines a change of state may concern.
+/// The machines that a change of the ownership state may affect.
 struct Change {
     gains_domains: bool,
     loses_domains: bool,
-    /// Those whose loan began or ended.
+    /// The machines whose loan began or ended.
     machines: Vec<MachineId>,
 }
 
@@ -137,7 +137,7 @@ impl OwnershipHandler<'_> {
                 self.ownership.departing.insert(id.clone());
             }
             OwnershipAccounting!(self).recharge_quota(id);
-            // Only a machine that stays ours after its drain is worth preempting.
+            // The engine may preempt only machines that this shard still owns after their drain.
             EngineSync!(self).sync_machine(now, id, Some(&machine));
         }
         self.effects.needs_cycle |= !affected.is_empty();

@@ -41,7 +41,7 @@ handler! {
 }
 
 impl ListHandler<'_> {
-    /// A List came back.
+    /// Applies the result of a List and schedules the next one.
     pub(crate) fn on_list_result(
         &mut self,
         now: UnixNanos,
@@ -56,7 +56,7 @@ impl ListHandler<'_> {
                 self.reconcile.lists.failures = self.reconcile.lists.failures.saturating_add(1);
                 let pause = Duration::from_secs(1 << self.reconcile.lists.failures.min(4))
                     .min(self.ctx.config.cycle_interval);
-                // A provider that comes back may have lost its revisions.
+                // The next List is a full one, because a provider that restarts may have lost its revisions.
                 (self.reconcile.lists.at, self.reconcile.lists.full_at) = (Some(now.after(pause)), now);
                 warn!(%error, ready = self.reconcile.is_ready(), "the provider's List failed; the last known inventory stays");
                 return;
@@ -106,7 +106,7 @@ impl ListHandler<'_> {
             self.reconcile.removals.absent.extend(gone.into_iter().chain(unverified));
         }
         if RemovalHandler!(self).remove_missing(now, generation, &known, is_delta) && !is_delta {
-            // If this List was cut short, no delta would bring the machines back.
+            // If this List was incomplete, no delta would bring the machines back.
             self.reconcile.lists.full_at = now;
         }
         if is_delta && self.reconcile.removals.is_holding() {
@@ -119,17 +119,19 @@ impl ListHandler<'_> {
         }
     }
 
-    /// Keeps one copy of a record on which we and the provider agree.
+    /// Saves memory by sharing one copy of a record between the inventory and the List cache, if they are
+    /// equal.
     fn share_record(&self, known: &mut Known, id: &MachineId) {
         if let Some(record) = self.inventory.get(id) {
             known.share(&record.machine);
         }
     }
 
-    /// A record that this List did not change, of a machine that changed here or could not be judged.
+    /// Applies a record that this List did not change, for a machine that changed locally or is unverified.
     fn apply_unchanged(&mut self, now: UnixNanos, generation: u64, theirs: &Arc<Machine>, is_delta: bool) {
         let id = &theirs.id;
-        // A delta does not confirm what it leaves out: a lost change must not undo a binding or bring back a machine.
+        // A delta does not confirm the records that it omits. A lost change must not undo a binding or
+        // restore a machine.
         if is_delta
             && self
                 .inventory
@@ -142,7 +144,7 @@ impl ListHandler<'_> {
         self.apply_record(now, generation, Some(id), Ok(theirs), &[]);
     }
 
-    /// One record, in the order of its guards.
+    /// Applies one record, unless the local state is likely to be newer.
     fn apply_record(
         &mut self,
         now: UnixNanos,
@@ -152,7 +154,7 @@ impl ListHandler<'_> {
         violations: &[&'static str],
     ) {
         if let Some((id, record)) = id.and_then(|id| Some((id, self.inventory.get(id)?))) {
-            // Its watch sees more than a List does. When that ends, the next List is heard.
+            // Polling is fresher than a List. The next List applies once the operation has ended.
             if record.in_flight.is_some() {
                 return;
             }
@@ -167,7 +169,7 @@ impl ListHandler<'_> {
                 return;
             }
         }
-        // One that comes back would else count beside its replacement until the List notices.
+        // A removed machine that a lagging List restored would be counted beside its replacement.
         if let Some(id) = id.filter(|id| self.reconcile.removals.is_denied(now, id)) {
             return self.inventory.mark_unverified(id);
         }
@@ -191,7 +193,7 @@ impl ListHandler<'_> {
         let ownership = &mut *self.ownership;
         ownership.awaited.iter().for_each(|id| self.provider.gets.recheck(id.clone()));
         let clusters = ownership.state.clusters.len();
-        // A provider that is briefly empty at the start must not make us forget whom we serve.
+        // A provider that is briefly empty at start-up must not erase the set of served clusters.
         if self.inventory.len() > 0 {
             ownership.state.clusters.retain(|cluster| {
                 let cluster = ClusterId::trusted(cluster.as_str());

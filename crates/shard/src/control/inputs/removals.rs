@@ -33,7 +33,8 @@ handler! {
 }
 
 impl RemovalHandler<'_> {
-    /// Removes what is gone according to the List that was asked for at `generation`. Returns whether anything was.
+    /// Removes the machines that are gone according to the List requested at `generation`. Returns whether
+    /// there were any.
     pub(crate) fn remove_missing(
         &mut self,
         now: UnixNanos,
@@ -57,7 +58,7 @@ impl RemovalHandler<'_> {
             }
         }
         let mut gone = removals.guard(missing, inventory.len(), is_delta);
-        // The Gets on a machine in transition see more than a List does.
+        // For a machine in transition, polling is fresher than a List.
         gone.retain(|id| {
             removals.is_unknown(id) || inventory.get(id).is_some_and(|record| record.in_flight.is_none())
         });

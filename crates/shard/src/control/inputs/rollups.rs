@@ -38,7 +38,7 @@ handler! {
 }
 
 impl RollupHandler<'_> {
-    /// A roll-up arrived, or something that should have been one.
+    /// Applies a roll-up, or reports why it is invalid.
     pub(crate) fn on_rollup(
         &mut self,
         now: UnixNanos,
@@ -78,7 +78,7 @@ impl RollupHandler<'_> {
         }
     }
 
-    /// The inventory is there: roll-ups that waited for it can be judged.
+    /// Checks the roll-ups that had to wait for the first List.
     pub(crate) fn ingest_waiting(&mut self, now: UnixNanos) {
         let waiting: Vec<_> = self
             .demand
@@ -91,7 +91,7 @@ impl RollupHandler<'_> {
         }
     }
 
-    /// Judges the last roll-up of a cluster.
+    /// Checks the cluster's last roll-up against the guard, and applies it unless it is held.
     fn ingest(&mut self, now: UnixNanos, session: SessionId, timestamp: i64, cluster: &ClusterId) {
         let configured = self.inventory.configured(cluster);
         let demand = self.demand.clusters.entry(cluster.clone()).or_default();

@@ -41,13 +41,13 @@ handler! {
 }
 
 impl SessionHandler<'_> {
-    /// An operator said Hello: it is greeted and told of all its machines.
+    /// Acknowledges a Hello and replays the state of all the cluster's machines.
     pub(crate) fn on_opened(&mut self, now: UnixNanos, session: SessionId, cluster: &ClusterId) {
         let before = self.sessions.install(now, session, cluster);
         let event = if before.is_some() { "replaced" } else { "installed" };
         self.ctx.metrics.session_lifecycle.get_or_create(&[("event", event)]).inc();
         info!(%cluster, event, "session");
-        // First of all, whatever the end of the older session sets off.
+        // This must precede any message caused by the end of the previous session.
         AckSender!(self).acknowledge(session, "hello", 0, String::new());
         if let Some((before, opened)) = before {
             self.effects.outputs.push_back(Output::Close { session: before, reason: CloseReason::Replaced });
@@ -60,7 +60,8 @@ impl SessionHandler<'_> {
             let Some(machine) = self.inventory.get(&id).map(|record| record.machine.clone()) else {
                 continue;
             };
-            // An Idle machine that is meant for the cluster was shown as Creating, and will be shown as Configuring.
+            // An Idle machine meant for the cluster was reported as Creating and will next be reported as
+            // Configuring.
             if machine.state != MachineState::Idle {
                 OperatorSender!(self).send_node_state(cluster, &machine, machine.state);
             }
@@ -68,23 +69,23 @@ impl SessionHandler<'_> {
         for (machine, state) in self.tombstones.of(now, cluster) {
             OperatorSender!(self).send_node_state(cluster, &machine, state);
         }
-        // Before the first List there is more to tell; the marker follows it then.
+        // Before the first List the replay is incomplete, so the marker is sent after that List.
         if self.reconcile.is_ready() {
             AckSender!(self).send_resync_marker(session);
         }
         self.sent.hints.refresh(cluster);
-        // Drains may have waited for it.
+        // Drains may have waited for this session.
         self.effects.needs_cycle = true;
     }
 
-    /// Hello once more on an open stream.
+    /// Acknowledges another Hello on an open stream.
     pub(crate) fn on_repeated_hello(&mut self, session: SessionId) {
         if self.sessions.cluster_of(session).is_some() {
             AckSender!(self).acknowledge(session, "hello", 0, String::new());
         }
     }
 
-    /// A stream ended.
+    /// Handles the end of a stream.
     pub(crate) fn on_closed(&mut self, now: UnixNanos, session: SessionId) {
         let Some((cluster, opened)) = self.sessions.uninstall(now, session) else { return };
         self.ctx.metrics.session_lifecycle.get_or_create(&[("event", "removed")]).inc();
@@ -93,7 +94,7 @@ impl SessionHandler<'_> {
         self.on_operator_gone(now, &cluster, opened, "session closed");
     }
 
-    /// What a cluster's operator was asked will not be answered.
+    /// Ends everything that waits for the cluster's operator.
     fn on_operator_gone(&mut self, now: UnixNanos, cluster: &ClusterId, opened: UnixNanos, detail: &str) {
         ProtectionHandler!(self).set_reporting(now, cluster, false);
         self.sent.hints.forget(cluster);
@@ -105,7 +106,8 @@ impl SessionHandler<'_> {
             let kind = in_flight.work.as_ref().map(|work| work.kind());
             match (&in_flight.stage, kind) {
                 (Stage::Blob { .. }, _) => BootstrapHandler!(self).on_blob_lost(now, &id, detail),
-                // Never urgent, and nobody is there to see to disruption budgets.
+                // A Reclaim is never urgent, and without the operator nothing would honour disruption
+                // budgets.
                 (Stage::Instructed { .. }, Some(ActionKind::Reclaim)) => {
                     self.ctx.metrics.reclaims_deferred_no_session.inc();
                     RollbackHandler!(self).abandon(now, &id, "no_session", detail);
@@ -116,7 +118,7 @@ impl SessionHandler<'_> {
         }
     }
 
-    /// The first List has been applied: every connected operator has been told of all its machines.
+    /// Tells every connected operator that its replay is complete. Call it after the first List.
     pub(crate) fn send_resync_markers(&mut self) {
         let sessions: Vec<SessionId> = self.sessions.clusters().map(|(_, session)| session).collect();
         sessions.into_iter().for_each(|session| AckSender!(self).send_resync_marker(session));

@@ -16,8 +16,7 @@ handler! {
 }
 
 impl Exporter<'_> {
-    /// Copies one slice. Once the copy has caught up, gives the rest of the work, which needs no access to the core.
-    /// A decision audit shares the copy: whichever of the two takes it first makes the other begin again.
+    /// Implements `Control::export_slice`.
     pub(crate) fn export_slice(&mut self, now: UnixNanos) -> Option<impl FnOnce() -> State + Send + use<>> {
         self.engine.advance_snapshot(SLICE);
         (!self.engine.decided().is_snapshot_behind()).then(|| self.finish_export(now))

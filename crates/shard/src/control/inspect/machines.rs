@@ -12,14 +12,15 @@ use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::{BufferedEngine, Context, Inventory, Placement};
 
-/// The work of one slice, in units of one machine that is skipped by its state.
+/// The cost limit of one slice. Skipping one machine by its state costs 1.
 const SLICE_BUDGET: usize = 65_536;
-/// What a machine costs whose record is read, in the same units.
+/// The cost of reading one machine's record.
 const VISIT_COST: usize = 32;
-/// A cluster's index cannot be entered in the middle, so larger clusters are found by the scan of all machines.
+/// A scan cannot resume inside a cluster's index, so clusters above this size are found by scanning all
+/// machines.
 const INDEXED_CLUSTER: usize = 16_384;
 
-/// The conditions that spare a scan from reading records.
+/// Filters that a scan applies without reading records.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Scope {
     pub(crate) machine: Option<MachineId>,
@@ -141,8 +142,8 @@ handler! {
 }
 
 impl MachineScanner<'_> {
-    /// Visits the next slice of the machines in `scope` whose ids sort after `after`. Returns the id to continue after;
-    /// `None` when there are no more, or `visit` has had enough.
+    /// Visits the next slice of the machines in `scope` whose ids sort after `after`. Returns the id to
+    /// continue after, or `None` when there are no more or `visit` breaks.
     pub(crate) fn scan_machines(
         &self,
         now: UnixNanos,
@@ -171,7 +172,7 @@ impl MachineScanner<'_> {
         None
     }
 
-    /// Ids in order, each with whether its record is worth reading.
+    /// Candidate ids in order, each with whether its record may match.
     fn scan_candidates<'a>(
         &'a self,
         scope: &'a Scope,

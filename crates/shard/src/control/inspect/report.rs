@@ -13,11 +13,12 @@ use crate::control::state::{
     ShortfallTracker,
 };
 
-/// Assignment sets, transfers and quotas.
+/// The capability bits: assignment sets, transfers and quotas.
 const CAPABILITIES: u32 = 0b111;
 const MAX_CLUSTER_IDS: usize = 5_000;
 
-/// For how long a shortfall evicts nobody after a machine that it asked for went back unused.
+/// After a machine requested for a shortfall is returned unused, that shortfall causes no drain for this
+/// long.
 const DRAIN_BAN: Duration = Duration::from_hours(1);
 
 handler! {
@@ -68,7 +69,7 @@ impl CoordinatorReporter<'_> {
             instruction_acks: acks,
             shard_address: ownership.settings.advertise_addr.clone(),
             capabilities: CAPABILITIES,
-            // A revision also vouches for the use of the quotas, which is unknown before the first List.
+            // A revision also confirms the quota usage, which is unknown before the first List.
             assignment_revision: if ready { durable.assignment.revision } else { 0 },
             cluster_ids: if clusters == reporting.known_clusters { Vec::new() } else { clusters.clone() },
             open_transfers: durable.transfers.to_wire(),

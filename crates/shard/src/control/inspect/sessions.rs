@@ -13,7 +13,7 @@ use crate::control::state::{Demand, Inventory, Placement, Reconcile, Sessions};
 use crate::convert::count;
 use crate::io::SessionId;
 
-/// A page ends early once so many rows of demand and reported nodes have been counted for it.
+/// A page ends early after this many demand rows and reported nodes have been counted.
 const PAGE_BUDGET: usize = 100_000;
 
 #[derive(Debug)]
@@ -26,7 +26,8 @@ pub(crate) struct SessionQuery {
     pub(crate) size: usize,
 }
 
-/// Both must be sorted. An id that is in both takes one comparison, which matters on the decision thread.
+/// Merges two sorted sequences without duplicates. An id in both takes one comparison, which matters on the
+/// decision thread.
 fn union<'a>(
     one: impl Iterator<Item = &'a ClusterId>,
     other: impl Iterator<Item = &'a ClusterId>,
@@ -55,7 +56,7 @@ impl SessionView<'_> {
             || self.inventory.of(cluster).next().is_some()
     }
 
-    /// One page, and the session of each of its rows.
+    /// Returns one page of clusters, and the session of each row.
     pub(crate) fn list_sessions(
         &self,
         query: &SessionQuery,

@@ -17,10 +17,10 @@ use crate::control::state::{
 };
 use crate::convert::{count, dollars};
 
-/// Open breakers that a status lists.
+/// The most open breakers in a status.
 const BREAKERS: usize = 1000;
 
-/// What the history takes from the core.
+/// One sample for the history.
 #[derive(Debug, Default)]
 pub(crate) struct Sample {
     pub(crate) totals: FleetTotals,
@@ -28,7 +28,7 @@ pub(crate) struct Sample {
     pub(crate) queued_actions: usize,
     /// Actions decided since the start, by kind.
     pub(crate) actions: Vec<(&'static str, u64)>,
-    /// Since the sample before.
+    /// The durations of the cycles since the previous sample.
     pub(crate) cycles: Vec<Duration>,
 }
 
@@ -36,7 +36,7 @@ fn breaker(obstacle: &Obstacle, now: UnixNanos) -> OpenBreaker {
     OpenBreaker {
         cause: obstacle.cause.label().to_owned(),
         message: obstacle.message.to_string(),
-        // An obstacle whose start is not kept, such as a pause, is dated now.
+        // An obstacle without a known start, such as a pause, has `since == now` and is reported as 0.
         since_unix_nanos: if obstacle.since == now { 0 } else { obstacle.since.0 },
     }
 }
@@ -109,7 +109,7 @@ impl StatusView<'_> {
         }
     }
 
-    /// Everything that holds back actions for more than one Need.
+    /// Every obstacle that blocks actions for more than one Need.
     fn open_breakers(&self, now: UnixNanos) -> impl Iterator<Item = Obstacle> {
         let streaks = self.restrictions.failures.open().map(|(scope, streak)| streak.obstacle(scope));
         let stock_outs = self.restrictions.cooldowns.stock_outs(now).map(|(_, obstacle)| obstacle);

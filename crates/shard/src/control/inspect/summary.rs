@@ -48,7 +48,7 @@ handler! {
 }
 
 impl SummaryView<'_> {
-    /// Takes time in proportion to the classes of machines, not to the machines.
+    /// Takes time proportional to the number of machine classes, not of machines.
     pub(crate) fn summary(&self) -> ShardSummary {
         let (mut types, mut zones, mut pools) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         for (_, class) in self.inventory.capacity_counts().from(0).filter(|(_, class)| class.members > 0) {
@@ -69,7 +69,7 @@ impl SummaryView<'_> {
             if allocatable.covers(sample.capacity()) {
                 *allocatable = sample.capacity();
             }
-            // Free machines outside our domains are borrowed, and not ours to lend.
+            // Free machines outside this shard's domains are borrowed and cannot be lent.
             if self.ownership.state.assignment.covers(sample) {
                 pool.idle += saturating_count(class.idle.values().sum::<u32>());
                 pool.speculative += saturating_count(class.speculative.values().sum::<u32>());
@@ -107,7 +107,7 @@ impl SummaryView<'_> {
             || (reporting.has_new_acks && ownership.version == ownership.durable.0)
     }
 
-    /// The shortfalls that machines of another shard could end, each with what one such machine must offer.
+    /// The shortfalls that another shard's machines could fix, each with the minimum size of such a machine.
     pub(crate) fn shortfalls_to_escalate(&self) -> Vec<(ProfileDeficit, Resources)> {
         let smallest = self.smallest_unserved_pods();
         let with_unit = |entry: ProfileDeficit| {
@@ -136,7 +136,8 @@ impl SummaryView<'_> {
             })
     }
 
-    /// By profile, with the overhead of a node. The smallest, so that one oversized pod does not rule out every machine.
+    /// The smallest unserved pod of each profile, with node overhead. A larger one could rule out every
+    /// machine.
     fn smallest_unserved_pods(&self) -> BTreeMap<Fingerprint, Resources> {
         let mut smallest: BTreeMap<Fingerprint, Resources> = BTreeMap::new();
         for packing in self.engine.decided().packings().iter() {

@@ -18,7 +18,7 @@ handler! {
 }
 
 impl OwnershipAccounting<'_> {
-    /// A machine was added, changed or removed.
+    /// Call it after a machine was added, changed or removed.
     pub(crate) fn track_ownership(&mut self, id: &MachineId) {
         if self.inventory.get(id).is_some_and(|record| !self.ownership.owns(&record.machine)) {
             self.ownership.departing.insert(id.clone());
@@ -26,7 +26,7 @@ impl OwnershipAccounting<'_> {
         self.recharge_quota(id);
     }
 
-    /// A roll-up of the cluster was accepted.
+    /// Records that the cluster reports to this shard. Call it when one of its roll-ups is accepted.
     pub(crate) fn mark_served(&mut self, cluster: &ClusterId) {
         if self.ownership.serves(cluster) {
             return;
@@ -45,7 +45,7 @@ impl OwnershipAccounting<'_> {
         }
     }
 
-    /// Counts everything again, because the slices are new.
+    /// Recomputes the usage of all slices. Call it when the slices change.
     pub(crate) fn recount_quotas(&mut self) {
         let Ownership { state, quotas, metrics, .. } = &mut *self.ownership;
         let usage = |slice: &Slice| Usage { slice: slice.clone(), held: 0, lent: 0, withheld: None };
@@ -60,7 +60,7 @@ impl OwnershipAccounting<'_> {
         self.effects.needs_cycle = true;
     }
 
-    /// Brings the count in line with one machine, which may have been removed.
+    /// Updates the quota usage for one machine, which may have been removed.
     pub(crate) fn recharge_quota(&mut self, id: &MachineId) {
         if self.ownership.quotas.slices.is_empty() {
             return;
@@ -91,7 +91,7 @@ impl OwnershipAccounting<'_> {
         }
     }
 
-    /// Stops counting returned machines as lent once the provider has said what became of them.
+    /// Stops counting returned machines as lent once the provider has reported their state.
     pub(crate) fn settle_returned_quota(&mut self) {
         let Ownership { returning, awaited, durable: (_, durable), .. } = &mut *self.ownership;
         let before = returning.len();

@@ -19,7 +19,7 @@ handler! {
 }
 
 impl EngineSync<'_> {
-    /// Hands the engine the present record. `before`: the one that it has.
+    /// Sends the machine's current record to the engine. `before` is the record that the engine has, if any.
     pub(crate) fn sync_machine(&mut self, now: UnixNanos, id: &MachineId, before: Option<&Machine>) {
         let Some(record) = self.inventory.get(id) else { return };
         let is_same_kind = |before: &Machine| {
@@ -39,7 +39,7 @@ impl EngineSync<'_> {
         self.inventory.set_handle(id, engine.handle(id));
     }
 
-    /// Hands the engine every machine for which `concerned` holds, because a judgement about it changed.
+    /// Recomputes the facts of every machine for which `concerned` holds. Scans the inventory.
     pub(crate) fn refresh_where(&mut self, now: UnixNanos, concerned: impl Fn(&Record) -> bool) {
         let records = self.inventory.iter().map(|(_, record)| record).filter(|record| concerned(record));
         let mut machines: Vec<_> = records.map(|record| record.machine.clone()).collect();
@@ -60,7 +60,7 @@ impl EngineSync<'_> {
         }
     }
 
-    /// Tells the engine again whether the slots of an offering can be had.
+    /// [`Self::refresh_where`] for the slots of one offering.
     pub(crate) fn refresh_offering(
         &mut self,
         now: UnixNanos,

@@ -16,7 +16,7 @@ handler! {
 }
 
 impl FactsView<'_> {
-    /// A record as the engine hears of it.
+    /// The event that gives the engine this record.
     pub(crate) fn as_event(&self, now: UnixNanos, record: &Record) -> Event {
         Event::Machine {
             machine: self.restrictions.shapes.reduced(&record.machine),
@@ -34,7 +34,8 @@ impl FactsView<'_> {
         }
     }
 
-    /// Since when the engine is to hold an Idle machine. One whose node failed is of no use, so its hold is over at once.
+    /// The start of an Idle machine's hold. A machine whose node failed is backdated, so that its hold ends
+    /// at once.
     fn idle_since(&self, record: &Record) -> Option<UnixNanos> {
         let since = record.idle_since()?;
         let hold = self

@@ -25,7 +25,7 @@ handler! {
 }
 
 impl FailureHandler<'_> {
-    /// An operation that the provider had accepted did not succeed.
+    /// Logs, audits and counts an operation that failed after the provider accepted it.
     pub(crate) fn operation_failed(
         &mut self,
         now: UnixNanos,
@@ -64,7 +64,7 @@ impl FailureHandler<'_> {
         }
     }
 
-    /// An operation reached its target state.
+    /// Ends the failure streaks of an operation that reached its target state.
     pub(crate) fn count_success(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight) {
         if self.restrictions.failures.is_empty() {
             return;
@@ -90,8 +90,8 @@ impl FailureHandler<'_> {
         }
     }
 
-    /// Before a decision: ends probes that came to nothing, applies the limit on lost hosts, and tells the engine which
-    /// offerings it may use.
+    /// Runs before a decision. Ends abandoned probes, applies the limit on failed hosts, and refreshes the
+    /// offerings whose breaker changed.
     pub(crate) fn review_failures(&mut self, now: UnixNanos) {
         // Between its Create or Drain and its Configure, a probe is Idle until a cycle has seen it.
         let between_stages = self.ctx.config.cycle_interval.saturating_mul(2);
@@ -165,7 +165,7 @@ impl FailureHandler<'_> {
     }
 }
 
-/// Whether a machine that failed an operation still costs money and serves nobody.
+/// Whether a machine that failed an operation still has a billable host that serves no cluster.
 fn holds_lost_host(now: UnixNanos, record: &Record) -> bool {
     record.machine.host.is_some()
         && (record.state() == MachineState::Failed || record.extra().withheld || record.is_cooling_down(now))

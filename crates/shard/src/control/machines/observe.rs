@@ -21,7 +21,7 @@ use crate::control::state::{
 };
 use crate::io::Refused;
 
-/// A CONFIGURING record without a cluster, of a machine that we are not configuring.
+/// The error for a CONFIGURING record without a cluster, on a machine that this shard is not configuring.
 pub(crate) struct MissingCluster;
 
 handler! {
@@ -44,7 +44,7 @@ handler! {
 }
 
 impl Observer<'_> {
-    /// Takes over what the provider says of a machine, and ends the operation that this completes.
+    /// Applies the provider's record of a machine, and finishes the operation that it completes.
     pub(crate) fn adopt(&mut self, now: UnixNanos, reported: &Arc<Machine>) {
         let id = &reported.id;
         let is_known = self.inventory.get(id).is_some();
@@ -72,10 +72,10 @@ impl Observer<'_> {
             let delivery = self.delivery(id, &machine);
             MachineUpdater!(self).change(now, id, |record| {
                 if !owned && before.state != machine.state && record.extra().cooldown_until.is_some() {
-                    // The provider moved it on its own: whatever ailed it may be over.
+                    // The provider changed the state by itself, so the cause of the cooldown may be gone.
                     record.extra_mut().cooldown_until = None;
                 }
-                // Another host under the same id is a repair.
+                // A new host under the same id means that the machine was repaired.
                 if record.extra().node_failed && before.host != machine.host && before.state == machine.state
                 {
                     record.extra_mut().node_failed = false;
@@ -90,7 +90,7 @@ impl Observer<'_> {
         self.sync_operation(now, id, before.state);
     }
 
-    /// A record was refused: the last good one stays.
+    /// Counts and logs an invalid record. The last valid record stays in the inventory.
     pub(crate) fn reject_record(&mut self, now: UnixNanos, id: Option<&MachineId>, refused: &Refused) {
         self.ctx.metrics.machines_rejected.get_or_create(&[("reason", refused.reason)]).inc();
         if !self.effects.log_limiter.allows_record(id, refused.reason, now) {
@@ -127,7 +127,7 @@ impl Observer<'_> {
         }
     }
 
-    /// What a slot promised and its host delivers, when the host turns up.
+    /// The offering and the advertised and actual capacity of a machine whose host has just appeared.
     fn delivery(&self, id: &MachineId, after: &Machine) -> Option<(Offering, Resources, Resources)> {
         let record = self.inventory.get(id)?;
         let arrives = matches!(after.state, MachineState::Idle | MachineState::Configured);
@@ -136,7 +136,7 @@ impl Observer<'_> {
         Some((record.offering(), promised.clone(), after.capacity().clone()))
     }
 
-    /// Brings the operation under way in line with the machine's state.
+    /// Finishes or starts the in-flight operation so that it matches the machine's state.
     fn sync_operation(&mut self, now: UnixNanos, id: &MachineId, before: MachineState) {
         let Some(record) = self.inventory.get(id) else { return };
         let state = record.state();
@@ -152,7 +152,7 @@ impl Observer<'_> {
         }
     }
 
-    /// The operation came to an end, good or bad.
+    /// Finishes an operation and records whether it succeeded.
     fn finish(&mut self, now: UnixNanos, id: &MachineId, before: MachineState) {
         let Some(in_flight) = self.inventory.finish_operation(id, now) else { return };
         self.provider.breaker.ends(id);
@@ -165,7 +165,7 @@ impl Observer<'_> {
         } else if state == MachineState::Failed {
             let cause = record.machine.last_error.clone();
             FailureHandler!(self).operation_failed(now, id, &in_flight, &cause);
-            // It rests by being Failed; what matters is that the strike counts when it comes back.
+            // A Failed machine needs no cooldown, but the failure must count if it is repaired.
             MachineUpdater!(self).change(now, id, |record| {
                 record.extra_mut().failures_in_a_row = record.extra().failures_in_a_row.saturating_add(1)
             });
@@ -217,7 +217,8 @@ fn no_cluster() -> Refused {
     }
 }
 
-/// The record to keep: the provider's word, with our stamps where the binding is the same. `None`: nothing changed.
+/// Merges the provider's record into the local one, keeping the local attribution if the binding is
+/// unchanged. Returns `None` if nothing changed.
 pub(crate) fn merge(ours: &Machine, theirs: &Machine) -> Result<Option<Machine>, MissingCluster> {
     let failed = theirs.state == MachineState::Failed;
     let mut cluster = theirs.cluster.as_ref();
@@ -251,7 +252,7 @@ pub(crate) fn merge(ours: &Machine, theirs: &Machine) -> Result<Option<Machine>,
     if same {
         return Ok(None);
     }
-    // Every answer brings its own copies of texts and vectors; ours are shared with other machines.
+    // Reuse the local strings and vectors, which are shared with other machines.
     let kind = if ours.is_same_kind(theirs) { ours } else { theirs };
     Ok(Some(Machine {
         id: ours.id.clone(),
@@ -264,7 +265,7 @@ pub(crate) fn merge(ours: &Machine, theirs: &Machine) -> Result<Option<Machine>,
     }))
 }
 
-/// `theirs`, by way of `ours` if they are equal.
+/// Clones `theirs`, or `ours` if they are equal, which keeps the shared allocation.
 fn shared<T: PartialEq + Clone>(ours: &T, theirs: &T) -> T {
     if ours == theirs { ours.clone() } else { theirs.clone() }
 }

@@ -80,9 +80,13 @@ impl ProposalHandler<'_> {
                 _ => self.cancel(&cluster, &id, end, "the machine is needed again"),
             }
         }
+        debug_assert!(
+            self.placement.proposals.iter().all(|(_, id, _)| leaving.contains(id)),
+            "a proposal stays open only while the engine wants its machine to leave"
+        );
     }
 
-    /// Calls off every proposal.
+    /// Cancels every open proposal.
     pub(crate) fn cancel_all(&mut self, detail: &str) {
         let open: Vec<_> =
             self.placement.proposals.iter().map(|(cluster, id, _)| (cluster.clone(), id.clone())).collect();
@@ -91,7 +95,7 @@ impl ProposalHandler<'_> {
         }
     }
 
-    /// Ends the proposals of a session that ended. Nobody is left to tell.
+    /// Ends the proposals of a closed session, without sending a message.
     pub(crate) fn end_proposals_of(&mut self, cluster: &ClusterId, detail: &str) {
         let open = self.placement.proposals.open.get(cluster).into_iter().flat_map(BTreeMap::keys);
         for id in open.cloned().collect::<Vec<_>>() {
@@ -99,7 +103,8 @@ impl ProposalHandler<'_> {
         }
     }
 
-    /// A machine is not Configured for the cluster any more; its state update tells the operator.
+    /// Ends the proposal of a machine that is no longer Configured for the cluster. Its state update informs
+    /// the operator.
     pub(crate) fn machine_left(&mut self, cluster: &ClusterId, id: &MachineId) {
         self.placement.proposals.refused.remove(id);
         self.end_proposal(cluster, id, ProposalEnd::Cancelled, "the machine left the cluster");
@@ -125,7 +130,7 @@ impl ProposalHandler<'_> {
         OperatorSender!(self).send_drain_cancelled(id);
     }
 
-    /// Ends the machine's proposal without a frame. Returns whether there was one.
+    /// Ends the machine's proposal without sending a message. Returns whether there was one.
     pub(crate) fn end_proposal(
         &mut self,
         cluster: &ClusterId,
@@ -144,7 +149,7 @@ impl ProposalHandler<'_> {
         if end != ProposalEnd::Drained {
             ActionRecorder!(self).record_outcome(&proposal.work, end.label(), detail, "");
         }
-        // There is room for another one.
+        // The cluster has room for another proposal.
         self.effects.needs_cycle = true;
         true
     }

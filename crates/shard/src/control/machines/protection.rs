@@ -23,13 +23,13 @@ handler! {
 }
 
 impl ProtectionHandler<'_> {
-    /// The first List has come: a limited protection of the clusters that have not reported runs from now.
+    /// Starts the protection period of the clusters that have not reported. Call it at the first List.
     pub(crate) fn start_protection(&mut self, now: UnixNanos) {
         self.restrictions.protection.started = Some(now);
         self.schedule_expiry(now, None);
     }
 
-    /// A roll-up of the cluster was accepted, or its session ended.
+    /// Records that a roll-up of the cluster was accepted (`reporting`) or that its session ended.
     pub(crate) fn set_reporting(&mut self, now: UnixNanos, cluster: &ClusterId, reporting: bool) {
         // A roll-up that waited for the first List may have outlived its session.
         let reporting = reporting && self.sessions.of(cluster).is_some();
@@ -48,7 +48,7 @@ impl ProtectionHandler<'_> {
         if self.restrictions.is_protected(self.ctx, self.ownership, now, cluster) != was_protected {
             EngineSync!(self).refresh_cluster(now, cluster);
         }
-        // Actions may have waited for the session, and notes name it.
+        // Actions may have waited for the session, and obstacles mention it.
         self.effects.needs_cycle = true;
     }
 
@@ -58,7 +58,8 @@ impl ProtectionHandler<'_> {
         }
     }
 
-    /// The protection of a cluster may be over; `None` stands for all that have never reported.
+    /// Refreshes a cluster whose protection may have expired. `None` means all clusters that have never
+    /// reported.
     pub(crate) fn protection_expired(&mut self, now: UnixNanos, cluster: Option<ClusterId>) {
         let unreported =
             |cluster: &&ClusterId| !self.restrictions.protection.silent_since.contains_key(*cluster);

@@ -33,11 +33,12 @@ handler! {
 }
 
 impl RollbackHandler<'_> {
-    /// Gives up an action before the provider heard of it: the machine is again what it was.
+    /// Abandons an action that has not reached the provider, and restores the machine's previous state.
     pub(crate) fn abandon(&mut self, now: UnixNanos, id: &MachineId, outcome: &'static str, detail: &str) {
         let Some(in_flight) = self.inventory.finish_operation(id, now) else { return };
         self.operators.requests.cancel(&in_flight.stage);
-        // The operator has cordoned its node, or is about to. One that comes after it hears of every machine.
+        // The operator has cordoned the node or is about to. A new session needs no cancellation, because it
+        // gets a replay.
         if matches!(in_flight.stage, Stage::Instructed { .. }) && outcome != "no_session" {
             OperatorSender!(self).send_drain_cancelled(id);
         }
@@ -49,7 +50,7 @@ impl RollbackHandler<'_> {
         }
     }
 
-    /// The provider certainly did not take the operation.
+    /// Rolls back an operation that the provider has definitely not accepted.
     pub(crate) fn undo(&mut self, now: UnixNanos, id: &MachineId) {
         self.inventory.finish_operation(id, now);
         MachineUpdater!(self).roll_back_state(now, id);
@@ -57,7 +58,7 @@ impl RollbackHandler<'_> {
         self.effects.needs_cycle = true;
     }
 
-    /// Drops a machine that is no more.
+    /// Removes a machine and ends its operation.
     pub(crate) fn remove(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(record) = self.inventory.remove(id) else { return };
         self.engine.flushed().apply(Event::Removed(id.clone()));
@@ -74,13 +75,13 @@ impl RollbackHandler<'_> {
         MachineUpdater!(self).after_removal(now, &record);
     }
 
-    /// Drops a machine that another shard has or will have.
+    /// Removes a machine that belongs, or will belong, to another shard.
     pub(crate) fn disown(&mut self, now: UnixNanos, id: &MachineId) {
         self.remove(now, id);
         self.inventory.mark_verified(id);
     }
 
-    /// Takes the machines that are no longer ours out of the inventory, unless a call on them is open.
+    /// Removes the machines that this shard no longer owns, except those with an open call.
     pub(crate) fn remove_departed(&mut self, now: UnixNanos) {
         let inventory = &*self.inventory;
         let is_settled = |id: &MachineId| !inventory.get(id).is_some_and(has_open_call);

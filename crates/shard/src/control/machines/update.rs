@@ -20,7 +20,7 @@ use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Ownership, Placement, Restrictions, Sessions, Tombstones,
 };
 
-/// What an operator knew before a change.
+/// A machine before a change, and the cluster that was notified of it.
 struct Previous {
     machine: Arc<Machine>,
     notified_cluster: Option<ClusterId>,
@@ -42,7 +42,7 @@ handler! {
 }
 
 impl MachineUpdater<'_> {
-    /// Changes a machine, and tells everyone whom it concerns.
+    /// Edits a record and propagates the change.
     pub(crate) fn change(&mut self, now: UnixNanos, id: &MachineId, edit: impl FnOnce(&mut Record)) {
         let Some(record) = self.inventory.get(id) else { return };
         let previous = Previous {
@@ -53,7 +53,7 @@ impl MachineUpdater<'_> {
         self.propagate(now, id, Some(previous));
     }
 
-    /// Adds a machine, and tells everyone whom it concerns.
+    /// Adds a machine and propagates the change.
     pub(crate) fn insert(&mut self, now: UnixNanos, machine: Arc<Machine>) {
         let id = machine.id.clone();
         self.inventory.insert(machine, now);
@@ -85,7 +85,8 @@ impl MachineUpdater<'_> {
         if let Some(cluster) = &notified_cluster
             && !waits_for_its_cluster
         {
-            // After an instruction this state means that the drain is off, and nothing else may say so.
+            // After an instruction, an update with the same state cancels the drain, so none is sent for
+            // minor changes.
             let instructed = instructed || self.placement.proposals.is_open(cluster, id);
             let must_notify = before.as_ref().is_none_or(|previous| {
                 let differs = !instructed && looks_different(&previous.machine, &machine);
@@ -130,12 +131,12 @@ impl MachineUpdater<'_> {
         OperatorSender!(self).send_node_state(cluster, machine, state);
     }
 
-    /// Keeps reports, proposals and label values in step with a machine that appeared, changed or was removed.
+    /// Updates node reports, proposals and label values for a machine that was added, changed or removed.
     fn track_placement(&mut self, id: &MachineId, before: Option<&Machine>, after: Option<&Machine>) {
         self.placement.labels.update(before, after);
         let (former, present) = (before.and_then(binding), after.and_then(binding));
         let configured = after.is_some_and(|machine| machine.state == MachineState::Configured);
-        // A provider can be seen to go from one binding straight to the next in the same cluster.
+        // Between two reads, a machine can go from one binding to the next in the same cluster.
         let rejoins = after.is_some_and(|machine| machine.state == MachineState::Configuring)
             && before.is_some_and(|machine| machine.state != MachineState::Configuring);
         if former != present || rejoins {
@@ -159,21 +160,21 @@ impl MachineUpdater<'_> {
         self.change(now, id, |record| record.machine = with_state(&record.machine, state));
     }
 
-    /// Undoes a transition that the provider is known not to have taken.
+    /// Restores the state from before a transition that the provider has not accepted.
     pub(crate) fn roll_back_state(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(record) = self.inventory.get(id) else { return };
         let Ok(origin) = record.state().roll_back(Rollback) else { return };
         self.change(now, id, |record| record.machine = with_state(&record.machine, origin));
     }
 
-    /// A failed operation: the machine rests.
+    /// Counts a failed operation and starts the machine's next, longer cooldown.
     pub(crate) fn back_off(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(record) = self.inventory.get(id) else { return };
         let failures_in_a_row = record.extra().failures_in_a_row.saturating_add(1);
         self.cool_down(now, id, failures_in_a_row, now.after(cooldown_after(failures_in_a_row)));
     }
 
-    /// Withholds a machine until a time.
+    /// Withholds a machine from the engine until `until`.
     pub(crate) fn cool_down(
         &mut self,
         now: UnixNanos,
@@ -189,7 +190,7 @@ impl MachineUpdater<'_> {
         self.effects.timers.set(until, Timer::Cooldown(id.clone()));
     }
 
-    /// A cool-down may be over.
+    /// Ends the machine's cooldown if it has expired.
     pub(crate) fn end_cooldown(&mut self, now: UnixNanos, id: &MachineId) {
         let over = |record: &Record| record.extra().cooldown_until.is_some_and(|until| until <= now);
         if self.inventory.get(id).is_some_and(over) {
@@ -199,7 +200,7 @@ impl MachineUpdater<'_> {
     }
 }
 
-/// The machine in another state; what the state cannot have is gone.
+/// A copy of the machine in `state`, without the fields that the state does not allow.
 pub(crate) fn with_state(machine: &Arc<Machine>, state: MachineState) -> Arc<Machine> {
     let mut machine = Machine::clone(machine);
     machine.state = state;

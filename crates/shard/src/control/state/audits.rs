@@ -1,4 +1,4 @@
-//! When a decision is audited, and what follows from what the audit found.
+//! The schedule of decision audits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,27 +8,27 @@ use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 use crate::io::Published;
 
-/// From this many machines on, an audit costs enough CPU to be spaced by the size of the fleet.
+/// From this many machines on, audits cost enough CPU that their spacing grows with the fleet.
 const LARGE_FLEET: usize = 10_000;
-/// The shortest time between two audits of a large fleet, for each machine: 500 s at 500,000.
+/// The minimum time between audits of a large fleet, per machine: 500 s at 500,000 machines.
 const SPACING_PER_MACHINE: Duration = Duration::from_millis(1);
 
 /// How many machines and rows of demand are copied for an audit between two batches of inputs.
 pub(crate) const SLICE: usize = 4096;
 
-/// The rhythm of audits. At most one is under way.
+/// The schedule of audits. At most one runs at a time.
 #[derive(Debug, Default)]
 pub(crate) struct Audits {
-    /// When the last one began; when the first cycle ran before that.
+    /// When the last audit began or, before the first audit, when the first cycle ran.
     last: Option<UnixNanos>,
-    /// Cycles since then.
+    /// Cycles since `last`.
     cycles: u32,
-    /// The engine's version then.
+    /// The engine's version at the last audit.
     pub(crate) version: u64,
     pub(crate) running: bool,
-    /// The decision that is to be audited, until its state is copied.
+    /// The decision selected for an audit, until its state has been copied.
     pub(crate) chosen: Option<Chosen>,
-    /// How many found something.
+    /// The number of audits that found a divergence.
     #[cfg(feature = "faults")]
     pub(crate) noticed: u64,
 }

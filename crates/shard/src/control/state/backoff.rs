@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
-/// A wait that doubles with every refusal.
+/// A wait that doubles with every failure.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Backoff {
     pub(crate) until: UnixNanos,
@@ -12,7 +12,7 @@ pub(crate) struct Backoff {
 }
 
 impl Backoff {
-    /// Waits for `first`, or twice as long as before, up to `last`.
+    /// Waits for `first`, or twice as long as `before`, up to `last`.
     pub(crate) fn next(before: Option<Self>, now: UnixNanos, first: Duration, last: Duration) -> Self {
         let wait = before.map_or(first, |before| (before.wait * 2).min(last));
         Self { until: now.after(wait), wait }

@@ -1,34 +1,35 @@
-//! What may be configured in the core, and the constants that may not.
+//! The core's configuration and its fixed limits.
 
 use std::time::Duration;
 
 use bigfleet_engine::Policy;
 use bigfleet_types::MachineState;
 
-/// The core's configuration. Durations follow the clock whose time is handed in.
+/// The core's configuration. Durations are measured with the times passed to the core.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Config {
-    /// This process's fencing epoch, told to operators.
+    /// This process's fencing epoch, which is sent to operators.
     pub epoch: i64,
     /// The engine's holds, graces and delays.
     pub policy: Policy,
-    /// The longest time between two cycles, two Lists and two ticks of the shortfall ages.
+    /// The maximum time between cycles and between Lists, and the unit of shortfall ages.
     pub cycle_interval: Duration,
-    /// The shortest time between the starts of two cycles, for each 2,000 actions that wait.
+    /// The minimum time between the starts of two cycles, per 2,000 waiting actions.
     pub cycle_min_gap: Duration,
-    /// Actions executed in one cycle; 0: no limit.
+    /// The most actions queued by one cycle; 0 means no limit.
     pub max_actions_per_cycle: u32,
-    /// Calls that change machines and wait for the provider's acknowledgement at once. At least 1.
+    /// The most lifecycle calls outstanding at the provider. At least 1.
     pub execute_concurrency: u32,
-    /// Reclaims of one cluster in 10 s, as a part of its Configured machines; at least one. 0: no limit.
+    /// The fraction of a cluster's Configured machines that may be reclaimed in 10 s, but at least one
+    /// machine. 0 means no limit.
     pub reclaim_cap_fraction: f64,
-    /// Decide, but execute nothing, by flag. The PAUSE file arrives as [`crate::io::Input::Paused`].
+    /// Decide, but execute nothing. The PAUSE file has the same effect through [`crate::io::Input::Paused`].
     pub actuation_paused: bool,
-    /// Decide and say so, but execute nothing.
+    /// Decide and log the actions, but execute nothing.
     pub dry_run: bool,
-    /// Hold suspiciously empty roll-ups.
+    /// Hold a roll-up whose demand has dropped sharply until later roll-ups confirm it.
     pub empty_rollup_guard: bool,
-    /// The shortest time between two hints of one (cluster, profile).
+    /// The minimum time between two capacity hints for one cluster and profile.
     pub available_capacity_interval: Duration,
     /// How long an operator may take to render a blob.
     pub bootstrap_timeout: Duration,
@@ -38,7 +39,7 @@ pub struct Config {
     pub decision_audit_interval: Duration,
     /// The largest number of cycles between two audits of decisions. At least 1.
     pub decision_audit_cycles: u32,
-    /// Overlook what changes after the first cycle, until an audit notices.
+    /// For tests: ignore changes after the first cycle until an audit finds a divergence.
     #[cfg(feature = "faults")]
     pub overlook: bool,
     /// When a transition counts as stuck.
@@ -80,7 +81,7 @@ impl Default for StuckAfter {
 }
 
 impl Default for Config {
-    /// The defaults of the shard's flags: all rails on, Reclaims after 60 s.
+    /// The defaults of the shard's flags: all safety limits on, Reclaims after 60 s.
     fn default() -> Self {
         Self {
             epoch: 1,
@@ -107,7 +108,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// All rails off and every delay zero: what simulations and golden scenarios run with.
+    /// All safety limits off and every delay zero, for simulations and golden scenarios.
     #[must_use]
     pub fn bare() -> Self {
         Self {
@@ -119,48 +120,49 @@ impl Config {
         }
     }
 
-    /// How many actions may wait for the operator of one cluster at once. Preempts are above it.
+    /// The most actions that may wait for one cluster's operator. Preempts have a separate, higher limit.
     #[must_use]
     pub fn waits_per_cluster(&self) -> usize {
         usize::try_from((self.execute_concurrency / 4).max(4)).unwrap_or(usize::MAX)
     }
 }
 
-/// How long the operator may take to begin a drain before the provider is told anyway.
+/// How long to wait for the operator to start a drain before calling the provider anyway.
 pub(crate) const RECLAIM_ACK_WAIT: Duration = Duration::from_secs(10);
 
-/// The first Get after an acknowledgement.
+/// The delay between an acknowledgement and the first poll.
 pub(crate) const FIRST_POLL_DELAY: Duration = Duration::from_millis(250);
 
-/// The slowest rhythm of Gets on a machine in flight.
+/// The longest interval between polls of one machine.
 pub(crate) const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Gets in flight at once.
+/// The most Gets outstanding at the provider.
 pub(crate) const MAX_CONCURRENT_GETS: usize = 32;
 
-/// For how long a List that contradicts a settled transition needs a Get to be believed.
+/// For this long after an operation ends, a List that contradicts it must be confirmed by a Get.
 pub(crate) const SETTLED_FOR: Duration = Duration::from_secs(60);
 
-/// A blob is not used in the last part of its life.
+/// A blob with a lifetime of at most this is not used.
 pub(crate) const BLOB_SAFETY: Duration = Duration::from_secs(30);
 
-/// The rail on Reclaims counts within this time.
+/// The window of the reclaim cap.
 pub(crate) const RECLAIM_WINDOW: Duration = Duration::from_secs(10);
 
-/// After being fenced.
+/// How long a machine is withheld after a call on it was fenced.
 pub(crate) const FENCED_COOLDOWN: Duration = Duration::from_secs(600);
 
-/// Distinct machines fenced in a row that mean that we are the zombie.
+/// After calls on this many distinct machines in a row are fenced, this process considers itself superseded.
 pub(crate) const FENCED_LATCH: usize = 3;
 
-/// The removal guard acts from this many removals on.
+/// The fewest simultaneous removals that the removal guard holds.
 pub(crate) const GUARD_REMOVALS: usize = 10;
 
-/// Lists that must agree on guarded removals.
+/// The number of full Lists that must confirm held removals.
 pub(crate) const GUARD_LISTS: u32 = 3;
 
-/// Roll-ups that must agree on an empty demand.
+/// The number of roll-ups in a row that confirm a sharp drop in demand.
 pub(crate) const GUARD_ROLLUPS: u32 = 3;
 
-/// The roll-up guard knows nothing below this many rows, nor below this many Configured machines.
+/// The roll-up guard applies only to clusters with at least this many rows or, at the first roll-up,
+/// Configured machines.
 pub(crate) const GUARD_ROWS: usize = 10;

@@ -48,7 +48,7 @@ impl Context {
         self.config.actuation_paused || self.pause_file
     }
 
-    /// What to add to a message about fencing when concurrent calls may be the cause.
+    /// A suffix for messages about fencing, for the case that concurrent calls are the cause.
     pub(crate) fn fencing_hint(&self) -> &'static str {
         if self.config.execute_concurrency <= 1 {
             return "";
@@ -81,7 +81,7 @@ impl Context {
         self.config.policy.reclaim_after.max(MIN_REFUSAL_PAUSE)
     }
 
-    /// Counts what was odd about a record.
+    /// Counts the provider's contract violations, by kind.
     pub(crate) fn count_violations(&self, violations: &[&'static str]) {
         for kind in violations {
             self.metrics.provider_contract_violations.get_or_create(&[("kind", *kind)]).inc();

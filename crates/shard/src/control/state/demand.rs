@@ -1,4 +1,4 @@
-//! Roll-ups: what each cluster wants.
+//! The demand that each cluster has reported in its roll-ups.
 
 pub(crate) mod guard;
 pub(crate) mod rows;
@@ -21,14 +21,15 @@ use crate::io::SessionId;
 pub(crate) struct ClusterDemand {
     pub(crate) rows: ClusterRows,
     pub(crate) guard: RollupGuard,
-    /// When the roll-up in force came.
+    /// When the roll-up in force was accepted.
     pub(crate) accepted: Option<UnixNanos>,
     pub(crate) has_reported: bool,
-    /// A first, empty roll-up that came before the inventory: whether it is suspicious cannot be told yet.
+    /// The session and timestamp of a first, empty roll-up that arrived before the first List. The guard
+    /// needs the inventory to check it.
     pub(crate) waiting: Option<(SessionId, i64)>,
 }
 
-/// How many rows there are in force.
+/// Counts of the rows in force.
 #[derive(Debug, Default)]
 pub(crate) struct Rows {
     pub(crate) all: i64,
@@ -48,7 +49,8 @@ pub(crate) struct Demand {
     pub(crate) clusters: BTreeMap<ClusterId, ClusterDemand>,
     pub(crate) rows: Rows,
     pub(crate) series: ClusterSeries,
-    /// The rows in force that have units or pending pods. Shared with readers.
+    /// An index of the rows in force that have units or pending pods, updated by `apply`. Shared with
+    /// inspection services.
     pending: Arc<BTreeMap<NeedKey, Arc<Extension>>>,
 }
 
@@ -71,7 +73,7 @@ impl Demand {
         self.pending.get(key).is_some_and(|extension| extension.is_replacement())
     }
 
-    /// Counts the rows that changed and hands them to the engine.
+    /// Updates the counts and the index for the changed rows, and sends the rows to the engine.
     pub(crate) fn apply(
         &mut self,
         now: UnixNanos,
@@ -89,7 +91,7 @@ impl Demand {
             } else if before.as_ref().and_then(pending).is_some() {
                 Arc::make_mut(&mut self.pending).remove(&need_key());
             }
-            // The pod counts for display are of no concern to the engine.
+            // The engine does not use the pod counts, which are only for display.
             let is_same = |row: &Row| {
                 before
                     .as_ref()

@@ -42,7 +42,7 @@ impl Effects {
         format!("{:016x}", self.rng.next_u64())
     }
 
-    /// Sends a frame that must not get lost.
+    /// Sends a message in the FIFO lane, which never drops one.
     pub(crate) fn send(&mut self, session: SessionId, payload: Payload) {
         let message = Box::new(ShardMessage { payload: Some(payload) });
         self.outputs.push_back(Output::Send { session, lane: Lane::Fifo, message });

@@ -1,4 +1,4 @@
-//! All machines, with the indexes and gauges that every change keeps up to date.
+//! The inventory: all machines, with indexes and gauges that are updated on every change.
 
 pub(crate) mod capacity_counts;
 pub(crate) mod gauges;
@@ -25,12 +25,13 @@ pub(crate) struct Inventory {
     records: HashMap<MachineId, Box<Record>, RandomState>,
     indexes: Indexes,
     in_flight: BTreeSet<MachineId>,
-    /// Machines of which the next List is to be heard although it says what the one before said.
+    /// Machines whose record the next List must apply even if it equals that of the previous List.
     unverified: BTreeSet<MachineId>,
     generation: u64,
 }
 
-/// What follows from the records alone.
+/// Derived from the records. Every change subtracts the old record and adds the new one, so they are never
+/// stale.
 #[derive(Debug, Default)]
 struct Indexes {
     by_cluster: BTreeMap<ClusterId, BTreeSet<MachineId>>,
@@ -53,22 +54,22 @@ impl Inventory {
         self.records.iter().map(|(id, record)| (id, &**record))
     }
 
-    /// So many more records are to come.
+    /// Reserves room for `more` records.
     pub(crate) fn reserve(&mut self, more: usize) {
         self.records.reserve(more);
     }
 
-    /// Moves on with every change: what was known at one value may be stale at a later one.
+    /// Increases with every change. A provider response requested at an earlier generation may be stale.
     pub(crate) fn generation(&self) -> u64 {
         self.generation
     }
 
-    /// Machines by what they are.
+    /// Machine counts by class.
     pub(crate) fn capacity_counts(&self) -> &CapacityCounts {
         &self.indexes.capacity_counts
     }
 
-    /// Frees what vanished machines left behind.
+    /// Frees the classes that have no machine left.
     pub(crate) fn sweep(&mut self) {
         self.indexes.capacity_counts.sweep();
     }
@@ -83,7 +84,7 @@ impl Inventory {
         self.indexes.gauges.publish(metrics);
     }
 
-    /// Machines of which a cluster's operator hears, by id.
+    /// The machines whose state is sent to the cluster's operator, by id.
     pub(crate) fn of(&self, cluster: &ClusterId) -> impl Iterator<Item = &MachineId> {
         self.indexes.by_cluster.get(cluster).into_iter().flatten()
     }
@@ -98,27 +99,27 @@ impl Inventory {
         self.indexes.configured.keys()
     }
 
-    /// What the last List said of a machine is not what we hold, or we do not know.
+    /// Marks a machine whose record may differ from that of the last List.
     pub(crate) fn mark_unverified(&mut self, id: &MachineId) {
         self.unverified.insert(id.clone());
     }
 
-    /// What the last List said of a machine is what we hold.
+    /// Marks a machine whose record agrees with the last List.
     pub(crate) fn mark_verified(&mut self, id: &MachineId) {
         self.unverified.remove(id);
     }
 
-    /// Machines of which this List is to be heard whatever it says.
+    /// Takes the machines whose record the current List must apply even if it is unchanged.
     pub(crate) fn take_unverified(&mut self) -> BTreeSet<MachineId> {
         std::mem::take(&mut self.unverified)
     }
 
-    /// Machines with an operation under way, by id.
+    /// Machines with an in-flight operation, by id.
     pub(crate) fn in_flight(&self) -> impl Iterator<Item = (&MachineId, &InFlight)> {
         self.in_flight.iter().filter_map(|id| Some((id, self.records.get(id)?.in_flight.as_deref()?)))
     }
 
-    /// How many machines have an operation under way.
+    /// The number of machines with an in-flight operation.
     pub(crate) fn in_flight_count(&self) -> usize {
         self.in_flight.len()
     }
@@ -133,7 +134,8 @@ impl Inventory {
         self.records.insert(id, record);
     }
 
-    /// Changes a record; side tables follow a change of state.
+    /// Edits a record and updates the indexes. Handlers use `MachineUpdater::change`, which also propagates
+    /// the edit.
     pub(crate) fn change(&mut self, id: &MachineId, now: UnixNanos, edit: impl FnOnce(&mut Record)) {
         let Some(record) = self.records.get_mut(id) else { return };
         self.indexes.count(id, record, -1);
@@ -149,14 +151,14 @@ impl Inventory {
         self.unverified.insert(id.clone());
     }
 
-    /// Notes what the engine knows a machine by, which is no change of the machine.
+    /// Stores the engine's handle of a machine. The generation does not change.
     pub(crate) fn set_handle(&mut self, id: &MachineId, handle: Option<Handle>) {
         if let Some(record) = self.records.get_mut(id) {
             record.handle = handle;
         }
     }
 
-    /// Takes a machine out.
+    /// Removes a machine.
     pub(crate) fn remove(&mut self, id: &MachineId) -> Option<Box<Record>> {
         let record = self.records.remove(id)?;
         self.indexes.count(id, &record, -1);
@@ -166,12 +168,12 @@ impl Inventory {
         Some(record)
     }
 
-    /// The operation under way.
+    /// The machine's in-flight operation.
     pub(crate) fn in_flight_mut(&mut self, id: &MachineId) -> Option<&mut InFlight> {
         self.records.get_mut(id)?.in_flight.as_deref_mut()
     }
 
-    /// Begins an operation, or replaces it.
+    /// Sets or replaces the machine's in-flight operation.
     pub(crate) fn set_in_flight(&mut self, id: &MachineId, in_flight: InFlight) {
         if let Some(record) = self.records.get_mut(id) {
             record.in_flight = Some(Box::new(in_flight));
@@ -179,7 +181,7 @@ impl Inventory {
         }
     }
 
-    /// Ends an operation.
+    /// Removes and returns the machine's in-flight operation.
     pub(crate) fn finish_operation(&mut self, id: &MachineId, now: UnixNanos) -> Option<InFlight> {
         self.in_flight.remove(id);
         let record = self.records.get_mut(id)?;
@@ -198,7 +200,7 @@ impl Inventory {
         self.get(&MachineId::trusted(id))
     }
 
-    /// The engine does not keep the cluster of every machine in transition.
+    /// The cluster of each machine with an in-flight operation. The engine does not keep all of these.
     pub(crate) fn clusters_of_in_flight(&self) -> BTreeMap<MachineId, ClusterId> {
         let moving = self.in_flight().filter_map(|(id, _)| self.machine(id));
         moving.filter_map(|machine| Some((machine.id.clone(), machine.cluster.clone()?))).collect()
@@ -211,7 +213,7 @@ impl Inventory {
         operation: Operation,
         work: Work,
     ) {
-        // Replaced before anyone looks: every path sends a call or asks an operator next.
+        // A placeholder: every caller next sends a call or a request, which sets the real stage.
         let stage = Stage::Instructed { instruction: String::new() };
         self.set_in_flight(
             id,

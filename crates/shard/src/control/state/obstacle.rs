@@ -1,4 +1,4 @@
-//! Why demand gets no machine although the engine found one, or could have: the causes and their messages.
+//! Obstacles: reasons outside the engine for which demand gets no machine.
 
 use std::sync::Arc;
 
@@ -7,14 +7,15 @@ use bigfleet_types::UnixNanos;
 use crate::cause::Cause;
 use crate::control::state::inventory::record::Offering;
 
-/// How much of a peer's message is quoted.
+/// The most characters quoted from a peer's message.
 const QUOTED_CHARS: usize = 200;
 
 /// One reason for a delay.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Obstacle {
     pub(crate) cause: Cause,
-    /// For people. It holds no age, because every change of it is sent to the operator and becomes an Event.
+    /// Human-readable. It contains no age, because every change of it is sent to the operator and becomes an
+    /// Event.
     pub(crate) message: Arc<str>,
     pub(crate) since: UnixNanos,
 }

@@ -1,7 +1,4 @@
-//! Keeps the inventory to the machines that this shard owns, and hands changes of ownership to the disk.
-//!
-//! A loss takes effect at once and a gain only when it is on disk. A change is written only after the calls on the machines that
-//! it takes away have ended, so everything that the disk says may be reported to the coordinator.
+//! The shard's ownership state: in memory, being written, and on disk.
 
 pub(crate) mod loans;
 pub(crate) mod quotas;
@@ -27,7 +24,8 @@ use crate::ownership::{Settings, State, quota_region};
 /// The ownership state of one process.
 #[derive(Debug)]
 pub(crate) struct Ownership {
-    /// `None` until [`Control::start_ownership`]: the shard owns all machines and serves all clusters.
+    /// `None` until `Control::start_ownership`, which means that the shard owns all machines and serves all
+    /// clusters.
     pub(crate) own_ids: Option<OwnIds>,
     pub(crate) settings: Settings,
     pub(crate) state: State,
@@ -77,7 +75,7 @@ impl Default for Ownership {
 }
 
 impl Ownership {
-    /// Whether the machine is ours when it is unbound, or would be after a drain.
+    /// Whether this shard owns the machine when it is unbound, or would after a drain.
     pub(crate) fn owns_unbound(&self, machine: &Machine) -> bool {
         self.state.owns_unbound(machine) && self.durable.1.owns_unbound(machine)
     }
@@ -106,7 +104,7 @@ impl Ownership {
         self.awaited.remove(id)
     }
 
-    /// Whether a List may be older than our ownership of the machine.
+    /// Whether a List may be older than this shard's ownership of the machine.
     pub(crate) fn list_may_predate(&self, id: &MachineId) -> bool {
         self.needs_whole_list || self.awaits(id)
     }

@@ -40,7 +40,7 @@ impl Placement {
         let pauses = |(refused, _): &(UnixNanos, bool)| now.since(*refused) < ctx.pause_after_refusal();
         match (self.reports.node_use(cluster, id), self.proposals.get(cluster, id)) {
             (Some(NodeUse::Failed), _) => ReclaimStep::Drain,
-            // A DRAINED from before the acceptance may belong to an earlier proposal that was called off.
+            // A DRAINED from before the acceptance may belong to an earlier, cancelled proposal.
             (Some(NodeUse::Drained), Some(open)) if open.accepted.is_some_and(|at| at <= report.position) => {
                 ReclaimStep::Drain
             }
@@ -66,7 +66,7 @@ impl Placement {
         Some((cluster.clone(), id.clone()))
     }
 
-    /// The operator began to empty the node of a proposal, if the instruction is one.
+    /// Records the operator's acceptance, if the instruction is an open proposal.
     pub(crate) fn accept_proposal(&mut self, sessions: &Sessions, session: SessionId, instruction: &str) {
         let Some((cluster, id)) = self.proposal_of(sessions, session, instruction) else { return };
         if let Some(proposal) = self.proposals.open.get_mut(&cluster).and_then(|open| open.get_mut(&id)) {

@@ -25,12 +25,12 @@ pub(crate) struct Provider {
 }
 
 impl Provider {
-    /// Whether nothing new may begin.
+    /// Whether new actions are blocked: paused, stopping, dry run or fenced.
     pub(crate) fn is_halted(&self, ctx: &Context) -> bool {
         ctx.is_paused() || ctx.stopping || ctx.config.dry_run || self.fence.is_latched()
     }
 
-    /// Why nothing at all begins, or reaches the provider.
+    /// The obstacle that keeps every action from starting or from reaching the provider.
     pub(crate) fn halted_by(&self, ctx: &Context, now: UnixNanos) -> Option<Obstacle> {
         if ctx.is_paused() {
             Some(Obstacle::new(Cause::Paused, "paused", now))

@@ -17,12 +17,12 @@ pub(crate) struct Reconcile {
 }
 
 impl Reconcile {
-    /// Whether the first List has been applied. Never goes back.
+    /// Whether the first List has been applied. Once true, it stays true.
     pub(crate) fn is_ready(&self) -> bool {
         self.lists.last.is_some()
     }
 
-    /// Asks for the next List at once, at most once a cycle interval. The Lists that the removal guard counts stay apart.
+    /// [`Self::list_now`], at most once per cycle interval.
     pub(crate) fn list_early(&mut self, ctx: &Context, now: UnixNanos) {
         if self.lists.at.is_some()
             && !self.removals.is_holding()
@@ -32,14 +32,16 @@ impl Reconcile {
         }
     }
 
-    /// Asks for the next List at once, unless the removal guard needs its Lists apart.
+    /// Makes the next List due now, unless the removal guard is holding, whose Lists must be spread over
+    /// time.
     pub(crate) fn list_now(&mut self, now: UnixNanos) {
         if self.lists.at.is_some() && !self.removals.is_holding() {
             self.lists.at = Some(now);
         }
     }
 
-    /// Two calls in a row answered NOT_FOUND for a machine in transition, or one for a machine that the List lacks.
+    /// Records a NOT_FOUND: the second in a row for a machine in transition, or the first for a machine that
+    /// the List lacks.
     pub(crate) fn on_not_found(&mut self, ctx: &Context, now: UnixNanos, id: &MachineId) {
         let unknown = self.removals.unknown.entry(id.clone()).or_default();
         unknown.confirmed = unknown.listed;

@@ -1,4 +1,4 @@
-//! Operators: who is connected, and which endings they may have missed.
+//! The operator sessions.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,8 @@ use bigfleet_types::{ClusterId, UnixNanos};
 use crate::control::state::context::Context;
 use crate::io::SessionId;
 
-/// A place in the frames of a cluster's operator. Roll-ups take longer through the shell than answers, so the order of
-/// arrival at the core does not say what the operator knew when it sent one.
+/// A position in an operator's stream. Roll-ups take longer through the shell than answers, so the order of
+/// arrival at the core does not show what the operator knew when it sent one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Position {
     pub(crate) session: SessionId,
@@ -30,7 +30,7 @@ pub(crate) struct Sessions {
     /// The cluster, and how many answers have arrived.
     by_session: BTreeMap<SessionId, (ClusterId, u64)>,
 
-    /// Clusters without a session, since when, and whether their series have been taken out.
+    /// For each disconnected cluster, when its session ended and whether its metric series have been removed.
     pub(crate) gone: BTreeMap<ClusterId, (UnixNanos, bool)>,
 }
 
@@ -49,17 +49,17 @@ impl Sessions {
         self.gone.get(cluster).map(|(since, _)| *since)
     }
 
-    /// The cluster that a session speaks for, as long as it is the newest of that cluster.
+    /// The cluster of a session, while it is that cluster's newest session.
     pub(crate) fn cluster_of(&self, session: SessionId) -> Option<&ClusterId> {
         self.by_session.get(&session).map(|(cluster, _)| cluster)
     }
 
-    /// Whether a cluster has been away for so long that it no longer counts in metrics.
+    /// Whether the cluster has been disconnected for so long that metrics omit it.
     pub(crate) fn is_forgotten(&self, cluster: &ClusterId) -> bool {
         self.gone.get(cluster).is_some_and(|(_, forgotten)| *forgotten)
     }
 
-    /// A bootstrap response or a reclaim acknowledgement arrived.
+    /// Counts a bootstrap response or a reclaim acknowledgement.
     pub(crate) fn count_answer(&mut self, session: SessionId) {
         if let Some((_, answers)) = self.by_session.get_mut(&session) {
             *answers += 1;

@@ -1,4 +1,4 @@
-//! Settings that are not in [`super::Config`], whose fields are fixed.
+//! Settings added after the fields of [`Config`](crate::control::Config) were frozen.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +15,13 @@ pub struct Settings {
     pub incremental_reconcile: bool,
     /// The longest time between two full Lists when only changes are asked for.
     pub full_reconcile_interval: Duration,
-    /// For how long the machines of a cluster that is not reporting cannot be preempted; `None` is for ever.
+    /// How long the machines of a cluster that is not reporting cannot be preempted; `None` means forever.
     pub silent_cluster_protection: Option<Duration>,
     /// How many hosts a run of failures may leave behind before its offering is no longer probed. The joins of one cluster
     /// stop at twice that, whatever the offerings.
     pub max_failed_hosts: usize,
-    /// Replaces [`super::Config::stuck`] for machines of a capacity type in a transitional state. A default entry is
-    /// ignored if the general limit for its state is not the default.
+    /// Overrides [`Config::stuck`](crate::control::Config::stuck) by capacity type and transitional state. A
+    /// default entry is ignored if the general limit for its state is not the default.
     pub stuck_after_by_type: BTreeMap<(CapacityType, MachineState), Duration>,
 }
 
@@ -54,7 +54,7 @@ impl Settings {
         self
     }
 
-    /// What simulations and golden scenarios run with: clusters that have no operator can be preempted.
+    /// The settings of simulations and golden scenarios: clusters without an operator can be preempted.
     #[must_use]
     pub fn bare() -> Self {
         Self { silent_cluster_protection: Some(Duration::ZERO), ..Self::default() }

@@ -1,4 +1,4 @@
-//! What stays unmet, for how long, and how long it takes to meet it.
+//! Tracks shortfalls, the age of unmet Needs and provisioning latency.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use crate::control::state::results::open_verdicts::OpenVerdicts;
 use crate::convert::count;
 use crate::metrics::Metrics;
 
-/// A deficit that lasts.
+/// The shortfall of one Need.
 #[derive(Debug, Clone)]
 pub struct Deficit {
     /// The Need.
@@ -26,11 +26,11 @@ pub struct Deficit {
     pub age: u32,
 }
 
-/// How many deficits a report tells.
+/// The most profiles in a report.
 const REPORTED: usize = 100;
-/// Resource names that have a series in the deficit gauge.
+/// The most resource names with a series in the deficit gauge.
 const MAX_RESOURCE_SERIES: usize = 64;
-/// A deficit of a greater age is not a passing one.
+/// A shortfall older than this many cycle intervals is escalated.
 const ESCALATED_ABOVE: u32 = 5;
 
 /// A profile's deficits, of all clusters and groups.
@@ -45,18 +45,18 @@ pub struct ProfileDeficit {
 }
 
 impl ProfileDeficit {
-    /// Whether it has lasted so long that somebody should look.
+    /// Whether the shortfall has lasted more than five cycle intervals and needs attention.
     #[must_use]
     pub fn is_escalated(&self) -> bool {
         self.age > ESCALATED_ABOVE
     }
 }
 
-/// Ages and stamps. Nothing here decides anything.
+/// The ages of shortfalls and waits, rebuilt after every decision. The engine does not use them.
 #[derive(Debug, Default)]
 pub(crate) struct ShortfallTracker {
     shortfalls: BTreeMap<NeedKey, Deficit>,
-    /// For how many cycle intervals Needs have been unmet. Shared with readers.
+    /// For how many cycle intervals each Need has been unmet. Shared with inspection services.
     unmet: Arc<BTreeMap<NeedKey, u32>>,
     /// Since when a profile of a cluster waits for a machine.
     waits: BTreeMap<(ClusterId, Fingerprint), UnixNanos>,
@@ -94,8 +94,8 @@ impl ShortfallTracker {
         report
     }
 
-    /// Takes in a decision. `refused` are deficits that the engine does not know of, or not
-    /// all of.
+    /// Applies a decision and returns the ages of the unmet Needs. `refused` are shortfalls caused by
+    /// obstacles, which replace those in `found` for the same Need.
     pub(crate) fn update(
         &mut self,
         now: UnixNanos,
@@ -137,7 +137,7 @@ impl ShortfallTracker {
         passed
     }
 
-    /// Stamps profiles that begin to wait, and forgets those that do not wait any more.
+    /// Records when profiles begin to wait for a machine, and forgets those that no longer wait.
     fn stamp(&mut self, now: UnixNanos, open: &OpenVerdicts, inventory: &Inventory) {
         let mut waiting: BTreeSet<(ClusterId, Fingerprint)> = BTreeSet::new();
         for verdict in open.iter() {
@@ -153,7 +153,8 @@ impl ShortfallTracker {
         self.waits.retain(|key, _| waiting.contains(key));
     }
 
-    /// A machine joined for a profile. Gives how long the profile waited, once.
+    /// Call it when a machine joins for a profile. Returns how long the profile waited, for the first machine
+    /// only.
     pub(crate) fn bound(&mut self, now: UnixNanos, cluster: &ClusterId, stamp: &str) -> Option<Duration> {
         let key = (cluster.clone(), Fingerprint::parse(stamp)?);
         Some(now.since(self.waits.remove(&key)?))
@@ -180,7 +181,7 @@ impl ShortfallTracker {
         let oldest = self.shortfalls.values().map(|entry| now.since(entry.since)).max().unwrap_or_default();
         metrics.shortfall_oldest_seconds.set(oldest.as_secs_f64());
 
-        // A name without a deficit stays at zero until its place is needed.
+        // A resource without a deficit keeps a zero series until the limit on series is reached.
         if self.resources.len() + total.len() > MAX_RESOURCE_SERIES {
             for name in self.resources.extract_if(.., |name| total.get(name) == 0) {
                 metrics.deficit.remove(&[("resource", name)]);

@@ -1,4 +1,4 @@
-//! Bindings that ended, for operators that may not have heard of it.
+//! Binding tombstones: ended bindings, kept so that an operator that reconnects learns of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 const PER_CLUSTER: usize = 10_000;
 
 const MAX_AGE: Duration = Duration::from_secs(24 * 3600);
-/// A frame that an open session has had for this long was written, or the session would have been closed.
+/// A frame queued on an open session for this long was delivered, or the session would have been closed.
 const DELIVERED_AFTER: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
@@ -19,7 +19,7 @@ struct Tombstone {
     state: MachineState,
 }
 
-/// The endings of one cluster.
+/// The tombstones of one cluster.
 #[derive(Debug, Default)]
 struct ClusterTombstones {
     by_id: BTreeMap<MachineId, Tombstone>,
@@ -40,7 +40,8 @@ impl ClusterTombstones {
         }
     }
 
-    /// Drops the oldest as long as `drop` holds for their age. Gives how many.
+    /// Drops the oldest tombstones while `drop` holds for their time and the remaining count. Returns the
+    /// number dropped.
     fn drop_while(&mut self, mut drop: impl FnMut(UnixNanos, usize) -> bool) -> usize {
         let mut dropped = 0;
         while let Some((at, id)) = self.by_age.first().cloned()
@@ -53,13 +54,13 @@ impl ClusterTombstones {
     }
 }
 
-/// The endings of all clusters: at most 10,000 a cluster, none older than a day.
+/// The tombstones of all clusters: at most 10,000 per cluster, none older than a day.
 #[derive(Debug, Default)]
 pub(crate) struct Tombstones(BTreeMap<ClusterId, ClusterTombstones>);
 
 impl Tombstones {
-    /// Keeps an ending. `opened`: since when the cluster's operator is connected. Gives how many endings that nobody
-    /// may have heard of made room for it.
+    /// Adds a tombstone. `opened` is when the cluster's session began. Returns the number of possibly
+    /// undelivered tombstones that were evicted for it.
     pub(crate) fn remember(
         &mut self,
         now: UnixNanos,
@@ -77,21 +78,21 @@ impl Tombstones {
         tombstones.drop_while(|_, kept| kept > PER_CLUSTER)
     }
 
-    /// The machine serves the cluster again.
+    /// Drops the tombstone of a machine that is bound to the cluster again.
     pub(crate) fn forget(&mut self, cluster: &ClusterId, id: &MachineId) {
         if let Some(tombstones) = self.0.get_mut(cluster) {
             tombstones.remove(id);
         }
     }
 
-    /// The session ended: what it had for long enough was written.
+    /// Drops the tombstones that the closed session has certainly delivered.
     pub(crate) fn written(&mut self, now: UnixNanos, cluster: &ClusterId, opened: UnixNanos) {
         if let Some(tombstones) = self.0.get_mut(cluster) {
             tombstones.drop_while(|at, _| now.since(at.max(opened)) >= DELIVERED_AFTER);
         }
     }
 
-    /// What an operator that comes back is told.
+    /// The tombstones to replay to a new session.
     pub(crate) fn of(&self, now: UnixNanos, cluster: &ClusterId) -> Vec<(Arc<Machine>, MachineState)> {
         let tombstones = self.0.get(cluster).into_iter().flat_map(|tombstones| tombstones.by_id.values());
         let fresh = tombstones.filter(|tombstone| now.since(tombstone.at) < MAX_AGE);

@@ -1,13 +1,13 @@
-//! The way to the engine. Transitions of machines wait here, for it takes many at once in less time; nobody gets at it without
-//! their being taken first.
+//! Buffers machine transitions for the engine, which applies a batch faster than single events.
 
 use bigfleet_engine::{Content, Decisions, Engine, Marks, Phase, Policy, Transitions};
 use bigfleet_types::UnixNanos;
 
-/// So many transitions wait at most.
+/// The most buffered transitions.
 const BATCH: usize = 1024;
 
-/// The engine and what it is still to hear.
+/// The engine and its buffered transitions. The buffer is flushed when it is full, before a decision and
+/// before any other change.
 #[derive(Debug)]
 pub(crate) struct BufferedEngine {
     engine: Engine,
@@ -20,7 +20,7 @@ impl BufferedEngine {
         Self { engine: Engine::new(policy), waiting: Transitions::default(), version: 0 }
     }
 
-    /// Those that wait, with room for one more.
+    /// The buffer, with room for one more transition.
     pub(crate) fn transitions(&mut self) -> &mut Transitions {
         if self.waiting.len() >= BATCH {
             self.flush();
@@ -28,14 +28,14 @@ impl BufferedEngine {
         &mut self.waiting
     }
 
-    /// The engine, which has heard all.
+    /// The engine, after applying the buffered transitions.
     pub(crate) fn flushed(&mut self) -> &mut Engine {
         self.flush();
         self.version += 1;
         &mut self.engine
     }
 
-    /// Has the engine decide on all that was applied.
+    /// Applies the buffered transitions and runs a decision.
     pub(crate) fn decide(&mut self, now: UnixNanos, ended: &mut impl FnMut(Phase)) -> Decisions {
         self.flush();
         self.engine.decide_observed(now, ended)
@@ -46,7 +46,7 @@ impl BufferedEngine {
         self.version
     }
 
-    /// The engine, for reading the results of its last decision.
+    /// The engine without the buffered transitions, for reading the results of its last decision.
     pub(crate) fn decided(&self) -> &Engine {
         &self.engine
     }
@@ -56,7 +56,7 @@ impl BufferedEngine {
         self.engine.advance_snapshot(limit);
     }
 
-    /// [`Engine::take_snapshot`], without the transitions that wait.
+    /// [`Engine::take_snapshot`], without the buffered transitions.
     pub(crate) fn take_snapshot(&mut self) -> (Content, Marks) {
         self.engine.take_snapshot()
     }
@@ -70,7 +70,7 @@ impl BufferedEngine {
         self.waiting.clear();
     }
 
-    /// Whether [`Self::copy_for_audit`] has a slice to copy.
+    /// Whether a snapshot has been started and has slices left to copy.
     pub(crate) fn is_copying_snapshot(&self) -> bool {
         self.decided().is_snapshot_behind()
     }

@@ -1,10 +1,10 @@
-//! The empty-roll-up guard: demand that vanishes at once is believed only when it stays vanished.
+//! The empty roll-up guard: a sharp drop in demand is accepted only after several roll-ups confirm it.
 
 use bigfleet_proto::gate::rollup::Row;
 
 use crate::control::state::config::{GUARD_ROLLUPS, GUARD_ROWS};
 
-/// How much a roll-up asks for. Sums are exact, so that rows may come and go one by one.
+/// The total demand of a roll-up. Sums are exact, so rows can be added and subtracted one at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct RollupSize {
     rows: usize,
@@ -22,7 +22,7 @@ impl RollupSize {
         self.rows
     }
 
-    /// One row more (1), or one less (-1) that was added before.
+    /// Adds (`sign` 1) or subtracts (`sign` -1) a row.
     pub(crate) fn add(&mut self, row: &Row, sign: i8) {
         let need = &row.need;
         self.rows = self.rows.saturating_add_signed(sign.into());
@@ -35,7 +35,7 @@ impl RollupSize {
     }
 }
 
-/// What is known of one cluster's roll-ups.
+/// The guard's state for one cluster.
 #[derive(Debug, Default)]
 pub(crate) struct RollupGuard {
     accepted: Option<RollupSize>,
@@ -45,19 +45,19 @@ pub(crate) struct RollupGuard {
 /// What to do with a roll-up.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum GuardResult {
-    /// Take it over.
+    /// Apply the roll-up.
     Accept,
-    /// Take it over: it is suspicious, but has been confirmed.
+    /// Apply the roll-up: its drop in demand is confirmed.
     Confirmed,
-    /// Keep the demand before.
+    /// Keep the previous demand.
     Hold {
-        /// Whether the cluster counts as heard: not if this is all that it ever said.
+        /// Whether the cluster counts as having reported. False if none of its roll-ups was ever accepted.
         has_reported: bool,
     },
 }
 
 impl RollupGuard {
-    /// Judges the next roll-up of a cluster that holds so many Configured machines.
+    /// Checks the next roll-up of a cluster that has `configured` Configured machines.
     pub(crate) fn check(&mut self, new: RollupSize, configured: usize) -> GuardResult {
         let suspicious = match self.accepted {
             None => new.rows == 0 && configured >= GUARD_ROWS,
@@ -85,7 +85,7 @@ impl RollupGuard {
         self.held
     }
 
-    /// Whether any roll-up was ever taken over.
+    /// Whether any roll-up was ever accepted.
     pub(crate) fn has_baseline(&self) -> bool {
         self.accepted.is_some()
     }
@@ -131,7 +131,7 @@ mod tests {
     fn rows_that_survive_without_their_amounts_are_suspicious() {
         let size = |cpu, memory| RollupSize { rows: 10, cpu, memory, ..RollupSize::default() };
         run(0, &[(size(1000, 1000), Accept), (size(99, 99), HELD), (size(99, 100), Accept)]);
-        // Devices only: no amount to judge by.
+        // Rows with devices only have no CPU or memory to compare.
         run(0, &[(size(0, 0), Accept), (size(0, 0), Accept)]);
     }
 }

@@ -37,9 +37,10 @@ pub(crate) struct RowChange {
 pub(crate) struct ClusterRows {
     pub(crate) in_force: BTreeMap<RowKey, Row>,
     pub(crate) profiles: BTreeMap<Fingerprint, ProfileUse>,
-    /// How the last roll-up differs from what is in force; `None` takes a row out. Empty unless it is held.
+    /// The difference between the last roll-up and `in_force`; `None` removes a row. Empty unless the guard
+    /// holds the roll-up.
     held: BTreeMap<RowKey, Option<Row>>,
-    /// The rest is of the last roll-up, held or not.
+    /// This and the following fields describe the last roll-up, whether or not it is held.
     pub(crate) position: Position,
     number: Option<u64>,
     pub(crate) size: RollupSize,
@@ -47,7 +48,7 @@ pub(crate) struct ClusterRows {
 }
 
 impl ClusterRows {
-    /// Takes in what a roll-up says. `false`: it builds on one that was never here.
+    /// Stages a roll-up. Returns `false` if it is a delta on a roll-up that was never received.
     pub(crate) fn offer(&mut self, position: Position, update: Update) -> bool {
         let Update { number, whole, changed, removed, report, .. } = update;
         if !whole && (self.position.session, self.number) != (position.session, Some(number.wrapping_sub(1)))
@@ -91,7 +92,7 @@ impl ClusterRows {
         }
     }
 
-    /// Puts the last roll-up in force; gives what that changed.
+    /// Puts the staged roll-up in force and returns the changed rows.
     pub(crate) fn commit(&mut self) -> Vec<RowChange> {
         let mut changes = Vec::with_capacity(self.held.len());
         for (key, after) in std::mem::take(&mut self.held) {

@@ -1,4 +1,4 @@
-//! Metric series with a `cluster` label, of which there is a bounded number.
+//! Bounds the number of metric series with a `cluster` label.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use bigfleet_types::ClusterId;
 
 use crate::metrics::Metrics;
 
-/// Clusters that have series of their own.
+/// The most clusters that have their own series.
 const MAX_CLUSTERS: usize = 500;
 
-/// The label value that all further clusters share. No cluster id has a blank.
+/// The label value that all further clusters share. It cannot be a cluster id, because it contains a space.
 pub(crate) const OTHERS: &str = "other clusters";
 
 /// The clusters that have series of their own: the first to send a roll-up.

@@ -1,4 +1,4 @@
-//! Rails: they change how fast an answer of the engine is carried out, never what it is.
+//! Safety limits on the rate of actions. They delay the engine's actions and never change them.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,15 +7,15 @@ use bigfleet_types::{ClusterId, UnixNanos};
 
 use crate::control::state::config::RECLAIM_WINDOW;
 
-/// Counts Reclaims in wall-clock time.
+/// The start times of each cluster's Reclaims within the last [`RECLAIM_WINDOW`].
 #[derive(Debug, Default)]
 pub(crate) struct ReclaimLimiter {
     started: BTreeMap<ClusterId, VecDeque<UnixNanos>>,
 }
 
-/// How many Reclaims a cluster with so many Configured machines may see in one window; `None`: any number.
+/// The most Reclaims in one window for a cluster with `configured` machines. `None` means no limit.
 fn cap(fraction: f64, configured: usize) -> Option<usize> {
-    // Parts per million, so that 0.05 of 20 is 1 and not a hair less.
+    // Use parts per million, so that 0.05 of 20 is exactly 1.
     #[allow(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -30,12 +30,12 @@ fn cap(fraction: f64, configured: usize) -> Option<usize> {
 }
 
 impl ReclaimLimiter {
-    /// A Reclaim of the cluster began.
+    /// Counts a Reclaim that starts.
     pub(crate) fn reclaimed(&mut self, now: UnixNanos, cluster: &ClusterId) {
         self.started.entry(cluster.clone()).or_default().push_back(now);
     }
 
-    /// The Reclaim that began at this time came to nothing and does not count.
+    /// Stops counting the Reclaim that started at `began`, because it evicted nothing.
     pub(crate) fn refund(&mut self, cluster: &ClusterId, began: UnixNanos) {
         if let Some(started) = self.started.get_mut(cluster)
             && let Some(at) = started.iter().position(|at| *at == began)
@@ -56,7 +56,7 @@ impl ReclaimLimiter {
         started.len()
     }
 
-    /// Keeps the head of each cluster's Reclaims. Gives how many were put off.
+    /// Keeps the first Reclaims of each cluster, up to its cap. Returns the number deferred.
     pub(crate) fn cap_reclaims(
         &mut self,
         now: UnixNanos,
@@ -86,8 +86,8 @@ impl ReclaimLimiter {
     }
 }
 
-/// Keeps at most `limit` actions (0: all): Preempts first, at least a tenth for Reclaims and Deletes if there are any,
-/// then acquisitions, then what else fits. Gives how many were put off.
+/// Keeps at most `limit` actions (0 keeps all) and returns the number deferred. A tenth is reserved for
+/// Reclaims and Deletes; the rest goes to Preempts, then acquisitions, then further releases.
 pub(crate) fn cap_actions(limit: usize, actions: &mut Vec<&Action>) -> usize {
     if limit == 0 || actions.len() <= limit {
         return 0;

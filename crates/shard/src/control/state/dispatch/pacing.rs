@@ -1,8 +1,9 @@
-//! How often cycles run while there is a backlog.
+//! Spaces cycles while there is a backlog of actions.
 //!
-//! A cycle costs time in proportion to the actions that it decides, and decides the whole backlog again. So the gap between
-//! cycles grows with the backlog, which keeps their share of the CPU constant. Queued actions then wait longer for a fresh
-//! decision, so those that a roll-up may have made wrong are skipped until the next cycle.
+//! A cycle decides the whole backlog again, at a cost proportional to its size. The gap between cycles
+//! therefore grows with the backlog, which keeps their share of the CPU constant. Queued actions then wait
+//! longer for a fresh decision, so those that a roll-up may have invalidated are skipped until the next
+//! cycle.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,7 +29,7 @@ pub(crate) struct Pacing {
 }
 
 impl Pacing {
-    /// A cycle decided on so many actions.
+    /// Resets the backlog to the `actions` of a new decision.
     pub(crate) fn decided(&mut self, actions: usize) {
         *self = Self { backlog: actions, ..Self::default() };
     }
@@ -48,7 +49,7 @@ impl Pacing {
         by_size.max(cycle_time.saturating_mul(GAP_PER_CYCLE_TIME))
     }
 
-    /// The rows that a roll-up changed asked for `before` and now ask for `after`.
+    /// Records that the total of the rows changed by a roll-up went from `before` to `after`.
     pub(crate) fn demand_changed(&mut self, cluster: &ClusterId, before: &Resources, after: &Resources) {
         if !after.covers(before) {
             self.shrunk.insert(cluster.clone());

@@ -1,4 +1,4 @@
-//! Actions that are decided and not yet started. Every cycle replaces them all.
+//! The action queue: actions that are decided and not yet started. Every cycle replaces its content.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,7 +7,7 @@ use bigfleet_types::{ClusterId, MachineId};
 
 use crate::control::state::inventory::operation::Work;
 
-/// Names an action across cycles.
+/// Identifies an action across cycles.
 pub type WorkKey = (MachineId, ActionKind, Option<ClusterId>);
 
 pub(crate) fn work_key(action: &Action) -> WorkKey {
@@ -20,16 +20,16 @@ pub(crate) struct Queue {
     preempts: KindQueue,
     acquisitions: KindQueue,
     releases: KindQueue,
-    /// Whether the action before was a release: releases and others take turns.
+    /// Whether the previous action was a release. Releases alternate with other actions.
     after_release: bool,
 }
 
-/// Actions of one kind in the engine's order. Those of a cluster whose operator is busy are set aside once, so that taking
-/// an action never searches the line.
+/// Actions of one kind in the engine's order. Those of a cluster whose operator is busy are parked, so that
+/// taking an action never searches the queue.
 #[derive(Debug, Default)]
 struct KindQueue {
     waiting: VecDeque<Work>,
-    /// By cluster, each with its position in the line. All of them precede `waiting`.
+    /// By cluster, each with its original position. All of them precede `waiting`.
     parked: BTreeMap<ClusterId, VecDeque<(u64, Work)>>,
     /// Parked clusters whose operator has answered since, by the position of their first action.
     resumed: BTreeSet<(u64, ClusterId)>,
@@ -91,15 +91,16 @@ impl Queue {
         self.preempts.len + self.acquisitions.len + self.releases.len
     }
 
-    /// The cluster's operator has one request less to answer.
+    /// Makes the cluster's parked actions eligible again, after its operator has answered a request.
     pub(crate) fn resume(&mut self, cluster: &ClusterId) {
         [&mut self.preempts, &mut self.acquisitions, &mut self.releases]
             .into_iter()
             .for_each(|queue| queue.resume(cluster));
     }
 
-    /// The next action: Preempts, then acquisitions in the order of their Needs. While `releases_first` holds, releases take
-    /// turns with them. `is_busy` says whether an action of a kind has to wait for a cluster's operator.
+    /// Takes the next action: Preempts, then acquisitions in the order of their Needs. While `releases_first`
+    /// holds, releases alternate with them. `is_busy` tells whether an action of a kind must wait for a
+    /// cluster's operator.
     pub(crate) fn next(
         &mut self,
         releases_first: bool,

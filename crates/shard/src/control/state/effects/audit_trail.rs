@@ -13,7 +13,8 @@ pub(crate) struct AuditTrail {
     pub(crate) enabled: bool,
     pub(crate) actions: u64,
     pub(crate) records: Vec<(AuditRecord, Arc<Started>)>,
-    /// By profile and largest pod, valid for `cached_cycle`.
+    /// Caches the cheapest offers by profile and largest pod. Invalidated when the cycle differs from
+    /// `cached_cycle`.
     pub(crate) cheapest: HashMap<(Fingerprint, Resources), Arc<[Offer]>>,
     pub(crate) cached_cycle: u64,
 }

@@ -7,7 +7,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Lets a repeating log line through only so often.
+/// When each rate-limited log line was last written.
 #[derive(Debug, Default)]
 pub(crate) struct LogLimiter {
     last: BTreeMap<&'static str, UnixNanos>,

@@ -6,12 +6,12 @@ use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 use crate::control::state::inventory::record::Offering;
 
-/// Something to look at later. Timers are never cancelled: whoever looks finds out whether there is still a reason.
+/// A scheduled check. Timers are never cancelled, so each handler verifies that its condition still holds.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
-    /// The wait of a stage is over.
+    /// A wait for an operator has timed out.
     Stage(MachineId),
-    /// The machine's cool-down is over.
+    /// The machine's cooldown is over.
     Cooldown(MachineId),
     /// The machine's transition may be stuck.
     Watchdog(MachineId),
@@ -19,11 +19,11 @@ pub(crate) enum Timer {
     StockOut(Offering),
     /// The protection of a silent cluster is over; `None` stands for all that have not reported since the start.
     Protection(Option<ClusterId>),
-    /// There may be something to decide.
+    /// Requests a cycle.
     Wake,
 }
 
-/// Timers, in order of time and then of setting.
+/// Timers, ordered by time and then by insertion.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     queue: BTreeMap<(UnixNanos, u64), Timer>,

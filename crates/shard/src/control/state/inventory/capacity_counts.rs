@@ -1,5 +1,5 @@
-//! Machines by what they are, not which: counts for hints to operators. Everything that requirements can see, but for
-//! the hostname of machines without one, is the same within a class.
+//! Counts machines by class, for capacity hints and coordinator reports. The machines of a class have the
+//! same attributes for requirements, except for a hostname derived from the machine itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher, RandomState};
@@ -10,7 +10,7 @@ use hashbrown::HashMap;
 
 use crate::control::state::inventory::record::Record;
 
-/// A machine, compared by what requirements can see.
+/// A machine, compared by the attributes that requirements match.
 #[derive(Debug)]
 struct ClassKey(Arc<Machine>);
 
@@ -43,7 +43,7 @@ pub(crate) struct Class {
     pub(crate) idle: BTreeMap<NanoDollars, u32>,
     /// Slots by price.
     pub(crate) speculative: BTreeMap<NanoDollars, u32>,
-    /// Machines that will be one of these again: in transition or cooling down.
+    /// Machines that may become available later: in transition or cooling down.
     pub(crate) later: u32,
     /// Configured machines by the priority that they were bound for.
     pub(crate) configured: BTreeMap<i32, u32>,
@@ -56,12 +56,12 @@ pub(crate) struct CapacityCounts {
     numbers: HashMap<ClassKey, usize, RandomState>,
     classes: BTreeMap<usize, Class>,
     next: usize,
-    /// Classes that lost their last machine, perhaps only for the moment.
+    /// Classes without a machine. They keep their number until the next [`CapacityCounts::sweep`].
     empty: BTreeSet<usize>,
 }
 
 impl CapacityCounts {
-    /// Classes from a number on.
+    /// The classes numbered `first` and above.
     pub(crate) fn from(&self, first: usize) -> impl Iterator<Item = (usize, &Class)> {
         self.classes.range(first..).map(|(number, class)| (*number, class))
     }
@@ -153,7 +153,7 @@ mod tests {
             let record = record(&format!("type-{n}"));
             stock.count(&record, true);
             stock.count(&record, false);
-            // Back before anyone looked: the class keeps its number.
+            // A class that is refilled before a sweep keeps its number.
             if n == 7 {
                 stock.count(&record, true);
             }

@@ -1,4 +1,4 @@
-//! Gauges over the inventory, kept up to date change by change.
+//! Gauges over the inventory, updated incrementally on every change.
 
 use std::collections::BTreeMap;
 
@@ -115,7 +115,7 @@ impl InventoryGauges {
         self.failed_hosts
     }
 
-    /// Machines in a cool-down.
+    /// Machines in a cooldown.
     pub(crate) fn cooling(&self) -> i64 {
         self.cooling
     }

@@ -1,4 +1,4 @@
-//! Operations under way: at most one a machine, each an explicit little state machine.
+//! In-flight operations. A machine has at most one, and each is a small state machine.
 
 use std::hash::Hash;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ impl Operation {
     }
 }
 
-/// What the engine wanted, as the worker keeps it.
+/// An action of the engine, from the queue to its outcome.
 #[derive(Debug, Clone)]
 pub(crate) struct Work {
     pub(crate) action: Action,
@@ -81,7 +81,7 @@ impl Work {
     }
 }
 
-/// One operation under way.
+/// An in-flight operation.
 #[derive(Debug, Clone)]
 pub(crate) struct InFlight {
     pub(crate) operation: Operation,
@@ -90,14 +90,14 @@ pub(crate) struct InFlight {
     pub(crate) stage: Stage,
     /// When this operation began.
     pub(crate) began: UnixNanos,
-    /// When the present wait of the stages `Blob` and `Instructed` is over.
+    /// The timeout of the stages `Blob` and `Instructed`.
     pub(crate) deadline: UnixNanos,
     pub(crate) operation_id: String,
     /// The watchdog has sent the call once more.
     pub(crate) reissued: bool,
 }
 
-/// Where an operation stands.
+/// The stage of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Waiting for the operator's blob.
@@ -106,29 +106,30 @@ pub(crate) enum Stage {
     Instructed { instruction: String },
     /// Waiting for a free worker, or for the provider's acknowledgement.
     Call { call: CallId },
-    /// Watching it by Get.
+    /// Polling the machine with Get.
     Poll(Poll),
 }
 
-/// A watch by Get.
+/// The state of polling one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Poll {
-    /// The Get on its way.
+    /// The outstanding Get.
     pub(crate) get: Option<CallId>,
     /// The next pause between Gets.
     pub(crate) pause: Duration,
-    /// The next Get is listed in the queue under this time.
+    /// When the next Get is due. Queue entries with another time are stale.
     pub(crate) due: UnixNanos,
-    /// The provider refused the operation or did not answer: if it shows the state before, nothing happened.
+    /// Set if the call failed or was not answered. If a poll then shows the original state, the operation
+    /// never started.
     pub(crate) unconfirmed: Option<Unconfirmed>,
-    /// The last answer did not know the machine. One such answer may be a read that lags behind a write.
+    /// The last poll returned NOT_FOUND. A single one may come from a read that lags behind a write.
     pub(crate) unknown: bool,
 }
 
-/// Why the outcome of a call is in doubt.
+/// Why it is unknown whether the provider accepted a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unconfirmed {
-    /// The provider said no.
+    /// The provider returned an error.
     Refused,
     /// The provider did not know the machine.
     NotFound,

@@ -1,4 +1,4 @@
-//! What the shard knows of one machine.
+//! The shard's record of one machine.
 
 use std::sync::{Arc, LazyLock};
 
@@ -7,23 +7,24 @@ use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Re
 
 use crate::control::state::inventory::operation::InFlight;
 
-/// One machine: the provider's record and what the shard adds to it. Kept small, for a shard has 500,000.
+/// The provider's record of a machine and the shard's own data. It is kept small because a shard holds up to
+/// 500,000.
 #[derive(Debug, Clone)]
 pub(crate) struct Record {
     pub(crate) machine: Arc<Machine>,
-    /// What the engine knows it by, once it has heard of it.
+    /// The engine's handle, once the engine has the machine.
     pub(crate) handle: Option<Handle>,
     pub(crate) state_since: UnixNanos,
-    /// The local generation of its last change.
+    /// The inventory generation of its last change.
     pub(crate) changed: u64,
-    /// The local generation of its first sight.
+    /// The inventory generation of its insertion.
     pub(crate) inserted: u64,
-    /// When an operation of ours on it last ended; the earliest time if none did.
+    /// When its last operation ended; the minimum time if none has.
     pub(crate) settled: UnixNanos,
-    /// From Create, or first sight, to Configured: what the machine promised. Empty at other times.
+    /// The advertised capacity, from Create or insertion until Configured. Empty at other times.
     pub(crate) advertised: Resources,
     pub(crate) in_flight: Option<Box<InFlight>>,
-    /// `None` while all of it has its default.
+    /// `None` while every field has its default.
     extra: Option<Box<Extra>>,
 }
 
@@ -32,11 +33,11 @@ pub(crate) struct Record {
 pub(crate) struct Extra {
     /// Creating machines: for which Need.
     pub(crate) created_for: Option<NeedKey>,
-    /// Idle machines: the cluster that saw it being created.
+    /// Idle machines: the cluster that it was created for.
     pub(crate) meant_for: Option<ClusterId>,
     /// Draining machines: why.
     pub(crate) purpose: Purpose,
-    /// Failed machines: what they were doing.
+    /// Failed machines: the previous state.
     pub(crate) failed_from: Option<MachineState>,
     /// Operations that failed in a row.
     pub(crate) failures_in_a_row: u32,
@@ -86,7 +87,7 @@ impl Record {
         self.extra.get_or_insert_default()
     }
 
-    /// Frees the [`Extra`] if it says nothing.
+    /// Frees the [`Extra`] if every field has its default.
     pub(crate) fn compact(&mut self) {
         self.extra.take_if(|extra| **extra == *NO_EXTRA);
     }
@@ -100,7 +101,7 @@ impl Record {
         self.machine.state
     }
 
-    /// The cluster whose operator hears of this machine: the one that it belongs to, is created for or was created
+    /// The cluster whose operator receives this machine's state: the one that it is bound to or was created
     /// for.
     pub(crate) fn notified_cluster(&self) -> Option<&ClusterId> {
         let created_for = self.extra().created_for.as_ref().map(|key| &key.cluster);
@@ -115,7 +116,7 @@ impl Record {
         self.extra().cooldown_until.is_some_and(|until| until > now)
     }
 
-    /// Brings the side tables in line with a change of state.
+    /// Resets the fields that depend on the state, after a transition from `before`.
     pub(crate) fn entered(&mut self, before: MachineState, now: UnixNanos) {
         let state = self.state();
         self.state_since = now;

@@ -1,4 +1,4 @@
-//! When an operator does not deliver blobs: a cluster that is silent, and a profile that its operator refuses.
+//! Back-offs for bootstrap requests: for an operator that does not answer, and for a profile that it refuses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,14 +19,14 @@ struct Silence {
     pause: Option<Backoff>,
 }
 
-/// A profile that an operator does not bootstrap, as far as is known.
+/// An operator's refusal to bootstrap a profile.
 #[derive(Debug)]
 struct Refusal {
     pause: Backoff,
     reason: Arc<str>,
 }
 
-/// Pauses of blob fetching.
+/// The back-offs of bootstrap requests.
 #[derive(Debug, Default)]
 pub(crate) struct Bootstraps {
     silent: BTreeMap<ClusterId, Silence>,
@@ -34,7 +34,7 @@ pub(crate) struct Bootstraps {
 }
 
 impl Bootstraps {
-    /// The operator answered, one way or the other.
+    /// Ends the cluster's back-off. Call it for any answer, including an error.
     pub(crate) fn answered(&mut self, cluster: &ClusterId) {
         self.silent.remove(cluster);
     }
@@ -58,7 +58,7 @@ impl Bootstraps {
         reason: &str,
     ) -> UnixNanos {
         let key = (cluster.clone(), fingerprint);
-        // What was refused long ago says little about how long to wait now.
+        // An old refusal does not lengthen the back-off.
         let before = self.refused.get(&key).map(|refusal| refusal.pause);
         let before = before.filter(|before| now.since(before.until) < LONGEST_REFUSAL);
         if let Some(before) = before.filter(|before| before.until > now) {
@@ -70,7 +70,7 @@ impl Bootstraps {
         pause.until
     }
 
-    /// The demand of a cluster: refusals of profiles that it does not ask for any more are forgotten.
+    /// Forgets the cluster's refusals of profiles that are not in `asked`.
     pub(crate) fn demanded<V>(&mut self, cluster: &ClusterId, asked: &BTreeMap<Fingerprint, V>) {
         if !self.refused.is_empty() {
             self.refused
@@ -92,13 +92,13 @@ impl Bootstraps {
         self.silent.get(cluster).is_some_and(|silence| silence.pause.is_some())
     }
 
-    /// Whether the cluster's operator is being left alone.
+    /// Whether bootstrap requests to the cluster's operator are backed off.
     pub(crate) fn is_paused(&self, cluster: &ClusterId, now: UnixNanos) -> bool {
         let pause = self.silent.get(cluster).and_then(|silence| silence.pause);
         pause.is_some_and(|pause| pause.until > now)
     }
 
-    /// Whether the operator refused to bootstrap the profile a short while ago.
+    /// Whether the profile is backed off after a refusal.
     pub(crate) fn is_refused(&self, cluster: &ClusterId, fingerprint: Fingerprint, now: UnixNanos) -> bool {
         self.refused.get(&(cluster.clone(), fingerprint)).is_some_and(|refusal| refusal.pause.until > now)
     }

@@ -7,8 +7,8 @@ use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 use crate::control::state::inventory::operation::Stage;
 
-/// Unanswered requests hold back new actions for at most this long. Without any pause, a large backlog would ask thousands
-/// of operators at once, and their blobs would expire in front of the provider.
+/// Unanswered requests delay new actions for at most this long. Without a delay, a large backlog would ask
+/// thousands of operators at once, and their blobs would expire while waiting for a worker.
 const BURST: Duration = Duration::from_millis(20);
 
 /// The open requests.

@@ -1,7 +1,4 @@
-//! Keeps the elastic machines of the shard within its quota slices. A quota stops purchases; it never reclaims.
-//!
-//! Each Create is checked when it starts. While a slice is used up its slots are also withheld from the engine, so that
-//! verdicts and shortfalls show the demand as unmet.
+//! The usage of the shard's quota slices.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -44,13 +41,15 @@ impl Usage {
 #[derive(Debug, Default)]
 pub(crate) struct Quotas {
     pub(crate) slices: Vec<Usage>,
-    /// The machines that [`Usage::held`] counts, with their region. Empty without slices.
+    /// Caches the region of each machine that [`Usage::held`] counts. Updated on every change of a machine,
+    /// and rebuilt when the slices change. Empty without slices.
     pub(crate) charged: HashMap<MachineId, Box<str>>,
-    /// The slices have changed since the engine was told which slots are withheld.
+    /// The set of withheld slots has changed since the engine was last refreshed.
     pub(crate) is_stale: bool,
-    /// When the engine was last told. That scans the inventory, so slots come back at most once a cycle interval.
+    /// When the engine was last refreshed. That scans the inventory, so slots are released at most once per
+    /// cycle interval.
     pub(crate) reviewed: Option<UnixNanos>,
-    /// One withheld slot of each offering, to explain unmet demand with.
+    /// Caches one withheld slot of each offering, to explain unmet demand. Rebuilt when `is_stale` is set.
     pub(crate) withheld_offerings: Vec<(Arc<Machine>, Obstacle)>,
     /// Gangs whose purchases of this cycle do not all fit. Part of a gang would be paid for and useless.
     pub(crate) oversized_gangs: BTreeMap<NeedKey, Obstacle>,

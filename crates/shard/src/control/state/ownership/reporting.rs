@@ -1,4 +1,4 @@
-//! Reports to the coordinator, and its answers. No decision waits for either.
+//! The state of the exchange of reports and answers with the coordinator.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use bigfleet_types::{Fingerprint, Machine, Profile, Resources, UnixNanos};
 
 use crate::control::state::shortfalls::ProfileDeficit;
 
-/// What has been reported, and what is still to be.
+/// What has been reported, and the acknowledgements still to be sent.
 #[derive(Debug, Default)]
 pub(crate) struct Reporting {
     pub(crate) cycle: i64,
@@ -37,8 +37,8 @@ pub(crate) struct Sent {
 }
 
 impl Reporting {
-    /// A borrowed machine goes back unused. If a shortfall asked for just such a machine, its description is incomplete, and
-    /// another drain would evict in vain.
+    /// Records that a borrowed machine is returned unused. If it matched a shortfall, that shortfall's
+    /// description is incomplete, and another drain would evict pods for nothing.
     pub(crate) fn note_returned_unused(&mut self, now: UnixNanos, machine: &Machine) {
         for (profile, unit) in &self.requested {
             if machine.capacity().covers(unit) && bigfleet_engine::matches(profile, machine) {

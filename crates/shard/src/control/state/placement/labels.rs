@@ -1,5 +1,5 @@
-//! The values that labels have in the fleet, for the keys that operators ask about. Kept up to date change by change, so
-//! that a cycle never scans the fleet for them.
+//! Indexes the fleet's label values for the keys that operators ask about. It is updated on every change of a
+//! machine, so that a cycle never scans the fleet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

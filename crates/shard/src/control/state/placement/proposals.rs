@@ -1,8 +1,4 @@
-//! Reclaims as proposals, for clusters that report on their nodes.
-//!
-//! The machine stays Configured and no worker is held while the operator empties the node. The engine repeats the
-//! Reclaim in every cycle; once the node is reported DRAINED or FAILED that Reclaim goes to a worker and becomes the
-//! provider's Drain.
+//! Open reclaim proposals and past refusals.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +13,7 @@ pub(crate) struct Proposal {
     pub(crate) work: Work,
     pub(crate) instruction: String,
     pub(crate) sent: UnixNanos,
-    /// Where the operator's acceptance was in its stream.
+    /// The position of the operator's acceptance in its stream.
     pub(crate) accepted: Option<Position>,
 }
 

@@ -1,8 +1,8 @@
-//! Node reports in force, and which of their entries apply.
+//! The node reports in force, and which of their entries apply.
 //!
-//! An entry applies only to a machine that is bound to the reporting cluster, and only to the binding that the operator
-//! had in mind. The wire does not name bindings, so that is inferred from the order of frames: a roll-up that was sent
-//! after the answer to a bootstrap request comes from an operator that knows of the new binding.
+//! An entry applies only to a machine that is bound to the reporting cluster, and only to the binding that
+//! the operator knew of. The protocol does not identify bindings, so this is inferred from the order of
+//! frames: a roll-up sent after the answer to a bootstrap request describes the new binding.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use crate::control::state::sessions::Position;
 /// A binding that no roll-up in force is known to describe.
 #[derive(Debug)]
 struct NewBinding {
-    /// Roll-ups from here on describe it; `None` until the operator has heard of it.
+    /// Roll-ups from this position on describe the binding. `None` until the operator has been told of it.
     known_from: Option<Position>,
-    /// The DRAINED or FAILED that ended the binding before. The Node object outlives a binding, so an operator may repeat
-    /// it for a while; believing it would release the machine again.
+    /// The DRAINED or FAILED that ended the previous binding. The Node object outlives a binding, so an
+    /// operator may repeat that value for a while; applying it would release the machine again.
     leftover: Option<NodeUse>,
 }
 
@@ -55,7 +55,8 @@ impl ClusterReport {
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     pub(crate) clusters: BTreeMap<ClusterId, ClusterReport>,
-    /// The entries that apply, as the engine has them.
+    /// Caches the applicable entries that the engine has. A new report or a changed binding invalidates a
+    /// cluster through `dirty`.
     pub(crate) applied: BTreeMap<ClusterId, Arc<NodeReport>>,
     /// Clusters for which `applied` may be out of date.
     pub(crate) dirty: BTreeSet<ClusterId>,
@@ -98,7 +99,8 @@ impl Reports {
         self.clusters.get(cluster).is_some_and(|known| known.report.usage.nodes.contains_key(id))
     }
 
-    /// A roll-up was accepted, with a report or without `placement`. Returns whether a cycle has anything new to see.
+    /// Stores the report of an accepted roll-up; `None` if it has no `placement`. Returns whether a cycle is
+    /// needed.
     pub(crate) fn accept(
         &mut self,
         cluster: &ClusterId,
@@ -140,7 +142,8 @@ impl Reports {
         changed || new_session
     }
 
-    /// A machine joined or left a cluster. `began`: this process saw the binding begin.
+    /// Records that a machine joined or left a cluster. `began` is true if this process saw the binding
+    /// begin.
     pub(crate) fn binding_changed(&mut self, cluster: &ClusterId, id: &MachineId, began: bool) {
         let Some(known) = self.clusters.get_mut(cluster) else { return };
         let node_use = known.report.usage.nodes.get(id).map(|usage| usage.node_use);

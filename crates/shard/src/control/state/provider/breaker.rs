@@ -1,5 +1,4 @@
-//! When to stop sending calls that change machines: a provider that does not answer, and a provider that takes us
-//! for a zombie.
+//! Circuit breakers for lifecycle calls: one for a provider that does not answer, and one for fenced calls.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,7 +22,7 @@ pub(crate) struct Breaker {
 }
 
 impl Breaker {
-    /// Whether calls are held back, but for one probe.
+    /// Whether calls are blocked, except for one probe.
     pub(crate) fn is_open(&self) -> bool {
         self.open.is_some()
     }
@@ -33,7 +32,7 @@ impl Breaker {
         self.until().is_some_and(|until| until > now)
     }
 
-    /// When a probe may go.
+    /// When the next probe may start.
     pub(crate) fn until(&self) -> Option<UnixNanos> {
         self.open.map(|backoff| backoff.until)
     }
@@ -43,7 +42,7 @@ impl Breaker {
         self.open.is_some() && self.probe.is_some()
     }
 
-    /// Whether an action on this machine may begin or go on.
+    /// Whether an action on this machine may start or continue.
     pub(crate) fn allows(&self, id: &MachineId, now: UnixNanos) -> bool {
         match (&self.open, &self.probe) {
             (None, _) => true,
@@ -52,28 +51,28 @@ impl Breaker {
         }
     }
 
-    /// An action begins: if the breaker is open, it is the probe.
+    /// Records that an action starts. If the breaker is open, it becomes the probe.
     pub(crate) fn begins(&mut self, id: &MachineId) {
         if self.open.is_some() {
             self.probe = Some(id.clone());
         }
     }
 
-    /// The action ended, whether or not it came to a call.
+    /// Records that an action ended, with or without a call.
     pub(crate) fn ends(&mut self, id: &MachineId) {
         if self.probe.as_ref() == Some(id) {
             self.probe = None;
         }
     }
 
-    /// The provider answered. Gives whether this closed the breaker.
+    /// Records a response. Returns whether it closed the breaker.
     pub(crate) fn answered(&mut self) -> bool {
         self.unanswered = 0;
         self.probe = None;
         self.open.take().is_some()
     }
 
-    /// The provider did not answer. Gives when it may be probed, if the breaker opened now.
+    /// Records a call without a response. If that opened the breaker, returns when the next probe may start.
     pub(crate) fn unanswered(&mut self, id: &MachineId, now: UnixNanos) -> Option<UnixNanos> {
         self.unanswered = self.unanswered.saturating_add(1);
         let is_probe = self.probe.as_ref() == Some(id);
@@ -83,7 +82,7 @@ impl Breaker {
         None
     }
 
-    /// Opens at once. Gives when it may be probed.
+    /// Opens the breaker and returns when the next probe may start.
     pub(crate) fn trip(&mut self, now: UnixNanos) -> UnixNanos {
         let backoff = Backoff::next(self.open, now, FIRST_PAUSE, LONGEST_PAUSE);
         self.open = Some(backoff);
@@ -92,7 +91,7 @@ impl Breaker {
     }
 }
 
-/// Counts distinct machines that fenced us with no accepted call in between.
+/// Counts the distinct machines whose calls were fenced since the last accepted call.
 #[derive(Debug, Default)]
 pub(crate) struct Fence {
     machines: BTreeSet<MachineId>,
@@ -100,7 +99,7 @@ pub(crate) struct Fence {
 }
 
 impl Fence {
-    /// Whether we take ourselves for the zombie: nothing is sent until a restart.
+    /// Whether this process considers itself superseded. It then sends no lifecycle call until a restart.
     pub(crate) fn is_latched(&self) -> bool {
         self.latched
     }
@@ -110,7 +109,7 @@ impl Fence {
         self.machines.clear();
     }
 
-    /// A machine fenced us. Gives whether that latched.
+    /// Records a fenced call. Returns whether it set the latch.
     pub(crate) fn fenced(&mut self, id: &MachineId) -> bool {
         self.machines.insert(id.clone());
         let latches = !self.latched && self.machines.len() >= FENCED_LATCH;
@@ -134,7 +133,7 @@ mod tests {
         assert!((0..4).all(|n| breaker.unanswered(&id(n), at(0)).is_none()));
         assert_eq!(breaker.unanswered(&id(4), at(0)), Some(at(5)));
         assert!(!breaker.allows(&id(9), at(4)));
-        // Calls that were on their way when it opened do not make it worse.
+        // Calls that were outstanding when the breaker opened do not extend the pause.
         assert_eq!(breaker.unanswered(&id(5), at(1)), None);
         assert!(breaker.allows(&id(9), at(5)));
         breaker.begins(&id(9));

@@ -1,4 +1,4 @@
-//! What is due when, and which answer belongs to what.
+//! Outstanding provider calls, and the queues of calls that wait to be sent.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -7,14 +7,14 @@ use bigfleet_types::{MachineId, UnixNanos};
 use crate::control::state::config::MAX_CONCURRENT_GETS;
 use crate::io::{CallId, Mutation};
 
-/// What a call to the provider was for.
+/// The purpose of an outstanding call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Call {
-    /// A List, the local generation when it was asked for, and whether it asked for changes only.
+    /// A List, with the inventory generation at its request and whether it asked for a delta.
     List { generation: u64, is_delta: bool },
-    /// The Get of a watch.
+    /// A Get that polls a machine in transition.
     Poll(MachineId),
-    /// A Get to see for ourselves, and the local generation when it was asked for.
+    /// A Get that verifies a List record, with the inventory generation at its request.
     Recheck { id: MachineId, generation: u64 },
     /// A lifecycle call.
     Mutate { id: MachineId, is_release: bool },
@@ -30,7 +30,7 @@ pub(crate) struct ReadyCall {
     pub(crate) latest: UnixNanos,
 }
 
-/// Calls on their way.
+/// The outstanding calls, and the lifecycle calls that wait for a worker.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
     last: u64,
@@ -69,18 +69,18 @@ impl Calls {
         Some(call)
     }
 
-    /// Lifecycle calls at the provider.
+    /// The number of outstanding lifecycle calls.
     pub(crate) fn mutations(&self) -> usize {
         self.mutations
     }
 
-    /// Of those, Drains and Deletes.
+    /// The number of outstanding Drains and Deletes.
     pub(crate) fn releases(&self) -> usize {
         self.releases
     }
 }
 
-/// Gets that wait for their time or for a free place.
+/// Gets that wait until they are due and below [`MAX_CONCURRENT_GETS`].
 #[derive(Debug, Default)]
 pub(crate) struct Gets {
     polls: BTreeSet<(UnixNanos, MachineId)>,
@@ -107,7 +107,7 @@ impl Gets {
         self.in_progress += 1;
     }
 
-    /// When there is something to ask, if there is a free place.
+    /// When the next Get can be sent; `None` if none waits or too many are outstanding.
     pub(crate) fn next(&self) -> Option<UnixNanos> {
         if self.in_progress >= MAX_CONCURRENT_GETS {
             return None;
@@ -116,7 +116,7 @@ impl Gets {
         if self.rechecks.is_empty() { poll } else { Some(UnixNanos(i64::MIN)) }
     }
 
-    /// The next one to ask, watches first. `Err` holds a recheck.
+    /// Takes the next Get that is due: `Ok` for a poll, which goes first, and `Err` for a recheck.
     pub(crate) fn pop(&mut self, now: UnixNanos) -> Option<Result<(UnixNanos, MachineId), MachineId>> {
         if self.in_progress >= MAX_CONCURRENT_GETS {
             return None;

@@ -1,26 +1,24 @@
-//! Lists: what is at rest, and what is gone.
-//!
-//! A List reaches the core as a difference from the one before it, whether the provider sent all machines or a delta. An
-//! unchanged record is looked at again only when our own has changed since, or when it could not be judged then.
+//! The schedule of Lists, and the cache of their records.
 
 use bigfleet_types::UnixNanos;
 
 use crate::io::Known;
 
-/// When to ask for a List, and what earlier ones said.
+/// When to request a List, and what earlier Lists contained.
 #[derive(Debug)]
 pub(crate) struct Lists {
-    /// When to ask next; `None` while one is on its way.
+    /// When the next List is due; `None` while one is outstanding.
     pub(crate) at: Option<UnixNanos>,
     pub(crate) asked: UnixNanos,
-    /// When the last good one came.
+    /// When the last successful List arrived.
     pub(crate) last: Option<UnixNanos>,
-    /// From when on the next one has to be a full one.
+    /// From this time on, the next List must be a full one.
     pub(crate) full_at: UnixNanos,
-    /// When one was last asked for ahead of its time.
+    /// When a List was last requested ahead of schedule.
     pub(crate) early: UnixNanos,
     pub(crate) failures: u32,
-    /// What the good ones said; away while one is on its way.
+    /// Caches the records of the last List, so that the next one can be applied as a difference. It is lent
+    /// to the shell during a call, and cleared when the shard gains a domain.
     pub(crate) known: Box<Known>,
 }
 

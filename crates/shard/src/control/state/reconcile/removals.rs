@@ -1,7 +1,8 @@
-//! The one way by which machines leave the inventory, and its guard.
+//! The removal guard.
 //!
-//! A provider that is briefly empty lacks machines in its List, names them in `removed_ids` and answers NOT_FOUND for them.
-//! None of these removes a machine by itself: all meet here after a List, where many at once need three full Lists that agree.
+//! A provider that is briefly empty omits machines from its List, names them in `removed_ids` and answers
+//! NOT_FOUND for them. None of these removes a machine directly. Removals are decided after a List, and many
+//! at once must be confirmed by three full Lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,14 +14,15 @@ use crate::control::state::config::{GUARD_LISTS, GUARD_REMOVALS, SETTLED_FOR};
 /// Machines that may be gone.
 #[derive(Debug, Default)]
 pub(crate) struct Removals {
-    /// Machines that we hold and the provider's Lists lack.
+    /// Machines that are in the inventory but not in the provider's Lists.
     pub(crate) absent: BTreeSet<MachineId>,
     /// Absent machines and machines in transition for which Gets answer NOT_FOUND.
     pub(crate) unknown: BTreeMap<MachineId, Unknown>,
     /// The last full List had a record without an id, which may be that of an absent machine.
     pub(crate) has_record_without_id: bool,
     pub(crate) held: Option<Held>,
-    /// Machines that were removed although Lists still had them, and when. Those Lists are behind.
+    /// When each machine was removed although Lists still contained it. Such Lists are lagging and are
+    /// ignored for it.
     pub(crate) denied: BTreeMap<MachineId, UnixNanos>,
 }
 
@@ -57,12 +59,12 @@ impl Removals {
         self.held.is_some()
     }
 
-    /// Whether only a full List can settle what is pending.
+    /// Whether only a full List can resolve the pending removals.
     pub(crate) fn needs_full_list(&self) -> bool {
         self.is_holding() || !self.unknown.is_empty()
     }
 
-    /// Of `missing`, those that may be removed from a fleet of this size now.
+    /// Returns the machines of `missing` that may be removed now, given the size of the `inventory`.
     pub(crate) fn guard(
         &mut self,
         missing: BTreeSet<MachineId>,

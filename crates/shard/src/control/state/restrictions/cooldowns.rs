@@ -1,4 +1,4 @@
-//! Strikes, stock-outs and operations that a provider does not have.
+//! Cooldowns after failed operations and stock-outs, and the operations that the provider does not support.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::control::state::inventory::operation::Operation;
 use crate::control::state::inventory::record::{Offering, offering_of};
 use crate::control::state::obstacle::{Obstacle, describe_offering};
 
-/// How long a machine rests after its n-th failed operation in a row.
+/// The cooldown of a machine after this many consecutive failed operations.
 pub(crate) fn cooldown_after(failures_in_a_row: u32) -> Duration {
     let doubled = |first: u64, times: u32, last: u64| {
         Duration::from_secs(first.saturating_mul(1 << times.min(20)).min(last))
@@ -32,7 +32,7 @@ struct StockOut {
     machine: Arc<Machine>,
 }
 
-/// Cool-downs that are not those of one machine.
+/// Cooldowns that apply to an offering or a capacity type rather than to one machine.
 #[derive(Debug, Default)]
 pub(crate) struct Cooldowns {
     stock_outs: BTreeMap<Offering, StockOut>,
@@ -40,7 +40,7 @@ pub(crate) struct Cooldowns {
 }
 
 impl Cooldowns {
-    /// The machine's offering is out of stock. Gives the end of its cool-down, or `None` when it rests already.
+    /// Starts a cooldown of the machine's offering and returns its end; `None` if one is already running.
     pub(crate) fn out_of_stock(&mut self, machine: &Arc<Machine>, now: UnixNanos) -> Option<UnixNanos> {
         let class = offering_of(machine);
         let since = self.stock_outs.get(&class).map_or(now, |out| out.since);
@@ -53,7 +53,7 @@ impl Cooldowns {
         Some(backoff.until)
     }
 
-    /// A Create of the class was accepted.
+    /// Resets the offering's back-off, after a Create was accepted.
     pub(crate) fn in_stock(&mut self, class: &Offering) {
         self.stock_outs.remove(class);
     }
@@ -62,7 +62,7 @@ impl Cooldowns {
         self.stock_outs.get(class).is_some_and(|out| out.pause.until > now)
     }
 
-    /// The offerings that rest, each with one of its machines.
+    /// The offerings in a cooldown, each with one of its machines.
     pub(crate) fn stock_outs(&self, now: UnixNanos) -> impl Iterator<Item = (&Arc<Machine>, Obstacle)> {
         self.stock_outs.iter().filter(move |(_, out)| out.pause.until > now).map(|(class, out)| {
             let message = format!(
@@ -73,12 +73,13 @@ impl Cooldowns {
         })
     }
 
-    /// How many classes rest.
+    /// The number of offerings in a cooldown.
     pub(crate) fn stock_out_count(&self, now: UnixNanos) -> usize {
         self.stock_outs.values().filter(|out| out.pause.until > now).count()
     }
 
-    /// The provider does not have this operation for this capacity type. Gives whether that is news.
+    /// Records that the provider does not support the operation for this capacity type. Returns whether that
+    /// is new.
     pub(crate) fn mark_unsupported(&mut self, operation: Operation, capacity: CapacityType) -> bool {
         self.unsupported.insert((operation as u8, capacity))
     }

@@ -1,8 +1,8 @@
-//! Circuit breakers for operations that fail again and again.
+//! Circuit breakers for operations that fail repeatedly.
 //!
-//! A failed Create or join costs a slot or a billed host, and the engine would replace it at once. So failures also count
-//! against what they have in common. Three in a row open a breaker, which lets one probe through at a time with a growing
-//! pause; one success closes it.
+//! A failed Create or join costs a slot or a billed host, and the engine would replace it at once. Failures
+//! are therefore also counted by offering and by cluster. Three in a row open a breaker, which admits one
+//! probe at a time with exponential back-off. One success closes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::control::state::obstacle::{Obstacle, describe_offering};
 /// Failures in a row that open a breaker.
 pub(crate) const THRESHOLD: u32 = 3;
 
-/// Fewer failures than that are forgotten after this time.
+/// A streak below the threshold is forgotten after this time.
 const MEMORY: Duration = Duration::from_hours(1);
 
-/// What failures have in common.
+/// The set of operations whose failures are counted together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FailureScope {
     /// Creates of an offering. Its slots are withheld from the engine, which falls back to others.
@@ -42,15 +42,15 @@ impl FailureScope {
         [Self::Joins(cluster.clone()), Self::JoinsOf(cluster.clone(), offering_of(machine))]
     }
 
-    /// Those that an action on `machine` has to pass.
+    /// The scopes whose breakers must admit an action on `machine`.
     fn of(action: &Action, machine: &Machine) -> impl Iterator<Item = Self> + use<> {
         let joins = action.need_key.as_ref().map(|key| Self::joins(&key.cluster, machine));
         let creates = (action.kind == ActionKind::Provision).then(|| Self::creates(machine));
         joins.into_iter().flatten().chain(creates)
     }
 
-    /// The first and the longest pause between probes. A cluster's is half that of its offerings, which gives the offerings
-    /// that have not failed the first turn.
+    /// The first and the longest pause between probes. A cluster's pauses are half those of its offerings, so
+    /// offerings that have not failed are probed first.
     fn pauses(&self) -> (Duration, Duration) {
         match self {
             Self::Creates(_) => (Duration::from_secs(30), Duration::from_mins(30)),
@@ -59,7 +59,7 @@ impl FailureScope {
         }
     }
 
-    /// How many hosts may be lost before probing stops, given the setting.
+    /// The number of failed hosts at which probing stops, given `--max-failed-hosts`.
     pub(crate) fn host_limit(&self, setting: usize) -> usize {
         if matches!(self, Self::Joins(_)) { setting.saturating_mul(2) } else { setting }
     }
@@ -78,12 +78,12 @@ pub(crate) struct Streak {
     /// Set while the breaker is open.
     pause: Option<Backoff>,
     pub(crate) probe: Option<MachineId>,
-    /// Of the failures that opened the breaker and of its probes, those that still hold a host. Machines that were already
-    /// on their way when it opened are left out, or one large burst would end all probing.
+    /// The machines that opened the breaker or probed it, and still hold a host. Machines that were already
+    /// in flight when it opened are excluded, or one large burst would end all probing.
     pub(crate) hosts: BTreeSet<MachineId>,
     /// `hosts` has reached its limit.
     pub(crate) is_capped: bool,
-    /// Whether it admitted nothing at the last cycle.
+    /// The value of `is_blocking` that the engine was last refreshed with. Updated before each decision.
     pub(crate) was_blocking: bool,
 }
 

@@ -1,7 +1,7 @@
-//! The machines of a cluster that is not reporting cannot be preempted.
+//! Protects the machines of a cluster that is not reporting from preemption.
 //!
-//! The priority stamped on a machine is that of the Need it was bound for. Only a roll-up says what runs on it now, and
-//! only a connected operator evicts the pods in order.
+//! The priority recorded on a machine is that of the Need it was bound for. Only a roll-up shows what runs on
+//! it now, and only a connected operator evicts its pods gracefully.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,21 +13,24 @@ use crate::cause::Cause;
 use crate::control::state::inventory::Inventory;
 use crate::control::state::obstacle::Obstacle;
 
-/// For how long a search of the protected clusters that found nothing is not repeated.
+/// How long the result of a search of the protected clusters is cached.
 const SEARCH_PAUSE: Duration = Duration::from_secs(10);
 
 /// Which clusters are reporting.
 #[derive(Debug, Default)]
 pub(crate) struct Protection {
-    /// `None` from a cluster's first accepted roll-up of a session; else when that session ended.
+    /// When each cluster's last reporting session ended; `None` while it has a session with an accepted
+    /// roll-up.
     pub(crate) silent_since: BTreeMap<ClusterId, Option<UnixNanos>>,
-    /// Since when all other clusters count as silent.
+    /// The time from which clusters without an entry count as silent.
     pub(crate) started: Option<UnixNanos>,
-    /// For protected clusters, the machine with the lowest priority of each kind. Filled on demand, dropped with the protection.
+    /// Caches the lowest-priority machine of each offering in a protected cluster. Filled on demand, and
+    /// invalidated when the cluster starts or stops reporting.
     pub(crate) samples: BTreeMap<ClusterId, Vec<Arc<Machine>>>,
-    /// The protected clusters that hold machines, listed at most once a cycle.
+    /// Caches the protected clusters that have machines. Invalidated in every cycle.
     protected: Option<Vec<ClusterId>>,
-    /// By profile: when it was last searched for, and the cluster found.
+    /// Caches the time and result of the last search for each profile. An entry expires after
+    /// [`SEARCH_PAUSE`]; empty results are also dropped when a cluster stops reporting.
     pub(crate) searches: BTreeMap<Fingerprint, (UnixNanos, Option<ClusterId>)>,
 }
 
@@ -116,7 +119,7 @@ impl Protection {
         found
     }
 
-    /// Drops the caches that are good for one cycle or one [`SEARCH_PAUSE`].
+    /// Drops the expired cache entries. Call it once per cycle.
     pub(crate) fn expire(&mut self, now: UnixNanos) {
         self.protected = None;
         self.searches.retain(|_, (at, _)| now.since(*at) < SEARCH_PAUSE);

@@ -1,7 +1,8 @@
-//! Slots that promise more than their hosts deliver.
+//! Corrects the capacity of offerings whose hosts are smaller than advertised.
 //!
-//! A Need that buys by the promise and counts by the delivery would buy and release for ever. So once a host joined
-//! with less, the slots of its class are taken for the smallest host seen.
+//! A Need that buys by the advertised size and counts by the actual size would buy and release forever. Once
+//! a smaller host has appeared, the engine therefore sees the offering's slots with the smallest size
+//! observed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use bigfleet_types::{Machine, MachineState, Resources};
 
 use crate::control::state::inventory::record::Offering;
 
-/// The smallest host seen of each class that over-promised.
+/// The smallest host observed for each over-advertised offering. Kept until a restart.
 #[derive(Debug, Default)]
 pub(crate) struct Shapes {
     smallest: BTreeMap<Offering, Resources>,
@@ -28,8 +29,8 @@ pub(crate) fn has_no_host_yet(machine: &Machine) -> bool {
 }
 
 impl Shapes {
-    /// A host turned up with `delivered` where `promised` was said. Gives whether slots of the class are to be
-    /// taken for less than before.
+    /// Records a host with capacity `delivered` that was advertised as `promised`. Returns whether the
+    /// offering's size was lowered.
     pub(crate) fn delivered(&mut self, class: Offering, promised: &Resources, delivered: &Resources) -> bool {
         if delivered.covers(promised) {
             return false;
@@ -47,12 +48,12 @@ impl Shapes {
         }
     }
 
-    /// How many classes over-promise.
+    /// The number of over-advertised offerings.
     pub(crate) fn len(&self) -> usize {
         self.smallest.len()
     }
 
-    /// Whether the engine sees the machine otherwise than its record says.
+    /// Whether the engine sees the machine with a corrected capacity.
     pub(crate) fn is_reduced(&self, machine: &Machine) -> bool {
         self.smallest_for(machine).is_some()
     }
@@ -64,7 +65,7 @@ impl Shapes {
         self.smallest.get(&(machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type))
     }
 
-    /// The machine as the engine should see it.
+    /// The machine as the engine must see it, with its corrected capacity.
     pub(crate) fn reduced(&self, machine: &Arc<Machine>) -> Arc<Machine> {
         match self.smallest_for(machine) {
             None => machine.clone(),

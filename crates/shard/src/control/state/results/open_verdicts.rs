@@ -1,7 +1,7 @@
-//! The verdicts that a cycle has something to do for: what is unmet, and what gets machines.
+//! Caches the open verdicts: those of Needs that are unmet or are getting machines.
 //!
-//! Of half a million verdicts hardly any is other than a cycle ago. The engine tells which, and everything that a cycle does for
-//! verdicts follows these few.
+//! Few of up to 500,000 verdicts change between cycles. The cache is updated after every decision from the
+//! engine's list of changes, so the later steps of a cycle never scan all verdicts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub(crate) struct OpenVerdicts {
     rows: BTreeMap<(NeedKey, bool), Arc<Verdict>>,
 }
 
-/// Whether anybody waits for the Need, or something begins for it.
+/// Whether the Need is unmet or has new acquisitions.
 fn is_open(verdict: &Verdict) -> bool {
     !verdict.satisfied || verdict.bootstraps > 0 || verdict.provisions > 0
 }
@@ -33,7 +33,7 @@ impl OpenVerdicts {
         [false, true].into_iter().find_map(|is_fold| self.rows.get(&(key.clone(), is_fold)))
     }
 
-    /// Takes in the verdicts of a cycle.
+    /// Applies the changes since the last decision.
     pub(crate) fn update(&mut self, verdicts: &Verdicts) {
         let is_open = |verdict: &&Arc<Verdict>| is_open(verdict);
         for (before, _) in verdicts.changes(&self.known) {
@@ -41,7 +41,7 @@ impl OpenVerdicts {
                 self.rows.remove(&verdict.identity());
             }
         }
-        // Afterwards, for a Need may be in another place than before.
+        // Insert after all removals, because a Need may have moved to another position.
         for (_, now) in verdicts.changes(&self.known) {
             if let Some(verdict) = now.filter(is_open) {
                 self.rows.insert(verdict.identity(), verdict.clone());
@@ -102,7 +102,8 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-        /// Rows come and go, machines for some of them: after every decision the open verdicts are known.
+        /// Adds and removes rows and machines, and checks the cache against all verdicts after every
+        /// decision.
         #[test]
         fn the_open_verdicts_are_those_that_are_open(
             steps in prop::collection::vec((prop::collection::btree_set(0..40i32, 0..40), 0..12usize), 1..16),

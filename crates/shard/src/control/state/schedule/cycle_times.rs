@@ -11,7 +11,7 @@ const PENDING: usize = 1024;
 pub(crate) struct CycleTimes {
     /// `None` before the first measured cycle.
     pub(crate) last: Option<PhaseTimer>,
-    /// The own time of the cycle before the last.
+    /// The duration of the cycle before the last, without its reconcile phase.
     previous: Duration,
     pub(crate) unsampled: Vec<Duration>,
 }

@@ -1,4 +1,5 @@
-//! Where the time of a cycle goes: every moment of it belongs to exactly one phase, so that the phases sum to the cycle.
+//! Times the phases of a cycle. Every instant belongs to exactly one phase, so the phases sum to the cycle's
+//! duration.
 
 use std::time::Duration;
 
@@ -12,9 +13,9 @@ pub type Stopwatch = Box<dyn Fn() -> Duration + Send>;
 /// A phase of a cycle as the metrics name it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum CyclePhase {
-    /// Applying what came in since the cycle before.
+    /// Applying Lists and Gets since the previous cycle.
     Reconcile,
-    /// Bringing the engine's indexes up to date with that.
+    /// Updating the engine's indexes.
     SnapRead,
     /// Folding, credit and acquisition.
     Phase1,
@@ -22,11 +23,11 @@ pub(crate) enum CyclePhase {
     Phase2,
     /// Reclaims and deletes.
     Phase3,
-    /// Verdicts, rails, and handing the actions over.
+    /// Verdicts, safety limits and queueing.
     Emit,
-    /// Beginning what there are workers for.
+    /// Starting actions on free workers.
     Execute,
-    /// Everything else: gauges, ledger, published copies.
+    /// Everything else: gauges, shortfalls and published results.
     Other,
 }
 
@@ -73,13 +74,13 @@ impl From<Phase> for CyclePhase {
 /// Measures one cycle, if there is a clock.
 #[derive(Debug)]
 pub(crate) struct PhaseTimer {
-    /// When the lap that runs began.
+    /// When the current phase began.
     begun: Option<Duration>,
     took: [Duration; CyclePhase::ALL.len()],
 }
 
 impl PhaseTimer {
-    /// The cycle begins; what came in since the one before has taken `reconcile` to apply.
+    /// Starts timing a cycle. `reconcile` is the time spent on Lists and Gets since the previous one.
     pub(crate) fn begin(clock: Option<&Stopwatch>, reconcile: Duration) -> Self {
         let mut timer =
             Self { begun: clock.map(|read| read()), took: [Duration::ZERO; CyclePhase::ALL.len()] };
@@ -87,7 +88,7 @@ impl PhaseTimer {
         timer
     }
 
-    /// All time since the end before belongs to `phase`.
+    /// Adds the time since the previous call to `phase`.
     pub(crate) fn end(&mut self, phase: CyclePhase, clock: Option<&Stopwatch>) {
         let (Some(begun), Some(now)) = (self.begun, clock.map(|read| read())) else { return };
         self.add(phase, now.saturating_sub(begun));
@@ -98,7 +99,7 @@ impl PhaseTimer {
         self.took[phase as usize] += time;
     }
 
-    /// The time of the cycle itself, without that for the inputs before it.
+    /// The duration of the cycle without its reconcile phase.
     pub(crate) fn own_time(&self) -> Duration {
         self.took.iter().sum::<Duration>().saturating_sub(self.took[CyclePhase::Reconcile as usize])
     }
@@ -108,7 +109,7 @@ impl PhaseTimer {
         CyclePhase::ALL.into_iter().map(CyclePhase::name).zip(self.took)
     }
 
-    /// The cycle is over: each phase is observed once, and their sum as the cycle.
+    /// Records each phase, and their sum, in the histograms.
     pub(crate) fn observe(&self, metrics: &Metrics) {
         if self.begun.is_none() {
             return;

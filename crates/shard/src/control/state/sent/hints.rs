@@ -1,4 +1,4 @@
-//! Hints to operators: how much could be had for what they ask for.
+//! Caches the capacity hints sent to each cluster, and the machine classes that each profile matches.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,8 @@ impl CapacityHint {
     }
 }
 
-/// What was sent last, and which classes a profile accepts.
+/// A cluster's sent hints are dropped when its session ends. A profile's matches are extended as classes
+/// appear, and dropped when no cluster asks for the profile.
 #[derive(Debug, Default)]
 pub(crate) struct SentHints {
     pub(crate) sent: BTreeMap<ClusterId, BTreeMap<Fingerprint, (CapacityHint, UnixNanos)>>,
@@ -30,7 +31,7 @@ pub(crate) struct SentHints {
     pub(crate) stale: BTreeSet<ClusterId>,
 }
 
-/// The classes that a profile accepts, of those with a number below `seen`.
+/// The classes numbered below `seen` that a profile matches.
 #[derive(Debug, Default)]
 pub(crate) struct Matching {
     pub(crate) seen: usize,
@@ -38,12 +39,12 @@ pub(crate) struct Matching {
 }
 
 impl SentHints {
-    /// The cluster's hints are looked at in the next cycle.
+    /// Has the next cycle recompute the cluster's hints.
     pub(crate) fn refresh(&mut self, cluster: &ClusterId) {
         self.stale.insert(cluster.clone());
     }
 
-    /// The operator is away: when it comes back it hears everything again.
+    /// Drops the cluster's sent hints, so that its next session receives all of them.
     pub(crate) fn forget(&mut self, cluster: &ClusterId) {
         self.sent.remove(cluster);
     }

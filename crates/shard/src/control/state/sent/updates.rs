@@ -15,7 +15,7 @@ pub(crate) struct SentUpdates {
 }
 
 impl SentUpdates {
-    /// The cluster's report or session is new.
+    /// Has the next cycle recompute the cluster's update.
     pub(crate) fn refresh(&mut self, cluster: &ClusterId) {
         self.stale.insert(cluster.clone());
     }
