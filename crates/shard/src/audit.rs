@@ -33,7 +33,7 @@ pub use rotation::{KEPT_FILES, rotated_path};
 /// The most records queued for the writer.
 const QUEUE: usize = 8192;
 /// The minimum time between two log lines about write errors.
-const COMPLAINT_PAUSE: Duration = Duration::from_secs(60);
+const ERROR_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Settings of the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -116,7 +116,7 @@ impl Audit {
             shard: shard.clone(),
             epoch,
             lost: lost.clone(),
-            complaints: LogLimit::every(COMPLAINT_PAUSE),
+            error_log: LogLimit::every(ERROR_LOG_INTERVAL),
         };
         let writer = std::thread::Builder::new()
             .name("audit".into())
@@ -181,7 +181,7 @@ struct Writer {
     shard: ShardId,
     epoch: i64,
     lost: Counter,
-    complaints: LogLimit,
+    error_log: LogLimit,
 }
 
 impl Writer {
@@ -282,7 +282,7 @@ impl Writer {
     }
 
     fn complain(&mut self, error: &io::Error) {
-        if let Some(suppressed) = self.complaints.pass() {
+        if let Some(suppressed) = self.error_log.pass() {
             let path = self.path.display();
             tracing::error!(%path, %error, suppressed, "cannot write the audit log; records are lost and counted");
         }

@@ -1,5 +1,7 @@
 //! The causes for which demand gets no machine. The core reports them and the metrics label them.
 
+use bigfleet_engine::UnmetReason;
+
 /// The kinds of obstacle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cause {
@@ -60,5 +62,16 @@ impl Cause {
     /// Whether an administrator asked for this. Demand delayed by such a cause is not a shortfall.
     pub(crate) fn is_intended(self) -> bool {
         matches!(self, Self::Paused | Self::DryRun)
+    }
+}
+
+/// The name of the engine's reason for an unmet Need, in metrics and logs.
+pub(crate) fn reason_label(reason: UnmetReason) -> &'static str {
+    match reason {
+        UnmetReason::Unspecified => "unspecified",
+        UnmetReason::PriorityStarved => "priority_starved",
+        UnmetReason::NoMatchingSupply => "no_matching_supply",
+        UnmetReason::TopologyUnsatisfiable => "topology_unsatisfiable",
+        UnmetReason::PreemptionExhausted => "preemption_exhausted",
     }
 }

@@ -11,6 +11,9 @@ use std::sync::Arc;
 use bigfleet_engine::{Action, Content, Decisions, Mark, Marks, Shortfall, Verdict};
 use bigfleet_types::{ClusterId, MachineId, NeedKey, UnixNanos};
 
+use itertools::Itertools as _;
+
+use crate::cause::reason_label;
 use crate::published::Published;
 
 mod files;
@@ -18,7 +21,7 @@ mod files;
 pub use files::KeepError;
 
 /// The most differing rows that are logged.
-const TOLD: usize = 10;
+const MAX_LOGGED_ROWS: usize = 10;
 
 /// The input of one audit.
 #[derive(Debug)]
@@ -120,10 +123,10 @@ struct Rows {
 }
 
 impl Rows {
-    fn add(&mut self, tell: impl FnOnce() -> String) {
+    fn add(&mut self, describe: impl FnOnce() -> String) {
         self.number += 1;
-        if self.first.len() < TOLD {
-            self.first.push(tell());
+        if self.first.len() < MAX_LOGGED_ROWS {
+            self.first.push(describe());
         }
     }
 
@@ -133,17 +136,17 @@ impl Rows {
         live: &BTreeMap<K, V>,
         full: &BTreeMap<K, V>,
         name: impl Fn(&K) -> String,
-        tell: impl Fn(&V) -> String,
+        describe: impl Fn(&V) -> String,
     ) {
-        let of = |value: Option<&V>| value.map_or_else(|| "nothing".to_owned(), &tell);
+        let of = |value: Option<&V>| value.map_or_else(|| "nothing".to_owned(), &describe);
         for (key, value) in live {
             let other = full.get(key);
             if other != Some(value) {
-                self.add(|| format!("{what} {}: {}, full pass {}", name(key), tell(value), of(other)));
+                self.add(|| format!("{what} {}: {}, full pass {}", name(key), describe(value), of(other)));
             }
         }
         for (key, value) in full.iter().filter(|(key, _)| !live.contains_key(*key)) {
-            self.add(|| format!("{what} {}: nothing, full pass {}", name(key), tell(value)));
+            self.add(|| format!("{what} {}: nothing, full pass {}", name(key), describe(value)));
         }
     }
 }
@@ -169,9 +172,24 @@ fn verdict(verdict: &Verdict) -> String {
 
     let gangs = verdict.gangs.iter().filter(|gang| gang.satisfied).count();
     let victims = verdict.preemption.as_ref().map_or(0, |preemption| preemption.victims);
+    let reason = reason_label(*reason);
+    let supply = supply.as_ref().map_or_else(
+        || "not counted".to_owned(),
+        |supply| {
+            format!(
+                "{} Idle, {} Configured, {} Speculative",
+                supply.idle, supply.configured, supply.speculative
+            )
+        },
+    );
+    let domain = same.as_ref().and_then(|same| same.domain.as_deref()).unwrap_or("none");
+    let candidates = same.iter().flat_map(|same| &same.candidates);
+    let candidates =
+        candidates.map(|candidate| format!("{} {}/1000", candidate.domain, candidate.per_mille)).join(", ");
     format!(
-        "satisfied {satisfied}, residual {{{residual}}}, claimed {claimed}, bootstraps {bootstraps}, provisions \
-         {provisions}, {reason:?}, supply {supply:?}, domain {same:?}, gangs {gangs} of {}, victims {victims}",
+        "satisfied {satisfied}, residual {{{residual}}}, claimed {claimed}, bootstraps {bootstraps}, \
+         provisions {provisions}, reason {reason}, supply {supply}, domain {domain} of [{candidates}], \
+         gangs {gangs} of {}, victims {victims}",
         verdict.gangs.len()
     )
 }

@@ -23,8 +23,8 @@ const SHOWN_BYTES: usize = 32;
 pub enum Error {
     /// The data directory cannot be created or written.
     #[error(
-        "cannot write {}: {source}; the shard does not start without a writable --data-dir, because it could not \
-         tell itself from its predecessor",
+        "cannot write {}: {source}; the shard does not start without a writable --data-dir, where it \
+         stores its fencing epoch",
         path.display()
     )]
     Unwritable {

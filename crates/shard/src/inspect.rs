@@ -85,7 +85,9 @@ impl ShardRead for ReadService {
         let Inspect { cluster, limit } = Inspect::try_from(request.get_ref())
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let permit = self.readers.clone().try_acquire_owned().map_err(|_| {
-            Status::resource_exhausted(format!("{READERS} readers are served already; try again later"))
+            Status::resource_exhausted(format!(
+                "the limit of {READERS} concurrent readers is reached; try again later"
+            ))
         })?;
         let published = self.published.borrow().clone();
         let placement = self.placement.borrow().clone();

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bigfleet_net::{admin, limits, listen};
-use bigfleet_types::ShardId;
+use bigfleet_types::{ShardId, duration};
 
 use crate::control;
 
@@ -107,13 +107,17 @@ impl Options {
         if ShardId::parse(self.id.as_str()).is_err() {
             return refuse(
                 "id",
-                format!("{:?}", self.id),
-                "it takes 1 to 253 printable ASCII bytes, no blanks",
+                format!("\"{}\"", self.id.as_str().escape_debug()),
+                "give 1 to 253 printable ASCII characters without spaces",
             );
         }
         let fraction = control.reclaim_cap_fraction;
         if !(0.0..=1.0).contains(&fraction) {
-            return refuse("reclaim-cap-fraction", fraction.to_string(), "it takes 0 (no cap) to 1");
+            return refuse(
+                "reclaim-cap-fraction",
+                fraction.to_string(),
+                "give a number from 0 (no cap) to 1",
+            );
         }
         if control.execute_concurrency < 1 {
             return refuse(
@@ -124,7 +128,7 @@ impl Options {
         }
         if !(1..=limits::ROLLUP_BYTES_MAX).contains(&self.max_rollup_bytes) {
             let found = self.max_rollup_bytes.to_string();
-            return refuse("max-rollup-bytes", found, "it takes 1 byte to 256 MiB");
+            return refuse("max-rollup-bytes", found, "give a size from 1 byte to 256 MiB");
         }
         if self.max_list_bytes == 0 {
             return refuse("max-list-bytes", "0".into(), "no List could be read; give at least 1 byte");
@@ -140,10 +144,10 @@ impl Options {
             ("stuck-delete-after", control.stuck.delete),
         ];
         match positive.into_iter().find(|(_, duration)| duration.is_zero()) {
-            Some((flag, _)) => refuse(flag, "0".into(), "it must be longer than nothing"),
+            Some((flag, _)) => refuse(flag, "0".into(), "give a duration greater than 0"),
             None if control.cycle_min_gap > control.cycle_interval => refuse(
                 "cycle-min-gap",
-                format!("{:?}", control.cycle_min_gap),
+                duration::print(control.cycle_min_gap),
                 "it must not be longer than --cycle-interval",
             ),
             None => Ok(()),

@@ -135,9 +135,9 @@ impl ProviderClient {
                 let listing = Listing::read_for(&mut known, &answer, &own_ids);
                 (known, listing)
             });
-            let (known, listing) = read
-                .await
-                .map_err(|error| Status::internal(format!("the answer could not be read: {error}")))?;
+            let (known, listing) = read.await.map_err(|error| {
+                Status::internal(format!("cannot parse the provider's List response: {error}"))
+            })?;
             *place = Some(known);
             listing.map(Response::new).map_err(|error| Status::internal(error.to_string()))
         };
@@ -263,12 +263,12 @@ impl ProviderClient {
             {
                 std::future::pending::<()>().await;
             }
-            inner.dial.learn(dialled, result.as_ref().err());
+            inner.dial.record(dialled, result.as_ref().err());
             result
         };
         let (code, result) = match tokio::time::timeout(limit, attempt).await {
             Ok(Ok(response)) => (Code::Ok, Ok(response.into_inner())),
-            Ok(Err(status)) => (status.code(), Err(status::sort(&status))),
+            Ok(Err(status)) => (status.code(), Err(status::classify(&status))),
             Err(_) => {
                 let message = format!("no answer to {rpc} within {} s", limit.as_secs());
                 (Code::DeadlineExceeded, Err(CallError::Ambiguous { deadline: true, message }))

@@ -37,7 +37,7 @@ use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, SafetyMetrics}
 use crate::options::{Invalid, Options, Settings};
 use crate::provider_client::{self, ProviderClient};
 use crate::session::{SessionService, Sessions};
-use decide::{OsChance, Shell};
+use decide::{OsRng, Shell};
 pub use link::CoordinatorLink;
 use supervise::{Running, STREAMS_GRACE, Stops};
 
@@ -91,10 +91,10 @@ pub enum Failure {
     #[error(transparent)]
     Superseded(#[from] Superseded),
     /// The decision thread panicked or ended.
-    #[error("the decision thread ended by itself; see the panic above")]
+    #[error("the decision thread ended unexpectedly; report the panic logged above as a bug")]
     Decisions,
     /// The session listener ended.
-    #[error("the session listener ended by itself: {0}")]
+    #[error("the session listener ended unexpectedly: {0}")]
     Listener(String),
 }
 
@@ -146,7 +146,7 @@ impl Shard {
         mut registry: Registry,
     ) -> Result<Handle, StartError> {
         options.validate()?;
-        let chance = OsChance::new()?;
+        let chance = OsRng::new()?;
         let clock = SystemClock::start();
         let epoch = Arc::new(Epoch::take(&options.data_dir, clock.now())?);
         // Adds the shard's id to every log line of its tasks.
@@ -219,9 +219,9 @@ impl Shard {
             .add_service(needs.into_server())
             .add_service(InspectService::start(sources, &options, &settings));
 
-        let paused = pause::Watch::begin(&options, inputs.clone(), readers).instrument(span.clone()).await;
+        let paused = pause::Poller::begin(&options, inputs.clone(), readers).instrument(span.clone()).await;
         let readiness = Readiness::latched("first provider reconcile not yet complete");
-        let link = CoordinatorLink { inputs: inputs.clone(), news: watch::Sender::new(false) };
+        let link = CoordinatorLink { inputs: inputs.clone(), report_due: watch::Sender::new(false) };
         let (tell_superseded, superseded) = mpsc::channel(1);
         let mutations = TaskTracker::new();
         let shell = Shell {
@@ -240,7 +240,7 @@ impl Shard {
             epoch: epoch.clone(),
             superseded: tell_superseded,
             readiness: readiness.clone(),
-            news: link.news.clone(),
+            report_due: link.report_due.clone(),
         };
         let decided =
             shell.spawn(core, incoming, stops.decisions.clone(), span.clone()).map_err(StartError::Thread)?;
@@ -304,7 +304,7 @@ impl Handle {
         if let Some(reopen) = &self.reopen
             && !reopen.reopen()
         {
-            tracing::error!("the audit log is behind and was not opened anew; ask again");
+            tracing::error!("cannot reopen the audit log because its write queue is full; send SIGHUP again");
         }
     }
 
@@ -351,7 +351,7 @@ fn announce(options: &Options, addr: SocketAddr) {
         %addr,
         provider = %options.provider_addr,
         reclaim_cap_fraction = control.reclaim_cap_fraction,
-        reclaim_after = ?control.policy.reclaim_after,
+        reclaim_after = %bigfleet_types::duration::print(control.policy.reclaim_after),
         max_actions_per_cycle = control.max_actions_per_cycle,
         empty_rollup_guard = control.empty_rollup_guard,
         "shard started"

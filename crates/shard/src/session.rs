@@ -203,7 +203,8 @@ impl Reader<'_> {
                     if end.code() == Code::ResourceExhausted {
                         tracing::error!(
                             cluster = %self.cluster, error = %status.message(),
-                            "a frame above --max-rollup-bytes ended a session; the cluster's last demand stays in force"
+                            "session closed because a frame exceeds --max-rollup-bytes; keeping the \
+                             cluster's previous demand. Raise the limit"
                         );
                     }
                     return end;
@@ -222,7 +223,7 @@ impl Reader<'_> {
             }
             Some(Payload::BootstrapResponse(mut response)) => {
                 if response.request_id.len() > ANSWER_ID_BYTES_MAX {
-                    self.warn("a bootstrap response to no request of ours");
+                    self.warn("a bootstrap response with an unknown request id");
                     return Ok(());
                 }
                 let request_id = std::mem::take(&mut response.request_id);
@@ -235,7 +236,7 @@ impl Reader<'_> {
             }
             Some(Payload::ReclaimAck(ack)) => {
                 if ack.instruction_id.len() > ANSWER_ID_BYTES_MAX {
-                    self.warn("a reclaim ack to no instruction of ours");
+                    self.warn("a reclaim ack with an unknown instruction id");
                     return Ok(());
                 }
                 self.answers += 1;
@@ -247,7 +248,7 @@ impl Reader<'_> {
             Some(Payload::Hello(_)) => {
                 tracing::error!(
                     target: "security", cluster = %self.cluster,
-                    "a session said hello again for another cluster; it ends"
+                    "closing a session that sent a second Hello for another cluster"
                 );
                 return Err(Status::invalid_argument(format!(
                     "hello.cluster_id differs from the session's cluster {:?}",

@@ -130,7 +130,7 @@ impl<P: StepProvider> Stepper<P> {
         let session = SessionId(u64::try_from(self.sessions.len()).unwrap_or(u64::MAX) + 1);
         self.sessions.insert(cluster.clone(), session);
         self.control.handle(self.now, Input::SessionOpened { session, cluster: cluster.clone() });
-        self.carry_out();
+        self.execute_outputs();
         session
     }
 
@@ -139,16 +139,16 @@ impl<P: StepProvider> Stepper<P> {
         let session = self.connect(cluster);
         let rollup = Input::Rollup { session, timestamp_unix_nanos: self.now.0, rows: Ok(rows.into()) };
         self.control.handle(self.now, rollup);
-        self.carry_out();
+        self.execute_outputs();
     }
 
     /// Reconciles, decides once and executes every action. Returns the actions sorted by kind and machine.
     pub fn cycle(&mut self) -> Vec<StepAction> {
         self.control.run_timers(self.now);
-        self.carry_out();
+        self.execute_outputs();
         self.control.run_cycle(self.now);
         self.control.copy_for_audit();
-        self.carry_out();
+        self.execute_outputs();
         let mut actions: Vec<StepAction> = self.control.posted().iter().map(StepAction::from).collect();
         actions.sort();
         self.now = self.now.after(self.step);
@@ -167,7 +167,7 @@ impl<P: StepProvider> Stepper<P> {
     }
 
     /// Executes the core's outputs until it produces no more at the current time.
-    fn carry_out(&mut self) {
+    fn execute_outputs(&mut self) {
         loop {
             self.control.run_timers(self.now);
             self.control.work(self.now);

@@ -24,7 +24,6 @@ use crate::control::inspect::summary::SummaryView;
 use crate::control::state::config::Config;
 use crate::control::state::dispatch::queue::WorkKey;
 use crate::control::state::schedule::phase_timer::Stopwatch;
-use crate::control::state::sessions::Position;
 use crate::control::state::settings::Settings;
 use crate::control::state::shortfalls::{Deficit, ProfileDeficit};
 use crate::io::{PlacementView, SessionId};

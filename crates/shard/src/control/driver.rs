@@ -233,7 +233,7 @@ impl Control {
         }
         ListHandler!(self).on_list_result(now, request, known, result);
         if is_first {
-            info!(machines = self.inventory.len(), "first List applied");
+            info!(machines = self.inventory.len(), "first List applied; the shard is ready");
             self.effects.needs_cycle = true;
             SessionHandler!(self).send_resync_markers();
             RollupHandler!(self).ingest_waiting(now);

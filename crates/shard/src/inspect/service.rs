@@ -65,8 +65,11 @@ pub(crate) struct InspectService {
 }
 
 fn admit(places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Status> {
-    let busy =
-        |_| Status::resource_exhausted(format!("{READERS} readers are served already; try again later"));
+    let busy = |_| {
+        Status::resource_exhausted(format!(
+            "the limit of {READERS} concurrent readers is reached; try again later"
+        ))
+    };
     places.clone().try_acquire_owned().map_err(busy)
 }
 
@@ -218,7 +221,9 @@ impl ShardInspect for InspectService {
 
     async fn export_state(&self, _: Request<wire::ExportStateRequest>) -> Answer<Self::ExportStateStream> {
         if !self.freshness().computed {
-            return Err(Status::unavailable("the shard has not had its first List from the provider yet"));
+            return Err(Status::unavailable(
+                "the shard has not listed the provider's machines yet; try again when it is ready",
+            ));
         }
         let busy = |_| Status::resource_exhausted("another export is running; try again later");
         let turn = self.exporter.clone().try_acquire_owned().map_err(busy)?;

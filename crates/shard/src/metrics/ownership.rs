@@ -43,7 +43,7 @@ impl OwnershipMetrics {
             stale_coordinator_answers: counter(
                 r,
                 "stale_coordinator_answers",
-                "Ignored answers of outdated leaders",
+                "Answers ignored because they came from an outdated coordinator leader",
             ),
         }
     }

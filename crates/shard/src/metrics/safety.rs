@@ -33,8 +33,8 @@ impl SafetyMetrics {
                 "Open breakers for repeated failures, by operation",
             ),
             failed_hosts: gauge(r, "failed_hosts", "Failed machines that hold a host, which may be billed"),
-            obstructed_needs: gauges(r, "obstructed_needs", "Needs whose machines are held up, by cause"),
-            lists: counters(r, "lists", "Lists that were applied, full ones and deltas"),
+            obstructed_needs: gauges(r, "obstructed_needs", "Needs whose machines are delayed, by cause"),
+            lists: counters(r, "lists", "Provider Lists applied, by kind (full or delta)"),
         };
         for operation in ["create", "join"] {
             drop(metrics.failure_breakers_open.get_or_create(&[("operation", operation)]));

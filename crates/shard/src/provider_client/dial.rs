@@ -57,7 +57,7 @@ impl Dial {
     }
 
     /// Records the result of a call that began at `dialled`.
-    pub(super) fn learn(&self, dialled: Instant, error: Option<&Status>) {
+    pub(super) fn record(&self, dialled: Instant, error: Option<&Status>) {
         let mut state = self.state();
         let Some(status) = error.filter(|status| status.source().is_some()) else {
             if let Some(failing) = state.failing.take() {
@@ -103,14 +103,14 @@ mod tests {
         let mut longest = Duration::ZERO;
         for _ in 0..12 {
             let dialled = Instant::now();
-            dial.learn(dialled, Some(&broken()));
+            dial.record(dialled, Some(&broken()));
             // A second call of the same moment changes nothing.
-            dial.learn(dialled, Some(&broken()));
+            dial.record(dialled, Some(&broken()));
             dial.pause().await;
             longest = longest.max(dialled.elapsed());
         }
         assert!((LAST_PAUSE / 2..=LAST_PAUSE + Duration::from_millis(2)).contains(&longest), "{longest:?}");
-        dial.learn(Instant::now(), Some(&Status::unavailable("said so itself")));
+        dial.record(Instant::now(), Some(&Status::unavailable("said so itself")));
         let begun = Instant::now();
         dial.pause().await;
         assert_eq!(begun.elapsed(), Duration::ZERO);

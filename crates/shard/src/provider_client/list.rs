@@ -22,7 +22,10 @@ pub(super) async fn call(
     lists: &mut Grpc<Channel>,
     mut request: Request<ListFilter>,
 ) -> Result<Response<Bytes>, Status> {
-    lists.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
+    lists
+        .ready()
+        .await
+        .map_err(|error| Status::unknown(format!("the connection to the provider is not ready: {error}")))?;
     request.extensions_mut().insert(GrpcMethod::new("bigfleet.v1alpha1.CapacityProvider", "List"));
     lists.unary(request, PathAndQuery::from_static(PATH), Raw).await
 }

@@ -11,7 +11,7 @@ use crate::io::CallError;
 const MAX_MESSAGE_BYTES: usize = 1024;
 
 /// Classifies the status of a call whose own deadline has not passed.
-pub(super) fn sort(status: &Status) -> CallError {
+pub(super) fn classify(status: &Status) -> CallError {
     let message = message(status);
     // A status with a source was made on this side, from a broken connection: the request may have arrived.
     if status.source().is_some() {
@@ -55,8 +55,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_code_is_sorted() {
-        let said = |code| sort(&Status::new(code, "why"));
+    fn every_code_is_classified() {
+        let said = |code| classify(&Status::new(code, "why"));
         let ambiguous =
             |text: &str| CallError::Ambiguous { deadline: false, message: format!("{text}: why") };
         for (code, want) in [
@@ -84,7 +84,9 @@ mod tests {
     #[test]
     fn a_broken_connection_is_ambiguous_whatever_its_code() {
         let broken = Status::from_error(Box::new(std::io::Error::other("reset by peer")));
-        let CallError::Ambiguous { deadline: false, message } = sort(&broken) else { panic!("{broken:?}") };
+        let CallError::Ambiguous { deadline: false, message } = classify(&broken) else {
+            panic!("{broken:?}")
+        };
         assert!(message.contains("reset by peer"), "{message}");
     }
 

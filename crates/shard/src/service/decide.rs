@@ -52,7 +52,7 @@ pub(super) struct Shell {
     pub(super) superseded: mpsc::Sender<Superseded>,
     pub(super) readiness: Readiness,
     /// Whether a report to the coordinator is due early.
-    pub(super) news: watch::Sender<bool>,
+    pub(super) report_due: watch::Sender<bool>,
 }
 
 impl Shell {
@@ -81,16 +81,16 @@ impl Shell {
             let now = self.clock.now();
             core.poll_decisions(now);
             self.placement.send_replace(core.placement_view());
-            core.drain_outputs().for_each(|output| self.carry_out(output));
+            core.drain_outputs().for_each(|output| self.execute(output));
             core.drain_audited().for_each(|(record, action)| self.record(record, Some(action)));
             core.copy_for_audit();
-            core.drain_outputs().for_each(|output| self.carry_out(output));
+            core.drain_outputs().for_each(|output| self.execute(output));
             if let Some((version, bytes)) = core.take_ownership_write() {
                 self.write_assignments(version, bytes);
             }
-            if self.news.receiver_count() > 0 || *self.news.borrow() {
-                let has_news = core.is_coordinator_report_due();
-                self.news.send_if_modified(|known| std::mem::replace(known, has_news) != has_news);
+            if self.report_due.receiver_count() > 0 || *self.report_due.borrow() {
+                let is_due = core.is_coordinator_report_due();
+                self.report_due.send_if_modified(|known| std::mem::replace(known, is_due) != is_due);
             }
             if core.ready() {
                 self.readiness.set_ready();
@@ -145,7 +145,7 @@ impl Shell {
         }
     }
 
-    fn carry_out(&self, output: Output) {
+    fn execute(&self, output: Output) {
         let (provider, inputs) = (self.provider.clone(), self.inputs.clone());
         // Send errors are ignored: they mean that the decision thread has ended.
         match output {
@@ -183,7 +183,7 @@ impl Shell {
                 let (epoch, superseded) = (self.epoch.clone(), self.superseded.clone());
                 self.runtime.spawn_blocking(move || match epoch.check() {
                     Ok(None) => {}
-                    Ok(Some(error)) => tracing::error!(%error, "cannot tell whether a successor runs"),
+                    Ok(Some(error)) => tracing::error!(%error, "cannot read the epoch file to check for a newer process of this shard"),
                     // The channel has room for one report, which is enough.
                     Err(by) => drop(superseded.try_send(by)),
                 });
@@ -199,14 +199,14 @@ impl Shell {
         let work = move || {
             let _entered = span.enter();
             let result = catch_unwind(AssertUnwindSafe(|| audit.check_and_keep(&data_dir)));
-            let result = result.map_err(|panic| said(&*panic));
+            let result = result.map_err(|panic| panic_message(&*panic));
             // Free the copy before the result allows the next audit.
             drop(audit);
             let _ = inputs.blocking_send(Input::DecisionAudited { cycle, result }.into());
         };
         if let Err(error) = std::thread::Builder::new().name("decision-audit".into()).spawn(work) {
             let inputs = self.inputs.clone();
-            let result = Err(format!("it has no thread: {error}"));
+            let result = Err(format!("cannot start its thread: {error}"));
             self.runtime.spawn(async move {
                 let _ = inputs.send(Input::DecisionAudited { cycle, result }.into()).await;
             });
@@ -215,10 +215,10 @@ impl Shell {
 }
 
 /// The message of a panic.
-fn said(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-    format!("it panicked: {}", text.unwrap_or("without a word"))
+    format!("it panicked: {}", text.unwrap_or("no message"))
 }
 
 async fn sleep_until(at: Option<std::time::Instant>) {
@@ -229,9 +229,9 @@ async fn sleep_until(at: Option<std::time::Instant>) {
 }
 
 /// Unpredictable random numbers from the operating system.
-pub(super) struct OsChance(u64);
+pub(super) struct OsRng(u64);
 
-impl OsChance {
+impl OsRng {
     /// # Errors
     /// The operating system has no random numbers.
     pub(super) fn new() -> Result<Self, ids::Error> {
@@ -239,7 +239,7 @@ impl OsChance {
     }
 }
 
-impl Chance for OsChance {
+impl Chance for OsRng {
     fn next_u64(&mut self) -> u64 {
         match ids::random_u64() {
             Ok(next) => std::mem::replace(&mut self.0, next),

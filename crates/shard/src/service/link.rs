@@ -10,7 +10,7 @@ use crate::session::Message;
 #[derive(Debug, Clone)]
 pub struct CoordinatorLink {
     pub(super) inputs: mpsc::Sender<Message>,
-    pub(super) news: watch::Sender<bool>,
+    pub(super) report_due: watch::Sender<bool>,
 }
 
 impl CoordinatorLink {
@@ -28,8 +28,8 @@ impl CoordinatorLink {
     }
 
     /// Completes when the shard has something that should not wait for the next interval.
-    pub async fn news(&self) {
+    pub async fn report_due(&self) {
         // We hold the sender, so the channel cannot close.
-        let _ = self.news.subscribe().wait_for(|has_news| *has_news).await;
+        let _ = self.report_due.subscribe().wait_for(|is_due| *is_due).await;
     }
 }

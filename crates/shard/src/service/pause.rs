@@ -16,7 +16,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const COMPLAINT_PAUSE: Duration = Duration::from_secs(60);
 
 /// Tells the core when the file appears or disappears. It checks after every cycle and twice a second.
-pub(super) struct Watch {
+pub(super) struct Poller {
     path: PathBuf,
     /// Whether `--actuation-paused` is set.
     flag: bool,
@@ -26,7 +26,7 @@ pub(super) struct Watch {
     complaints: LogLimit,
 }
 
-impl Watch {
+impl Poller {
     /// Checks once and tells the core, before its first decision.
     pub(super) async fn begin(
         options: &Options,
@@ -41,7 +41,7 @@ impl Watch {
             cycles,
             complaints: LogLimit::every(COMPLAINT_PAUSE),
         };
-        watch.there = watch.look().await;
+        watch.there = watch.check().await;
         watch.tell().await;
         watch
     }
@@ -53,7 +53,7 @@ impl Watch {
                 () = tokio::time::sleep(LOOK_EVERY) => {}
                 Ok(()) = self.cycles.changed() => {}
             }
-            let there = self.look().await;
+            let there = self.check().await;
             if there != self.there {
                 self.there = there;
                 self.tell().await;
@@ -62,13 +62,13 @@ impl Watch {
     }
 
     /// Whether the file exists. On an error, the previous result stands.
-    async fn look(&mut self) -> bool {
+    async fn check(&mut self) -> bool {
         match tokio::fs::try_exists(&self.path).await {
             Ok(there) => there,
             Err(error) => {
                 if let Some(suppressed) = self.complaints.pass() {
                     let path = self.path.display();
-                    tracing::error!(%path, %error, suppressed, "cannot look for the PAUSE file; nothing changes");
+                    tracing::error!(%path, %error, suppressed, "cannot check for the PAUSE file; keeping the current pause state");
                 }
                 self.there
             }
@@ -78,7 +78,7 @@ impl Watch {
     async fn tell(&self) {
         let path = self.path.display();
         if self.there {
-            tracing::warn!(%path, "the PAUSE file is there: actions are decided and not executed");
+            tracing::warn!(%path, "the PAUSE file exists: actions are decided and not executed until it is deleted");
         } else {
             tracing::debug!(%path, "no PAUSE file");
         }

@@ -50,15 +50,15 @@ impl Running {
             () = self.stop.cancelled() => None,
             _ = &mut decided => Some(Failure::Decisions),
             result = &mut serving => Some(Failure::Listener(match result {
-                Ok(Ok(_)) => "nobody asked it to".into(),
+                Ok(Ok(_)) => "no shutdown was requested".into(),
                 Ok(Err(error)) => error.to_string(),
                 Err(error) => error.to_string(),
             })),
             Some(by) = superseded.recv() => Some(Failure::Superseded(by)),
         };
         match &failure {
-            None => tracing::info!("the shard stops"),
-            Some(failure) => tracing::error!(%failure, "the shard ends"),
+            None => tracing::info!("shard is shutting down"),
+            Some(failure) => tracing::error!(%failure, "shard is shutting down after a failure"),
         }
         if !matches!(failure, Some(Failure::Decisions)) {
             // Stop new work. The wait for room in the queue counts against the grace for outstanding calls.
@@ -71,7 +71,8 @@ impl Running {
                 let calls = self.mutations.len();
                 tracing::warn!(
                     calls,
-                    "provider calls are still in flight; their machines settle after the next start"
+                    "provider calls are still in flight at shutdown; their machines are reconciled after \
+                     the next start"
                 );
             }
         }

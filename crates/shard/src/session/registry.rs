@@ -92,7 +92,8 @@ impl Sessions {
         // An operator that replaces its own session adds none.
         if table.newest.len() >= MAX_SESSIONS && !table.newest.contains_key(cluster) {
             return Err(Status::resource_exhausted(format!(
-                "{MAX_SESSIONS} sessions are open, more than that need another shard; try again later"
+                "this shard has reached its limit of {MAX_SESSIONS} sessions; connect the cluster to \
+                 another shard, or try again later"
             )));
         }
         table.last += 1;
@@ -168,7 +169,7 @@ impl Sessions {
             let depth = open.outbox.depth();
             if depth != Depth::default() && open.outbox.stuck_for(now) >= unread_timeout {
                 let seconds = unread_timeout.as_secs();
-                tracing::warn!(cluster = %open.cluster, seconds, "operator does not read; its session ends");
+                tracing::warn!(cluster = %open.cluster, seconds, "closing the session because the operator is not reading it; check the operator's health");
                 open.end(Status::resource_exhausted(format!(
                     "nothing was read from the session for {seconds} s"
                 )));

@@ -92,7 +92,7 @@ impl Mailbox {
                     "a roll-up names another cluster than its session; it is refused"
                 );
             }
-            let update = through_gate(&mut ingest, rollup, cluster.clone(), &budget).await;
+            let update = validate(&mut ingest, rollup, cluster.clone(), &budget).await;
             if let Ok(Update { whole, changed, removed, report, .. }) = &update {
                 let before = std::mem::replace(&mut last_report, report.clone());
                 let same_report = before.as_ref().map(Arc::as_ptr) == report.as_ref().map(Arc::as_ptr);
@@ -109,7 +109,7 @@ impl Mailbox {
 }
 
 /// Waits for a share of the decode budget, then validates and compares on a blocking thread.
-async fn through_gate(
+async fn validate(
     ingest: &mut Ingest,
     message: Bytes,
     cluster: ClusterId,

@@ -89,7 +89,7 @@ fn drill08_list_returns_empty() {
     assert_eq!(world.core.machines().count(), 60);
     assert_eq!(world.metric("removals_quarantined"), 60.0);
     assert_eq!(world.model.calls, []);
-    let logged = shell_logs::with(&["ERROR", "the provider lacks many machines", "missing=60 inventory=60"]);
+    let logged = shell_logs::with(&["ERROR", "many machines are missing", "missing=60 inventory=60"]);
     assert!(!logged.is_empty(), "the quarantine is an error in the log");
     world.lists = Lists::Truth;
     world.seconds(10);

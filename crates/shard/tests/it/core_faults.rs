@@ -152,7 +152,7 @@ fn decided_machines_that_nobody_asked_for_have_a_note() {
     world.disconnect("a");
     world.handle(Input::Paused(false));
     world.seconds(10);
-    assert_eq!(causes(&world), [("no session of the cluster".to_owned(), true)]);
+    assert_eq!(causes(&world), [("the cluster's operator is not connected".to_owned(), true)]);
     world.connect("a");
     world.seconds(10);
     assert_eq!((causes(&world), world.count(Configured)), (Vec::new(), 1));
@@ -182,7 +182,7 @@ fn decided_machines_that_nobody_asked_for_have_a_note() {
     world.rollup("a", vec![need(10, 3)]);
     world.seconds(30);
     assert_eq!(world.metric("self_fenced"), 1.0);
-    assert!(causes(&world)[0].0.contains("must be restarted"), "{:?}", causes(&world));
+    assert!(causes(&world)[0].0.contains("restart the shard"), "{:?}", causes(&world));
 }
 
 #[test]

@@ -46,7 +46,7 @@ async fn a_wrong_decision_is_counted_told_kept_and_followed_by_a_right_one() {
         &["ERROR", "differs from a full pass"][..],
         &["ERROR", "differs: machine m-00: not claimed, full pass claimed"],
         &["ERROR", "differs: action on m-00: nothing, full pass Bootstrap audited"],
-        &["ERROR", "state and both answers are kept", folder.to_str().unwrap()],
+        &["ERROR", "saved the state and both decisions", folder.to_str().unwrap()],
     ] {
         assert!(!shell_logs::with(parts).is_empty(), "{parts:?}");
     }

@@ -120,7 +120,7 @@ async fn drill08_list_returns_empty() {
     eventually("its end", async || (drill.metric("removals_quarantined", &[]).await < 0.5).then_some(()))
         .await;
     drill.cycles(2).await;
-    assert!(!shell_logs::with(&["ERROR", "the provider lacks many machines", "inventory=23"]).is_empty());
+    assert!(!shell_logs::with(&["ERROR", "many machines are missing", "inventory=23"]).is_empty());
     assert_eq!(drill.metric("inventory_machines", &[]).await.round(), 23.0);
     assert_eq!((drill.calls(Method::Configure), drill.calls(Method::Drain)), (2, 0));
     drill.over().await;

@@ -83,7 +83,7 @@ async fn an_assignment_survives_a_restart_and_a_corrupt_file_stops_the_start() {
     let assignment = Some(AssignmentSet { revision: 3, domains, ..Default::default() });
     let answer = ReportAck { coordinator_term: 1, acknowledged: true, assignment, ..Default::default() };
     link.answer(link.report().await.unwrap().cycle, answer).await;
-    link.news().await;
+    link.report_due().await;
     eventually("the revision", async || link.report().await.filter(|report| report.assignment_revision == 3))
         .await;
     stop(shard).await;

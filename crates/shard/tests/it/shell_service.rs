@@ -80,7 +80,7 @@ async fn what_keeps_a_shard_from_starting_is_said() {
     let mut bad = good.clone();
     bad.control.reclaim_cap_fraction = 1.5;
     let error = Shard::start(bad).await.unwrap_err();
-    assert_eq!(error.to_string(), "--reclaim-cap-fraction is 1.5: it takes 0 (no cap) to 1");
+    assert_eq!(error.to_string(), "--reclaim-cap-fraction is 1.5: give a number from 0 (no cap) to 1");
 
     let mut bad = good.clone();
     bad.provider_addr = "provider".into();

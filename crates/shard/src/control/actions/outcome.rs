@@ -74,14 +74,17 @@ impl OutcomeHandler<'_> {
             Err(CallError::Denied(_)) => Some(self.provider.breaker.trip(now)),
             Ok(_) | Err(_) => {
                 if self.provider.breaker.answered() {
-                    info!("the provider answers again");
+                    info!("the provider answers again; lifecycle calls resume");
                     self.effects.needs_cycle = true;
                 }
                 None
             }
         };
         if let Some(until) = opened {
-            error!("no lifecycle calls until the provider is probed again");
+            error!(
+                "provider circuit breaker is open: lifecycle calls are suspended until a probe succeeds. \
+                 Check that the provider is reachable and accepts this shard's credentials"
+            );
             self.effects.timers.set(until, Timer::Wake);
         }
     }
@@ -165,7 +168,8 @@ impl OutcomeHandler<'_> {
         let state = machine.state;
         let during = operation.state();
         if state != during && during.target() != Some(state) && state != MachineState::Failed {
-            return structural(format!("machine.state: {state} has nothing to do with a {operation:?}"));
+            let call = operation.name();
+            return structural(format!("machine.state: {state} is not a valid result of {call}"));
         }
         if let Some(owner) = other_owner(&machine) {
             return structural(format!("machine.shard_metadata: shard {owner} has bound this machine"));
@@ -174,7 +178,7 @@ impl OutcomeHandler<'_> {
         let named = machine.cluster.is_some()
             && (state.is_bound() || (state == MachineState::Failed && ours.is_some()));
         if named && machine.cluster != ours {
-            return structural("machine.cluster: another one than asked for".to_owned());
+            return structural("machine.cluster: differs from the cluster in the request".to_owned());
         }
         Ok(machine)
     }
@@ -216,7 +220,8 @@ impl OutcomeHandler<'_> {
                 return RollbackHandler!(self).undo(now, id);
             }
             CallError::Denied(_) => {
-                error!(machine = %id, "the provider does not let us in: {detail}");
+                error!(machine = %id, "the provider denied access: {detail}; check this shard's client certificate and the \
+                     provider's access rules");
                 return RollbackHandler!(self).undo(now, id);
             }
             CallError::Exhausted(_) if operation == Operation::Create => {
@@ -234,12 +239,14 @@ impl OutcomeHandler<'_> {
     /// Handles a fenced call: a process with a newer token has the machine, or the provider misuses the
     /// status code.
     fn on_fenced(&mut self, now: UnixNanos, id: &MachineId) {
-        error!(machine = %id, "fenced: the provider has seen a newer token than ours{}", self.ctx.fencing_hint());
+        error!(machine = %id, "call fenced: the provider has seen a newer fencing token. Check for another process with \
+             this --id{}", self.ctx.fencing_hint());
         let failures_in_a_row = self.inventory.get(id).map_or(0, |record| record.extra().failures_in_a_row);
         MachineUpdater!(self).cool_down(now, id, failures_in_a_row, now.after(FENCED_COOLDOWN));
         if self.provider.fence.fenced(id) {
             error!(
-                "three machines in a row fenced us: nothing is executed any more until a restart{}",
+                "calls on three machines in a row were fenced: this shard executes no action until it is \
+                 restarted{}",
                 self.ctx.fencing_hint()
             );
             self.ctx.metrics.self_fenced.set(1);

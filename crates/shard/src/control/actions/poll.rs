@@ -99,7 +99,9 @@ impl PollHandler<'_> {
                 self.reconcile.on_not_found(self.ctx, now, id)
             }
             // The machine was just listed. If it is gone, the next List will lack it too.
-            Err(error) => warn!(machine = %id, %error, "a Get failed; the next List asks again"),
+            Err(error) => {
+                warn!(machine = %id, %error, "cannot read the machine from the provider; retrying after the next List")
+            }
         }
     }
 

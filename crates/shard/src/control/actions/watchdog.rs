@@ -57,7 +57,7 @@ impl Watchdog<'_> {
         let gives_up = lasted >= timeout.saturating_mul(3);
         warn!(
             machine = %id, %state, seconds = lasted.as_secs(), operation_id, withheld = gives_up,
-            "a transition does not end"
+            "machine is stuck in a transition; look up the operation in the provider's log"
         );
         if !record.extra().stuck || (gives_up && !record.extra().withheld) {
             MachineUpdater!(self).change(now, id, |record| {

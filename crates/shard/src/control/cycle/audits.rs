@@ -67,7 +67,7 @@ impl DecisionAuditor<'_> {
             Ok(divergence) => divergence,
             Err(reason) => {
                 self.ctx.metrics.decision_audits_failed.inc();
-                error!(cycle, "a decision audit ended without an answer: {reason}; another one follows");
+                error!(cycle, "decision audit failed: {reason}; the next audit runs as scheduled");
                 return;
             }
         };
@@ -77,18 +77,22 @@ impl DecisionAuditor<'_> {
         error!(
             cycle,
             rows,
-            "a decision differs from a full pass over the same state: a defect of this program; what was decided wrongly \
-             has been executed; the next decision looks at everything"
+            "a decision differs from a full pass over the same state. This is a bug in BigFleet: the \
+             wrong actions may have been executed, and the next decision is a full pass"
         );
         for row in first {
-            error!(cycle, "differs: {row}");
+            error!(cycle, "decision audit difference: {row}");
         }
         match kept {
             Some(Ok(path)) => {
-                error!(cycle, path = %path.display(), "state and both answers are kept; report them")
+                error!(cycle, path = %path.display(), "saved the state and both decisions; attach this directory to a bug report")
             }
             Some(Err(reason)) => {
-                error!(cycle, "state and answers are lost: {reason}; make room in --data-dir");
+                error!(
+                    cycle,
+                    "cannot save the state and decisions of the audit: {reason}; check the free space in \
+                     --data-dir"
+                );
             }
             None => {}
         }

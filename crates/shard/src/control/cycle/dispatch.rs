@@ -121,7 +121,7 @@ impl Dispatcher<'_> {
                     kind = action.kind.name(), machine = %action.machine,
                     cluster = action.cluster.as_ref().map_or("", |cluster| cluster.as_str()),
                     reason = action.kind.reason(), grace_seconds = action.grace.as_secs(),
-                    "dry run: would do this"
+                    "dry run: action not executed"
                 );
                 ActionRecorder!(self).write_audit_record(&work, "dryrun", "", "");
             }

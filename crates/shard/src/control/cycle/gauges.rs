@@ -67,14 +67,19 @@ impl GaugePublisher<'_> {
             let fingerprint = |entry: &ProfileDeficit| entry.need.profile.fingerprint().to_string();
             let top: Vec<String> = report.iter().take(3).map(fingerprint).collect();
             let lasting = report.iter().filter(|entry| entry.is_escalated()).count();
-            warn!(shortfalls, lasting, profiles = top.join(" "), "demand that nothing here can meet");
+            warn!(
+                shortfalls,
+                lasting,
+                profiles = top.join(" "),
+                "this shard cannot meet some demand; run `bigfleet ctl needs` for the reasons"
+            );
         }
         if self.engine.decided().demand_rows() > 1_000_000
             && self.effects.log_limiter.allows("rows", now, MINUTE)
         {
             warn!(
                 rows = self.engine.decided().demand_rows(),
-                "more than a million rows of demand in one shard"
+                "this shard has more than a million rows of demand; move some clusters to another shard"
             );
         }
     }

@@ -104,7 +104,7 @@ impl LoanReviewer<'_> {
             }
         }
         if !returned.is_empty() {
-            info!(machines = returned.len(), "giving back borrowed machines that are not used");
+            info!(machines = returned.len(), "returning unused borrowed machines to their shards");
         }
         useless.iter().for_each(|machine| self.ownership.reporting.note_returned_unused(now, machine));
         (self.ownership.loans.unused_since, self.ownership.loans.reviewed) = (unused_since, Some(now));

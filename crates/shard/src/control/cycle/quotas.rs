@@ -39,7 +39,10 @@ impl QuotaReviewer<'_> {
             if usage.room() == 0 && usage.withheld.is_none() {
                 warn!(
                     provider,
-                    region, limit, "the quota is used up; no more elastic machines are bought there"
+                    region,
+                    limit,
+                    "the quota is used up; no more elastic machines are bought in this region. Raise \
+                         it with `bigfleet ctl set-quota`"
                 );
                 usage.withheld = Some(usage.obstacle(now, "is used up"));
                 quotas.is_stale = true;

@@ -44,7 +44,8 @@ impl CoordinatorHandler<'_> {
         if !answer.acknowledged {
             if self.effects.log_limiter.allows("report refused", now, MINUTE) {
                 error!(
-                    "the coordinator refuses our reports: a newer process runs with this --id; stop one of the two"
+                    "the coordinator refuses this shard's reports: a newer process runs with this --id; \
+                     stop one of the two"
                 );
             }
             return;

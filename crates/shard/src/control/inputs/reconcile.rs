@@ -58,7 +58,7 @@ impl ListHandler<'_> {
                     .min(self.ctx.config.cycle_interval);
                 // The next List is a full one, because a provider that restarts may have lost its revisions.
                 (self.reconcile.lists.at, self.reconcile.lists.full_at) = (Some(now.after(pause)), now);
-                warn!(%error, ready = self.reconcile.is_ready(), "the provider's List failed; the last known inventory stays");
+                warn!(%error, ready = self.reconcile.is_ready(), "the provider's List failed; keeping the last known inventory and retrying");
                 return;
             }
         };

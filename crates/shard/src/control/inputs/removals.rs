@@ -68,7 +68,7 @@ impl RemovalHandler<'_> {
         let held = removals.held.as_ref().map_or(0, |held| held.missing.len());
         self.ctx.metrics.removals_quarantined.set(i64::try_from(held).unwrap_or(i64::MAX));
         for id in &gone {
-            warn!(machine = %id, "the provider no longer has this machine; removed");
+            warn!(machine = %id, "the provider no longer has this machine; removed it from the inventory");
             if self.reconcile.removals.unknown.remove(id).is_some() && known.contains(id) {
                 self.reconcile.removals.denied.insert(id.clone(), now);
             }

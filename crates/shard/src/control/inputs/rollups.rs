@@ -50,7 +50,7 @@ impl RollupHandler<'_> {
         let Some(cluster) = self.sessions.cluster_of(session).cloned() else { return };
         match rows {
             Err(reason) => {
-                error!(%cluster, "roll-up refused: {reason}; the demand before stays in force");
+                error!(%cluster, "roll-up refused: {reason}; keeping the cluster's previous demand");
                 let label = if self.demand.series.admit(&cluster, &self.ctx.metrics) {
                     cluster.as_str()
                 } else {
@@ -64,7 +64,8 @@ impl RollupHandler<'_> {
                 let demand = self.demand.clusters.entry(cluster.clone()).or_default();
                 let number = change.number;
                 if !demand.rows.offer(position, change) {
-                    error!(%cluster, number, "a roll-up builds on one that never came; the session ends, a whole one follows");
+                    error!(%cluster, number, "a roll-up depends on one that was not received; closing the session so that the \
+                         operator sends its full demand");
                     self.effects.outputs.push_back(Output::Close { session, reason: CloseReason::OutOfStep });
                     return;
                 }
@@ -108,13 +109,14 @@ impl RollupHandler<'_> {
         let (accept, has_reported) = match result {
             GuardResult::Accept => (true, true),
             GuardResult::Confirmed => {
-                warn!(%cluster, rows, "a suspiciously small roll-up was confirmed; taken over");
+                warn!(%cluster, rows, "a sharp drop in demand was confirmed by repeated roll-ups and is now applied");
                 (true, true)
             }
             GuardResult::Hold { has_reported } => {
                 warn!(
                     %cluster, rows, held = demand.guard.held(), configured,
-                    "a suspiciously small roll-up is held; the demand before stays in force"
+                    "roll-up held because demand dropped sharply; keeping the previous demand until \
+                     later roll-ups confirm the drop"
                 );
                 (false, has_reported)
             }
@@ -152,7 +154,11 @@ impl RollupHandler<'_> {
             }
             ProtectionHandler!(self).set_reporting(now, cluster, true);
         }
-        let held = if accept { String::new() } else { "held: far less than before".to_owned() };
+        let held = if accept {
+            String::new()
+        } else {
+            "held: demand dropped sharply and must be confirmed by later roll-ups".to_owned()
+        };
         AckSender!(self).acknowledge(session, "rollup", timestamp, held);
     }
 }

@@ -46,7 +46,7 @@ impl SessionHandler<'_> {
         let before = self.sessions.install(now, session, cluster);
         let event = if before.is_some() { "replaced" } else { "installed" };
         self.ctx.metrics.session_lifecycle.get_or_create(&[("event", event)]).inc();
-        info!(%cluster, event, "session");
+        info!(%cluster, event, "operator session opened");
         // This must precede any message caused by the end of the previous session.
         AckSender!(self).acknowledge(session, "hello", 0, String::new());
         if let Some((before, opened)) = before {
@@ -90,7 +90,7 @@ impl SessionHandler<'_> {
         let Some((cluster, opened)) = self.sessions.uninstall(now, session) else { return };
         self.ctx.metrics.session_lifecycle.get_or_create(&[("event", "removed")]).inc();
         self.ctx.metrics.active_sessions.dec();
-        info!(%cluster, event = "removed", "session");
+        info!(%cluster, event = "removed", "operator session closed");
         self.on_operator_gone(now, &cluster, opened, "session closed");
     }
 

@@ -34,7 +34,7 @@ impl FailureHandler<'_> {
         cause: &str,
     ) {
         let holds_host = self.inventory.machine(id).is_some_and(|machine| machine.host.is_some());
-        warn!(machine = %id, operation = %in_flight.operation.name(), holds_host, cause, "an accepted operation failed");
+        warn!(machine = %id, operation = %in_flight.operation.name(), holds_host, cause, "an operation failed after the provider accepted it");
         if let Some(work) = &in_flight.work {
             ActionRecorder!(self).write_audit_record(work, "failed", cause, &in_flight.operation_id);
         }
@@ -123,7 +123,8 @@ impl FailureHandler<'_> {
         let Some(record) = self.inventory.get(id) else { return };
         let class = record.offering();
         if let Some(until) = self.restrictions.cooldowns.out_of_stock(&record.machine, now) {
-            warn!(instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), "out of stock");
+            warn!(instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), "offering is out of stock at the provider; using other offerings and retrying it with \
+                 back-off");
             EngineSync!(self).refresh_offering(now, &class);
             self.effects.timers.set(until, Timer::StockOut(class));
         }
@@ -136,7 +137,8 @@ impl FailureHandler<'_> {
         if self.restrictions.cooldowns.mark_unsupported(operation, capacity) {
             warn!(
                 operation = %operation.name(), capacity_type = capacity.name(),
-                "the provider does not implement this operation; not tried again until a restart"
+                "the provider does not implement this operation for this capacity type; it is not tried \
+                 again until the shard restarts"
             );
             EngineSync!(self).refresh_where(now, |record| record.machine.capacity_type == capacity);
         }
@@ -156,7 +158,8 @@ impl FailureHandler<'_> {
         if self.restrictions.shapes.len() > known {
             warn!(
                 instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), %promised, %delivered,
-                "hosts of this class offer less than their slots promise; its slots now count for the smallest host"
+                "a host has less capacity than the provider advertised; planning this offering with the \
+                 smallest size seen. Correct its allocatable resources at the provider"
             );
             self.ctx.metrics.over_advertised_shapes.inc();
         }

@@ -99,7 +99,7 @@ impl Observer<'_> {
         warn!(
             machine = id.map_or("", MachineId::as_str),
             reason = refused.reason,
-            "provider record refused: {}; the last good one stays",
+            "provider record refused: {}; keeping the machine's last valid record",
             refused.message
         );
     }
@@ -122,7 +122,8 @@ impl Observer<'_> {
                 machine = %after.id, from = %before.state, to = %after.state,
                 cluster = after.cluster.as_ref().map_or("", ClusterId::as_str),
                 last_error = %after.last_error,
-                "the provider moved a machine on its own; adopted"
+                "the provider changed a machine's state without a request from this shard; using the \
+                 provider's state"
             );
         }
     }
@@ -213,7 +214,8 @@ impl Observer<'_> {
 fn no_cluster() -> Refused {
     Refused {
         reason: "structural",
-        message: "cluster: must not be empty on a CONFIGURING machine that we are not configuring".to_owned(),
+        message: "cluster: must not be empty on a CONFIGURING machine that this shard is not configuring"
+            .to_owned(),
     }
 }
 

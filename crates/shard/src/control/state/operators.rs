@@ -32,7 +32,7 @@ impl Operators {
         cluster: &ClusterId,
     ) -> Option<Obstacle> {
         if sessions.lacks_operator(ctx, cluster) {
-            Some(Obstacle::new(Cause::NoSession, "no session of the cluster", now))
+            Some(Obstacle::new(Cause::NoSession, "the cluster's operator is not connected", now))
         } else if !ctx.config.local_bootstrap && self.bootstraps.is_silent(cluster) {
             Some(Obstacle::new(Cause::OperatorSilent, "the operator does not answer bootstrap requests", now))
         } else {

@@ -38,7 +38,7 @@ impl Provider {
             Some(Obstacle::new(Cause::DryRun, "dry run", now))
         } else if self.fence.is_latched() {
             let message = format!(
-                "the provider takes this shard for an older one; it must be restarted{}",
+                "the provider has fenced this shard as an outdated process; restart the shard{}",
                 ctx.fencing_hint()
             );
             Some(Obstacle::new(Cause::Fenced, message, now))

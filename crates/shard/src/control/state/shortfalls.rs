@@ -8,6 +8,7 @@ use std::time::Duration;
 use bigfleet_engine::{Shortfall, UnmetReason};
 use bigfleet_types::{ClusterId, Fingerprint, Need, NeedKey, Resources, UnixNanos, is_extended};
 
+use crate::cause::reason_label;
 use crate::control::state::inventory::Inventory;
 use crate::control::state::results::open_verdicts::OpenVerdicts;
 use crate::convert::count;
@@ -210,15 +211,5 @@ impl ShortfallTracker {
             let unmet = open.iter().filter(|v| !v.satisfied && v.reason == reason).count();
             metrics.unmet_needs.get_or_create(&[("reason", reason_label(reason))]).set(count(unmet));
         }
-    }
-}
-
-fn reason_label(reason: UnmetReason) -> &'static str {
-    match reason {
-        UnmetReason::Unspecified => "unspecified",
-        UnmetReason::PriorityStarved => "priority_starved",
-        UnmetReason::NoMatchingSupply => "no_matching_supply",
-        UnmetReason::TopologyUnsatisfiable => "topology_unsatisfiable",
-        UnmetReason::PreemptionExhausted => "preemption_exhausted",
     }
 }

@@ -80,14 +80,19 @@ impl Removals {
         held.lists += u32::from(!is_delta);
         let (missing, lists) = (held.missing.len(), held.lists);
         if lists >= GUARD_LISTS {
-            warn!(missing, "{GUARD_LISTS} full Lists in a row lack these machines; they are removed");
+            warn!(
+                missing,
+                "machines are missing from {GUARD_LISTS} full Lists in a row; removing them from the \
+                 inventory"
+            );
             return held.missing;
         }
         error!(
             missing,
             inventory,
             lists,
-            "the provider lacks many machines; they stay until {GUARD_LISTS} full Lists in a row agree"
+            "many machines are missing from the provider's List; keeping them until {GUARD_LISTS} full \
+             Lists in a row agree. Check the provider"
         );
         self.held = Some(held);
         BTreeSet::new()
