@@ -259,7 +259,10 @@ impl Writer {
         self.open();
         if let Err(error) = rotated {
             let path = self.path.display();
-            tracing::error!(%path, %error, "cannot rotate the audit log; it keeps growing until the next attempt");
+            tracing::error!(
+                %path, %error,
+                "cannot rotate the audit log; it keeps growing until the next attempt"
+            );
             self.size = Some(0);
         }
     }
@@ -284,7 +287,10 @@ impl Writer {
     fn complain(&mut self, error: &io::Error) {
         if let Some(suppressed) = self.error_log.pass() {
             let path = self.path.display();
-            tracing::error!(%path, %error, suppressed, "cannot write the audit log; records are lost and counted");
+            tracing::error!(
+                %path, %error, suppressed,
+                "cannot write the audit log; records are lost and counted"
+            );
         }
     }
 }

@@ -1,10 +1,13 @@
-//! The control core: reconciliation, execution, sessions and the decision cycle of one shard, without any I/O.
+//! The control core: reconciliation, execution, sessions and the decision cycle of one shard, without any
+//! I/O.
 //!
-//! Pass inputs to [`Control::handle`], call [`Control::poll`] after each batch of inputs and at [`Control::next_wake`],
-//! and execute what [`Control::drain_outputs`] returns. The same calls always produce the same outputs.
+//! Pass inputs to [`Control::handle`], call [`Control::poll`] after each batch of inputs and at
+//! [`Control::next_wake`], and execute what [`Control::drain_outputs`] returns. The same calls always produce
+//! the same outputs.
 //!
-//! [`Control`] owns the state and lends parts of it to handlers. The layers, each of which uses only those before it, are
-//! `state`, `effects`, `machines`, `actions`, `inputs`, `cycle` and `inspect`. See `docs/shard-internals.md`.
+//! [`Control`] owns the state and lends parts of it to handlers. The layers, each of which uses only those
+//! before it, are `state`, `effects`, `machines`, `actions`, `inputs`, `cycle` and `inspect`. See
+//! `docs/shard-internals.md`.
 
 mod actions;
 mod api;

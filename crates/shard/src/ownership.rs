@@ -25,8 +25,8 @@ pub(crate) use transfers::{Lending, LentMachine, Stage};
 pub struct Settings {
     /// The shard's id. [`crate::service::Shard`] takes it from its options.
     pub id: ShardId,
-    /// The provider's address; only shards with the same one exchange machines. [`crate::service::Shard`] takes it from its
-    /// options.
+    /// The provider's address; only shards with the same one exchange machines. [`crate::service::Shard`]
+    /// takes it from its options.
     pub provider_addr: String,
     /// Where others reach this shard. If it is empty, [`crate::service::Shard`] uses its listen address.
     pub advertise_addr: String,

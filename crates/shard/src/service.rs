@@ -308,8 +308,8 @@ impl Handle {
         }
     }
 
-    /// Asks the shard to stop: no new work, up to 10 s for provider calls in flight, then sessions end. Changes no
-    /// machine.
+    /// Asks the shard to stop: no new work, up to 10 s for provider calls in flight, then sessions end.
+    /// Changes no machine.
     pub fn shutdown(&self) {
         self.stop.cancel();
     }

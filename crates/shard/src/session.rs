@@ -1,7 +1,7 @@
 //! Operator streams: `Shard.Session`.
 //!
-//! A task per stream reads and only routes; a second one takes its roll-ups through validation, the newest first. What
-//! the shard says waits in the stream's [`Outbox`], from which the transport pulls.
+//! A task per stream reads and only routes; a second one takes its roll-ups through validation, the newest
+//! first. What the shard says waits in the stream's [`Outbox`], from which the transport pulls.
 //!
 //! | End of a stream | Status |
 //! |---|---|
@@ -268,7 +268,10 @@ impl Reader<'_> {
     /// Logs once per session, so that a peer cannot flood the log.
     fn warn(&mut self, ignored: &'static str) {
         if !std::mem::replace(&mut self.warned, true) {
-            tracing::warn!(cluster = %self.cluster, ignored, "ignored a frame; further ones are ignored silently");
+            tracing::warn!(
+                cluster = %self.cluster, ignored,
+                "ignored a frame; further ones are ignored silently"
+            );
         }
     }
 }

@@ -7,8 +7,8 @@ use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::{CapacityType, MachineState};
 use serde::{Deserialize, Serialize};
 
-/// One line. Every field from `action_id` on is left out where it does not apply, and is absent in the logs of
-/// earlier versions.
+/// One line. Every field from `action_id` on is left out where it does not apply, and is absent in the logs
+/// of earlier versions.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

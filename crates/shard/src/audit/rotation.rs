@@ -14,8 +14,8 @@ pub fn rotated_path(path: &Path, generation: u32) -> PathBuf {
     name.into()
 }
 
-/// The size of a regular file. `None` for anything else: a pipe, a device or a link such as `/dev/stdout` must not be
-/// renamed.
+/// The size of a regular file. `None` for anything else: a pipe, a device or a link such as `/dev/stdout`
+/// must not be renamed.
 pub(super) fn regular_size(path: &Path) -> Option<u64> {
     std::fs::symlink_metadata(path).ok().filter(std::fs::Metadata::is_file).map(|metadata| metadata.len())
 }

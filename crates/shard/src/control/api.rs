@@ -1,4 +1,5 @@
-//! The entry points of [`Control`] outside the event loop: builders, getters, inspection, ownership and the coordinator.
+//! The entry points of [`Control`] outside the event loop: builders, getters, inspection, ownership and the
+//! coordinator.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -235,7 +236,8 @@ impl Control {
         Exporter!(self).export_slice(now)
     }
 
-    /// The machines, demand and policy that the next decision would see. Takes time in proportion to the fleet.
+    /// The machines, demand and policy that the next decision would see. Takes time in proportion to the
+    /// fleet.
     #[must_use]
     pub fn export(&mut self, now: UnixNanos) -> State {
         Exporter!(self).export(now)

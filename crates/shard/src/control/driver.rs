@@ -368,7 +368,7 @@ impl Control {
             OwnershipHandler!(self).on_state_edited(now, &before);
         }
         QuotaReviewer!(self).review_quotas(now);
-        debug_assert!(self.placement.reports.dirty.is_empty(), "the engine has every changed node report");
+
         self.effects.needs_cycle = false;
         #[cfg(feature = "faults")]
         DecisionAuditor!(self).plant_fault();

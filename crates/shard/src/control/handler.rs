@@ -2,9 +2,10 @@
 
 /// Declares a handler struct, and a macro of the same name that builds one.
 ///
-/// Fields under `reads` are shared references and those under `writes` are mutable. `SomeHandler!(self)` borrows each from
-/// the field of the same name in `self`, which is `Control` or another handler. A handler can therefore call only handlers
-/// whose state it has borrowed itself, and the compiler reports a field that is not used.
+/// Fields under `reads` are shared references and those under `writes` are mutable. `SomeHandler!(self)`
+/// borrows each from the field of the same name in `self`, which is `Control` or another handler. A handler
+/// can therefore call only handlers whose state it has borrowed itself, and the compiler reports a field that
+/// is not used.
 macro_rules! handler {
     (
         $(#[$doc:meta])*

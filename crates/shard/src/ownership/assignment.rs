@@ -52,7 +52,8 @@ pub(crate) struct Slice {
 }
 
 impl Slice {
-    /// `region` is from [`quota_region`]. A shard has one provider, so the provider's name need not match anything.
+    /// `region` is from [`quota_region`]. A shard has one provider, so the provider's name need not match
+    /// anything.
     pub(crate) fn covers(&self, region: &str) -> bool {
         region.is_empty() || region == self.region
     }
@@ -62,7 +63,8 @@ impl Slice {
     }
 }
 
-/// The region whose quota a machine counts against; empty if it has no region label. `None`: it is not elastic.
+/// The region whose quota a machine counts against; empty if it has no region label. `None`: it is not
+/// elastic.
 pub(crate) fn quota_region(machine: &Machine) -> Option<&str> {
     let is_elastic = matches!(machine.capacity_type, CapacityType::OnDemand | CapacityType::Spot);
     is_elastic.then(|| machine.attribute(keys::REGION).unwrap_or(""))

@@ -1,7 +1,8 @@
 //! Machines that this shard has lent to other shards or borrowed from them.
 //!
-//! Both sides keep a transfer for as long as the borrower holds any of its machines. The borrower's list only shrinks, and the
-//! lender takes back only what that list lacks, so an outdated view never gives a machine two owners.
+//! Both sides keep a transfer for as long as the borrower holds any of its machines. The borrower's list only
+//! shrinks, and the lender takes back only what that list lacks, so an outdated view never gives a machine
+//! two owners.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +28,8 @@ pub(crate) enum Stage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LentMachine {
-    /// Key and value of its domain. `None`: it is drained only to go back to the shard that it was borrowed from.
+    /// Key and value of its domain. `None`: it is drained only to go back to the shard that it was borrowed
+    /// from.
     pub(crate) domain: Option<(String, String)>,
     /// The region whose quota it counts against, if any.
     pub(crate) quota_region: Option<String>,

@@ -12,8 +12,8 @@ use tonic::{GrpcMethod, Request, Response, Status};
 
 const PATH: &str = "/bigfleet.v1alpha1.CapacityProvider/List";
 
-/// Whether the provider says that it sent all machines. The provider kit does so when it cannot use a revision; other
-/// providers say nothing.
+/// Whether the provider says that it sent all machines. The provider kit does so when it cannot use a
+/// revision; other providers say nothing.
 pub(super) fn says_full(metadata: &MetadataMap) -> bool {
     metadata.get("bigfleet-list").is_some_and(|kind| kind == "full")
 }

@@ -30,8 +30,8 @@ pub(super) fn classify(status: &Status) -> CallError {
     }
 }
 
-/// The code and what was said, with the cause that the transport hides behind "transport error", cut to a bounded
-/// length.
+/// The code and what was said, with the cause that the transport hides behind "transport error", cut to a
+/// bounded length.
 pub(super) fn message(status: &Status) -> String {
     let mut text = format!("{}: {}", code_label(status.code()), status.message());
     let mut cause = status.source();

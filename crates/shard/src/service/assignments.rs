@@ -11,8 +11,8 @@ pub(super) fn path(data_dir: &Path) -> PathBuf {
     data_dir.join("assignments.json")
 }
 
-/// Starts the core's ownership from the file, if there is one. A file that cannot be used stops the start and stays as it
-/// is, because a shard that guessed could act on the machines of another.
+/// Starts the core's ownership from the file, if there is one. A file that cannot be used stops the start and
+/// stays as it is, because a shard that guessed could act on the machines of another.
 pub(super) fn load(core: &mut Control, data_dir: &Path, settings: Settings) -> Result<(), Invalid> {
     let path = path(data_dir);
     let refuse = |reason: String, problem| {

@@ -183,7 +183,10 @@ impl Shell {
                 let (epoch, superseded) = (self.epoch.clone(), self.superseded.clone());
                 self.runtime.spawn_blocking(move || match epoch.check() {
                     Ok(None) => {}
-                    Ok(Some(error)) => tracing::error!(%error, "cannot read the epoch file to check for a newer process of this shard"),
+                    Ok(Some(error)) => tracing::error!(
+                        %error,
+                        "cannot read the epoch file to check for a newer process of this shard"
+                    ),
                     // The channel has room for one report, which is enough.
                     Err(by) => drop(superseded.try_send(by)),
                 });

@@ -68,7 +68,10 @@ impl Poller {
             Err(error) => {
                 if let Some(suppressed) = self.complaints.pass() {
                     let path = self.path.display();
-                    tracing::error!(%path, %error, suppressed, "cannot check for the PAUSE file; keeping the current pause state");
+                    tracing::error!(
+                        %path, %error, suppressed,
+                        "cannot check for the PAUSE file; keeping the current pause state"
+                    );
                 }
                 self.there
             }
@@ -78,7 +81,10 @@ impl Poller {
     async fn tell(&self) {
         let path = self.path.display();
         if self.there {
-            tracing::warn!(%path, "the PAUSE file exists: actions are decided and not executed until it is deleted");
+            tracing::warn!(
+                %path,
+                "the PAUSE file exists: actions are decided and not executed until it is deleted"
+            );
         } else {
             tracing::debug!(%path, "no PAUSE file");
         }

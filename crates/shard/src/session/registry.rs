@@ -72,8 +72,8 @@ impl Sessions {
         Self(Arc::new(Inner { table: Mutex::default(), metrics }))
     }
 
-    /// Makes the stream behind `outbox` the cluster's session, tells the core, and ends the one before. The token
-    /// is cancelled when somebody else ends the session.
+    /// Makes the stream behind `outbox` the cluster's session, tells the core, and ends the one before. The
+    /// token is cancelled when somebody else ends the session.
     pub(crate) async fn install(
         &self,
         cluster: &ClusterId,
@@ -161,7 +161,8 @@ impl Sessions {
         depth.map_or(0, |depth| depth.fifo + depth.coalescing)
     }
 
-    /// Ends the sessions whose operator has read nothing for `unread_timeout`, and publishes how many frames wait.
+    /// Ends the sessions whose operator has read nothing for `unread_timeout`, and publishes how many frames
+    /// wait.
     pub(crate) fn check(&self, unread_timeout: Duration) {
         let (table, now) = (self.table(), Instant::now());
         let (mut fifo, mut coalescing) = (0, 0);
@@ -169,7 +170,11 @@ impl Sessions {
             let depth = open.outbox.depth();
             if depth != Depth::default() && open.outbox.stuck_for(now) >= unread_timeout {
                 let seconds = unread_timeout.as_secs();
-                tracing::warn!(cluster = %open.cluster, seconds, "closing the session because the operator is not reading it; check the operator's health");
+                tracing::warn!(
+                    cluster = %open.cluster, seconds,
+                    "closing the session because the operator is not reading it; check the operator's \
+                     health"
+                );
                 open.end(Status::resource_exhausted(format!(
                     "nothing was read from the session for {seconds} s"
                 )));
@@ -192,8 +197,8 @@ impl Sessions {
         if let Some(suppressed) = flaps.complaints.pass() {
             tracing::error!(
                 %cluster, suppressed,
-                "sessions of one cluster replace each other: two operators share its id, or a key was copied; each new \
-                 one waits 1 s"
+                "sessions of one cluster replace each other: two operators share its id, or a key was \
+                 copied; each new one waits 1 s"
             );
         }
         true

@@ -176,8 +176,11 @@ impl BootstrapHandler<'_> {
         if let Some(cluster) = cluster
             && let Some(until) = self.operators.bootstraps.silent(&cluster, now)
         {
-            warn!(%cluster, "{SILENT_LIMIT} bootstrap requests in a row got no answer; backing off. Check the \
-                 cluster's operator");
+            warn!(
+                %cluster,
+                "{SILENT_LIMIT} bootstrap requests in a row got no answer; backing off. Check the cluster's \
+                 operator"
+            );
             self.effects.timers.set(until, Timer::Wake);
         }
     }
@@ -188,7 +191,10 @@ impl BootstrapHandler<'_> {
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
         if let Some((cluster, need, _)) = in_flight.work.as_ref().and_then(|work| work.target()) {
             let (cluster, fingerprint) = (cluster.clone(), need.profile.fingerprint());
-            warn!(%cluster, profile = %fingerprint, "the operator cannot bootstrap this profile: {message}; check its bootstrap template");
+            warn!(
+                %cluster, profile = %fingerprint,
+                "the operator cannot bootstrap this profile: {message}; check its bootstrap template"
+            );
             let until = self.operators.bootstraps.refuse(&cluster, fingerprint, now, message);
             self.effects.timers.set(until, Timer::Wake);
         }

@@ -220,8 +220,11 @@ impl OutcomeHandler<'_> {
                 return RollbackHandler!(self).undo(now, id);
             }
             CallError::Denied(_) => {
-                error!(machine = %id, "the provider denied access: {detail}; check this shard's client certificate and the \
-                     provider's access rules");
+                error!(
+                    machine = %id,
+                    "the provider denied access: {detail}; check this shard's client certificate and the \
+                     provider's access rules"
+                );
                 return RollbackHandler!(self).undo(now, id);
             }
             CallError::Exhausted(_) if operation == Operation::Create => {
@@ -239,8 +242,12 @@ impl OutcomeHandler<'_> {
     /// Handles a fenced call: a process with a newer token has the machine, or the provider misuses the
     /// status code.
     fn on_fenced(&mut self, now: UnixNanos, id: &MachineId) {
-        error!(machine = %id, "call fenced: the provider has seen a newer fencing token. Check for another process with \
-             this --id{}", self.ctx.fencing_hint());
+        error!(
+            machine = %id,
+            "call fenced: the provider has seen a newer fencing token. Check for another process with this \
+             --id{}",
+            self.ctx.fencing_hint()
+        );
         let failures_in_a_row = self.inventory.get(id).map_or(0, |record| record.extra().failures_in_a_row);
         MachineUpdater!(self).cool_down(now, id, failures_in_a_row, now.after(FENCED_COOLDOWN));
         if self.provider.fence.fenced(id) {

@@ -1,4 +1,5 @@
-//! Handles responses to Get: polls of machines in transition, and rechecks of machines whose List record looked stale.
+//! Handles responses to Get: polls of machines in transition, and rechecks of machines whose List record
+//! looked stale.
 
 use bigfleet_types::{MachineId, UnixNanos};
 use tracing::warn;
@@ -100,7 +101,10 @@ impl PollHandler<'_> {
             }
             // The machine was just listed. If it is gone, the next List will lack it too.
             Err(error) => {
-                warn!(machine = %id, %error, "cannot read the machine from the provider; retrying after the next List")
+                warn!(
+                    machine = %id, %error,
+                    "cannot read the machine from the provider; retrying after the next List"
+                );
             }
         }
     }

@@ -85,7 +85,10 @@ impl DecisionAuditor<'_> {
         }
         match kept {
             Some(Ok(path)) => {
-                error!(cycle, path = %path.display(), "saved the state and both decisions; attach this directory to a bug report")
+                error!(
+                    cycle, path = %path.display(),
+                    "saved the state and both decisions; attach this directory to a bug report"
+                );
             }
             Some(Err(reason)) => {
                 error!(

@@ -7,6 +7,7 @@ use bigfleet_types::{ClusterId, UnixNanos};
 use tracing::warn;
 
 use crate::control::handler::handler;
+use crate::control::state::placement::reports::binding;
 use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Placement};
 use crate::metrics::NODE_USES;
 
@@ -43,6 +44,14 @@ impl NodeReportSync<'_> {
                     self.ctx.placement_metrics.reported_nodes.get_or_create(&[("use", node_use.name())]);
                 gauge.inc_by(count(&applicable) - count(&before));
             }
+            debug_assert!(
+                applicable.iter().flat_map(|report| report.nodes.keys()).all(|id| self
+                    .inventory
+                    .machine(id)
+                    .and_then(binding)
+                    == Some(&cluster)),
+                "the engine gets entries only for machines that are bound to the reporting cluster"
+            );
             self.engine.flushed().apply_report(cluster, applicable);
         }
     }

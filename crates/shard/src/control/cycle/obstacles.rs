@@ -1,7 +1,7 @@
 //! Finds the obstacles that keep machines from reaching a Need.
 //!
-//! The engine decides as if every action succeeded. Without these notes, a verdict would call a Need satisfied while its pods keep
-//! waiting.
+//! The engine decides as if every action succeeded. Without these notes, a verdict would call a Need
+//! satisfied while its pods keep waiting.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Keeps the shard's elastic machines within its quota slices. A quota stops purchases; it never reclaims.
 //!
-//! Each Create is checked when it starts. While a slice is used up, its slots are also withheld from the engine, so that verdicts
-//! and shortfalls show the demand as unmet.
+//! Each Create is checked when it starts. While a slice is used up, its slots are also withheld from the
+//! engine, so that verdicts and shortfalls show the demand as unmet.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! Publishes the verdicts on units: to operators as a `PlacementUpdate`, to inspection services and as metrics.
+//! Publishes the verdicts on units: to operators as a `PlacementUpdate`, to inspection services and as
+//! metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

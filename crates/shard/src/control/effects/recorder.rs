@@ -1,7 +1,8 @@
 //! Counts the outcomes of actions and writes their audit records.
 //!
-//! [`AuditRecord`] and [`Output`] are public and cannot gain fields. A caller that wants the details (action id, Need, costs,
-//! alternatives) therefore takes the records from `Control::drain_audited` instead of the outputs.
+//! [`AuditRecord`] and [`Output`] are public and cannot gain fields. A caller that wants the details (action
+//! id, Need, costs, alternatives) therefore takes the records from `Control::drain_audited` instead of the
+//! outputs.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -56,8 +56,8 @@ impl CoordinatorHandler<'_> {
                 warn!(
                     leader_epoch = answer.coordinator_term,
                     highest_seen = term,
-                    "ignoring an answer from an outdated coordinator leader. If this lasts, the coordinator was set up \
-                     again without its data: restore it from a backup"
+                    "ignoring an answer from an outdated coordinator leader. If this lasts, the coordinator \
+                     was set up again without its data: restore it from a backup"
                 );
             }
             return;

@@ -33,7 +33,8 @@ handler! {
 }
 
 impl Lender<'_> {
-    /// Sets machines aside for shard `to`. Returns whether there were any. The caller then calls `on_state_edited`.
+    /// Sets machines aside for shard `to`. Returns whether there were any. The caller then calls
+    /// `on_state_edited`.
     pub(crate) fn lend(&mut self, transfer: &str, to: &str, source: Source, selector: &Selector) -> bool {
         let (state, stage) = match source {
             Source::Idle => (MachineState::Idle, Stage::Released),

@@ -1,7 +1,7 @@
 //! Applies changes of ownership to the inventory and the engine.
 //!
-//! A loss takes effect at once, and a gain only when it is on disk. A change is written only after the calls on the machines that
-//! it takes away have ended, so everything on disk may be reported to the coordinator.
+//! A loss takes effect at once, and a gain only when it is on disk. A change is written only after the calls
+//! on the machines that it takes away have ended, so everything on disk may be reported to the coordinator.
 
 use bigfleet_proto::gate::machine::OwnIds;
 use bigfleet_types::{MachineId, ShardId, UnixNanos};
@@ -83,7 +83,8 @@ impl OwnershipHandler<'_> {
         self.apply_ownership(now, &change);
     }
 
-    /// Updates the inventory and the engine after the ownership state was edited. `before` is the state before the edit.
+    /// Updates the inventory and the engine after the ownership state was edited. `before` is the state
+    /// before the edit.
     pub(crate) fn on_state_edited(&mut self, now: UnixNanos, before: &State) {
         let state = &self.ownership.state;
         if state == before {

@@ -1,7 +1,8 @@
 //! Reconciles the inventory with the provider's Lists.
 //!
-//! A List reaches the core as a difference from the previous one, whether the provider sent all machines or a delta. An unchanged
-//! record is examined again only if the local record has changed since, or if it could not be applied then.
+//! A List reaches the core as a difference from the previous one, whether the provider sent all machines or a
+//! delta. An unchanged record is examined again only if the local record has changed since, or if it could
+//! not be applied then.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +59,10 @@ impl ListHandler<'_> {
                     .min(self.ctx.config.cycle_interval);
                 // The next List is a full one, because a provider that restarts may have lost its revisions.
                 (self.reconcile.lists.at, self.reconcile.lists.full_at) = (Some(now.after(pause)), now);
-                warn!(%error, ready = self.reconcile.is_ready(), "the provider's List failed; keeping the last known inventory and retrying");
+                warn!(
+                    %error, ready = self.reconcile.is_ready(),
+                    "the provider's List failed; keeping the last known inventory and retrying"
+                );
                 return;
             }
         };
@@ -188,7 +192,8 @@ impl ListHandler<'_> {
         }
     }
 
-    /// After a List: repeats the Gets that failed, and forgets clusters that have neither a session nor a machine.
+    /// After a List: repeats the Gets that failed, and forgets clusters that have neither a session nor a
+    /// machine.
     fn review_ownership_after_list(&mut self) {
         let ownership = &mut *self.ownership;
         ownership.awaited.iter().for_each(|id| self.provider.gets.recheck(id.clone()));

@@ -1,4 +1,4 @@
-//! Removes the machines that the provider no longer has, subject to the guard in [`Removals`].
+//! Removes the machines that the provider no longer has, subject to the removal guard.
 
 use std::collections::BTreeSet;
 

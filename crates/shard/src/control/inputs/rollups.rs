@@ -64,8 +64,11 @@ impl RollupHandler<'_> {
                 let demand = self.demand.clusters.entry(cluster.clone()).or_default();
                 let number = change.number;
                 if !demand.rows.offer(position, change) {
-                    error!(%cluster, number, "a roll-up depends on one that was not received; closing the session so that the \
-                         operator sends its full demand");
+                    error!(
+                        %cluster, number,
+                        "a roll-up depends on one that was not received; closing the session so that the \
+                         operator sends its full demand"
+                    );
                     self.effects.outputs.push_back(Output::Close { session, reason: CloseReason::OutOfStep });
                     return;
                 }
@@ -109,7 +112,10 @@ impl RollupHandler<'_> {
         let (accept, has_reported) = match result {
             GuardResult::Accept => (true, true),
             GuardResult::Confirmed => {
-                warn!(%cluster, rows, "a sharp drop in demand was confirmed by repeated roll-ups and is now applied");
+                warn!(
+                    %cluster, rows,
+                    "a sharp drop in demand was confirmed by repeated roll-ups and is now applied"
+                );
                 (true, true)
             }
             GuardResult::Hold { has_reported } => {

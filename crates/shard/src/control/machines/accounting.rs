@@ -39,8 +39,8 @@ impl OwnershipAccounting<'_> {
         if let Some(owner) = self.ownership.bound_elsewhere.get(cluster) {
             warn!(
                 %cluster, %owner,
-                "another shard bound machines to this cluster; this shard neither counts nor reclaims them. If the \
-                 cluster has moved here, restart with --adopt-machines-of={owner}"
+                "another shard bound machines to this cluster; this shard neither counts nor reclaims them. \
+                 If the cluster has moved here, restart with --adopt-machines-of={owner}"
             );
         }
     }

@@ -1,7 +1,7 @@
 //! Keeps the engine's copy of each machine current.
 //!
-//! The engine caches the facts of a machine. Code that changes an input of [`FactsView`] other than the machine's record must
-//! call one of the `refresh_*` methods for the affected machines.
+//! The engine caches the facts of a machine. Code that changes an input of [`FactsView`] other than the
+//! machine's record must call one of the `refresh_*` methods for the affected machines.
 
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 

@@ -1,4 +1,5 @@
-//! Turns the results of operations into restrictions (circuit breakers, stock-outs, reduced shapes) and updates the engine.
+//! Turns the results of operations into restrictions (circuit breakers, stock-outs, reduced shapes) and
+//! updates the engine.
 
 use std::sync::Arc;
 
@@ -34,7 +35,10 @@ impl FailureHandler<'_> {
         cause: &str,
     ) {
         let holds_host = self.inventory.machine(id).is_some_and(|machine| machine.host.is_some());
-        warn!(machine = %id, operation = %in_flight.operation.name(), holds_host, cause, "an operation failed after the provider accepted it");
+        warn!(
+            machine = %id, operation = %in_flight.operation.name(), holds_host, cause,
+            "an operation failed after the provider accepted it"
+        );
         if let Some(work) = &in_flight.work {
             ActionRecorder!(self).write_audit_record(work, "failed", cause, &in_flight.operation_id);
         }
@@ -123,8 +127,11 @@ impl FailureHandler<'_> {
         let Some(record) = self.inventory.get(id) else { return };
         let class = record.offering();
         if let Some(until) = self.restrictions.cooldowns.out_of_stock(&record.machine, now) {
-            warn!(instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), "offering is out of stock at the provider; using other offerings and retrying it with \
-                 back-off");
+            warn!(
+                instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(),
+                "offering is out of stock at the provider; using other offerings and retrying it with \
+                 back-off"
+            );
             EngineSync!(self).refresh_offering(now, &class);
             self.effects.timers.set(until, Timer::StockOut(class));
         }
@@ -157,7 +164,8 @@ impl FailureHandler<'_> {
         }
         if self.restrictions.shapes.len() > known {
             warn!(
-                instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), %promised, %delivered,
+                instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), %promised,
+                %delivered,
                 "a host has less capacity than the provider advertised; planning this offering with the \
                  smallest size seen. Correct its allocatable resources at the provider"
             );

@@ -1,4 +1,5 @@
-//! Applies provider records to the inventory. The provider is the source of truth, so its record overrides the local one.
+//! Applies provider records to the inventory. The provider is the source of truth, so its record overrides
+//! the local one.
 
 use std::sync::Arc;
 

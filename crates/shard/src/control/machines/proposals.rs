@@ -1,7 +1,8 @@
 //! Opens and ends reclaim proposals, which are used for clusters that report on their nodes.
 //!
-//! The machine stays Configured and no worker is held while the operator empties the node. The engine repeats the Reclaim in
-//! every cycle. Once the node is reported DRAINED or FAILED, that Reclaim goes to a worker and becomes the provider's Drain.
+//! The machine stays Configured and no worker is held while the operator empties the node. The engine repeats
+//! the Reclaim in every cycle. Once the node is reported DRAINED or FAILED, that Reclaim goes to a worker and
+//! becomes the provider's Drain.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! Applies a change to a machine record and propagates it.
 //!
-//! Every change of a record goes through this handler, so that the engine, operators, quotas and watchdog always agree.
+//! Every change of a record goes through this handler, so that the engine, operators, quotas and watchdog
+//! always agree.
 
 use std::sync::Arc;
 

@@ -48,7 +48,8 @@ impl Audits {
         !self.running && (self.cycles >= cycles || now.since(last) >= interval)
     }
 
-    /// Whether the cost of an audit is justified: a large fleet is audited rarely, and not again while nothing changes.
+    /// Whether the cost of an audit is justified: a large fleet is audited rarely, and not again while
+    /// nothing changes.
     pub(crate) fn is_affordable(&self, now: UnixNanos, machines: usize, version: u64) -> bool {
         let spacing = SPACING_PER_MACHINE.saturating_mul(u32::try_from(machines).unwrap_or(u32::MAX));
         machines < LARGE_FLEET

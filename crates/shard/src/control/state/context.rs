@@ -11,7 +11,8 @@ use crate::control::state::inventory::record::Record;
 use crate::control::state::settings::Settings;
 use crate::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
 
-/// The shortest pause after a refusal, so that a `reclaim_after` of zero does not repeat a proposal in every cycle.
+/// The shortest pause after a refusal, so that a `reclaim_after` of zero does not repeat a proposal in every
+/// cycle.
 const MIN_REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 const MIN_DRAIN_TIMEOUT: Duration = Duration::from_secs(900);
 

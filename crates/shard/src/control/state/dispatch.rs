@@ -20,7 +20,8 @@ pub(crate) struct Dispatch {
     pub(crate) queue: Queue,
     pub(crate) pacing: Pacing,
     pub(crate) reclaim_limiter: ReclaimLimiter,
-    /// The actions of the last cycle if they were not executed, and whether the cause was a pause (otherwise a dry run).
+    /// The actions of the last cycle if they were not executed, and whether the cause was a pause (otherwise
+    /// a dry run).
     pub(crate) suppressed: (bool, HashSet<WorkKey>),
     /// The actions that the last cycle queued.
     pub(crate) posted: Vec<WorkKey>,

@@ -17,8 +17,8 @@ use crate::control::state::sessions::Sessions;
 pub(crate) struct Operators {
     pub(crate) requests: Requests,
     pub(crate) bootstraps: Bootstraps,
-    /// Caches the attribution of the last Bootstrap, so that the machines of one Need share its strings. Replaced by the
-    /// next Bootstrap with another attribution.
+    /// Caches the attribution of the last Bootstrap, so that the machines of one Need share its strings.
+    /// Replaced by the next Bootstrap with another attribution.
     pub(crate) last_attribution: Attribution,
 }
 
@@ -42,8 +42,8 @@ impl Operators {
 
     /// Whether a machine that is freed for the cluster now could not be bootstrapped.
     ///
-    /// Unlike [`Self::bootstrap_obstacle`], a silent operator counts only during its back-off: afterwards it needs a machine
-    /// to show that it answers again.
+    /// Unlike [`Self::bootstrap_obstacle`], a silent operator counts only during its back-off: afterwards it
+    /// needs a machine to show that it answers again.
     pub(crate) fn cannot_join(
         &self,
         ctx: &Context,

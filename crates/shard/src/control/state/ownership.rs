@@ -38,7 +38,8 @@ pub(crate) struct Ownership {
     pub(crate) departing: BTreeSet<MachineId>,
     /// Machines gained by a transfer. Only a Get that began afterwards is fresh enough to admit one.
     pub(crate) awaited: BTreeSet<MachineId>,
-    /// Machines that came back from a loan and are not in the inventory yet, with the region whose quota they use.
+    /// Machines that came back from a loan and are not in the inventory yet, with the region whose quota they
+    /// use.
     pub(crate) returning: BTreeMap<MachineId, String>,
     /// Domains were gained. Their machines are admitted from a whole List that has not been requested yet.
     pub(crate) needs_whole_list: bool,

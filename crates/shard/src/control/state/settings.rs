@@ -17,8 +17,8 @@ pub struct Settings {
     pub full_reconcile_interval: Duration,
     /// How long the machines of a cluster that is not reporting cannot be preempted; `None` means forever.
     pub silent_cluster_protection: Option<Duration>,
-    /// How many hosts a run of failures may leave behind before its offering is no longer probed. The joins of one cluster
-    /// stop at twice that, whatever the offerings.
+    /// How many hosts a run of failures may leave behind before its offering is no longer probed. The joins
+    /// of one cluster stop at twice that, whatever the offerings.
     pub max_failed_hosts: usize,
     /// Overrides [`Config::stuck`](crate::control::Config::stuck) by capacity type and transitional state. A
     /// default entry is ignored if the general limit for its state is not the default.
@@ -46,7 +46,8 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Drops each default for a capacity type whose general limit was changed, so that the choice holds for all types.
+    /// Drops each default for a capacity type whose general limit was changed, so that the choice holds for
+    /// all types.
     pub(crate) fn defer_to(mut self, stuck: &StuckAfter) -> Self {
         let (general, defaults) = (StuckAfter::default(), Self::default().stuck_after_by_type);
         self.stuck_after_by_type

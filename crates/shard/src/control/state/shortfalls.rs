@@ -71,7 +71,8 @@ impl ShortfallTracker {
         self.shortfalls.iter()
     }
 
-    /// The shortfalls by profile: the most important first, of these the oldest, then by fingerprint; at most 100.
+    /// The shortfalls by profile: the most important first, of these the oldest, then by fingerprint; at most
+    /// 100.
     pub(crate) fn report(&self) -> Vec<ProfileDeficit> {
         self.report_of(|_| true)
     }

@@ -10,9 +10,11 @@ pub(crate) struct RollupSize {
     rows: usize,
     cpu: i128,
     memory: i128,
-    /// Of `rows`, those that only list units: replacement rows, and rows whose pods are counted in another row.
+    /// Of `rows`, those that only list units: replacement rows, and rows whose pods are counted in another
+    /// row.
     auxiliary: usize,
-    /// Pods move between the rows of a placement roll-up as they are bound, so the number of rows says little.
+    /// Pods move between the rows of a placement roll-up as they are bound, so the number of rows says
+    /// little.
     pub(crate) placement: bool,
 }
 

@@ -15,7 +15,8 @@ use bigfleet_types::{ClusterId, Resources};
 const ACTIONS_PER_GAP: usize = 2000;
 /// A machine in transition costs a cycle about a quarter of what an action does.
 const IN_FLIGHT_PER_ACTION: usize = 4;
-/// With a backlog, the gap is also at least this many times the duration of a cycle: actions differ a lot in cost.
+/// With a backlog, the gap is also at least this many times the duration of a cycle: actions differ a lot in
+/// cost.
 const GAP_PER_CYCLE_TIME: u32 = 20;
 
 #[derive(Debug, Default)]

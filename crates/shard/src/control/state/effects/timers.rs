@@ -17,7 +17,8 @@ pub(crate) enum Timer {
     Watchdog(MachineId),
     /// An offering may have stock again.
     StockOut(Offering),
-    /// The protection of a silent cluster is over; `None` stands for all that have not reported since the start.
+    /// The protection of a silent cluster is over; `None` stands for all that have not reported since the
+    /// start.
     Protection(Option<ClusterId>),
     /// Requests a cycle.
     Wake,
@@ -38,8 +39,9 @@ impl Timers {
         self.queue.insert((at, self.next), timer);
     }
 
-    /// Drops the watchdog timers of machines that are not in transition. Each would otherwise stay for its transition's whole
-    /// time limit, which may be hours. Runs only when the queue has doubled, so it costs a constant time for each timer.
+    /// Drops the watchdog timers of machines that are not in transition. Each would otherwise stay for its
+    /// transition's whole time limit, which may be hours. Runs only when the queue has doubled, so it costs a
+    /// constant time for each timer.
     pub(crate) fn prune(&mut self, is_in_transition: impl Fn(&MachineId) -> bool) {
         if self.queue.len() > 2 * self.pruned_to {
             self.queue.retain(|_, timer| !matches!(timer, Timer::Watchdog(id) if !is_in_transition(id)));

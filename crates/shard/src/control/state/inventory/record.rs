@@ -47,7 +47,8 @@ pub(crate) struct Extra {
     pub(crate) stuck: bool,
     /// Stuck for so long that the engine is not to count on it.
     pub(crate) withheld: bool,
-    /// Draining or Idle after its node was reported FAILED: not to be acquired until it is deleted or repaired.
+    /// Draining or Idle after its node was reported FAILED: not to be acquired until it is deleted or
+    /// repaired.
     pub(crate) node_failed: bool,
 }
 
@@ -137,7 +138,8 @@ impl Record {
         if state != MachineState::Draining {
             extra.purpose = Purpose::None;
         }
-        // Deleting may be rolled back. Any other state means that the provider replaced, repaired or kept the host.
+        // Deleting may be rolled back. Any other state means that the provider replaced, repaired or kept the
+        // host.
         extra.node_failed &=
             matches!(state, MachineState::Draining | MachineState::Idle | MachineState::Deleting);
         extra.failed_from = (state == MachineState::Failed).then_some(before);

@@ -68,7 +68,7 @@ impl Quotas {
         self.slices.iter().map(usage).collect()
     }
 
-    /// How many more machines each slice allows, for [`Ownership::reserve_quota`].
+    /// How many more machines each slice allows, for `Ownership::reserve_quota`.
     pub(crate) fn room(&self) -> Vec<usize> {
         self.slices.iter().map(Usage::room).collect()
     }

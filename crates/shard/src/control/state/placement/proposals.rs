@@ -21,8 +21,8 @@ pub(crate) struct Proposal {
 #[derive(Debug, Default)]
 pub(crate) struct Proposals {
     pub(crate) open: BTreeMap<ClusterId, BTreeMap<MachineId, Proposal>>,
-    /// When the proposal for a machine was last refused or left unanswered, and whether its node was reported empty then.
-    /// Kept while the machine stays Configured.
+    /// When the proposal for a machine was last refused or left unanswered, and whether its node was reported
+    /// empty then. Kept while the machine stays Configured.
     pub(crate) refused: BTreeMap<MachineId, (UnixNanos, bool)>,
 }
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::control::state::schedule::phase_timer::PhaseTimer;
 
-/// Durations that wait for the next history sample. Later ones are dropped, so a core without a sampler stays small.
+/// Durations that wait for the next history sample. Later ones are dropped, so a core without a sampler stays
+/// small.
 const PENDING: usize = 1024;
 
 #[derive(Debug, Default)]

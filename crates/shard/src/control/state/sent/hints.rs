@@ -13,8 +13,8 @@ pub(crate) struct CapacityHint {
 }
 
 impl CapacityHint {
-    /// Whether the change is worth a write in every cluster that asks for the profile. In a large fleet the count changes
-    /// with every bind, so it has to move by more than a tenth.
+    /// Whether the change is worth a write in every cluster that asks for the profile. In a large fleet the
+    /// count changes with every bind, so it has to move by more than a tenth.
     pub(crate) fn differs_from(self, before: Self) -> bool {
         (self.confidence, self.cost) != (before.confidence, before.cost)
             || self.count.abs_diff(before.count) > self.count.max(before.count) / 10
