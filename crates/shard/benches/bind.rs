@@ -1,8 +1,9 @@
 //! From a change of demand to a Configured machine, step by step, over real gRPC on loopback.
 //!
-//! One operator asks for one machine more, again and again, each time after a pause that lets the shard come to
-//! rest; the provider answers at once. Prints one JSON object: milliseconds from the sending of the roll-up to each
-//! step. Encoding and decoding are included; operator and provider share the process and its cores with the shard.
+//! One operator asks for one machine more, again and again, each time after a pause that lets the shard come
+//! to rest; the provider answers at once. Prints one JSON object: milliseconds from the sending of the
+//! roll-up to each step. Encoding and decoding are included; operator and provider share the process and its
+//! cores with the shard.
 //!
 //! `cargo bench -p bigfleet-shard --bench bind --profile release`
 
@@ -23,8 +24,8 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 const ROUNDS: usize = 200;
-/// Longer than two of the shortest gaps between cycles, so that each round finds the shard at rest: the machine that
-/// joined last causes a cycle of its own.
+/// Longer than two of the shortest gaps between cycles, so that each round finds the shard at rest: the
+/// machine that joined last causes a cycle of its own.
 const PAUSE: Duration = Duration::from_millis(250);
 const STEPS: [&str; 4] = ["rollup_acknowledged", "bootstrap_requested", "configuring", "configured"];
 

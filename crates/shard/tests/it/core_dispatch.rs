@@ -68,7 +68,8 @@ fn actions_above_the_limit_of_a_cycle_follow_after_the_minimum_gap() {
     assert_eq!(world.metric(r#"actions_total{kind="Bootstrap"}"#), 10.0);
 }
 
-/// Lets `change` happen to m1 while its Bootstrap waits for the only worker, and frees that worker before the next cycle.
+/// Lets `change` happen to m1 while its Bootstrap waits for the only worker, and frees that worker before the
+/// next cycle.
 fn change_a_queued_machine(change: impl FnOnce(&mut Model)) -> World {
     let shard = Config { execute_concurrency: 1, cycle_min_gap: Duration::from_secs(5), ..config() };
     let mut world = World::new(shard, Model::with(idle(3)));

@@ -142,7 +142,7 @@ fn decided(seed: u64) -> (String, Vec<bigfleet_shard::control::WorkKey>) {
     (format!("{:#?}", published[0].decisions), posted)
 }
 
-/// Control: order Needs by intern numbers, or by arrival of their roll-ups within a cycle.
+/// Fails with this mutation: order Needs by intern numbers, or by arrival of their roll-ups within a cycle.
 #[test]
 fn two_cores_that_hear_the_same_in_other_orders_decide_the_same() {
     let (plain, posted) = decided(0);

@@ -16,7 +16,7 @@ use prometheus_client::registry::Registry;
 use crate::core_model::{gpu, reported};
 use crate::core_world::{config, start};
 
-/// Control: measure the whole decision as phase1: the other phases of the engine are 0.
+/// Fails with this mutation: measure the whole decision as phase1: the other phases of the engine are 0.
 #[test]
 fn the_phases_of_a_cycle_sum_to_the_cycle() {
     let mut registry = Registry::default();

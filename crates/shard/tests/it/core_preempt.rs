@@ -1,5 +1,5 @@
 //! Preemption through the whole core: the victim's operator, the provider, and the machine's way to its preemptor. Each
-//! drill names the mutation that makes it fail.
+//! test names the mutation that makes it fail.
 
 use std::time::Duration;
 
@@ -67,8 +67,8 @@ fn told(world: &World, session: SessionId, name: &str) -> Vec<String> {
     theirs.filter_map(|(_, payload)| line(payload)).collect()
 }
 
-/// Control: give every drain the grace of a Reclaim: 600 s. Clear the binding with the DRAINING acknowledgement: the
-/// preemptor's Bootstrap begins on a machine that still drains.
+/// Fails with this mutation: give every drain the grace of a Reclaim: 600 s. Clear the binding with the
+/// DRAINING acknowledgement: the preemptor's Bootstrap begins on a machine that still drains.
 #[test]
 fn preempt_goes_from_instruction_over_drain_to_the_preemptors_bootstrap() {
     let mut world = serving_batch(2, 20);
@@ -96,8 +96,8 @@ fn preempt_goes_from_instruction_over_drain_to_the_preemptors_bootstrap() {
     assert_eq!((preempt.cluster.as_str(), preempt.grace_seconds), ("batch", GRACE.as_secs()));
 }
 
-/// Control: drop the roll-back to Configured: the node stays cordoned for ever. Drop the strike: the same machine is
-/// tried again at once.
+/// Fails with this mutation: drop the roll-back to Configured: the node stays cordoned for ever. Drop the
+/// strike: the same machine is tried again at once.
 #[test]
 fn preempt_that_the_provider_refuses_is_called_off_and_another_machine_goes() {
     let mut world = serving_batch(2, 5);
@@ -112,7 +112,7 @@ fn preempt_that_the_provider_refuses_is_called_off_and_another_machine_goes() {
     assert_eq!(world.calls(Op::Drain), 2);
 }
 
-/// Control: count a FAILED machine as freed: train waits for ever.
+/// Fails with this mutation: count a FAILED machine as freed: train waits for ever.
 #[test]
 fn preempt_whose_machine_breaks_is_made_up_for() {
     let mut world = serving_batch(2, 5);
@@ -124,7 +124,8 @@ fn preempt_whose_machine_breaks_is_made_up_for() {
     assert_eq!(told(&world, theirs, "m0"), ["leave in 120 s for 200000", "Draining", "Failed"]);
 }
 
-/// Control: forget to subtract pending drains from a deficit: a second machine is preempted in the next cycle.
+/// Fails with this mutation: forget to subtract pending drains from a deficit: a second machine is preempted
+/// in the next cycle.
 #[test]
 fn preempt_is_not_repeated_while_the_provider_is_slow_or_silent() {
     for silent in [false, true] {
@@ -158,7 +159,7 @@ fn preempt_that_the_provider_never_heard_of_is_called_off_and_decided_anew() {
     assert_eq!(&told(&world, theirs, "m0")[..3], ["leave in 120 s for 200000", "Draining", "Configured"]);
 }
 
-/// Control: wait for the acknowledgement of the instruction for ever.
+/// Fails with this mutation: wait for the acknowledgement of the instruction for ever.
 #[test]
 fn preempt_goes_on_without_an_operator_that_does_not_answer() {
     let mut world = serving_batch(2, 5);
@@ -182,10 +183,10 @@ fn preempt_ends_even_if_nobody_wants_the_machine_any_more() {
     assert_eq!((world.calls(Op::Drain), world.calls(Op::Configure)), (1, 1));
 }
 
-/// Control: credit Draining machines of unknown purpose to nobody: two more are preempted after the restart. Forget to
-/// watch what is found in transition: the machine never becomes Idle.
+/// Fails with this mutation: credit Draining machines of unknown purpose to nobody: two more are preempted
+/// after the restart. Forget to watch what is found in transition: the machine never becomes Idle.
 #[test]
-fn drill24_kill_in_the_middle_of_a_preempt() {
+fn a_preempt_survives_a_restart() {
     // Who speaks first after the restart, and whether the victims' cluster speaks at all.
     let orders: [&[&str]; 3] = [&["batch", "train"], &["train", "batch"], &["train"]];
     for order in orders {
@@ -239,7 +240,7 @@ fn drill24_kill_in_the_middle_of_a_preempt() {
 /// A kill of the provider's memory and of ours at once: it still shows the machine Draining, and the drain is not sent
 /// again before the watchdog's time.
 #[test]
-fn drill24_a_drain_that_outlives_the_shard_is_watched_and_not_repeated() {
+fn a_drain_that_outlives_the_shard_is_watched_and_not_repeated() {
     let mut world = serving_batch(3, 500);
     world.rollup("train", vec![train(1)]);
     world.seconds(10);

@@ -1,4 +1,4 @@
-//! Properties of the core over random histories, by the numbers of the invariants. `World` looks at I3 after every event.
+//! Properties of the core over random histories. `World` checks that state changes are legal after every event.
 
 use std::collections::BTreeMap;
 
@@ -13,22 +13,22 @@ use crate::core_world::{World, config};
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, cases: cases(), ..ProptestConfig::default() })]
 
-    /// I3: whatever happens, states change along legal edges, and host and cluster fit the state. Answers come in time
+    /// Whatever happens, states change along legal edges, and host and cluster fit the state. Answers come in time
     /// here, so that each change can be told from a late report.
     #[test]
-    fn i03_states_change_along_legal_edges(seed in any::<u64>()) {
+    fn states_change_along_legal_edges(seed in any::<u64>()) {
         let mut chance = Seeded::new(seed);
         let mut world = World::new(config(), fleet());
         for _ in 0..25 {
             disturb(&mut world, &mut chance);
-            // I2: no machine comes or goes, once the first List was answered.
+            // No machine comes or goes, once the first List was answered.
             prop_assert!([0, 24].contains(&world.core.machines().count()));
         }
     }
 
-    /// I6 and I24: after a kill nothing is drained before the cluster spoke, and while paused nothing is called at all.
+    /// After a kill nothing is drained before the cluster spoke, and while paused nothing is called at all.
     #[test]
-    fn i06_i24_silence_and_pause_call_nothing(seed in any::<u64>()) {
+    fn silence_and_pause_call_nothing(seed in any::<u64>()) {
         let mut chance = Seeded::new(seed);
         let mut world = World::new(config(), fleet());
         for _ in 0..12 {
@@ -48,9 +48,9 @@ proptest! {
         prop_assert_eq!(world.model.calls.len(), calls);
     }
 
-    /// I25: a deficit is one entry a Need, one older with every cycle interval that it lasts, and gone when it is met.
+    /// A deficit is one entry a Need, one older with every cycle interval that it lasts, and gone when it is met.
     #[test]
-    fn i25_deficits_age_by_intervals(
+    fn deficits_age_by_intervals(
         supply in 0..6usize,
         history in proptest::collection::vec((0..3usize, 1..5i64, 0..3i32, 0..45u64), 1..10),
     ) {
@@ -100,7 +100,7 @@ fn cases() -> u32 {
     wanted.map_or(24, |text| text.parse().expect("PROPTEST_CASES is a number"))
 }
 
-/// shard.md 13.1 in numbers: deficits of a profile add up over clusters, with the age of the oldest; the most important
+/// Deficits of a profile add up over clusters, with the age of the oldest; the most important
 /// come first, of these the oldest, and no more than 100 are told. After more than 5 intervals somebody should look.
 #[test]
 fn the_report_of_shortfalls_is_by_profile_and_ends_at_100() {

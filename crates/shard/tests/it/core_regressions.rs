@@ -21,8 +21,8 @@ fn slow(machines: Vec<Machine>, seconds: u64) -> Model {
     model
 }
 
-/// A provider whose reads lag behind its writes does not know a machine for a moment: it was removed at once, and another
-/// one bought.
+/// A provider whose reads lag behind its writes does not know a machine for a moment: it was removed at once,
+/// and another one bought.
 #[test]
 fn one_get_that_knows_nothing_of_a_machine_removes_nothing() {
     for (machines, state, serves) in [

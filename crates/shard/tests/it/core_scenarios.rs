@@ -18,7 +18,7 @@ fn named(pairs: &[(&'static str, &str)]) -> Vec<(&'static str, String)> {
 }
 
 #[test]
-fn s07_spot_or_on_demand_by_what_an_interruption_costs() {
+fn spot_or_on_demand_by_what_an_interruption_costs() {
     let slot = |name: &str, kind, dollars, chance| {
         priced(gpu(name, MachineState::Speculative), kind, dollars, chance)
     };
@@ -39,7 +39,7 @@ fn s07_spot_or_on_demand_by_what_an_interruption_costs() {
 }
 
 #[test]
-fn s08_an_idle_machine_before_a_cheaper_slot() {
+fn an_idle_machine_before_a_cheaper_slot() {
     let mut stepper = stepper(Model::with([
         priced(gpu("idle", MachineState::Idle), CapacityType::OnDemand, 5.0, 0.0),
         priced(gpu("slot", MachineState::Speculative), CapacityType::OnDemand, 1.0, 0.0),
@@ -49,7 +49,7 @@ fn s08_an_idle_machine_before_a_cheaper_slot() {
 }
 
 #[test]
-fn s09_idle_release() {
+fn idle_machines_are_released_after_their_hold() {
     let mut stepper = stepper(Model::with([
         priced(gpu("od", MachineState::Idle), CapacityType::OnDemand, 5.0, 0.0),
         priced(gpu("spot", MachineState::Idle), CapacityType::Spot, 1.0, 0.1),
@@ -69,7 +69,7 @@ fn s09_idle_release() {
 }
 
 #[test]
-fn s10_a_machine_that_a_need_wants_is_not_released() {
+fn a_machine_that_a_need_wants_is_not_released() {
     let machine = || priced(gpu("spot", MachineState::Idle), CapacityType::Spot, 1.0, 0.1);
     for wanted in [false, true] {
         let mut stepper = stepper(Model::with([machine()]));
@@ -84,7 +84,7 @@ fn s10_a_machine_that_a_need_wants_is_not_released() {
 }
 
 #[test]
-fn s18_nothing_is_reclaimed_before_the_cluster_speaks() {
+fn nothing_is_reclaimed_before_the_cluster_speaks() {
     let wanted = need(10, 6);
     let machines = (0..10).map(|n| bound(&format!("gpu-{n}"), MachineState::Configured, "a", &wanted));
     let mut stepper = stepper(Model::with(machines));

@@ -7,7 +7,7 @@ use bigfleet_shard::control::Config;
 use bigfleet_shard::io::CallError;
 use bigfleet_types::{CapacityType, MachineState};
 
-use crate::core_failing::note;
+use crate::core_failure_breakers::note;
 use crate::core_model::{Fault, Model, Op, ambiguous, bound, cluster, gpu, need, priced};
 use crate::core_world::{Blobs, Lists, World, config};
 

@@ -325,9 +325,8 @@ fn an_operator_that_does_not_answer_is_left_alone_for_a_while() {
     assert_eq!((world.count(Configured), world.metric("cooled_down_machines")), (1, 0.0));
 }
 
-/// Drill 37.
 #[test]
-fn drill37_an_operator_that_refuses_makes_a_shortfall_and_costs_no_machine() {
+fn an_operator_that_refuses_makes_a_shortfall_and_costs_no_machine() {
     let mut world = asking(Blobs::Refuse);
     assert_eq!((outcome(&world).0, world.count(Idle)), ("blob_error", 2));
     world.seconds(50);
@@ -342,9 +341,8 @@ fn drill37_an_operator_that_refuses_makes_a_shortfall_and_costs_no_machine() {
     assert_eq!((world.count(Configured), world.core.shortfalls().count()), (1, 0));
 }
 
-/// Drill 38.
 #[test]
-fn drill38_an_expired_blob_is_fetched_once_more_and_never_used() {
+fn an_expired_blob_is_fetched_once_more_and_never_used() {
     let world = asking(Blobs::GiveFor(Duration::from_secs(1)));
     assert_eq!((outcome(&world).0, world.calls(Op::Configure)), ("blob_error", 0));
     assert_eq!(requests(&world) % 2, 0, "each attempt asks twice");
@@ -370,9 +368,8 @@ fn drill38_an_expired_blob_is_fetched_once_more_and_never_used() {
     assert_eq!(world.calls(Op::Configure), 0);
 }
 
-/// Drill 39.
 #[test]
-fn drill39_a_reclaim_waits_for_its_operator() {
+fn a_reclaim_waits_for_its_operator() {
     let mut world = World::new(config(), slow(vec![bound("m0", Configured, "a", &need(10, 1))]));
     world.rollup("a", Vec::new());
     world.disconnect("a");

@@ -27,7 +27,7 @@ fn wants(units: i64) -> Vec<Need> {
 }
 
 #[test]
-fn s01_training_job_topology() {
+fn a_training_job_matches_its_golden_trace() {
     let mut trace = Trace::given("training-job-topology", idle(64));
     trace.rollup(TRAIN, wants(64));
     trace.cycle();
@@ -36,7 +36,7 @@ fn s01_training_job_topology() {
 }
 
 #[test]
-fn s02_capacity_stockout() {
+fn a_capacity_stockout_matches_its_golden_trace() {
     let mut trace = Trace::given("capacity-stockout", idle(32));
     trace.rollup(TRAIN, wants(64));
     trace.cycle();
@@ -49,7 +49,7 @@ fn s02_capacity_stockout() {
 }
 
 #[test]
-fn s03_priority_inversion() {
+fn a_priority_inversion_matches_its_golden_trace() {
     let mut trace = Trace::given("priority-inversion", idle(4));
     trace.rollup(BATCH, vec![need(100_000, 4)]);
     trace.cycle();
@@ -63,7 +63,7 @@ fn s03_priority_inversion() {
 }
 
 #[test]
-fn s04_withdrawal() {
+fn a_withdrawal_matches_its_golden_trace() {
     let mut trace = Trace::given("withdrawal", idle(32));
     trace.rollup(TRAIN, wants(32));
     trace.cycle();
@@ -73,7 +73,7 @@ fn s04_withdrawal() {
 }
 
 #[test]
-fn s05_provider_configure_failure() {
+fn a_failed_configure_matches_its_golden_trace() {
     let mut model = idle(4);
     model.fault("gpu-0", Op::Configure, Fault::Fail);
     let mut trace = Trace::given("provider-configure-failure", model);
@@ -85,7 +85,7 @@ fn s05_provider_configure_failure() {
 }
 
 #[test]
-fn s06_drain_failure_withdrawal() {
+fn a_failed_drain_matches_its_golden_trace() {
     let mut model = idle(8);
     model.fault("gpu-0", Op::Drain, Fault::Fail);
     let mut trace = Trace::given("drain-failure-withdrawal", model);
@@ -119,7 +119,7 @@ fn rack(name: &str, n: usize) -> Vec<Machine> {
 }
 
 #[test]
-fn s11_a_gang_takes_the_rack_that_fits() {
+fn a_gang_takes_the_rack_that_fits() {
     let mut trace = Trace::ours("s11-gang-takes-the-rack-that-fits", {
         [rack("five", 5), rack("four", 4), rack("three", 3)].concat()
     });
@@ -142,21 +142,21 @@ fn incumbents(name: &'static str, spare: usize) -> Trace {
 }
 
 #[test]
-fn s12_a_gang_stays_where_it_can_be_completed() {
+fn a_gang_stays_where_it_can_be_completed() {
     let mut trace = incumbents("s12-gang-stays-where-it-can-be-completed", 2);
     assert_eq!(trace.machines_of(TRAIN), ["x-0", "x-1", "x-8", "x-9"]);
     trace.end();
 }
 
 #[test]
-fn s12_a_gang_leaves_a_rack_that_cannot_complete_it() {
+fn a_gang_leaves_a_rack_that_cannot_complete_it() {
     let mut trace = incumbents("s12-gang-leaves-a-rack-that-cannot-complete-it", 1);
     assert_eq!(trace.machines_of(TRAIN), ["y-0", "y-1", "y-2", "y-3"]);
     trace.end();
 }
 
 #[test]
-fn s13_an_impossible_gang_is_a_constant_shortfall_and_disturbs_nobody() {
+fn an_impossible_gang_is_a_constant_shortfall_and_disturbs_nobody() {
     let mut trace = Trace::ours("s13-impossible-gang-beside-possible-ones", {
         [rack("p", 4), rack("q", 4), rack("r", 4)].concat()
     });
@@ -172,7 +172,7 @@ fn s13_an_impossible_gang_is_a_constant_shortfall_and_disturbs_nobody() {
 }
 
 #[test]
-fn s14_gangs_that_fit_one_machine_share_machines_whole() {
+fn gangs_that_fit_one_machine_share_machines_whole() {
     let large = |n| {
         let name = format!("host-{n}");
         Machine { resources: gpus(10), ..in_rack(&name, gpu(&name, Idle)) }
@@ -187,7 +187,7 @@ fn s14_gangs_that_fit_one_machine_share_machines_whole() {
 }
 
 #[test]
-fn s15_an_enforced_spread_waits_for_its_shortest_zone() {
+fn an_enforced_spread_waits_for_its_shortest_zone() {
     let zones = ["zone-a", "zone-b", "zone-c"];
     let machines = zones.iter().flat_map(|zone| {
         (0..3).map(move |n| Machine { zone: (*zone).into(), ..gpu(&format!("{zone}-{n}"), Idle) })
@@ -219,7 +219,7 @@ const GAPS: [(i32, u64); 7] =
     [(900_001, 10), (900_000, 30), (500_001, 30), (500_000, 120), (100_001, 120), (100_000, 600), (1, 600)];
 
 #[test]
-fn s16_the_cheapest_victim_and_the_grace_of_its_gap() {
+fn the_cheapest_victim_and_the_grace_of_its_gap() {
     // By gap a kind of machine of its own: one serves what is cheap to disturb, one what is dear, and one what
     // matters a little more.
     let kind = |gap: i32| format!("kind-{gap:06}");
@@ -269,7 +269,7 @@ fn s16_the_cheapest_victim_and_the_grace_of_its_gap() {
 }
 
 #[test]
-fn s17_a_gang_preempts_only_in_its_rack() {
+fn a_gang_preempts_only_in_its_rack() {
     // The better victims are in the other rack.
     let low = |rack: &str| shaped(50, vec![requires(RACK, Operator::In, &[rack])], 4);
     let high = shaped(60, vec![requires(RACK, Operator::In, &["x"])], 2);
@@ -288,7 +288,7 @@ fn s17_a_gang_preempts_only_in_its_rack() {
 }
 
 #[test]
-fn s23_a_loss_is_bought_once_however_long_the_create_takes() {
+fn a_loss_is_bought_once_however_long_the_create_takes() {
     let wanted = need(1_000, 4);
     let serving = (0..4).map(|n| bound(&format!("gpu-{n}"), Configured, TRAIN, &wanted));
     let slots =
@@ -310,7 +310,7 @@ fn s23_a_loss_is_bought_once_however_long_the_create_takes() {
 }
 
 #[test]
-fn s26_equals_are_served_in_the_order_of_their_arrival_and_stay_served() {
+fn equals_are_served_in_the_order_of_their_arrival_and_stay_served() {
     let mut trace =
         Trace::ours("s26-equals-in-the-order-of-arrival", (0..3).map(|n| gpu(&format!("gpu-{n}"), Idle)));
     let row = || vec![need_of(profile(1_000, 16, PenaltyBucket::PINNED), 2)];

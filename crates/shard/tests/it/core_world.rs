@@ -231,7 +231,7 @@ impl World {
         self.follow();
     }
 
-    /// Looks at every change of state since the last look (I3): it is an edge that may be commanded, a step back from
+    /// Looks at every change of state since the last look: it is an edge that may be commanded, a step back from
     /// one that was not accepted, or what the provider has meanwhile.
     fn follow(&mut self) {
         let states: BTreeMap<MachineId, MachineState> =

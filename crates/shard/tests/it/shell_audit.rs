@@ -76,9 +76,9 @@ fn a_log_that_cannot_be_opened_is_an_error_that_names_it() {
     assert!(error.to_string().contains(&path.display().to_string()), "{error}");
 }
 
-/// Drill 48, its audit half: every write to this device fails as on a full disk.
+/// Every write to this device fails as on a full disk.
 #[test]
-fn drill48_records_that_a_full_disk_refuses_are_counted() {
+fn records_that_a_full_disk_refuses_are_counted() {
     let lost = Counter::default();
     let audit = open("/dev/full".as_ref(), &lost);
     for cycle in 1..=3 {

@@ -44,8 +44,8 @@ async fn a_wrong_decision_is_counted_told_kept_and_followed_by_a_right_one() {
     let [folder] = &kept(dir.path())[..] else { panic!("{:?}", kept(dir.path())) };
     for parts in [
         &["ERROR", "differs from a full pass"][..],
-        &["ERROR", "differs: machine m-00: not claimed, full pass claimed"],
-        &["ERROR", "differs: action on m-00: nothing, full pass Bootstrap audited"],
+        &["ERROR", "difference: machine m-00: not claimed, full pass claimed"],
+        &["ERROR", "difference: action on m-00: nothing, full pass Bootstrap audited"],
         &["ERROR", "saved the state and both decisions", folder.to_str().unwrap()],
     ] {
         assert!(!shell_logs::with(parts).is_empty(), "{parts:?}");
@@ -79,7 +79,7 @@ async fn files_that_cannot_be_written_are_said_to_be_lost() {
     assert_eq!(operator.rollup(rows(1)).await.echo, "rollup");
     operator.work_until_all(1, Wire::Configured, b"blob").await;
     let path = dir.path().join("decision-audit").join(".partial");
-    let lost = ["ERROR", "state and answers are lost: cannot write", path.to_str().unwrap()];
+    let lost = ["ERROR", "decisions of the audit: cannot write", path.to_str().unwrap()];
     assert!(!shell_logs::with(&lost).is_empty());
     stop(handle).await;
 }

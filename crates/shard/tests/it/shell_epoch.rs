@@ -10,7 +10,7 @@ use bigfleet_types::UnixNanos;
 const NOW: UnixNanos = UnixNanos(1_700_000_000_123_999_999);
 const NOW_MILLIS: i64 = 1_700_000_000_123;
 
-/// Set for the child process of `drill23_second_process_fails_on_the_lock`.
+/// Set for the child process of `second_process_fails_on_the_lock`.
 const CHILD: &str = "BIGFLEET_TEST_EPOCH_DIR";
 
 fn file(dir: &tempfile::TempDir) -> std::path::PathBuf {
@@ -37,9 +37,9 @@ fn blanks_around_the_number_are_ignored_and_a_replaced_file_gets_its_mode() {
     assert_eq!(fs::metadata(file(&dir)).unwrap().permissions().mode() & 0o777, 0o600);
 }
 
-/// Control, tried: garbage counts as a missing file: the shard starts over existing data.
+/// Fails with this mutation: garbage counts as a missing file: the shard starts over existing data.
 #[test]
-fn drill21_garbage_in_the_epoch_file_refuses_and_stays() {
+fn garbage_in_the_epoch_file_refuses_and_stays() {
     let long = "9".repeat(5000);
     for (held, shown, problem) in [
         ("", "\"\"", "empty"),
@@ -70,7 +70,7 @@ fn drill21_garbage_in_the_epoch_file_refuses_and_stays() {
 }
 
 #[test]
-fn drill21_a_volume_that_cannot_be_written_refuses_and_keeps_the_old_epoch() {
+fn a_volume_that_cannot_be_written_refuses_and_keeps_the_old_epoch() {
     // Read-only for everybody, root included: the name that the new epoch needs is taken by a directory.
     let dir = tempfile::tempdir().unwrap();
     fs::write(file(&dir), "41").unwrap();
@@ -88,7 +88,7 @@ fn drill21_a_volume_that_cannot_be_written_refuses_and_keeps_the_old_epoch() {
 }
 
 #[test]
-fn drill21_an_epoch_file_that_cannot_be_read_refuses() {
+fn an_epoch_file_that_cannot_be_read_refuses() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(file(&dir)).unwrap();
     let error = Epoch::take(dir.path(), NOW).unwrap_err();
@@ -97,7 +97,7 @@ fn drill21_an_epoch_file_that_cannot_be_read_refuses() {
 }
 
 #[test]
-fn drill22_a_lost_data_dir_gives_an_epoch_above_every_earlier_one() {
+fn a_lost_data_dir_gives_an_epoch_above_every_earlier_one() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("lost/data");
     let before = Epoch::take(&data, NOW).unwrap().value();
@@ -107,9 +107,9 @@ fn drill22_a_lost_data_dir_gives_an_epoch_above_every_earlier_one() {
     assert_eq!(fs::metadata(&data).unwrap().permissions().mode() & 0o777, 0o755);
 }
 
-/// Control, tried: take no lock: the second start succeeds.
+/// Fails with this mutation: take no lock: the second start succeeds.
 #[test]
-fn drill23_a_second_start_in_one_process_fails_on_the_lock() {
+fn a_second_start_in_one_process_fails_on_the_lock() {
     let dir = tempfile::tempdir().unwrap();
     let first = Epoch::take(dir.path(), NOW).unwrap();
     let error = Epoch::take(dir.path(), NOW).unwrap_err();
@@ -120,9 +120,9 @@ fn drill23_a_second_start_in_one_process_fails_on_the_lock() {
     Epoch::take(dir.path(), NOW).unwrap();
 }
 
-/// The child's side of `drill23_second_process_fails_on_the_lock`; by itself it does nothing.
+/// The child's side of `second_process_fails_on_the_lock`; by itself it does nothing.
 #[test]
-fn child_of_drill23() {
+fn child_process_for_the_lock_test() {
     if let Some(dir) = std::env::var_os(CHILD) {
         let error = Epoch::take(dir.as_ref(), NOW).unwrap_err();
         println!("child: {error}");
@@ -130,13 +130,13 @@ fn child_of_drill23() {
     }
 }
 
-/// Control, tried: take no lock: the child starts.
+/// Fails with this mutation: take no lock: the child starts.
 #[test]
-fn drill23_second_process_fails_on_the_lock() {
+fn second_process_fails_on_the_lock() {
     let dir = tempfile::tempdir().unwrap();
     let _first = Epoch::take(dir.path(), NOW).unwrap();
     let output = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "shell_epoch::child_of_drill23", "--nocapture"])
+        .args(["--exact", "shell_epoch::child_process_for_the_lock_test", "--nocapture"])
         .env(CHILD, dir.path())
         .stdin(Stdio::null())
         .output()

@@ -195,19 +195,19 @@ async fn future_epoch(cloud: &fakecloud::Handle, cluster: &str) {
     stop(first).await;
 }
 
-/// Drill 22's second half: the data directory is lost and the clock is behind the lost epoch.
+/// The data directory is lost and the clock is behind the lost epoch.
 #[tokio::test(flavor = "multi_thread")]
-async fn drill22_a_lower_epoch_is_fenced_and_latches_after_three_machines() {
+async fn a_lower_epoch_is_fenced_and_latches_after_three_machines() {
     shell_logs::keep();
     let cloud = cloud(hosts(3)).await;
-    future_epoch(&cloud, "drill22").await;
+    future_epoch(&cloud, "low-epoch").await;
     let before = cloud.control().all_actions();
     let dir = tempfile::tempdir().unwrap();
     let mut options = options(dir.path(), cloud.dial_addr());
     options.control.reclaim_cap_fraction = 0.0;
     let mut second = start(options).await;
     ready(&second).await;
-    let mut operator = Operator::hello(second.grpc_addr(), "drill22").await;
+    let mut operator = Operator::hello(second.grpc_addr(), "low-epoch").await;
     operator.rollup(Vec::new()).await;
     let latched = async || metric(&second, "self_fenced", &[]).await;
     let work = operator.work_until("nothing, for ever", b"blob", |_| None::<()>);
@@ -255,11 +255,11 @@ async fn a_fenced_shard_ends_when_the_epoch_file_names_a_successor() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn drill46_pause_file_mid_burst() {
+async fn the_pause_file_stops_a_burst_of_actions() {
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(hosts(12)).await);
     cloud.control().stage(Kind::Configure, true);
     let handle = shard(dir.path(), cloud.dial_addr()).await;
-    let mut operator = Operator::hello(handle.grpc_addr(), "drill46").await;
+    let mut operator = Operator::hello(handle.grpc_addr(), "paused").await;
     operator.rollup(rows(12)).await;
     // Two are in flight at the provider, others wait for their blob.
     for _ in 0..2 {
@@ -302,11 +302,11 @@ async fn drill46_pause_file_mid_burst() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn drill47_dry_run_against_a_live_fleet() {
+async fn a_dry_run_changes_no_machine() {
     shell_logs::keep();
     let machines = [host("m-00"), slot("slot-00"), slot("slot-01")];
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(machines).await);
-    assert!(cloud.control().add_configured(host("bound-00"), "drill47-b").await.unwrap());
+    assert!(cloud.control().add_configured(host("bound-00"), "dry-run-b").await.unwrap());
     let audit = dir.path().join("audit.jsonl");
     let mut options = options(dir.path(), cloud.dial_addr());
     options.control.dry_run = true;
@@ -314,8 +314,8 @@ async fn drill47_dry_run_against_a_live_fleet() {
     let handle = start(options).await;
     ready(&handle).await;
     let addr = handle.grpc_addr();
-    let mut wants = Operator::hello(addr, "drill47-a").await;
-    let mut leaves = Operator::hello(addr, "drill47-b").await;
+    let mut wants = Operator::hello(addr, "dry-run-a").await;
+    let mut leaves = Operator::hello(addr, "dry-run-b").await;
     wants.rollup(rows(2)).await;
     leaves.rollup(Vec::new()).await;
     let counted = async |kind: &str| metric(&handle, "actions_dryrun_total", &[kind]).await;

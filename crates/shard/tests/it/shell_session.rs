@@ -36,9 +36,9 @@ async fn stage() -> Stage {
     stage_with(Vec::new(), |_| {}).await
 }
 
-/// Control, tried: accept any first frame: the stream stays open.
+/// Fails with this mutation: accept any first frame: the stream stays open.
 #[tokio::test(flavor = "multi_thread")]
-async fn drill33_first_frame_not_hello() {
+async fn a_session_must_start_with_hello() {
     let stage = stage().await;
     let addr = stage.handle.grpc_addr();
     for (first, part) in [
@@ -65,9 +65,9 @@ async fn drill33_first_frame_not_hello() {
     stop(stage.handle).await;
 }
 
-/// Control, tried: a time-out of an hour: the stream stays open.
+/// Fails with this mutation: a time-out of an hour: the stream stays open.
 #[tokio::test(flavor = "multi_thread")]
-async fn drill33_hello_never_sent() {
+async fn a_session_without_hello_times_out() {
     let stage = stage().await;
     let operator = Operator::dial(stage.handle.grpc_addr()).await;
     let begun = Instant::now();
@@ -111,7 +111,7 @@ async fn the_first_answer_names_our_epoch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn drill29_undecodable_rollup_is_refused_whole() {
+async fn undecodable_rollup_is_refused_whole() {
     let stage = stage().await;
     let addr = stage.handle.grpc_addr();
     let mut operator = Operator::hello(addr, "c-1").await;
@@ -140,45 +140,46 @@ async fn drill29_undecodable_rollup_is_refused_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn drill30_rollup_naming_another_cluster() {
+async fn a_rollup_naming_another_cluster_is_refused() {
     shell_logs::keep();
     let stage = stage().await;
     let addr = stage.handle.grpc_addr();
-    let mut victim = Operator::hello(addr, "drill30-b").await;
+    let mut victim = Operator::hello(addr, "spoof-b").await;
     assert_eq!(victim.rollup(vec![pods(3)]).await.echo, "rollup");
-    let mut operator = Operator::hello(addr, "drill30-a").await;
-    for named in ["drill30-b", ""] {
+    let mut operator = Operator::hello(addr, "spoof-a").await;
+    for named in ["spoof-b", ""] {
         let ack = operator.rollup_of(named, vec![pods(9)]).await;
         assert_eq!(ack.echo, "rollup_rejected", "{named:?}");
         assert!(ack.reason.starts_with("cluster_id: "), "{}", ack.reason);
     }
-    let security = shell_logs::with(&["security", "cluster=drill30-a", "names another cluster"]);
+    let security = shell_logs::with(&["security", "cluster=spoof-a", "names another cluster"]);
     assert_eq!(security.len(), 1, "once a minute: {security:?}");
-    assert!(security[0].contains("ERROR") && security[0].contains("drill30-b"), "{security:?}");
+    assert!(security[0].contains("ERROR") && security[0].contains("spoof-b"), "{security:?}");
     let theirs = async || inspect(addr, "", 0).await.ok().filter(|(h, _)| h.total_needs > 0);
     let (_, needs) = eventually("the demand", theirs).await;
     assert_eq!(needs.len(), 1, "{needs:?}");
-    assert_eq!(needs[0].cluster_id, "drill30-b");
+    assert_eq!(needs[0].cluster_id, "spoof-b");
     assert_eq!(needs[0].need.as_ref().unwrap().aggregate_resources["cpu"], "3");
     assert_eq!(operator.rollup(vec![pods(1)]).await.echo, "rollup");
     stop(stage.handle).await;
 }
 
-/// The second half of drill 31, with a small limit.
+/// Uses a small limit, so that the roll-up stays small.
 #[tokio::test(flavor = "multi_thread")]
-async fn drill31_oversized_rollup_ends_its_stream_and_keeps_the_demand() {
+async fn oversized_rollup_ends_its_stream_and_keeps_the_demand() {
     shell_logs::keep();
     let stage = stage_with(Vec::new(), |options| options.max_rollup_bytes = 64 << 10).await;
     let addr = stage.handle.grpc_addr();
-    let mut operator = Operator::hello(addr, "drill31").await;
+    let mut operator = Operator::hello(addr, "oversized").await;
     assert_eq!(operator.rollup(vec![pods(3)]).await.echo, "rollup");
-    let shown = async || inspect(addr, "drill31", 0).await.ok().filter(|(h, _)| h.total_needs == 1).map(drop);
+    let shown =
+        async || inspect(addr, "oversized", 0).await.ok().filter(|(h, _)| h.total_needs == 1).map(drop);
     eventually("the demand", shown).await;
     let mut large = pods(1);
     large.min_unit.insert("x".repeat(70 << 10), "1".into());
     operator
         .say(Said::Rollup(ClusterCapacityNeeds {
-            cluster_id: "drill31".into(),
+            cluster_id: "oversized".into(),
             timestamp_unix_nanos: 9,
             needs: vec![large],
             ..Default::default()
@@ -187,26 +188,26 @@ async fn drill31_oversized_rollup_ends_its_stream_and_keeps_the_demand() {
     let (code, message) = operator.end().await;
     assert_eq!(code, Code::ResourceExhausted, "{message}");
     assert!(message.contains("--max-rollup-bytes") && message.contains("65536"), "{message}");
-    let log = shell_logs::with(&["ERROR", "cluster=drill31", "--max-rollup-bytes"]);
+    let log = shell_logs::with(&["ERROR", "cluster=oversized", "--max-rollup-bytes"]);
     assert_eq!(log.len(), 1, "{log:?}");
     // More than 70 KiB were found.
     assert!(log[0].contains("found 717") && log[0].contains("65536"), "{log:?}");
-    let (_, needs) = inspect(addr, "drill31", 0).await.unwrap();
+    let (_, needs) = inspect(addr, "oversized", 0).await.unwrap();
     assert_eq!(needs[0].need.as_ref().unwrap().aggregate_resources["cpu"], "3");
     stop(stage.handle).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn drill34_newest_session_wins_and_pending_bootstraps_roll_back() {
+async fn newest_session_wins_and_pending_bootstraps_roll_back() {
     let stage = stage_with(vec![idle("m-1")], |_| {}).await;
     let addr = stage.handle.grpc_addr();
-    let mut old = Operator::hello(addr, "drill34").await;
+    let mut old = Operator::hello(addr, "replaced").await;
     assert_eq!(old.rollup(vec![pods(1)]).await.echo, "rollup");
     let (request, machine) = old.bootstrap_request().await;
     assert_eq!(machine, "m-1");
 
     // The old stream never answers; the new one takes over.
-    let mut new = Operator::hello(addr, "drill34").await;
+    let mut new = Operator::hello(addr, "replaced").await;
     let replaced = Instant::now();
     let (code, message) = old.end().await;
     assert_eq!((code, message.as_str()), (Code::Aborted, "session replaced"));
@@ -230,17 +231,17 @@ async fn drill34_newest_session_wins_and_pending_bootstraps_roll_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn drill34_the_new_session_is_told_of_every_bound_machine() {
+async fn the_new_session_is_told_of_every_bound_machine() {
     let bound = |id: &str, cluster: &str| {
         let mut machine = idle(id);
         machine.state = MachineState::Configured.into();
         machine.cluster = cluster.into();
         machine
     };
-    let machines = vec![bound("a", "drill34b"), bound("b", "drill34b"), bound("c", "another"), idle("d")];
+    let machines = vec![bound("a", "replay"), bound("b", "replay"), bound("c", "another"), idle("d")];
     let stage = stage_with(machines, |_| {}).await;
     for _ in 0..2 {
-        let mut operator = Operator::hello(stage.handle.grpc_addr(), "drill34b").await;
+        let mut operator = Operator::hello(stage.handle.grpc_addr(), "replay").await;
         let mut seen = std::collections::BTreeSet::new();
         while seen.len() < 2 {
             let update = operator
@@ -249,7 +250,7 @@ async fn drill34_the_new_session_is_told_of_every_bound_machine() {
                     _ => None,
                 })
                 .await;
-            assert_eq!((update.state(), update.cluster_id.as_str()), (MachineState::Configured, "drill34b"));
+            assert_eq!((update.state(), update.cluster_id.as_str()), (MachineState::Configured, "replay"));
             assert_eq!(update.supersedes_key, format!("node:{}", update.machine_id));
             seen.insert(update.machine_id);
         }
@@ -259,20 +260,20 @@ async fn drill34_the_new_session_is_told_of_every_bound_machine() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn drill35_flapping_operators_wait_from_the_fourth_replacement_on() {
+async fn flapping_operators_wait_from_the_fourth_replacement_on() {
     shell_logs::keep();
     let stage = stage().await;
     let addr = stage.handle.grpc_addr();
-    let mut streams = vec![Operator::hello(addr, "drill35").await];
+    let mut streams = vec![Operator::hello(addr, "flapping").await];
     let mut waits = Vec::new();
     for _ in 0..5 {
         let begun = Instant::now();
-        streams.push(Operator::hello(addr, "drill35").await);
+        streams.push(Operator::hello(addr, "flapping").await);
         waits.push(begun.elapsed());
     }
     // The first three go through; each further one waits its second.
     assert!(waits[3..].iter().all(|wait| *wait >= Duration::from_millis(990)), "{waits:?}");
-    assert_eq!(shell_logs::with(&["ERROR", "cluster=drill35", "replace each other"]).len(), 1);
+    assert_eq!(shell_logs::with(&["ERROR", "cluster=flapping", "replace each other"]).len(), 1);
     // The newest one wins all the same.
     let mut newest = streams.pop().unwrap();
     assert_eq!(newest.rollup(vec![pods(1)]).await.echo, "rollup");
@@ -282,14 +283,14 @@ async fn drill35_flapping_operators_wait_from_the_fourth_replacement_on() {
     stop(stage.handle).await;
 }
 
-/// Drill 36 without its minute: what an operator does not read waits in its own queue, complete, and disturbs nobody.
+/// What an operator does not read waits in its own queue, complete, and disturbs nobody.
 #[tokio::test(flavor = "multi_thread")]
-async fn drill36_an_operator_that_does_not_read_stalls_nobody() {
+async fn an_operator_that_does_not_read_stalls_nobody() {
     const MACHINES: usize = 600;
     let machines = (0..MACHINES).map(|n| {
         let mut machine = idle(&format!("m-{n:03}"));
         machine.state = MachineState::Configured.into();
-        machine.cluster = "drill36".into();
+        machine.cluster = "unread".into();
         machine.labels = (0..60).map(|l| (format!("label-{l}"), "x".repeat(250))).collect();
         machine
     });
@@ -297,13 +298,13 @@ async fn drill36_an_operator_that_does_not_read_stalls_nobody() {
     let stage = stage_with(machines.collect(), |_| {}).await;
     let addr = stage.handle.grpc_addr();
     let mut asleep = Operator::dial(addr).await;
-    asleep.say(Said::Hello(hello("drill36", "v1alpha1"))).await;
+    asleep.say(Said::Hello(hello("unread", "v1alpha1"))).await;
     let waits = async || {
         let frames = metric(&stage.handle, "session_outbox_depth", &["coalescing"]).await;
         (frames > 1.0).then_some(())
     };
     eventually("frames that wait", waits).await;
-    let mut other = Operator::hello(addr, "drill36-other").await;
+    let mut other = Operator::hello(addr, "unread-other").await;
     assert_eq!(other.rollup(vec![pods(1)]).await.echo, "rollup");
     // It wakes up, and nothing is missing.
     asleep.until_state(MACHINES, MachineState::Configured).await;

@@ -1,4 +1,4 @@
-//! Failure drills as lists of events. Each names the mutation that makes it fail.
+//! Failure tests as lists of events. Each names the mutation that makes it fail.
 
 use std::time::Duration;
 
@@ -33,9 +33,9 @@ fn slow(machines: Vec<Machine>, seconds: u64) -> Model {
     model
 }
 
-/// Control: treat a silent Configure as not done (roll back without a Get): a second machine is taken.
+/// Fails with this mutation: treat a silent Configure as not done (roll back without a Get): a second machine is taken.
 #[test]
-fn drill02_configure_applied_ack_lost() {
+fn a_configure_whose_ack_is_lost_takes_no_second_machine() {
     let mut world = World::new(config(), slow(idle(3), 20));
     world.model.fault("m00", Op::Configure, Fault::LoseAck);
     world.rollup("a", vec![need(10, 1)]);
@@ -46,9 +46,9 @@ fn drill02_configure_applied_ack_lost() {
     assert_eq!(world.core.shortfalls().count(), 0);
 }
 
-/// Control: as drill 2, for Create.
+/// Fails with this mutation: treat an unanswered Create as not done: a second machine is bought.
 #[test]
-fn drill03_create_applied_ack_lost() {
+fn a_create_whose_ack_is_lost_buys_no_second_machine() {
     let mut world = World::new(config(), slow(slots(3), 20));
     world.model.fault("s00", Op::Create, Fault::LoseAck);
     world.rollup("a", vec![need(10, 1)]);
@@ -57,9 +57,10 @@ fn drill03_create_applied_ack_lost() {
     assert_eq!((world.calls(Op::Create), world.calls(Op::Configure)), (1, 1));
 }
 
-/// Control: refuse Configured -> Failed in `adopt` (accept commanded edges only): the machine stays credited.
+/// Fails with this mutation: refuse Configured -> Failed in `adopt` (accept commanded edges only): the
+/// machine stays credited.
 #[test]
-fn drill06_spot_reclaim() {
+fn an_interrupted_spot_machine_is_replaced() {
     let mut world = World::new(config(), slow(idle(2), 2));
     world.rollup("a", vec![need(10, 1)]);
     world.seconds(10);
@@ -77,9 +78,9 @@ fn drill06_spot_reclaim() {
     assert_eq!(world.metric(r#"failed_machines{cause="Configured"}"#), 1.0);
 }
 
-/// Control: GUARD_LISTS = 1: everything is removed and bought again.
+/// Fails with this mutation: GUARD_LISTS = 1: everything is removed and bought again.
 #[test]
-fn drill08_list_returns_empty() {
+fn an_empty_list_does_not_remove_the_fleet_at_once() {
     shell_logs::keep();
     let mut world = World::new(config(), slow([held(20, "a"), slots(40)].concat(), 2));
     world.rollup("a", rows(20));
@@ -103,7 +104,7 @@ fn drill08_list_returns_empty() {
 
 /// A few removals are believed at once, and the former owner hears of the end.
 #[test]
-fn drill07_configured_machine_vanishes() {
+fn a_vanished_machine_is_removed_and_its_cluster_is_notified() {
     let mut world = World::new(config(), slow([held(20, "a"), idle(1)].concat(), 2));
     world.rollup("a", rows(20));
     world.seconds(5);
@@ -115,9 +116,10 @@ fn drill07_configured_machine_vanishes() {
     assert_eq!(world.state("m00"), Configured, "the deficit is met elsewhere");
 }
 
-/// Control: drop the in-flight and settled guards of `listed_one`: Configuring is overwritten with Idle.
+/// Fails with this mutation: drop the in-flight and settled guards of `apply_record`: Configuring is
+/// overwritten with Idle.
 #[test]
-fn drill09_list_lags_behind_acks() {
+fn a_lagging_list_does_not_undo_acknowledged_calls() {
     let mut world = World::new(config(), slow(idle(5), 12));
     world.lists = Lists::Lag(Duration::from_secs(30));
     world.seconds(1);
@@ -137,9 +139,9 @@ fn drill09_list_lags_behind_acks() {
     assert_eq!((world.count(Idle), world.count(Configured)), (4, 1));
 }
 
-/// Control: count only accepted records as seen: the refused machines are removed.
+/// Fails with this mutation: count only accepted records as seen: the refused machines are removed.
 #[test]
-fn drill10_bad_records() {
+fn invalid_records_remove_no_configured_machine() {
     let mut machines = held(8, "a");
     machines[7].price = NanoDollars::ZERO;
     let mut world = World::new(config(), Model::with(machines.clone()));
@@ -168,11 +170,16 @@ fn drill10_bad_records() {
     assert_eq!(world.metric(r#"machines_rejected_total{reason="interruption_probability"}"#), 1.0);
     assert_eq!(world.metric(r#"machines_rejected_total{reason="structural"}"#), 3.0);
     assert_eq!(world.metric(r#"provider_contract_violations_total{kind="duplicate_id"}"#), 1.0);
+    // Longer than the removal guard and the rechecks could delay a removal.
+    world.seconds(120);
+    for machine in &machines {
+        assert_eq!(world.state(machine.id.as_str()), Configured, "{} is kept", machine.id);
+    }
 }
 
-/// Control: FENCED_LATCH = 1: one provider mistake stops the shard.
+/// Fails with this mutation: FENCED_LATCH = 1: one provider mistake stops the shard.
 #[test]
-fn drill20_failed_precondition_for_one_machine() {
+fn one_fenced_machine_does_not_stop_the_shard() {
     let mut world = World::new(config(), slow(idle(3), 2));
     world.model.fault("m00", Op::Configure, Fault::Refuse(CallError::Fenced("stale".to_owned())));
     world.rollup("a", vec![need(10, 2)]);
@@ -189,9 +196,9 @@ fn drill20_failed_precondition_for_one_machine() {
     assert_eq!(world.state("m00"), Configured);
 }
 
-/// Three in a row are no mistake of the provider: we are the zombie.
+/// Three in a row are no mistake of the provider: this process is superseded.
 #[test]
-fn drill18_three_fenced_machines_latch() {
+fn three_fenced_machines_in_a_row_stop_all_actions() {
     let mut world = World::new(config(), slow(idle(6), 2));
     world.model.always.insert(Op::Configure, Fault::Refuse(CallError::Fenced("stale".to_owned())));
     world.rollup("a", vec![need(10, 3)]);
@@ -207,10 +214,10 @@ fn drill18_three_fenced_machines_latch() {
     assert_eq!(world.acks().last().unwrap().0, "rollup", "but operators are heard");
 }
 
-/// Control: credit Creating machines found at the start to nobody: ten are bought twice (engine). Here: forget to watch
-/// what is found in transition: the machines never settle.
+/// Fails with this mutation: credit Creating machines found at the start to nobody: ten are bought twice
+/// (engine). Here: forget to watch what is found in transition: the machines never settle.
 #[test]
-fn drill24_kill_in_the_middle_of_everything() {
+fn a_restart_resumes_every_transition_without_buying_twice() {
     let wanted = need(10, 4);
     let build = || {
         let mut machines = vec![gpu("idle", Idle), gpu("spare", Idle)];
@@ -254,9 +261,9 @@ fn drill24_kill_in_the_middle_of_everything() {
     }
 }
 
-/// Control: ask for the pause only at dispatch: the blobs that arrive later are used.
+/// Fails with this mutation: ask for the pause only at dispatch: the blobs that arrive later are used.
 #[test]
-fn drill46_pause_file_in_the_middle_of_a_burst() {
+fn the_pause_file_stops_a_burst_of_actions() {
     let mut shard = config();
     shard.execute_concurrency = 8;
     let mut world = World::new(shard, slow(idle(30), 5));
@@ -285,7 +292,7 @@ fn drill46_pause_file_in_the_middle_of_a_burst() {
 
 /// A Create that ends during a pause is not followed by a Configure.
 #[test]
-fn drill46_no_further_stage_while_paused() {
+fn no_further_stage_starts_while_paused() {
     let mut world = World::new(config(), Model::with(slots(2)));
     world.hold = true;
     world.rollup("a", vec![need(10, 1)]);
@@ -296,9 +303,9 @@ fn drill46_no_further_stage_while_paused() {
     assert_eq!((world.state("s00"), world.calls(Op::Configure)), (Idle, 0));
 }
 
-/// Control: `--dry-run=false`.
+/// Fails with this mutation: `--dry-run=false`.
 #[test]
-fn drill47_dry_run_against_a_live_fleet() {
+fn a_dry_run_changes_no_machine() {
     let mut shard = config();
     shard.dry_run = true;
     let mut machines = [held(10, "a"), idle(2), slots(5)].concat();
@@ -344,9 +351,9 @@ fn over_advertised_slots_count_for_what_their_hosts_deliver() {
     assert_eq!(world.core.shortfalls().count(), 1);
 }
 
-/// Endings that happened while nobody was connected are told on return; a machine that serves again is not.
+/// Bindings that ended while no operator was connected are replayed; a machine that serves again is not.
 #[test]
-fn drill40_drain_finishes_while_the_operator_is_away() {
+fn a_drain_that_ends_while_the_operator_is_away_is_replayed() {
     let mut world = World::new(config(), slow(held(3, "a"), 20));
     world.rollup("a", vec![need(1000, 2)]);
     world.seconds(5);
@@ -362,9 +369,9 @@ fn drill40_drain_finishes_while_the_operator_is_away() {
     assert_eq!(updates, 3, "{:?}", world.frames);
 }
 
-/// Control: drop `look_after`'s withholding: demand waits for ever.
+/// Fails with this mutation: drop `check_transition`'s withholding: demand waits for ever.
 #[test]
-fn drill41_transition_never_completes() {
+fn a_transition_that_never_completes_is_replaced() {
     let mut world =
         World::new(config(), slow(idle(2), 2)).with_settings(|settings| settings.stuck_after_by_type.clear());
     world.model.fault("m00", Op::Configure, Fault::Hang);
@@ -378,9 +385,9 @@ fn drill41_transition_never_completes() {
     assert_eq!(world.calls(Op::Configure), 3);
 }
 
-/// Control: count the stock-out as a strike of the slot only.
+/// Fails with this mutation: count the stock-out as a failure of the slot only.
 #[test]
-fn drill04_stock_out() {
+fn a_stock_out_backs_off_the_whole_offering() {
     let other = Machine { zone: "us-east-1b".into(), ..slots(1).remove(0) };
     let other = Machine { id: id("z00"), price: NanoDollars::from_dollars(5.0).unwrap(), ..other };
     let mut machines = slots(20);

@@ -1,4 +1,4 @@
-//! Failure drills of roll-ups and sessions as lists of events. Each names the mutation that makes it fail.
+//! Failure tests of roll-ups and sessions as lists of events. Each names the mutation that makes it fail.
 
 use std::time::Duration;
 
@@ -25,10 +25,10 @@ fn slow(machines: Vec<Machine>, seconds: u64) -> Model {
     model
 }
 
-/// Control: apply `Heard` on Hello instead of on the first roll-up, or to every cluster at the first roll-up of any:
-/// `b` is drained.
+/// Fails with this mutation: apply `Heard` on Hello instead of on the first roll-up, or to every cluster at
+/// the first roll-up of any: `b` is drained.
 #[test]
-fn drill25_restart_with_operators_slow_to_return() {
+fn a_restart_reclaims_nothing_from_clusters_that_have_not_reported() {
     let of_b = |n| bound(&format!("b{n:03}"), Configured, "b", &need(1000, 1));
     let machines = held(50, "a").into_iter().chain((0..50).map(of_b));
     let mut world = World::new(config(), Model::with(machines));
@@ -53,9 +53,9 @@ fn drill25_restart_with_operators_slow_to_return() {
     assert_eq!((world.model.calls.len(), world.metric("unreported_clusters")), (10, 0.0));
 }
 
-/// Control: judge no roll-up without a baseline: the first empty one drains the cluster.
+/// Fails with this mutation: judge no roll-up without a baseline: the first empty one drains the cluster.
 #[test]
-fn drill26_first_rollup_after_restart_is_empty() {
+fn an_empty_first_rollup_after_a_restart_is_held() {
     for early in [false, true] {
         let mut world = World::new(config(), Model::with(held(20, "a")));
         if early {
@@ -83,9 +83,9 @@ fn drill26_first_rollup_after_restart_is_empty() {
     }
 }
 
-/// Control: `--empty-rollup-guard=false`: 95 machines are reclaimed.
+/// Fails with this mutation: `--empty-rollup-guard=false`: 95 machines are reclaimed.
 #[test]
-fn drill27_torn_rollup() {
+fn a_truncated_rollup_is_held() {
     let mut world = World::new(config(), Model::with(held(100, "a")));
     world.rollup("a", rows(100));
     world.seconds(10);
@@ -98,9 +98,9 @@ fn drill27_torn_rollup() {
     assert_eq!(world.model.calls, []);
 }
 
-/// Control: `--reclaim-cap-fraction=0`: all at once.
+/// Fails with this mutation: `--reclaim-cap-fraction=0`: all at once.
 #[test]
-fn drill28_real_scale_down() {
+fn a_real_scale_down_proceeds_at_the_reclaim_cap() {
     let mut world = World::new(config(), Model::with(held(100, "a")));
     world.rollup("a", rows(100));
     world.seconds(10);
@@ -133,9 +133,9 @@ fn drill28_real_scale_down() {
     assert_eq!(grace, Some((600, 0, 1)));
 }
 
-/// Control: apply an empty demand on a refusal: everything is reclaimed.
+/// Fails with this mutation: apply an empty demand on a refusal: everything is reclaimed.
 #[test]
-fn drill29_undecodable_rollup() {
+fn an_undecodable_rollup_keeps_the_previous_demand() {
     let mut world = World::new(config(), Model::with(held(10, "a")));
     world.rollup("a", rows(10));
     world.seconds(5);
@@ -154,9 +154,9 @@ fn drill29_undecodable_rollup() {
     assert_eq!(world.metric("demand_rows"), 10.0);
 }
 
-/// Control: take the cluster from the message instead of the session.
+/// Fails with this mutation: take the cluster from the message instead of the session.
 #[test]
-fn drill30_rollup_naming_another_cluster() {
+fn a_rollup_naming_another_cluster_is_refused() {
     let machines = held(3, "a")
         .into_iter()
         .chain((0..3).map(|n| bound(&format!("b{n}"), Configured, "b", &need(1000, 1))));
@@ -173,9 +173,9 @@ fn drill30_rollup_naming_another_cluster() {
     assert_eq!((world.model.calls.len(), world.closed.len()), (0, 0));
 }
 
-/// Control: keep the old session's requests waiting: the machine stays Configuring until the time-out.
+/// Fails with this mutation: keep the old session's requests waiting: the machine stays Configuring until the time-out.
 #[test]
-fn drill34_duplicate_session() {
+fn a_second_session_replaces_the_first() {
     let mut world = World::new(config(), slow([idle(2), held(2, "a")].concat(), 2));
     world.blobs.insert(cluster("a"), Blobs::Silent);
     world.rollup("a", vec![need(1000, 3)]);
