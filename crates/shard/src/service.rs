@@ -146,7 +146,7 @@ impl Shard {
         mut registry: Registry,
     ) -> Result<Handle, StartError> {
         options.validate()?;
-        let chance = OsRng::new()?;
+        let rng = OsRng::new()?;
         let clock = SystemClock::start();
         let epoch = Arc::new(Epoch::take(&options.data_dir, clock.now())?);
         // Adds the shard's id to every log line of its tasks.
@@ -154,7 +154,7 @@ impl Shard {
         let metrics = Metrics::register(&mut registry);
         let config = control::Config { epoch: epoch.value(), ..options.control.clone() };
         let origin = Instant::now();
-        let mut core = Control::new(config, Box::new(chance), metrics.clone())
+        let mut core = Control::new(config, Box::new(rng), metrics.clone())
             .with_settings(settings.control.clone())
             .with_placement_metrics(PlacementMetrics::register(&mut registry))
             .with_safety_metrics(SafetyMetrics::register(&mut registry))

@@ -12,18 +12,18 @@ use crate::io::{Input, Published};
 use crate::options::Options;
 use crate::session::Message;
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-const COMPLAINT_PAUSE: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const ERROR_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Tells the core when the file appears or disappears. It checks after every cycle and twice a second.
 pub(super) struct Poller {
     path: PathBuf,
     /// Whether `--actuation-paused` is set.
     flag: bool,
-    there: bool,
+    exists: bool,
     inputs: mpsc::Sender<Message>,
     cycles: watch::Receiver<Arc<Published>>,
-    complaints: LogLimit,
+    error_log: LogLimit,
 }
 
 impl Poller {
@@ -33,30 +33,30 @@ impl Poller {
         inputs: mpsc::Sender<Message>,
         cycles: watch::Receiver<Arc<Published>>,
     ) -> Self {
-        let mut watch = Self {
+        let mut poller = Self {
             path: options.data_dir.join("PAUSE"),
             flag: options.control.actuation_paused,
-            there: false,
+            exists: false,
             inputs,
             cycles,
-            complaints: LogLimit::every(COMPLAINT_PAUSE),
+            error_log: LogLimit::every(ERROR_LOG_INTERVAL),
         };
-        watch.there = watch.check().await;
-        watch.tell().await;
-        watch
+        poller.exists = poller.check().await;
+        poller.notify().await;
+        poller
     }
 
     pub(super) async fn run(mut self, stop: CancellationToken) {
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
                 Ok(()) = self.cycles.changed() => {}
             }
-            let there = self.check().await;
-            if there != self.there {
-                self.there = there;
-                self.tell().await;
+            let exists = self.check().await;
+            if exists != self.exists {
+                self.exists = exists;
+                self.notify().await;
             }
         }
     }
@@ -64,23 +64,23 @@ impl Poller {
     /// Whether the file exists. On an error, the previous result stands.
     async fn check(&mut self) -> bool {
         match tokio::fs::try_exists(&self.path).await {
-            Ok(there) => there,
+            Ok(exists) => exists,
             Err(error) => {
-                if let Some(suppressed) = self.complaints.pass() {
+                if let Some(suppressed) = self.error_log.pass() {
                     let path = self.path.display();
                     tracing::error!(
                         %path, %error, suppressed,
                         "cannot check for the PAUSE file; keeping the current pause state"
                     );
                 }
-                self.there
+                self.exists
             }
         }
     }
 
-    async fn tell(&self) {
+    async fn notify(&self) {
         let path = self.path.display();
-        if self.there {
+        if self.exists {
             tracing::warn!(
                 %path,
                 "the PAUSE file exists: actions are decided and not executed until it is deleted"
@@ -89,6 +89,6 @@ impl Poller {
             tracing::debug!(%path, "no PAUSE file");
         }
         // Fails only when the decision thread is gone.
-        let _ = self.inputs.send(Input::Paused(self.flag || self.there).into()).await;
+        let _ = self.inputs.send(Input::Paused(self.flag || self.exists).into()).await;
     }
 }

@@ -116,8 +116,8 @@ mod tests {
     }
 
     fn ids(tombstones: &Tombstones, now: u64) -> Vec<String> {
-        let told = tombstones.of(at(now), &ClusterId::parse("a").unwrap());
-        told.into_iter().map(|(machine, _)| machine.id.to_string()).collect()
+        let replayed = tombstones.of(at(now), &ClusterId::parse("a").unwrap());
+        replayed.into_iter().map(|(machine, _)| machine.id.to_string()).collect()
     }
 
     #[test]

@@ -19,7 +19,7 @@ fn cap(fraction: f64, configured: usize) -> Option<usize> {
     #[allow(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "float to integer `as` saturates; negative fractions disable the rail as zero does"
+        reason = "float to integer `as` saturates; negative fractions disable the cap as zero does"
     )]
     let ppm = (fraction * 1e6 + 0.5).floor() as u64;
     if ppm == 0 {
@@ -154,19 +154,19 @@ mod tests {
             .chain((100..103).map(|n| action(ActionKind::Preempt, n)))
             .collect();
         let cluster = ClusterId::trusted("a");
-        let mut rails = ReclaimLimiter::default();
+        let mut limiter = ReclaimLimiter::default();
         let at = |s: u64| UnixNanos(0).after(Duration::from_secs(s));
         let mut run = |now, configured| {
             let mut actions: Vec<&Action> = all.iter().collect();
-            let put_off = rails.cap_reclaims(now, 0.05, &mut actions, |_| configured);
+            let deferred = limiter.cap_reclaims(now, 0.05, &mut actions, |_| configured);
             assert_eq!(actions.iter().filter(|a| a.kind == ActionKind::Preempt).count(), 3);
             let kept: Vec<&str> = actions
                 .iter()
                 .filter(|a| a.kind == ActionKind::Reclaim)
                 .map(|a| a.machine.as_str())
                 .collect();
-            assert_eq!(kept, (0..100 - put_off).map(|n| format!("m{n}")).collect::<Vec<_>>());
-            kept.iter().for_each(|_| rails.reclaimed(now, &cluster));
+            assert_eq!(kept, (0..100 - deferred).map(|n| format!("m{n}")).collect::<Vec<_>>());
+            kept.iter().for_each(|_| limiter.reclaimed(now, &cluster));
             kept.len()
         };
         assert_eq!(run(at(0), 100), 5);
@@ -183,8 +183,8 @@ mod tests {
             .collect();
         let kept = |limit| {
             let mut actions: Vec<&Action> = all.iter().collect();
-            let put_off = cap_actions(limit, &mut actions);
-            assert_eq!(actions.len() + put_off, all.len());
+            let deferred = cap_actions(limit, &mut actions);
+            assert_eq!(actions.len() + deferred, all.len());
             [is_acquisition, (|kind| kind == ActionKind::Preempt) as fn(ActionKind) -> bool, is_release]
                 .map(|wanted| actions.iter().filter(|a| wanted(a.kind)).count())
         };
