@@ -1,10 +1,12 @@
-//! The shard: it owns machines and serves clusters.
+//! The shard: it owns machines and assigns them to clusters.
 //!
-//! [`control`] decides: a plain value that takes [`io::Input`] and time and gives [`io::Output`]. Everything else is
-//! the thin shell around it.
+//! [`control`] makes all decisions. It takes [`io::Input`] and the time, returns [`io::Output`] and does no
+//! I/O. The other modules are the shell that connects it to operators, the provider and the disk.
 
 pub mod audit;
+mod cause;
 pub mod control;
+mod convert;
 pub mod decision_audit;
 mod durable_file;
 pub mod epoch;
@@ -16,6 +18,7 @@ pub mod options;
 pub mod outbox;
 pub mod ownership;
 pub mod provider_client;
+mod published;
 mod secret;
 pub mod service;
 mod session;

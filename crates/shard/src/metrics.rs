@@ -102,34 +102,34 @@ fn float_owned<const N: usize>(
 }
 
 metrics! {
-    cycle_duration_seconds: Histogram = seconds_a, "Time of one cycle, with the time to apply what came in since the one before";
-    cycle_phase_duration_seconds: Histograms<1> = family_a, "Time of one cycle by phase, which sum to it; reconcile is the time to apply what came in since the cycle before, snapread to index it";
-    provisioning_latency_seconds: Histogram = seconds_b, "From a Need becoming unmet to its first Configured machine";
-    configure_phase_seconds: Histogram = seconds_b, "From the start of a Bootstrap to Configured, successes only";
+    cycle_duration_seconds: Histogram = seconds_a, "Duration of a cycle, including the Lists and Gets applied since the previous one";
+    cycle_phase_duration_seconds: Histograms<1> = family_a, "Duration of each phase of a cycle; reconcile applies Lists and Gets, snapread updates the engine's indexes";
+    provisioning_latency_seconds: Histogram = seconds_b, "Time from a Need becoming unmet to its first Configured machine";
+    configure_phase_seconds: Histogram = seconds_b, "Time from the start of a Bootstrap to Configured, successes only";
     request_bootstrap_seconds: Histogram = seconds_b, "Round trip of a bootstrap request to the operator, successes only";
-    drain_phase_seconds: Histogram = seconds_b, "From the start of a drain to Idle, successes only";
+    drain_phase_seconds: Histogram = seconds_b, "Time from the start of a drain to Idle, successes only";
     actions: Counters<1> = counters, "Actions started; each ends in one outcome";
-    action_execute_outcomes: Counters<2> = counters, "What became of executed actions";
-    actions_deferred: Counter = counter, "Actions put off by the limit of actions in one cycle";
+    action_execute_outcomes: Counters<2> = counters, "Outcomes of executed actions, by kind and outcome";
+    actions_deferred: Counter = counter, "Actions deferred by --max-actions-per-cycle";
     actions_dropped: Counter = counter, "Actions lost to a full queue; the queue has no limit, so this stays 0";
-    actions_deduped: Counter = counter, "Actions not started because the machine moved on or is already in work";
+    actions_deduped: Counter = counter, "Actions not started because the machine changed state or already has an operation in flight";
     action_queue_depth: Gauge = gauge, "Actions decided and not yet started";
-    execute_inflight: Gauge = gauge, "Calls that change machines and wait for the provider's answer; compare with the execute concurrency";
-    reclaims_capped: Counter = counter, "Reclaims put off by the cap; 0 in a healthy fleet";
+    execute_inflight: Gauge = gauge, "Lifecycle calls outstanding at the provider; at most --execute-concurrency";
+    reclaims_capped: Counter = counter, "Reclaims deferred by --reclaim-cap-fraction; 0 in a healthy fleet";
     actions_suppressed: Counters<1> = counters, "Actions not executed because actuation is paused, each counted once";
     actions_dryrun: Counters<1> = counters, "Actions not executed because this is a dry run, each counted once";
     actuation_paused: Gauge = gauge, "1 while actuation is paused";
-    rollup_quarantined: Family<OwnedLabels<1>, Gauge> = gauges, "Consecutive suspicious roll-ups held";
-    idle_releases: Counter = counter, "Idle machines given back";
-    machines_rejected: Counters<1> = counters, "Provider records refused";
-    rollups_rejected: Family<OwnedLabels<1>, Counter> = counters, "Roll-ups refused whole";
-    inventory_machines: Gauges<3> = gauges, "Machines by state, capacity type and stamped interruption penalty";
+    rollup_quarantined: Family<OwnedLabels<1>, Gauge> = gauges, "Consecutive roll-ups held because demand dropped sharply, by cluster";
+    idle_releases: Counter = counter, "Idle machines whose Delete the provider accepted";
+    machines_rejected: Counters<1> = counters, "Provider records rejected as invalid, by reason";
+    rollups_rejected: Family<OwnedLabels<1>, Counter> = counters, "Roll-ups rejected as invalid, by cluster";
+    inventory_machines: Gauges<3> = gauges, "Machines by state, capacity type and the interruption penalty that they were bound with";
     demand_machines: Gauges<1> = gauges, "Rows of demand by interruption penalty. Rows, not machines: the name is historical";
     demand_rows: Gauge = gauge, "Rows of demand";
     unmet_needs: Gauges<1> = gauges, "Unsatisfied Needs by reason";
     deficit: Family<OwnedLabels<1>, FloatGauge> = float_owned, "Sum of all shortfalls by resource, in cores, bytes or units";
-    capacity_dollars_per_hour: Family<Labels<2>, FloatGauge> = floats, "Sum of declared prices";
-    expected_interruption_dollars_per_hour: Family<Labels<1>, FloatGauge> = floats, "Sum of interruption probability times stamped finite penalty of bound machines";
+    capacity_dollars_per_hour: Family<Labels<2>, FloatGauge> = floats, "Sum of the hourly prices that the provider declares, by state and capacity type";
+    expected_interruption_dollars_per_hour: Family<Labels<1>, FloatGauge> = floats, "Sum over bound machines of interruption probability times interruption penalty; pinned machines are excluded";
     shortfalls: Gauge = gauge, "Needs with a deficit that nothing in this shard can meet";
     shortfalls_aged: Gauges<1> = gauges, "Shortfalls by age in cycle intervals";
     shortfalls_by_priority: Gauges<1> = gauges, "Shortfalls by class of priority";
@@ -137,33 +137,33 @@ metrics! {
     active_sessions: Gauge = gauge, "Operators connected";
     session_lifecycle: Counters<1> = counters, "Sessions installed, replaced and removed";
     session_identity_rejected: Counter = counter, "Sessions whose certificate names another cluster; any is a security event";
-    observed_transitions: Counters<3> = counters, "Changes of state that the provider reported";
-    failed_machines: Gauges<1> = gauges, "Failed machines by what they were doing";
-    stuck_transitions: Gauges<1> = gauges, "Machines in one transition for too long";
-    provider_contract_violations: Counters<1> = counters, "Provider records repaired or odd";
+    observed_transitions: Counters<3> = counters, "Machine state changes that the provider reported";
+    failed_machines: Gauges<1> = gauges, "Failed machines by the state that they failed in";
+    stuck_transitions: Gauges<1> = gauges, "Machines in a transition for longer than its --stuck-*-after limit";
+    provider_contract_violations: Counters<1> = counters, "Violations of the provider contract that the shard tolerated, by kind";
     removals_quarantined: Gauge = gauge, "Machines missing from the List whose removal is held";
-    unattributed_bound_machines: Gauge = gauge, "Bound machines without any usable stamp";
-    self_fenced: Gauge = gauge, "1 after three machines in a row fenced us: nothing is executed until a restart";
-    provider_circuit_open: Gauge = gauge, "1 while calls that change machines are held back";
-    provider_rpc_duration_seconds: Histograms<2> = family_b, "Time of provider calls by status code";
+    unattributed_bound_machines: Gauge = gauge, "Bound machines without usable metadata about the Need that they were bound for";
+    self_fenced: Gauge = gauge, "1 after calls on three machines in a row were fenced; no action is executed until a restart";
+    provider_circuit_open: Gauge = gauge, "1 while the circuit breaker suspends lifecycle calls to the provider";
+    provider_rpc_duration_seconds: Histograms<2> = family_b, "Duration of provider calls, by RPC and status code";
     inventory_age_seconds: FloatGauge = float, "Age of the last successful List, at the last cycle";
-    cooled_down_machines: Gauge = gauge, "Machines withheld after failed operations, and classes out of stock";
-    reclaims_deferred_no_session: Counter = counter, "Reclaims put off because the cluster's operator is away";
-    endings_dropped: Counter = counter, "Ended bindings forgotten for want of room before their operator may have heard of them";
-    over_advertised_shapes: Gauge = gauge, "Machine shapes whose hosts joined with less than advertised";
-    unreported_clusters: Gauge = gauge, "Clusters that hold machines and have not spoken since the start";
+    cooled_down_machines: Gauge = gauge, "Machines in a cooldown after failed operations, plus offerings that are out of stock";
+    reclaims_deferred_no_session: Counter = counter, "Reclaims deferred because the cluster's operator is not connected";
+    endings_dropped: Counter = counter, "Records of ended bindings dropped at the per-cluster limit, possibly before the operator received them";
+    over_advertised_shapes: Gauge = gauge, "Offerings whose hosts had less capacity than the provider advertised";
+    unreported_clusters: Gauge = gauge, "Clusters that have machines and have not reported demand since the shard started";
     rollup_age_seconds: Family<OwnedLabels<1>, FloatGauge> = float_owned, "Age of the last accepted roll-up, at the last cycle";
     session_outbox_depth: Gauges<1> = gauges, "Frames that wait to be sent to operators, by lane";
     session_frames_coalesced: Counter = counter, "Frames replaced by a newer one before they were sent";
     decision_audits: Counter = counter, "Decisions compared with a full pass over the same state";
-    decision_divergences: Counter = counter, "Decisions that differed from a full pass over the same state; any is a defect of this program";
-    decision_audits_failed: Counter = counter, "Audits of decisions that ended without an answer";
+    decision_divergences: Counter = counter, "Decisions that differed from a full pass over the same state; any is a bug in BigFleet";
+    decision_audits_failed: Counter = counter, "Decision audits that failed to produce a result";
     audit_records_lost: Counter = counter, "Audit records that could not be written";
     epoch: Gauge = gauge, "This process's fencing epoch";
 }
 
 impl Metrics {
-    /// Makes the counters with known label values exist: what was never counted is 0, not unknown.
+    /// Creates the counters with known label values, so that they are exported as 0 before their first event.
     pub fn begin_at_zero(&self) {
         for kind in ActionKind::ALL.map(ActionKind::name) {
             for counters in [&self.actions, &self.actions_suppressed, &self.actions_dryrun] {

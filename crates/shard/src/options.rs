@@ -1,14 +1,14 @@
-//! What a shard is started with, and which values make no sense.
+//! The options of a shard and their validation.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use bigfleet_net::{admin, limits, listen};
-use bigfleet_types::ShardId;
+use bigfleet_types::{ShardId, duration};
 
 use crate::control;
 
-/// Everything that may be chosen for a shard. Names are those of the flags.
+/// The options of a shard, named after its flags.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Its stable identity, `--id`.
@@ -35,13 +35,13 @@ pub struct Options {
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Settings {
-    /// Those of the core.
+    /// Settings of the control core.
     pub control: control::Settings,
-    /// Those of the audit log.
+    /// Settings of the audit log.
     pub audit: crate::audit::Settings,
-    /// Those of operator sessions.
+    /// Settings of operator sessions.
     pub session: SessionSettings,
-    /// Those for sharing a provider with other shards.
+    /// Settings for sharing a provider with other shards.
     pub ownership: crate::ownership::Settings,
     /// TLS for operators and readers; `None` is plaintext.
     pub tls: Option<bigfleet_net::tls::Tls>,
@@ -63,7 +63,7 @@ impl Default for SessionSettings {
     }
 }
 
-/// A value that makes no sense; nothing was started.
+/// An invalid option. Nothing was started.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("--{flag} is {found}: {problem}")]
 pub struct Invalid {
@@ -71,15 +71,15 @@ pub struct Invalid {
     pub flag: &'static str,
     /// Its value.
     pub found: String,
-    /// What is wrong with that.
+    /// What is wrong with the value.
     pub problem: &'static str,
 }
 
 impl Options {
-    /// The defaults of the flags around the one that has none.
+    /// The default options, with the provider's address, which has no default.
     ///
     /// # Errors
-    /// Never for these constants; the types cannot say so.
+    /// Never in practice: the defaults are valid.
     pub fn new(provider_addr: impl Into<String>) -> Result<Self, listen::Error> {
         Ok(Self {
             id: ShardId::trusted("shard-0"),
@@ -97,7 +97,7 @@ impl Options {
     /// Checks every value, without touching a file or a socket.
     ///
     /// # Errors
-    /// The first value that makes no sense.
+    /// The first invalid value.
     pub fn validate(&self) -> Result<(), Invalid> {
         let control = &self.control;
         let refuse = |flag, found: String, problem| Err(Invalid { flag, found, problem });
@@ -107,13 +107,17 @@ impl Options {
         if ShardId::parse(self.id.as_str()).is_err() {
             return refuse(
                 "id",
-                format!("{:?}", self.id),
-                "it takes 1 to 253 printable ASCII bytes, no blanks",
+                format!("\"{}\"", self.id.as_str().escape_debug()),
+                "give 1 to 253 printable ASCII characters without spaces",
             );
         }
         let fraction = control.reclaim_cap_fraction;
         if !(0.0..=1.0).contains(&fraction) {
-            return refuse("reclaim-cap-fraction", fraction.to_string(), "it takes 0 (no cap) to 1");
+            return refuse(
+                "reclaim-cap-fraction",
+                fraction.to_string(),
+                "give a number from 0 (no cap) to 1",
+            );
         }
         if control.execute_concurrency < 1 {
             return refuse(
@@ -124,7 +128,7 @@ impl Options {
         }
         if !(1..=limits::ROLLUP_BYTES_MAX).contains(&self.max_rollup_bytes) {
             let found = self.max_rollup_bytes.to_string();
-            return refuse("max-rollup-bytes", found, "it takes 1 byte to 256 MiB");
+            return refuse("max-rollup-bytes", found, "give a size from 1 byte to 256 MiB");
         }
         if self.max_list_bytes == 0 {
             return refuse("max-list-bytes", "0".into(), "no List could be read; give at least 1 byte");
@@ -140,10 +144,10 @@ impl Options {
             ("stuck-delete-after", control.stuck.delete),
         ];
         match positive.into_iter().find(|(_, duration)| duration.is_zero()) {
-            Some((flag, _)) => refuse(flag, "0".into(), "it must be longer than nothing"),
+            Some((flag, _)) => refuse(flag, "0".into(), "give a duration greater than 0"),
             None if control.cycle_min_gap > control.cycle_interval => refuse(
                 "cycle-min-gap",
-                format!("{:?}", control.cycle_min_gap),
+                duration::print(control.cycle_min_gap),
                 "it must not be longer than --cycle-interval",
             ),
             None => Ok(()),

@@ -1,5 +1,5 @@
-//! Single step: exactly one cycle at a time against a provider that answers at once and operators that always
-//! deliver. What simulations and golden scenarios run.
+//! Runs the core one cycle at a time, with a synchronous provider and operators that always answer.
+//! Simulations and golden scenarios use it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -89,7 +89,7 @@ pub struct Stepper<P> {
 }
 
 impl<P: StepProvider> Stepper<P> {
-    /// A shard at `now` that has seen nothing yet. Each cycle moves the clock by one cycle interval.
+    /// Creates an empty shard at `now`. Each cycle advances the clock by one cycle interval.
     #[must_use]
     pub fn new(mut config: Config, provider: P, metrics: Metrics, now: UnixNanos) -> Self {
         // Everything that a cycle decides is executed in it.
@@ -130,25 +130,25 @@ impl<P: StepProvider> Stepper<P> {
         let session = SessionId(u64::try_from(self.sessions.len()).unwrap_or(u64::MAX) + 1);
         self.sessions.insert(cluster.clone(), session);
         self.control.handle(self.now, Input::SessionOpened { session, cluster: cluster.clone() });
-        self.carry_out();
+        self.execute_outputs();
         session
     }
 
-    /// Hands in a cluster's complete demand.
+    /// Applies a cluster's complete demand.
     pub fn rollup(&mut self, cluster: &ClusterId, rows: Vec<Need>) {
         let session = self.connect(cluster);
         let rollup = Input::Rollup { session, timestamp_unix_nanos: self.now.0, rows: Ok(rows.into()) };
         self.control.handle(self.now, rollup);
-        self.carry_out();
+        self.execute_outputs();
     }
 
-    /// Reconciles, decides once, and executes all of it. Gives the actions sorted by kind and machine.
+    /// Reconciles, decides once and executes every action. Returns the actions sorted by kind and machine.
     pub fn cycle(&mut self) -> Vec<StepAction> {
         self.control.run_timers(self.now);
-        self.carry_out();
+        self.execute_outputs();
         self.control.run_cycle(self.now);
         self.control.copy_for_audit();
-        self.carry_out();
+        self.execute_outputs();
         let mut actions: Vec<StepAction> = self.control.posted().iter().map(StepAction::from).collect();
         actions.sort();
         self.now = self.now.after(self.step);
@@ -166,8 +166,8 @@ impl<P: StepProvider> Stepper<P> {
         std::mem::take(&mut self.frames)
     }
 
-    /// Carries out what the core wants until it wants nothing more at this time.
-    fn carry_out(&mut self) {
+    /// Executes the core's outputs until it produces no more at the current time.
+    fn execute_outputs(&mut self) {
         loop {
             self.control.run_timers(self.now);
             self.control.work(self.now);
@@ -203,7 +203,7 @@ impl<P: StepProvider> Stepper<P> {
     }
 }
 
-/// What an operator that always delivers, and at once, says to a frame: a blob, and that it follows instructions.
+/// The immediate answer of an ideal operator to a frame: a blob, or the acknowledgement of an instruction.
 #[must_use]
 pub fn operator_answers(session: SessionId, message: &ShardMessage) -> Option<Input> {
     match message.payload.as_ref()? {

@@ -1,4 +1,4 @@
-//! The `ShardInspect` service: admission, and the way of each call to its data.
+//! The `ShardInspect` service: admission control, and the routing of each call to its data.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::pin::Pin;
@@ -29,7 +29,7 @@ use crate::control::{Config, Control, SessionQuery};
 use crate::options::{Options, Settings};
 use crate::session::{Message, Sessions};
 
-/// Calls that are served or wait at once, and as many followers.
+/// The most concurrent calls, and separately the most followers.
 const READERS: usize = 16;
 /// Requests are filters and tokens.
 const REQUEST_BYTES: usize = 64 << 10;
@@ -65,8 +65,11 @@ pub(crate) struct InspectService {
 }
 
 fn admit(places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Status> {
-    let busy =
-        |_| Status::resource_exhausted(format!("{READERS} readers are served already; try again later"));
+    let busy = |_| {
+        Status::resource_exhausted(format!(
+            "the limit of {READERS} concurrent readers is reached; try again later"
+        ))
+    };
     places.clone().try_acquire_owned().map_err(busy)
 }
 
@@ -136,14 +139,14 @@ impl InspectService {
             placement: needs.placement.borrow().clone(),
         };
         let scan = tokio::task::spawn_blocking(move || {
-            // Held here, because the scan goes on when its reader hangs up.
+            // The permit is held here because the scan continues if its client disconnects.
             let _turn = turn;
             scan(snapshot)
         });
         scan.await.map_err(|error| Status::internal(format!("cannot read the Needs: {error}")))
     }
 
-    /// NOT_FOUND for an unknown cluster. Before the first cycle nobody can tell.
+    /// Returns NOT_FOUND for an unknown cluster. Before the first cycle every cluster is accepted.
     async fn check_cluster(&self, cluster: Option<&ClusterId>) -> Result<(), Status> {
         let Some(cluster) = cluster.filter(|_| self.freshness().computed).cloned() else { return Ok(()) };
         let unknown =
@@ -218,7 +221,9 @@ impl ShardInspect for InspectService {
 
     async fn export_state(&self, _: Request<wire::ExportStateRequest>) -> Answer<Self::ExportStateStream> {
         if !self.freshness().computed {
-            return Err(Status::unavailable("the shard has not had its first List from the provider yet"));
+            return Err(Status::unavailable(
+                "the shard has not listed the provider's machines yet; try again when it is ready",
+            ));
         }
         let busy = |_| Status::resource_exhausted("another export is running; try again later");
         let turn = self.exporter.clone().try_acquire_owned().map_err(busy)?;
@@ -295,16 +300,17 @@ impl ShardInspect for InspectService {
     ) -> Answer<wire::ListSessionsResponse> {
         let _reading = admit(&self.readers)?;
         let request = request.into_inner();
+        let (cluster, text) = (page::cluster(&request.cluster_id)?, Text::parse(&request.text)?);
         let query = SessionQuery {
-            cluster: page::cluster(&request.cluster_id)?,
-            text: Text::parse(&request.text)?,
+            cluster,
             disconnected_only: request.disconnected_only,
             held_only: request.held_only,
             after: request.page_token,
             size: page::size(request.page_size)?,
         };
         self.check_cluster(query.cluster.as_ref()).await?;
-        let (mut response, sessions) = self.gateway.ask(move |core, _| core.list_sessions(&query)).await?;
+        let (mut response, sessions) =
+            self.gateway.ask(move |core, _| core.list_sessions(&query, |id| text.is_in([id]))).await?;
         for (row, session) in response.sessions.iter_mut().zip(sessions) {
             row.outbox_frames =
                 page::count(session.map_or(0, |session| self.sources.sessions.waiting_frames(session)));
@@ -350,7 +356,7 @@ impl ShardInspect for InspectService {
         request: Request<wire::GetHistoryRequest>,
     ) -> Answer<wire::GetHistoryResponse> {
         let _reading = admit(&self.readers)?;
-        // Samples are recorded under this turn, so the lock below is free.
+        // Samples are recorded under this permit, so the lock below is free.
         let _turn = self.scanner.acquire().await.map_err(|_| stopping())?;
         let response = self.history.lock().unwrap_or_else(PoisonError::into_inner).read(request.get_ref())?;
         Ok(Response::new(wire::GetHistoryResponse { freshness: Some(self.freshness()), ..response }))

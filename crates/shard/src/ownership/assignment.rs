@@ -52,7 +52,8 @@ pub(crate) struct Slice {
 }
 
 impl Slice {
-    /// `region` is from [`quota_region`]. A shard has one provider, so the provider's name need not match anything.
+    /// `region` is from [`quota_region`]. A shard has one provider, so the provider's name need not match
+    /// anything.
     pub(crate) fn covers(&self, region: &str) -> bool {
         region.is_empty() || region == self.region
     }
@@ -62,7 +63,8 @@ impl Slice {
     }
 }
 
-/// The region whose quota a machine counts against; empty if it has no region label. `None`: it is not elastic.
+/// The region whose quota a machine counts against; empty if it has no region label. `None`: it is not
+/// elastic.
 pub(crate) fn quota_region(machine: &Machine) -> Option<&str> {
     let is_elastic = matches!(machine.capacity_type, CapacityType::OnDemand | CapacityType::Spot);
     is_elastic.then(|| machine.attribute(keys::REGION).unwrap_or(""))
@@ -140,7 +142,7 @@ impl Assignment {
         self.domains.0.values().map(BTreeSet::len).sum()
     }
 
-    /// The domain of ours that a machine lies in.
+    /// The domain of this shard that contains the machine.
     pub(crate) fn domain_of<'a>(&'a self, machine: &'a Machine) -> Option<(&'a str, &'a str)> {
         let labels = self.keys.iter().filter_map(|key| Some((key.as_str(), machine.attribute(key)?)));
         let mut known =
@@ -148,7 +150,7 @@ impl Assignment {
         known.next().filter(|(key, value)| !self.excluded.contains(key, value))
     }
 
-    /// Whether the machine is ours while it is unbound, transfers aside.
+    /// Whether this shard owns the machine while it is unbound, ignoring transfers.
     pub(crate) fn covers(&self, machine: &Machine) -> bool {
         !self.restricted || self.domain_of(machine).is_some()
     }

@@ -1,7 +1,8 @@
 //! Machines that this shard has lent to other shards or borrowed from them.
 //!
-//! Both sides keep a transfer for as long as the borrower holds any of its machines. The borrower's list only shrinks, and the
-//! lender takes back only what that list lacks, so an outdated view never gives a machine two owners.
+//! Both sides keep a transfer for as long as the borrower holds any of its machines. The borrower's list only
+//! shrinks, and the lender takes back only what that list lacks, so an outdated view never gives a machine
+//! two owners.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,7 @@ use bigfleet_proto::v1alpha1::OpenTransfer;
 use bigfleet_proto::v1alpha1::open_transfer::{Role, State};
 use serde::{Deserialize, Serialize};
 
-/// How far a lending has come.
+/// The stage of a lending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Stage {
@@ -27,7 +28,8 @@ pub(crate) enum Stage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LentMachine {
-    /// Key and value of its domain. `None`: it is drained only to go back to the shard that it was borrowed from.
+    /// Key and value of its domain. `None`: it is drained only to go back to the shard that it was borrowed
+    /// from.
     pub(crate) domain: Option<(String, String)>,
     /// The region whose quota it counts against, if any.
     pub(crate) quota_region: Option<String>,
@@ -109,7 +111,7 @@ impl Transfers {
         self.reindex();
     }
 
-    /// The borrower holds only these machines of the lending: the others are ours again.
+    /// Takes back the machines of a lending that the borrower no longer holds.
     pub(crate) fn take_back_all_but(&mut self, transfer: &str, held: &[String]) {
         let Some(lending) = self.lendings.get_mut(transfer) else { return };
         let held: BTreeSet<&String> = held.iter().collect();

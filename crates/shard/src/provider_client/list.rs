@@ -1,4 +1,4 @@
-//! `List`, with its answer left as bytes: hundreds of megabytes are parsed in place.
+//! Calls `List` and keeps the response as bytes, so that hundreds of megabytes can be parsed in place.
 
 use bigfleet_proto::v1alpha1::ListFilter;
 use bytes::{Buf as _, Bytes};
@@ -12,8 +12,8 @@ use tonic::{GrpcMethod, Request, Response, Status};
 
 const PATH: &str = "/bigfleet.v1alpha1.CapacityProvider/List";
 
-/// Whether the provider says that it sent all machines. The provider kit does so when it cannot use a revision; other
-/// providers say nothing.
+/// Whether the provider says that it sent all machines. The provider kit does so when it cannot use a
+/// revision; other providers say nothing.
 pub(super) fn says_full(metadata: &MetadataMap) -> bool {
     metadata.get("bigfleet-list").is_some_and(|kind| kind == "full")
 }
@@ -22,12 +22,15 @@ pub(super) async fn call(
     lists: &mut Grpc<Channel>,
     mut request: Request<ListFilter>,
 ) -> Result<Response<Bytes>, Status> {
-    lists.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
+    lists
+        .ready()
+        .await
+        .map_err(|error| Status::unknown(format!("the connection to the provider is not ready: {error}")))?;
     request.extensions_mut().insert(GrpcMethod::new("bigfleet.v1alpha1.CapacityProvider", "List"));
     lists.unary(request, PathAndQuery::from_static(PATH), Raw).await
 }
 
-/// Answers stay bytes.
+/// A codec that does not decode responses.
 #[derive(Debug, Clone, Copy, Default)]
 struct Raw;
 

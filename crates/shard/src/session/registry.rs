@@ -1,4 +1,4 @@
-//! Which sessions are open, and which one speaks for a cluster: the newest.
+//! The registry of open sessions. A cluster's newest session replaces the previous one.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,10 +18,11 @@ use crate::outbox::{Depth, Outbox, Pushed};
 
 /// Sessions that may be open at once.
 const MAX_SESSIONS: usize = 5_000;
-/// So many replacements of one cluster within [`FLAP_WINDOW`] mean that two operators fight.
+/// This many replacements for one cluster within [`FLAP_WINDOW`] indicate two operators with the same cluster
+/// id.
 const FLAPS: usize = 3;
 const FLAP_WINDOW: Duration = Duration::from_secs(60);
-/// How long each further accept waits then.
+/// The delay of each further session of such a cluster.
 const FLAP_WAIT: Duration = Duration::from_secs(1);
 
 /// The open sessions. Clones share them.
@@ -58,7 +59,7 @@ struct Flaps {
 }
 
 impl Flaps {
-    /// Forgets what is too old; how many are left.
+    /// Drops the expired entries and returns the number left.
     fn recent(&mut self, now: Instant) -> usize {
         self.at.retain(|at| now.saturating_duration_since(*at) < FLAP_WINDOW);
         self.at.len()
@@ -71,8 +72,8 @@ impl Sessions {
         Self(Arc::new(Inner { table: Mutex::default(), metrics }))
     }
 
-    /// Makes the stream behind `outbox` the cluster's session, tells the core, and ends the one before. The token
-    /// is cancelled when somebody else ends the session.
+    /// Makes the stream behind `outbox` the cluster's session, tells the core, and ends the one before. The
+    /// token is cancelled when somebody else ends the session.
     pub(crate) async fn install(
         &self,
         cluster: &ClusterId,
@@ -82,7 +83,7 @@ impl Sessions {
         if self.flapping(cluster) {
             tokio::time::sleep(FLAP_WAIT).await;
         }
-        // The place in the queue is taken first, so that numbers and announcements have one order.
+        // Reserve the queue slot first, so that the core sees sessions in the order of their numbers.
         let place = inputs.reserve().await.map_err(|_| stopping())?;
         let mut table = self.table();
         if table.stopping {
@@ -91,7 +92,8 @@ impl Sessions {
         // An operator that replaces its own session adds none.
         if table.newest.len() >= MAX_SESSIONS && !table.newest.contains_key(cluster) {
             return Err(Status::resource_exhausted(format!(
-                "{MAX_SESSIONS} sessions are open, more than that need another shard; try again later"
+                "this shard has reached its limit of {MAX_SESSIONS} sessions; connect the cluster to \
+                 another shard, or try again later"
             )));
         }
         table.last += 1;
@@ -159,7 +161,8 @@ impl Sessions {
         depth.map_or(0, |depth| depth.fifo + depth.coalescing)
     }
 
-    /// Ends the sessions whose operator has read nothing for `unread_timeout`, and publishes how many frames wait.
+    /// Ends the sessions whose operator has read nothing for `unread_timeout`, and publishes how many frames
+    /// wait.
     pub(crate) fn check(&self, unread_timeout: Duration) {
         let (table, now) = (self.table(), Instant::now());
         let (mut fifo, mut coalescing) = (0, 0);
@@ -167,7 +170,11 @@ impl Sessions {
             let depth = open.outbox.depth();
             if depth != Depth::default() && open.outbox.stuck_for(now) >= unread_timeout {
                 let seconds = unread_timeout.as_secs();
-                tracing::warn!(cluster = %open.cluster, seconds, "operator does not read; its session ends");
+                tracing::warn!(
+                    cluster = %open.cluster, seconds,
+                    "closing the session because the operator is not reading it; check the operator's \
+                     health"
+                );
                 open.end(Status::resource_exhausted(format!(
                     "nothing was read from the session for {seconds} s"
                 )));
@@ -190,8 +197,8 @@ impl Sessions {
         if let Some(suppressed) = flaps.complaints.pass() {
             tracing::error!(
                 %cluster, suppressed,
-                "sessions of one cluster replace each other: two operators share its id, or a key was copied; each new \
-                 one waits 1 s"
+                "sessions of one cluster replace each other: two operators share its id, or a key was \
+                 copied; each new one waits 1 s"
             );
         }
         true

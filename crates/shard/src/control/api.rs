@@ -1,0 +1,308 @@
+//! The entry points of [`Control`] outside the event loop: builders, getters, inspection, ownership and the
+//! coordinator.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bigfleet_decide::State;
+use bigfleet_engine::{Engine, Event};
+use bigfleet_proto::gate::machine::OwnIds;
+use bigfleet_proto::v1alpha1::{
+    GetStatusResponse, ListSessionsResponse, NeedObstacle, ReportAck, ShardReport,
+};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
+
+use crate::control::driver::Control;
+use crate::control::inputs::coordinator::CoordinatorHandler;
+use crate::control::inputs::ownership::OwnershipHandler;
+use crate::control::inspect::engine_state::EngineStateView;
+use crate::control::inspect::export::Exporter;
+use crate::control::inspect::machines::{MachineScanner, Scanned, Scope};
+use crate::control::inspect::report::CoordinatorReporter;
+use crate::control::inspect::sessions::{SessionQuery, SessionView};
+use crate::control::inspect::status::{Sample, StatusView};
+use crate::control::inspect::summary::SummaryView;
+use crate::control::state::config::Config;
+use crate::control::state::dispatch::queue::WorkKey;
+use crate::control::state::schedule::phase_timer::Stopwatch;
+use crate::control::state::settings::Settings;
+use crate::control::state::shortfalls::{Deficit, ProfileDeficit};
+use crate::io::{PlacementView, SessionId};
+use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, SafetyMetrics};
+use crate::ownership;
+
+impl Control {
+    /// Replaces the default settings. Call it before the first input.
+    #[must_use]
+    pub fn with_settings(mut self, settings: Settings) -> Self {
+        self.ctx.settings = settings.defer_to(&self.ctx.config.stuck);
+        self
+    }
+
+    /// Measures cycles and their phases with this clock. Without it, the cycle histograms stay empty.
+    #[must_use]
+    pub fn measured_by(mut self, stopwatch: Stopwatch) -> Self {
+        self.schedule.stopwatch = Some(stopwatch);
+        self
+    }
+
+    /// Uses these metrics for units, node reports and proposals. Without this call they are not exported.
+    #[must_use]
+    pub fn with_placement_metrics(mut self, metrics: PlacementMetrics) -> Self {
+        self.ctx.placement_metrics = metrics;
+        self
+    }
+
+    /// Uses these metrics for repeated failures and undelivered demand. Without this call they are not
+    /// exported.
+    #[must_use]
+    pub fn with_safety_metrics(mut self, metrics: SafetyMetrics) -> Self {
+        self.ctx.safety_metrics = metrics;
+        self
+    }
+
+    /// Uses these metrics for domains, quotas and transfers. Call it before [`Self::start_ownership`].
+    #[must_use]
+    pub fn with_ownership_metrics(mut self, metrics: OwnershipMetrics) -> Self {
+        self.ownership.metrics = metrics;
+        self
+    }
+
+    /// Adds details to audit records, which are then returned by [`Self::drain_audited`] instead of as
+    /// outputs.
+    pub(crate) fn with_audit_details(mut self) -> Self {
+        self.effects.audit_trail.enabled = true;
+        self
+    }
+
+    /// The configuration.
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        &self.ctx.config
+    }
+
+    /// Whether the first List has been applied. Once true, it stays true.
+    #[must_use]
+    pub fn ready(&self) -> bool {
+        self.reconcile.is_ready()
+    }
+
+    /// Whether actuation is paused, by flag or by file.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        self.ctx.is_paused()
+    }
+
+    /// One machine as the core knows it.
+    #[must_use]
+    pub fn machine(&self, id: &MachineId) -> Option<&Machine> {
+        self.inventory.machine(id)
+    }
+
+    /// The former name of [`Self::pending_requests`].
+    #[deprecated(note = "use `pending_requests`")]
+    #[must_use]
+    pub fn questions(&self) -> usize {
+        self.pending_requests()
+    }
+
+    /// How many cycles have run.
+    #[must_use]
+    pub fn cycle(&self) -> u64 {
+        self.ctx.cycle
+    }
+
+    /// The actions that the last cycle queued, in the engine's order.
+    #[must_use]
+    pub fn posted(&self) -> &[WorkKey] {
+        &self.dispatch.posted
+    }
+
+    /// All machines as the core knows them, by id.
+    pub fn machines(&self) -> impl Iterator<Item = &Machine> {
+        let mut machines: Vec<&Machine> = self.inventory.iter().map(|(_, record)| &*record.machine).collect();
+        machines.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+        machines.into_iter()
+    }
+
+    /// The machines with an in-flight operation, by id.
+    pub fn in_flight(&self) -> impl Iterator<Item = &MachineId> {
+        self.inventory.in_flight().map(|(id, _)| id)
+    }
+
+    /// The number of bootstrap requests and reclaim instructions that wait for an operator's answer.
+    #[must_use]
+    pub fn pending_requests(&self) -> usize {
+        self.operators.requests.len()
+    }
+
+    /// The current shortfalls, ordered by key.
+    pub fn shortfalls(&self) -> impl Iterator<Item = (&NeedKey, &Deficit)> {
+        self.shortfalls.shortfalls()
+    }
+
+    /// The shortfalls summed by profile, as they are reported: highest priority first, then oldest first; at
+    /// most 100.
+    #[must_use]
+    pub fn reported_shortfalls(&self) -> Vec<ProfileDeficit> {
+        self.shortfalls.report()
+    }
+
+    /// The metrics that this core updates.
+    #[must_use]
+    pub fn metrics(&self) -> &Metrics {
+        &self.ctx.metrics
+    }
+
+    /// The number of machines in a state.
+    #[must_use]
+    pub fn machines_in(&self, state: MachineState) -> usize {
+        self.inventory.gauges().in_state(state)
+    }
+
+    /// The shard ids whose bound machines belong to this shard. Pass them when validating provider records.
+    #[must_use]
+    pub fn own_ids(&self) -> OwnIds {
+        self.ownership.own_ids.clone().unwrap_or_default()
+    }
+
+    /// Returns a version and its bytes if the stored ownership state must be replaced. Call it after each
+    /// poll, and respond with [`Self::ownership_written`] or [`Self::ownership_write_failed`].
+    pub fn take_ownership_write(&mut self) -> Option<(u64, Vec<u8>)> {
+        let ownership = &mut self.ownership;
+        let is_due = ownership.version > ownership.durable.0 && ownership.departing.is_empty();
+        if !is_due || ownership.writing.is_some() || self.ctx.stopping {
+            return None;
+        }
+        ownership.writing = Some((ownership.version, ownership.state.clone()));
+        Some((ownership.version, ownership.state.encode()))
+    }
+
+    /// Reports that the write failed. [`Self::take_ownership_write`] returns the state again.
+    pub fn ownership_write_failed(&mut self) {
+        self.ownership.writing = None;
+        self.ownership.metrics.assignment_write_errors.inc();
+    }
+
+    /// Units, pending pods and deliveries as of the last cycle.
+    #[must_use]
+    pub fn placement_view(&self) -> Arc<PlacementView> {
+        self.results.view.clone()
+    }
+
+    /// Limits the shard to its own machines. Call it before the first input. `stored` is the last output of
+    /// [`Self::take_ownership_write`], if any.
+    ///
+    /// # Errors
+    /// `stored` is corrupt, has a newer format or belongs to another shard.
+    pub fn start_ownership(
+        &mut self,
+        settings: ownership::Settings,
+        stored: Option<&[u8]>,
+    ) -> Result<(), ownership::Error> {
+        OwnershipHandler!(self).start_ownership(settings, stored)
+    }
+
+    /// Reports that `version` is durably on disk.
+    pub fn ownership_written(&mut self, now: UnixNanos, version: u64) {
+        OwnershipHandler!(self).ownership_written(now, version)
+    }
+
+    /// Applies the coordinator's answer to the report numbered `cycle`. Only the first answer to the latest
+    /// report counts, and only if no newer leader has been seen.
+    pub fn coordinator_answer(&mut self, now: UnixNanos, cycle: i64, answer: ReportAck) {
+        CoordinatorHandler!(self).coordinator_answer(now, cycle, answer)
+    }
+
+    /// Returns events, in arbitrary order, that give a new engine the same machines and demand. Arrival times
+    /// that the engine assigned itself and its timers for excess machines are not included.
+    ///
+    /// Events cannot carry units or node reports: [`Self::copy_placement_to`] adds those.
+    #[must_use]
+    pub fn engine_events(&self, now: UnixNanos) -> Vec<Event> {
+        EngineStateView!(self).engine_events(now)
+    }
+
+    /// Adds the units and node reports of the last cycle to an engine that has received
+    /// [`Self::engine_events`].
+    pub fn copy_placement_to(&self, engine: &mut Engine) {
+        EngineStateView!(self).copy_placement_to(engine)
+    }
+
+    /// Copies one slice of the engine's state. Once the copy is complete, returns a closure that builds the
+    /// export without the core. Decision audits share the copy: whichever takes it first makes the other
+    /// restart.
+    pub(crate) fn export_slice(&mut self, now: UnixNanos) -> Option<impl FnOnce() -> State + Send + use<>> {
+        Exporter!(self).export_slice(now)
+    }
+
+    /// The machines, demand and policy that the next decision would see. Takes time in proportion to the
+    /// fleet.
+    #[must_use]
+    pub fn export(&mut self, now: UnixNanos) -> State {
+        Exporter!(self).export(now)
+    }
+
+    /// Whether the cluster has a session, demand or machines.
+    pub(crate) fn knows_cluster(&self, cluster: &ClusterId) -> bool {
+        SessionView!(self).knows_cluster(cluster)
+    }
+
+    /// Returns one page of clusters, and the session of each row.
+    pub(crate) fn list_sessions(
+        &self,
+        query: &SessionQuery,
+        matches_text: impl Fn(&str) -> bool,
+    ) -> (ListSessionsResponse, Vec<Option<SessionId>>) {
+        SessionView!(self).list_sessions(query, matches_text)
+    }
+
+    /// The fields of the status that the core knows.
+    pub(crate) fn status(&self, now: UnixNanos) -> GetStatusResponse {
+        StatusView!(self).status(now)
+    }
+
+    /// Why a Need was not getting its machines at the last cycle.
+    pub(crate) fn need_obstacle(&self, key: &NeedKey) -> Option<NeedObstacle> {
+        StatusView!(self).need_obstacle(key)
+    }
+
+    /// Whether a report should be sent before the next regular interval.
+    #[must_use]
+    pub fn is_coordinator_report_due(&self) -> bool {
+        SummaryView!(self).is_coordinator_report_due()
+    }
+
+    /// Builds the next report. Its domains and transfers are those on disk. Answers to earlier reports are
+    /// ignored from now on.
+    pub fn coordinator_report(&mut self, now: UnixNanos) -> ShardReport {
+        CoordinatorReporter!(self).coordinator_report(now)
+    }
+
+    /// The former name of [`Self::engine_events`].
+    #[deprecated(note = "use `engine_events`")]
+    #[must_use]
+    pub fn told(&self, now: UnixNanos) -> Vec<Event> {
+        self.engine_events(now)
+    }
+
+    /// Takes a sample for the history. Returns `None` before the first cycle.
+    pub(crate) fn take_sample(&mut self) -> Option<Sample> {
+        let cycles = std::mem::take(&mut self.schedule.cycle_times.unsampled);
+        let sample = StatusView!(self).sample(cycles);
+        (self.ctx.cycle > 0).then_some(sample)
+    }
+
+    /// Visits the next slice of machines; see [`MachineScanner::scan_machines`].
+    pub(crate) fn scan_machines(
+        &mut self,
+        now: UnixNanos,
+        scope: &Scope,
+        after: &str,
+        visit: impl FnMut(&Scanned<'_>) -> ControlFlow<()>,
+    ) -> Option<String> {
+        // The scan reads states from the engine, so buffered transitions must be applied first.
+        self.engine.flushed();
+        MachineScanner!(self).scan_machines(now, scope, after, visit)
+    }
+}

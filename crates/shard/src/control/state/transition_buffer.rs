@@ -1,0 +1,77 @@
+//! Buffers machine transitions for the engine, which applies a batch faster than single events.
+
+use bigfleet_engine::{Content, Decisions, Engine, Marks, Phase, Policy, Transitions};
+use bigfleet_types::UnixNanos;
+
+/// The most buffered transitions.
+const BATCH: usize = 1024;
+
+/// The engine and its buffered transitions. The buffer is flushed when it is full, before a decision and
+/// before any other change.
+#[derive(Debug)]
+pub(crate) struct BufferedEngine {
+    engine: Engine,
+    waiting: Transitions,
+    version: u64,
+}
+
+impl BufferedEngine {
+    pub(crate) fn new(policy: Policy) -> Self {
+        Self { engine: Engine::new(policy), waiting: Transitions::default(), version: 0 }
+    }
+
+    /// The buffer, with room for one more transition.
+    pub(crate) fn transitions(&mut self) -> &mut Transitions {
+        if self.waiting.len() >= BATCH {
+            self.flush();
+        }
+        &mut self.waiting
+    }
+
+    /// The engine, after applying the buffered transitions.
+    pub(crate) fn flushed(&mut self) -> &mut Engine {
+        self.flush();
+        self.version += 1;
+        &mut self.engine
+    }
+
+    /// Applies the buffered transitions and runs a decision.
+    pub(crate) fn decide(&mut self, now: UnixNanos, ended: &mut impl FnMut(Phase)) -> Decisions {
+        self.flush();
+        self.engine.decide_observed(now, ended)
+    }
+
+    /// Changes whenever anything may have been applied to the engine.
+    pub(crate) fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// The engine without the buffered transitions, for reading the results of its last decision.
+    pub(crate) fn decided(&self) -> &Engine {
+        &self.engine
+    }
+
+    /// [`Engine::advance_snapshot`], which changes no decision.
+    pub(crate) fn advance_snapshot(&mut self, limit: usize) {
+        self.engine.advance_snapshot(limit);
+    }
+
+    /// [`Engine::take_snapshot`], without the buffered transitions.
+    pub(crate) fn take_snapshot(&mut self) -> (Content, Marks) {
+        self.engine.take_snapshot()
+    }
+
+    fn flush(&mut self) {
+        if self.waiting.is_empty() {
+            return;
+        }
+        self.version += 1;
+        self.engine.apply_transitions(&self.waiting);
+        self.waiting.clear();
+    }
+
+    /// Whether a snapshot has been started and has slices left to copy.
+    pub(crate) fn is_copying_snapshot(&self) -> bool {
+        self.decided().is_snapshot_behind()
+    }
+}
