@@ -5,7 +5,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bigfleet_engine::{Decisions, Effort, Engine, Phase};
+use bigfleet_engine::{DecisionStats, Decisions, Engine, Phase};
 use bigfleet_types::UnixNanos;
 
 use crate::compare::{Recorded, Timed};
@@ -38,7 +38,7 @@ impl Effortful {
 struct Pass {
     took: Duration,
     phases: BTreeMap<Phase, Duration>,
-    effort: Effort,
+    effort: DecisionStats,
     decisions: Decisions,
 }
 
@@ -113,7 +113,7 @@ fn warm(workload: &dyn Workload, engine: &mut Engine, how: Effortful, report: &m
         applies.push(at.elapsed());
         let late = ROLLUP.saturating_mul(u32::try_from(round).unwrap_or(u32::MAX));
         if !workload.remembers() {
-            engine.forget();
+            engine.invalidate();
         }
         let pass = decide(engine, START.after(late));
         times.push(pass.took);
@@ -171,7 +171,7 @@ fn decide(engine: &mut Engine, now: UnixNanos) -> Pass {
     });
     let end = Instant::now();
     *phases.entry(Phase::Other).or_default() += end - last;
-    Pass { took: end - start, phases, effort: engine.effort(), decisions }
+    Pass { took: end - start, phases, effort: engine.stats(), decisions }
 }
 
 fn named(phases: &BTreeMap<Phase, Duration>) -> BTreeMap<&'static str, f64> {

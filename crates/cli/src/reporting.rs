@@ -24,7 +24,7 @@ impl ReportingShard for Link {
     }
 
     async fn news(&self) {
-        self.0.news().await;
+        self.0.report_due().await;
     }
 }
 

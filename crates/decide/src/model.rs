@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_engine::{Content, Engine, Event, Facts, Policy};
+use bigfleet_engine::{Engine, Event, Facts, Policy, Snapshot};
 use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ClusterId, Machine, Need, NeedKey, UnixNanos};
 
@@ -39,7 +39,7 @@ pub struct Placement {
 impl Placement {
     /// Those that an engine was given.
     #[must_use]
-    pub fn of(content: &Content) -> Self {
+    pub fn of(content: &Snapshot) -> Self {
         Self { units: content.units().clone(), reports: content.reports().clone() }
     }
 

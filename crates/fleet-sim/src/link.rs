@@ -147,7 +147,7 @@ impl Link {
         let Some(control) = world.shard(self.index) else { return Ok(()) };
         changed |= self.write(now, control);
         self.has_looked |= self.earliest_report <= now;
-        if self.next_report <= now || (self.earliest_report <= now && control.has_news_for_coordinator()) {
+        if self.next_report <= now || (self.earliest_report <= now && control.is_coordinator_report_due()) {
             let report = control.coordinator_report(now);
             self.latest = (report.shard_epoch, report.cycle);
             self.next_report = now.after(REPORT_INTERVAL);

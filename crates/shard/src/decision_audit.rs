@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bigfleet_engine::{Action, Content, Decisions, Mark, Marks, Shortfall, Verdict};
+use bigfleet_engine::{Action, Decisions, Mark, Marks, Shortfall, Snapshot, Verdict};
 use bigfleet_types::{ClusterId, MachineId, NeedKey, UnixNanos};
 
 use itertools::Itertools as _;
@@ -31,7 +31,7 @@ pub struct DecisionAudit {
     /// The time of the decision.
     pub now: UnixNanos,
     /// The engine's state.
-    pub content: Content,
+    pub content: Snapshot,
     /// The clusters of the machines in transition, which the engine does not always keep.
     pub homes: BTreeMap<MachineId, ClusterId>,
     /// The claims and excess timers after the decision.

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use bigfleet_decide::{Input, Placement, State};
-use bigfleet_engine::Content;
+use bigfleet_engine::Snapshot;
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 /// `homes` has the clusters of the machines in transition.
-pub(crate) fn state(content: &Content, homes: &BTreeMap<MachineId, ClusterId>, now: UnixNanos) -> State {
+pub(crate) fn state(content: &Snapshot, homes: &BTreeMap<MachineId, ClusterId>, now: UnixNanos) -> State {
     let mut fleet: Vec<_> = content.machines().collect();
     for (machine, _) in &mut fleet {
         if machine.cluster.is_none() && machine.state.is_bound() {
@@ -24,7 +24,7 @@ pub(crate) fn state(content: &Content, homes: &BTreeMap<MachineId, ClusterId>, n
         now,
         fleet,
         demand,
-        ready: content.heard().iter().cloned().collect(),
+        ready: content.reported_clusters().iter().cloned().collect(),
         policy: content.policy().clone(),
         // The shard applies the cap after the engine has decided.
         reclaim_cap: None,

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bigfleet_engine::{Action, ActionKind, Decisions, Effort, Engine, Event, Facts};
+use bigfleet_engine::{Action, ActionKind, DecisionStats, Decisions, Engine, Event, Facts};
 use bigfleet_types::{Attribution, Machine, MachineId, MachineState, UnixNanos};
 use serde::Serialize;
 
@@ -136,7 +136,7 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
         let apply = at.elapsed();
         let decide;
         (decide, decisions) = world.decide(&mut phases);
-        let Effort { needs, machines: touched, .. } = world.engine.effort();
+        let DecisionStats { needs, machines: touched, .. } = world.engine.stats();
         let measured = Second {
             second,
             rows,

@@ -154,8 +154,8 @@ impl Pair {
 
     fn compare(&mut self) {
         self.steps += 1;
-        let content = self.remembers.content();
-        let (ours, theirs) = (self.remembers.decide(self.now), self.afresh.decide_afresh(self.now));
+        let content = self.remembers.snapshot();
+        let (ours, theirs) = (self.remembers.decide(self.now), self.afresh.decide_full(self.now));
         assert_eq!(ours, theirs, "step {}: remembering (left) and afresh", self.steps);
         assert!(self.remembers.claimed().eq(self.afresh.claimed()), "claims of step {}", self.steps);
         assert_eq!(self.remembers.next_deadline(self.now), self.afresh.next_deadline(self.now));
@@ -185,7 +185,7 @@ impl Pair {
         if !self.steps.is_multiple_of(7) {
             return;
         }
-        let ((sliced, marks), whole) = (engine.take_snapshot(), engine.content());
+        let ((sliced, marks), whole) = (engine.take_snapshot(), engine.snapshot());
         assert!(sliced.machines().eq(whole.machines()), "machines of the snapshot of step {}", self.steps);
         assert_eq!((sliced.demand(), sliced.units()), (whole.demand(), whole.units()), "step {}", self.steps);
         assert_eq!(sliced.marked(&marks), whole.marked(&engine.marks()), "step {}", self.steps);

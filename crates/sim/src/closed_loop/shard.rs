@@ -68,7 +68,7 @@ impl Shard {
     /// What an engine decides that knows nothing but what is true now.
     pub(super) fn decide_from_scratch(&mut self, now: UnixNanos) -> Decisions {
         let mut engine = Engine::new(self.core.config().policy.clone());
-        let mut events = self.core.told(now);
+        let mut events = self.core.engine_events(now);
         shuffle(&mut events, &mut self.order);
         events.into_iter().for_each(|event| engine.apply(event));
         engine.decide(now)

@@ -96,7 +96,7 @@ impl Scanned<'_> {
             (Disposition::Reclaiming, None)
         } else if standing.claimed_by.is_some() {
             (Disposition::Claimed, None)
-        } else if !scanner.engine.decided().heard(cluster) {
+        } else if !scanner.engine.decided().has_reported(cluster) {
             (Disposition::Protected, None)
         } else if node_use == Some(NodeUse::Busy) {
             (Disposition::Busy, None)

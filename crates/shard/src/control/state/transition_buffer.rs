@@ -1,6 +1,6 @@
 //! Buffers machine transitions for the engine, which applies a batch faster than single events.
 
-use bigfleet_engine::{Content, Decisions, Engine, Marks, Phase, Policy, Transitions};
+use bigfleet_engine::{Decisions, Engine, Marks, Phase, Policy, Snapshot, Transitions};
 use bigfleet_types::UnixNanos;
 
 /// The most buffered transitions.
@@ -57,7 +57,7 @@ impl BufferedEngine {
     }
 
     /// [`Engine::take_snapshot`], without the buffered transitions.
-    pub(crate) fn take_snapshot(&mut self) -> (Content, Marks) {
+    pub(crate) fn take_snapshot(&mut self) -> (Snapshot, Marks) {
         self.engine.take_snapshot()
     }
 
