@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The kit, and our crates that it depends on.
-const CRATES: [&str; 4] = ["provider-kit", "net", "proto", "types"];
-/// What of a crate is needed to build its library.
+/// The kit, and the workspace crates that it depends on.
+const CRATES: [&str; 5] = ["provider-kit", "input", "net", "proto", "types"];
+/// The parts of a crate that are needed to build its library.
 const PARTS: [&str; 4] = ["Cargo.toml", "build.rs", "proto", "src"];
 
 fn main() -> io::Result<()> {

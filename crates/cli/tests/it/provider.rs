@@ -279,11 +279,11 @@ async fn baremetal_pretends_for_those_who_certify_it() {
         (&["provider", "exec"], "--command: is missing"),
         (
             &["provider", "exec", "--command=sh 'run it"],
-            "--command \"sh 'run it\": the ' at character 4 has no end",
+            "--command \"sh 'run it\": the ' at character 4 is unterminated",
         ),
         (
             &["provider", "fakecloud", "--boot-command=sh \"x"],
-            "--boot-command \"sh \\\"x\": the \" at character 4 has no end",
+            "--boot-command \"sh \\\"x\": the \" at character 4 is unterminated",
         ),
         (&["provider", "fakecloud", "--require-tls"], "--require-tls: there is no TLS"),
         (&["provider", "fakecloud", "--tls-crl=x"], "--tls-crl: there is no TLS"),
@@ -427,7 +427,7 @@ fn without_a_checkout_a_new_provider_gets_a_copy_of_the_kit() {
     let resolved = crate::process::finish(resolve);
     assert!(resolved.status.success(), "{}", stderr(&resolved));
     // The test above builds these same files.
-    for name in ["provider-kit", "net", "proto", "types"] {
+    for name in ["provider-kit", "input", "net", "proto", "types"] {
         let copy = folder.path().join("here/bigfleet/crates").join(name);
         assert!(
             stdout(&resolved).contains(&format!("({})", copy.display())),
