@@ -37,7 +37,9 @@ fn a_server_that_is_down_is_named_with_the_cause_and_the_remedy() {
     let (down, _socket) = refusing();
     for command in SHARD_COMMANDS.into_iter().chain(["doctor"]) {
         let message = failure(command, &["--shard", &down, "--provider", &down]);
-        assert_has(&message, &[&format!("shard {down}"), "Connection refused", "; check that"]);
+        // `watch` calls the shard and the provider concurrently, and reports the first failure.
+        let server = if command.starts_with("watch") { down.clone() } else { format!("shard {down}") };
+        assert_has(&message, &[&server, "Connection refused", "; check that"]);
     }
     for command in COORDINATOR_COMMANDS {
         let message = failure(command, &["--coordinator", &down, "--timeout=1"]);
@@ -53,7 +55,9 @@ fn a_wrong_port_is_reported_as_such() {
     let [provider, metrics] = ["provider", "provider-metrics"].map(|name| program.ready(name).to_string());
     for command in SHARD_COMMANDS {
         for wrong in [&provider, &metrics] {
-            let message = failure(command, &["--shard", wrong, "--provider", &metrics]);
+            // `machines` falls back to the provider, and would succeed with a working one.
+            let fallback = if command == "machines" { &metrics } else { &provider };
+            let message = failure(command, &["--shard", wrong, "--provider", fallback]);
             assert_has(&message, &[&format!("shard {wrong} (--shard)"), "; check "]);
         }
     }

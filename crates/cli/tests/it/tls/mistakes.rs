@@ -45,7 +45,10 @@ fn a_program_does_not_start_with_an_expired_certificate_or_another_ones() {
         for missing in 0..3 {
             let mut flags = certs.flags("east");
             let flag = flags.remove(missing);
-            assert_says(&refusal(args, flags), &[&format!("{} missing", flag.split('=').next().unwrap())]);
+            assert_says(
+                &refusal(args, flags),
+                &[&format!("{} must be set together with", flag.split('=').next().unwrap())],
+            );
         }
     }
     assert_says(&refusal(&["ctl", "status"], certs.flags("old")), &["old/tls.crt", "renew it"]);
