@@ -42,10 +42,13 @@ settings! {
 impl LogFlags {
     /// Installs the process's logger.
     pub(crate) fn start(&self) {
-        // The Raft library logs dumps of its state, and an error for each missed heartbeat.
+        // The Raft library logs dumps of its state, and an error for each missed heartbeat. The Kubernetes client logs whole
+        // responses of failed calls, which our own code reports in words.
         let filter = tracing_subscriber::EnvFilter::new(match self.level {
             Level::TRACE => "trace".to_owned(),
-            level => format!("{level},openraft=off"),
+            level => format!(
+                "{level},openraft=off,kube_runtime=off,kube_client::client=off,kube_client::client::tls=warn"
+            ),
         });
         let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(sink);
         // A second call in one process (tests) keeps the first subscriber.

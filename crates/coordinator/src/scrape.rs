@@ -155,7 +155,7 @@ impl Page<'_> {
         });
         self.gauges(
             "fleet_shortfalls",
-            "Shortfalls older than five cycles, by priority band and whether they need co-location",
+            "Shortfalls older than five cycles, by age band and whether they need co-location",
             shortfalls,
         )?;
         self.gauge(

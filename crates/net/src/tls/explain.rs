@@ -129,6 +129,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for Explained<S> {
                 buf.set_filled(before);
                 format!("the server requires TLS; give {FLAGS}")
             }
+            (Ok(()), _) if buf.filled()[before..].starts_with(b"HTTP/") => {
+                buf.set_filled(before);
+                let problem = "the server answers with HTTP/1; check that the address is a gRPC port, not a metrics port";
+                return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, problem)));
+            }
             _ => return Poll::Ready(read),
         };
         // Logged too, because a request that has not been sent yet only learns that the connection closed.

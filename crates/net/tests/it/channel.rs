@@ -65,3 +65,17 @@ async fn a_server_that_answers_no_ping_fails_the_call() {
     let mut client = HealthClient::new(channel::connect_lazy(&addr, &options).unwrap());
     timeout(LONG, client.check(request())).await.expect("waits for a dead server").unwrap_err();
 }
+
+#[tokio::test]
+async fn a_server_that_speaks_http_1_is_reported_as_the_wrong_port() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let addr = listener.local_addr().unwrap().to_string();
+    let server = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.unwrap();
+        stream
+    };
+    let options = Options::default();
+    let (probed, _open) = tokio::join!(Box::pin(channel::probe(&addr, &options)), server);
+    assert!(probed.as_ref().is_err_and(|problem| problem.contains("is a gRPC port")), "{probed:?}");
+}
