@@ -29,7 +29,7 @@ pub use figure::Figure;
 pub use history::{Attempt, Call, Entry, Event};
 pub use packing::{Scheduled, schedule_workloads};
 pub use seeds::run_seeds;
+pub use settings::{Mode, Settings};
 pub use time::{Rng, Timers};
 pub use workload::Workload;
-pub use settings::{Mode, Settings};
 pub use world::{Process, World};

@@ -95,7 +95,7 @@ impl Collector for DomainPage {
         let value = machine.attribute(&self.key).unwrap_or_default();
         self.unlabelled += i64::from(value.is_empty());
         let is_new = value > self.after.as_str() && !self.domains.contains_key(value);
-        if is_new && page::make_room(&mut self.domains, self.size + 1, value) {
+        if is_new && page::make_room(&mut self.domains, self.size + 1, |last| value < last.as_str()) {
             self.domains.insert(value.to_owned(), Domain::default());
         }
         if let Some(Domain { row, price, .. }) = self.domains.get_mut(value) {

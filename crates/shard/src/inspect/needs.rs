@@ -223,14 +223,10 @@ impl Snapshot {
                     .inspect(|missing| deficit.add(missing));
             }
             // One more than the page tells whether there is a next one.
-            let last = first.last_key_value().filter(|_| first.len() > query.size);
-            let is_on_page = query.size > 0
-                && last.is_none_or(|(last, _)| row.compare(query.order, last).is_lt())
-                && query.after.as_ref().is_none_or(|after| row.compare(query.order, after).is_gt());
-            if is_on_page {
-                if last.is_some() {
-                    first.pop_last();
-                }
+            if query.size > 0
+                && query.after.as_ref().is_none_or(|after| row.compare(query.order, after).is_gt())
+                && page::make_room(&mut first, query.size + 1, |last| row.compare(query.order, last).is_lt())
+            {
                 first.insert(row.sort_key(query.order), row);
             }
         }

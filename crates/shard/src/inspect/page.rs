@@ -81,16 +81,17 @@ pub(super) fn fill<T, M: prost::Message>(
     (page, false)
 }
 
-/// Makes room for `key` among the `most` smallest keys. `false`: it is not one of them.
-pub(super) fn make_room<K: Ord + std::borrow::Borrow<Q>, Q: Ord + ?Sized, V>(
+/// Makes room for a new key among the `most` smallest. `is_before` compares it with a key of the map, so that the caller
+/// builds only keys that are kept. Returns `false` if it is not among the smallest.
+pub(super) fn make_room<K: Ord, V>(
     smallest: &mut BTreeMap<K, V>,
     most: usize,
-    key: &Q,
+    is_before: impl FnOnce(&K) -> bool,
 ) -> bool {
     if smallest.len() < most {
         return true;
     }
-    let fits = smallest.last_key_value().is_some_and(|(last, _)| key < last.borrow());
+    let fits = smallest.last_key_value().is_some_and(|(last, _)| is_before(last));
     if fits {
         smallest.pop_last();
     }
