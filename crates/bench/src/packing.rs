@@ -7,7 +7,7 @@ mod plan;
 
 use anyhow::Result;
 use bigfleet_cluster_sim::{Scheduled, Workload, schedule_workloads};
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 
 use self::catalogue::{Catalogue, Deployment, Reservations};
 pub(crate) use self::catalogue::{Room, Shape};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use bigfleet_proto::gate::machine::OwnIds;
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
 use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, UnixNanos};
 

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 

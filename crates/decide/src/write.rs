@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use bigfleet_engine::{Eligibility, Facts, Policy, Purpose};
-use bigfleet_proto::gate::metadata;
 use bigfleet_proto::v1alpha1 as wire;
+use bigfleet_proto::validate::metadata;
 use bigfleet_types::placement::UnitDemand;
 use bigfleet_types::{
     ClusterId, Machine, MachineState, NanoDollars, Need, NeedKey, PenaltyBucket, UnixNanos,

@@ -5,14 +5,18 @@
 //!   [`bytes::Bytes`]; enum fields are `i32`, because proto3 enums are open.
 //! * [`FILE_DESCRIPTOR_SET`]: the encoded schema.
 //! * [`frames`]: operator frames with undecoded roll-ups, for shards.
-//! * [`gate`], also named [`validate`]: validation, and conversion between wire and domain types.
+//! * [`validate`]: validation, and conversion between wire and domain types.
 //! * [`schema`]: the check that schema changes are backward compatible.
 
 pub mod frames;
-pub mod gate;
 pub mod schema;
+pub mod validate;
 
-pub use gate as validate;
+/// The former name of [`validate`].
+#[deprecated(note = "renamed to `validate`")]
+pub mod gate {
+    pub use crate::validate::*;
+}
 
 /// Generated messages, enums, clients and servers of package `bigfleet.v1alpha1`.
 #[allow(

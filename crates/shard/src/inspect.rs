@@ -22,14 +22,14 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bigfleet_engine::{GangVerdict, Verdict};
-use bigfleet_proto::gate::saturating_count;
-use bigfleet_proto::gate::shardread::Inspect;
 use bigfleet_proto::v1alpha1::inspect_needs_response::Frame;
 use bigfleet_proto::v1alpha1::shard_read_server::{ShardRead, ShardReadServer};
 use bigfleet_proto::v1alpha1::{
     DomainCoverage, InspectNeedsHeader, InspectNeedsRequest, InspectNeedsResponse, MatchingSupply, NeedView,
     PreemptionSummary, UnmetReason,
 };
+use bigfleet_proto::validate::saturating_count;
+use bigfleet_proto::validate::shardread::Inspect;
 use bigfleet_types::{ClusterId, NeedKey};
 use futures::Stream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};

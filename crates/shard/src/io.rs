@@ -5,9 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::gate::machine;
-pub use bigfleet_proto::gate::rollup::{Change, Ingest};
 use bigfleet_proto::v1alpha1::ShardMessage;
+use bigfleet_proto::validate::machine;
+pub use bigfleet_proto::validate::rollup::{Change, Ingest};
 use bigfleet_types::{Attribution, ClusterId, Machine, MachineId};
 
 use crate::decision_audit::{DecisionAudit, Divergence};

@@ -10,7 +10,7 @@ use bigfleet_engine::ActionKind;
 use bigfleet_net::metrics::{
     Buckets, Labels, OwnedLabels, counter, counters, gauge, gauges, histogram, histograms, register,
 };
-use bigfleet_proto::gate::machine::Violation;
+use bigfleet_proto::validate::machine::Violation;
 use bigfleet_types::MachineState;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;

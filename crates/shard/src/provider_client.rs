@@ -15,12 +15,12 @@ use std::time::Duration;
 
 use bigfleet_net::metrics::code_label;
 use bigfleet_net::{channel, limits};
-use bigfleet_proto::gate::machine::{self, OWNER_KEY, OwnIds};
-use bigfleet_proto::gate::metadata;
 use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_proto::v1alpha1::{
     ConfigureRequest, CreateRequest, DeleteRequest, DrainRequest, ListFilter, MachineRef,
 };
+use bigfleet_proto::validate::machine::{self, OWNER_KEY, OwnIds};
+use bigfleet_proto::validate::metadata;
 use bigfleet_types::{MachineId, ShardId};
 use tokio::time::Instant;
 use tonic::client::Grpc;

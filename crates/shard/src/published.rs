@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_engine::Decisions;
-use bigfleet_proto::gate::rollup::Extension;
 use bigfleet_proto::v1alpha1::RowVerdict;
+use bigfleet_proto::validate::rollup::Extension;
 use bigfleet_types::{NeedKey, Resources, UnixNanos};
 
 /// The results of the last cycle.

@@ -23,7 +23,7 @@ use bigfleet_net::grpc::Connection;
 use bigfleet_net::tls::{Access, Role};
 use bigfleet_proto::frames::shard_server::{Shard, ShardServer};
 use bigfleet_proto::frames::{OperatorFrame, Payload};
-use bigfleet_proto::gate::{self, Problem};
+use bigfleet_proto::validate::{self, Problem};
 use bigfleet_types::ClusterId;
 use prometheus_client::metrics::counter::Counter;
 use tokio::sync::{Semaphore, mpsc};
@@ -155,7 +155,7 @@ async fn hello(stream: &mut Streaming<OperatorFrame>) -> Result<ClusterId, Statu
     let Some(Payload::Hello(hello)) = first else {
         return Err(Status::invalid_argument("the first frame of a session must be hello"));
     };
-    gate::session::hello(&hello).map_err(|error| match error.problem {
+    validate::session::hello(&hello).map_err(|error| match error.problem {
         Problem::UnknownVersion(_) => {
             tracing::warn!(%error, "refused a session of an unknown protocol version");
             Status::unimplemented(format!("hello.{error}; upgrade the shard before the operator"))
@@ -228,8 +228,11 @@ impl Reader<'_> {
                 }
                 let request_id = std::mem::take(&mut response.request_id);
                 // After this only the answer holds the secret, so the receive buffer can be zeroed.
-                let answer = gate::session::blob(response)
-                    .map(|gate::session::Blob { user_data, ttl }| Blob { user_data: user_data.into(), ttl })
+                let answer = validate::session::blob(response)
+                    .map(|validate::session::Blob { user_data, ttl }| Blob {
+                        user_data: user_data.into(),
+                        ttl,
+                    })
                     .map_err(|error| error.to_string());
                 self.answers += 1;
                 Input::Blob { session, request_id, answer }.into()

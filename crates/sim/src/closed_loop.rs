@@ -20,7 +20,7 @@ use bigfleet_engine::matches;
 use bigfleet_shard::control::Control;
 use bigfleet_shard::io::Published;
 use bigfleet_shard::step::{FleetState, StepAction};
-use bigfleet_types::chance::{Chance, shuffle};
+use bigfleet_types::chance::{Rng, shuffle};
 use bigfleet_types::{ClusterId, Machine, MachineState, UnixNanos};
 
 pub use cluster::Cluster;
@@ -76,7 +76,7 @@ impl ClosedLoop {
     /// Runs so many cycles; `events` scales and breaks things at the beginning of each, and is told its number.
     ///
     /// # Errors
-    /// A row that the shard's gate refuses, or an audit that fails.
+    /// A row that the shard's validation refuses, or an audit that fails.
     pub fn run(&mut self, cycles: u32, mut events: impl FnMut(&mut Self, u32)) -> Result<(), String> {
         for _ in 0..cycles {
             self.cycle += 1;

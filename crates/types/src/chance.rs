@@ -1,9 +1,10 @@
 //! Injected randomness: logic takes an [`Rng`], which tests and simulations seed.
 
-pub use Chance as Rng;
+/// The former name of [`Rng`]. Rust cannot mark a re-export as deprecated.
+pub use Rng as Chance;
 
-/// A source of random numbers. Also available as `Rng`.
-pub trait Chance: Send {
+/// A source of random numbers.
+pub trait Rng: Send {
     /// 64 uniformly distributed bits.
     fn next_u64(&mut self) -> u64;
 
@@ -15,7 +16,7 @@ pub trait Chance: Send {
 }
 
 /// Puts things into a random order; every order is as likely as any other.
-pub fn shuffle<T>(things: &mut [T], chance: &mut impl Chance) {
+pub fn shuffle<T>(things: &mut [T], chance: &mut impl Rng) {
     for last in (1..things.len()).rev() {
         let bound = u64::try_from(last).unwrap_or(u64::MAX).saturating_add(1);
         things.swap(last, usize::try_from(chance.below(bound)).unwrap_or(last));
@@ -34,7 +35,7 @@ impl Seeded {
     }
 }
 
-impl Chance for Seeded {
+impl Rng for Seeded {
     fn next_u64(&mut self) -> u64 {
         // Constants of Steele, Lea and Flood, "Fast splittable pseudorandom number generators" (2014).
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);

@@ -186,7 +186,7 @@ impl Attribution {
 
 /// A machine or quota slot. Everything but the attribution is the provider's word.
 ///
-/// A value that passed the gate is consistent: Configuring, Configured and Draining machines have a cluster;
+/// A value that passed validation is consistent: Configuring, Configured and Draining machines have a cluster;
 /// Speculative, Creating, Idle and Deleting ones have none, and no attribution.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Machine {

@@ -7,13 +7,13 @@ use anyhow::{Context, Result, bail, ensure};
 use bigfleet_operator::core::{Config, Core};
 use bigfleet_operator::io::{Input, Output, Render, Rendered};
 use bigfleet_operator::placement::{self, Effect, Observation};
-use bigfleet_proto::gate;
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{
     Acknowledgement, BootstrapRequest, ClusterCapacityNeeds, LabelValues, NodeStateUpdate, PlacementUpdate,
     RowVerdict, ShardMessage, Unit, UnitVerdict,
 };
+use bigfleet_proto::validate;
 use bigfleet_types::{UnixNanos, keys};
 use prost::Message as _;
 
@@ -150,8 +150,9 @@ impl Driver {
 }
 
 fn verdicts(rollup: ClusterCapacityNeeds) -> Result<Vec<RowVerdict>> {
-    let needs =
-        gate::rollup::accept(&cluster(0), &rollup).context("the shard refuses the operator's roll-up")?.needs;
+    let needs = validate::rollup::accept(&cluster(0), &rollup)
+        .context("the shard refuses the operator's roll-up")?
+        .needs;
     let verdicts = rollup.needs.into_iter().zip(needs).map(|(row, need)| {
         let verdict = |unit: Unit| {
             let (unserved, reason) = row

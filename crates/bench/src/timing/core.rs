@@ -1,4 +1,4 @@
-//! A shard's control core, fed as its shell feeds it: bytes are decoded and taken through the gate, frames for
+//! A shard's control core, fed as its shell feeds it: bytes are decoded and taken through validation, frames for
 //! operators are encoded. Only the network is missing.
 
 use std::collections::BTreeMap;
@@ -87,7 +87,7 @@ pub(super) fn rollup_in(frame: &[u8]) -> Result<Bytes> {
     }
 }
 
-/// A List past the gate.
+/// A List after validation.
 pub(super) struct Answer {
     call: CallId,
     known: Box<Known>,
@@ -127,7 +127,7 @@ impl Core {
         let listing = Listing::read(&mut known, bytes)?;
         ensure!(
             listing.changed.iter().all(|record| record.record.is_ok()),
-            "the gate refuses records of the benchmark"
+            "validation refuses records of the benchmark"
         );
         Ok(Answer { call, known, listing })
     }
@@ -155,10 +155,10 @@ impl Core {
         self.carry_out();
     }
 
-    /// Takes a cluster's demand through the gate, as the task of its session does.
+    /// Takes a cluster's demand through validation, as the task of its session does.
     pub(super) fn accept(&mut self, session: u64, cluster: &ClusterId, message: &[u8]) -> Result<Change> {
         let ingest = self.ingests.entry(session).or_default();
-        ingest.accept(cluster, message).context("the gate refuses the benchmark's roll-up")
+        ingest.accept(cluster, message).context("validation refuses the benchmark's roll-up")
     }
 
     /// What of a cluster's demand is not as it was.
@@ -169,7 +169,7 @@ impl Core {
         self.carry_out();
     }
 
-    /// Takes an encoded roll-up, with its extensions, through the gate and into the core.
+    /// Takes an encoded roll-up, with its extensions, through validation and into the core.
     pub(super) fn rollup_bytes(&mut self, now: UnixNanos, session: u64, message: Bytes) {
         let ingest = self.ingests.entry(session).or_default();
         self.control.handle_rollup_bytes(now, SessionId(session), ingest, message);

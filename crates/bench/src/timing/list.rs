@@ -1,4 +1,4 @@
-//! A List of half a million machines: read, taken through the gate, and compared with what is known.
+//! A List of half a million machines: read, taken through validation, and compared with what is known.
 
 use anyhow::{Result, ensure};
 use bigfleet_shard::io::{Known, Listing};
@@ -11,7 +11,7 @@ use crate::sizing::Profile;
 use crate::workload::Workload as _;
 
 pub(super) const DECODE: &str =
-    "the bytes of a List of 500,000 machines, none known before, to domain records past the gate";
+    "the bytes of a List of 500,000 machines, none known before, to domain records after validation";
 pub(super) const DECODE_RECORDED: Recorded = Recorded::ms(
     Timed::Cold,
     711.0,

@@ -1,4 +1,4 @@
-//! From pending pods to what to buy: CapacityRequests of a mixed kind through the operator's aggregation, the gate of
+//! From pending pods to what to buy: CapacityRequests of a mixed kind through the operator's aggregation, validation of
 //! the wire and the engine to actions.
 
 mod fit;
@@ -10,8 +10,8 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use bigfleet_engine::{Decisions, Engine, Event, Policy};
 use bigfleet_operator::io::{CapacityRequest, CoLocation, LabelSelector, Uid};
-use bigfleet_proto::gate;
 use bigfleet_proto::v1alpha1::ClusterCapacityNeeds;
+use bigfleet_proto::validate;
 use bigfleet_types::{ClusterId, MachineState, keys};
 
 pub use self::fit::{Fit, fit};
@@ -23,7 +23,7 @@ use crate::realistic::amounts;
 use crate::synthetic::{model, priced};
 use crate::workload::{Emit, START};
 
-pub(super) const WHAT: &str = "requests in memory to actions: aggregation, rows, the gate, the engine";
+pub(super) const WHAT: &str = "requests in memory to actions: aggregation, rows, validation, the engine";
 pub(super) const NONE: Recorded = Recorded::none(Timed::Cold, "none");
 
 const TYPES: usize = 400;
@@ -50,8 +50,9 @@ fn decide(pods: u64) -> Result<(Run, Decisions)> {
         needs: rows.needs,
         ..ClusterCapacityNeeds::default()
     };
-    let needs =
-        gate::rollup::accept(&cluster, &message).context("the shard refuses the benchmark's roll-up")?.needs;
+    let needs = validate::rollup::accept(&cluster, &message)
+        .context("the shard refuses the benchmark's roll-up")?
+        .needs;
     let gate = laps.end();
     engine.apply(Event::Demand { cluster: cluster.clone(), rows: needs, at: START });
     engine.apply(Event::Heard(cluster));

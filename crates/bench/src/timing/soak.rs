@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use bigfleet_engine::{Action, ActionKind, Engine, Event, Facts};
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{
     Attribution, ClusterId, Machine, MachineId, MachineState, Need, Probability, UnixNanos,
 };

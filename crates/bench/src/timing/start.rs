@@ -17,7 +17,7 @@ pub(super) const COLD: &str =
     "a shard that starts: from the bytes of its List and of all roll-ups to the first decision";
 pub(super) const NONE: Recorded = Recorded::none(Timed::Cold, "none");
 
-pub(super) const HERD: &str = "500,000 machines past the gate, then 419 operators at once: Hello, replay of their machines, \
+pub(super) const HERD: &str = "500,000 machines after validation, then 419 operators at once: Hello, replay of their machines, \
     roll-ups, first decision";
 pub(super) const HERD_RECORDED: Recorded =
     Recorded::none(Timed::Cold, "31 s until all 5 sessions were back, most of it the process's")
@@ -99,7 +99,7 @@ fn ready(
         let message = rollup_in(frame)?;
         decode += laps.end();
         if fleet.extensions().is_some() {
-            // One call checks and applies a roll-up with extensions, so the gate has no part of its own.
+            // One call checks and applies a roll-up with extensions, so validation has no part of its own.
             core.rollup_bytes(START, session, message);
         } else {
             let rows = core.accept(session, cluster, &message)?;

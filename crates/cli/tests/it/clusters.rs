@@ -11,7 +11,7 @@ use bigfleet_operator::memory::{self, MemoryCluster};
 use bigfleet_operator::service;
 use bigfleet_operator::template::Template;
 use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
-use bigfleet_types::chance::{Chance as _, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 use bigfleet_types::{ClusterId, MachineId, keys};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};

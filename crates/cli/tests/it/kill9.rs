@@ -16,7 +16,7 @@ mod world;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bigfleet_types::chance::{Chance as _, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 
 use fleet::{Fleet, Victim};
 

@@ -14,7 +14,7 @@ use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_provider_kit::Kind;
 use bigfleet_provider_kit::server::admin_socket::{RepairRequest, Reply, ask};
 use bigfleet_types::MachineState;
-use bigfleet_types::chance::{Chance as _, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 

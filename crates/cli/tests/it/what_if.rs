@@ -9,7 +9,7 @@ use bigfleet_proto::v1alpha1::shard_inspect_client::ShardInspectClient;
 use bigfleet_proto::v1alpha1::{self as wire, CapacityNeed, MachineState, OperatorMessage, operator_message};
 use bigfleet_provider_kit::Kind;
 use bigfleet_provider_kit::fakecloud::{self, FakeCloud};
-use bigfleet_types::chance::{Chance as _, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 use futures::StreamExt as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_proto::gate;
 use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, ShardMessage, operator_message, shard_message};
+use bigfleet_proto::validate;
 use bigfleet_shard::control::{Config, Control};
 use bigfleet_shard::io::{Blob, Ingest, Input, Output, SessionId};
 use bigfleet_shard::metrics::Metrics;
@@ -150,7 +150,7 @@ impl Shard {
             operator_message::Payload::Rollup(rollup) => self.receive_rollup(now, session, rollup),
             operator_message::Payload::BootstrapResponse(response) => {
                 let request_id = response.request_id.clone();
-                let answer = gate::session::blob(response)
+                let answer = validate::session::blob(response)
                     .map(|blob| Blob { user_data: blob.user_data.into(), ttl: blob.ttl })
                     .map_err(|error| error.to_string());
                 self.control.handle(now, Input::Blob { session, request_id, answer });

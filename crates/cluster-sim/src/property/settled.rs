@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use bigfleet_types::chance::{Chance as _, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 use bigfleet_types::{MachineState, keys};
 
 use super::monitor::{Monitor, protection};

@@ -1,7 +1,7 @@
 //! B301 to B312: fencing tokens. A *mark* is the highest token accepted for a shard and machine.
 
 use bigfleet_proto::v1alpha1 as pb;
-use bigfleet_types::chance::Chance;
+use bigfleet_types::chance::Rng;
 use pb::MachineState as S;
 use tonic::Code;
 
@@ -202,7 +202,7 @@ async fn tokens_match_the_rule_at_random(c: &Context) -> Check {
 }
 
 /// A number below `n`.
-pub(super) fn small(rng: &mut impl Chance, n: u64) -> i64 {
+pub(super) fn small(rng: &mut impl Rng, n: u64) -> i64 {
     i64::try_from(rng.below(n)).unwrap_or(0)
 }
 

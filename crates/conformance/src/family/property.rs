@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bigfleet_proto::v1alpha1 as pb;
-use bigfleet_types::chance::Chance;
+use bigfleet_types::chance::Rng;
 use pb::MachineState as S;
 use tonic::Code;
 
@@ -52,7 +52,7 @@ async fn tokens_follow_the_oracle(c: &Context) -> Check {
     follow(c, &id, &shard, stream).await
 }
 
-fn text(rng: &mut impl Chance) -> String {
+fn text(rng: &mut impl Rng) -> String {
     let ranges: [(u32, u64); 5] =
         [(0x20, 0x5f), (0, 0x20), (0xa0, 0x300), (0x4e00, 0x1000), (0x1f300, 0x200)];
     (0..rng.below(24))

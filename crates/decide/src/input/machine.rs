@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bigfleet_engine::{Eligibility, Facts, PreemptedFor, Purpose};
 use bigfleet_input::{Ids, Node, Object, Refused};
-use bigfleet_proto::gate::metadata;
 use bigfleet_proto::v1alpha1 as wire;
+use bigfleet_proto::validate::metadata;
 use bigfleet_types::{
     CapacityType, ClusterId, Fingerprint, Group, Machine, MachineId, MachineState, NeedKey, Probability,
     Resources, Rounding, UnixNanos,

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bigfleet_input::{Ids, Node, Object, Refused};
-use bigfleet_proto::gate::rollup::{MAX_NODES, MAX_PODS, MAX_TYPES};
 use bigfleet_proto::v1alpha1 as wire;
+use bigfleet_proto::validate::rollup::{MAX_NODES, MAX_PODS, MAX_TYPES};
 use bigfleet_types::placement::{
     MAX_UNITS, NodeReport, NodeUsage, NodeUse, TypeAllocatable, Unit, UnitDemand,
 };

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_proto::gate::MAX_TEXT_BYTES;
-use bigfleet_proto::gate::rollup::{MAX_REQUIREMENTS, MAX_VALUES};
+use bigfleet_proto::validate::MAX_TEXT_BYTES;
+use bigfleet_proto::validate::rollup::{MAX_REQUIREMENTS, MAX_VALUES};
 use bigfleet_types::{
     Group, Operator, PenaltyBucket, Profile, Quantity, Requirement, SpreadTerm, WhenUnsatisfiable,
     is_extended,

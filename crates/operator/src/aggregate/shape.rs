@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Raise;
-use bigfleet_proto::gate::MAX_AMOUNT;
+use bigfleet_proto::validate::MAX_AMOUNT;
 use bigfleet_types::{Family, Quantity, QuantityError, Resources};
 
 /// Nano-units by resource name, sorted, all above zero.

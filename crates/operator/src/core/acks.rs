@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use bigfleet_types::UnixNanos;
-use bigfleet_types::chance::Chance;
+use bigfleet_types::chance::Rng;
 
 use super::retry;
 use crate::io::{CapacityRequest, Uid, Write, WriteError, WriteId};
@@ -157,7 +157,7 @@ impl Acks {
         result: &Result<(), WriteError>,
         now: UnixNanos,
         connected: bool,
-        chance: &mut dyn Chance,
+        chance: &mut dyn Rng,
     ) -> Option<bool> {
         let uid = self.writing.remove(&id)?;
         // It may have been forgotten and wanted anew since: then this answer is none to what waits now.

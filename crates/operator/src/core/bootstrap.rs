@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use bigfleet_proto::gate::session::MAX_BLOB_BYTES;
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{
     BootstrapBlobResponse, BootstrapRequest, NodeSelectorRequirement, OperatorMessage,
 };
+use bigfleet_proto::validate::session::MAX_BLOB_BYTES;
 
 use bigfleet_types::UnixNanos;
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::gate::rollup::MAX_NEEDS;
 use bigfleet_proto::v1alpha1::{Acknowledgement, ClusterCapacityNeeds};
+use bigfleet_proto::validate::rollup::MAX_NEEDS;
 use bigfleet_types::UnixNanos;
 use prost::Message as _;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::chance::Chance;
+use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::retry;
@@ -209,7 +209,7 @@ impl Drain {
         now: UnixNanos,
         id: WriteId,
         result: &Result<(), WriteError>,
-        chance: &mut dyn Chance,
+        chance: &mut dyn Rng,
     ) -> Option<Option<&'static str>> {
         if let Cordon::Asked { id: asked, tries } = self.cordon
             && asked == id

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use bigfleet_types::chance::Chance;
+use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::names;
@@ -144,7 +144,7 @@ impl Writes {
         result: Result<(), WriteError>,
         now: UnixNanos,
         connected: bool,
-        chance: &mut dyn Chance,
+        chance: &mut dyn Rng,
     ) -> Option<Answered> {
         let key = self.under_way.remove(&id)?;
         let slot = self.slots.get_mut(&key)?;

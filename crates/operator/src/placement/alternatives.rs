@@ -2,7 +2,7 @@
 //!
 //! A row can only say "all of these hold", so a pod with several choices gets several alternatives, tried in order.
 
-use bigfleet_proto::gate::rollup::MAX_VALUES;
+use bigfleet_proto::validate::rollup::MAX_VALUES;
 use bigfleet_types::keys;
 
 use super::cluster::Cluster;

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use bigfleet_proto::gate::rollup::MAX_REQUIREMENTS;
+use bigfleet_proto::validate::rollup::MAX_REQUIREMENTS;
 use bigfleet_types::{Group, Operator, Profile, Requirement, Resources, keys};
 use hashbrown::HashMap;
 

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bigfleet_proto::gate::MAX_TEXT_BYTES;
 use bigfleet_proto::v1alpha1::TypeAllocatable;
+use bigfleet_proto::validate::MAX_TEXT_BYTES;
 use bigfleet_types::{ResourceName, Resources, UnixNanos, keys};
 use serde::{Deserialize, Serialize};
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use bigfleet_proto::gate::MAX_AMOUNT;
 use bigfleet_proto::v1alpha1::{self as wire, CapacityNeed};
+use bigfleet_proto::validate::MAX_AMOUNT;
 use bigfleet_types::placement::MAX_UNITS;
 use bigfleet_types::{Fingerprint, Group, NanoDollars, Profile, Resources};
 use hashbrown::HashMap;

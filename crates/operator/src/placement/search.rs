@@ -4,7 +4,7 @@ use std::collections::btree_set;
 use std::sync::Arc;
 
 use bigfleet_types::Resources;
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use hashbrown::HashSet;
 
 use super::cluster::{INDEXED, NodeState};

@@ -340,7 +340,7 @@ fn sums_saturate_at_what_a_shard_takes() {
         needs: rows.needs,
         ..Default::default()
     };
-    let accepted = bigfleet_proto::gate::rollup::accept(&cluster, &message).expect("a shard takes it");
+    let accepted = bigfleet_proto::validate::rollup::accept(&cluster, &message).expect("a shard takes it");
     assert_eq!(accepted.needs[0].aggregate.get("memory"), 1 << 62);
 }
 

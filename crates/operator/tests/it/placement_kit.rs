@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use bigfleet_operator::io::{Input, Node};
 use bigfleet_operator::placement::{Config, Effect, NodeStatus, Observation, Owner, Pod, PodSpec};
-use bigfleet_proto::gate::rollup;
 use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{
     Acknowledgement, CapacityNeed, ClusterCapacityNeeds, MachineState, NodeReport, NodeStateUpdate,
 };
+use bigfleet_proto::validate::rollup;
 use bigfleet_types::{ClusterId, Resources, Rounding, keys};
 
 use crate::core_kit::{CLUSTER, Rig, node, request, state_update, strings};
@@ -98,7 +98,7 @@ impl Rig {
         self.observe(Observation::Node(Arc::new(node), status));
     }
 
-    /// The newest roll-up, which the shard's gate must accept.
+    /// The newest roll-up, which the shard's validation must accept.
     pub(crate) fn rollup(&self) -> &ClusterCapacityNeeds {
         let newest = &self.rollups.last().expect("a roll-up").1;
         rollup::accept(&ClusterId::trusted(CLUSTER), newest).unwrap();

@@ -6,7 +6,7 @@ use bigfleet_engine::{ActionKind, Purpose};
 use bigfleet_oracle::{Outcome, World};
 use bigfleet_types::Operator::Same;
 use bigfleet_types::WhenUnsatisfiable::DoNotSchedule;
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, Resources, keys};
 
 use crate::fleet::*;

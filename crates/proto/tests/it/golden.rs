@@ -15,7 +15,7 @@ const OTHER_BYTES: [(&str, &str); 9] = [
     ("machine_metadata_bytes", EMPTY_PARTS),
     ("shard_report_realistic", EMPTY_PARTS),
     ("hm_map_missing_parts", EMPTY_PARTS),
-    ("machine_float_edges", "-0.0 is left out like 0.0; the gate makes no difference between them"),
+    ("machine_float_edges", "-0.0 is left out like 0.0; validation makes no difference between them"),
     ("hm_old_need_count", UNKNOWN),
     ("hm_old_machine_field11", UNKNOWN),
     ("hm_old_summary_utilisation", UNKNOWN),

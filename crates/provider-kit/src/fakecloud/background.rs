@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bigfleet_types::MachineState;
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use tokio_util::sync::CancellationToken;
 
 use super::control::Control;
@@ -62,7 +62,7 @@ async fn fail_at_random(control: Control, rate: f64, mut rng: Seeded) {
 }
 
 /// A number from the Poisson distribution, by Knuth's method in pieces small enough for `exp`.
-fn poisson(mut expected: f64, rng: &mut impl Chance) -> u64 {
+fn poisson(mut expected: f64, rng: &mut impl Rng) -> u64 {
     const PIECE: f64 = 500.0;
     let mut count = 0;
     while expected > 0.0 {
@@ -78,7 +78,7 @@ fn poisson(mut expected: f64, rng: &mut impl Chance) -> u64 {
 }
 
 /// A number from 0 to 1.
-fn unit(rng: &mut impl Chance) -> f64 {
+fn unit(rng: &mut impl Rng) -> f64 {
     f64::from(u32::try_from(rng.below(1 << 32)).unwrap_or(u32::MAX)) / f64::from(u32::MAX)
 }
 

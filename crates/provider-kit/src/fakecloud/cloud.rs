@@ -8,7 +8,7 @@ use std::time::Instant;
 use async_trait::async_trait;
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::MachineId;
-use bigfleet_types::chance::{Chance as _, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 use tokio::sync::Notify;
 use tonic::Status;
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use bigfleet_proto::v1alpha1 as pb;
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{CapacityType, MachineState};
 
 use super::class_key::ClassKey;
@@ -14,12 +14,12 @@ use super::options::{Market, StockOuts};
 use crate::table::wire_state;
 
 /// A number from 0 to 1, 1 excluded.
-fn unit(rng: &mut impl Chance) -> f64 {
+fn unit(rng: &mut impl Rng) -> f64 {
     f64::from(u32::try_from(rng.below(1 << 32)).unwrap_or(u32::MAX)) / (f64::from(u32::MAX) + 1.0)
 }
 
 /// Where a price goes next: a step of at most a fifth of the swing, within the swing.
-fn step(now: f64, swing: f64, rng: &mut impl Chance) -> f64 {
+fn step(now: f64, swing: f64, rng: &mut impl Rng) -> f64 {
     let by = (unit(rng) * 2.0 - 1.0) * swing / 5.0;
     (now + by).clamp(-swing, swing)
 }

@@ -10,7 +10,7 @@ use bigfleet_provider_kit::fakecloud::Profile;
 use bigfleet_provider_kit::store::{Disk, FileStore, Store};
 use bigfleet_provider_kit::table::{Call, Change, Command, Table, Token, Work};
 use bigfleet_provider_kit::{Binding, Host, Instance, Kind, MachineId, Outcome};
-use bigfleet_types::chance::{Chance as _, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 
 use crate::fixture::Anything;
 

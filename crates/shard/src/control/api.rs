@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use bigfleet_decide::State;
 use bigfleet_engine::{Engine, Event};
-use bigfleet_proto::gate::machine::OwnIds;
 use bigfleet_proto::v1alpha1::{
     GetStatusResponse, ListSessionsResponse, NeedObstacle, ReportAck, ShardReport,
 };
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
 
 use crate::control::driver::Control;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::Decisions;
-use bigfleet_proto::gate::rollup::{Heading, Ingest, Update};
 use bigfleet_proto::v1alpha1::ReclaimAck;
-use bigfleet_types::chance::Chance;
+use bigfleet_proto::validate::rollup::{Heading, Ingest, Update};
+use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
 use bytes::Bytes;
 use tracing::info;
@@ -82,7 +82,7 @@ impl Control {
     /// Creates a core with no machines and no demand. `rng` generates the ids of requests to operators, so it
     /// must be unpredictable.
     #[must_use]
-    pub fn new(config: Config, rng: Box<dyn Chance>, metrics: Metrics) -> Self {
+    pub fn new(config: Config, rng: Box<dyn Rng>, metrics: Metrics) -> Self {
         metrics.epoch.set(config.epoch);
         metrics.begin_at_zero();
         Self {

@@ -68,7 +68,7 @@ mod tests {
 
     struct Zeros;
 
-    impl bigfleet_types::chance::Chance for Zeros {
+    impl bigfleet_types::chance::Rng for Zeros {
         fn next_u64(&mut self) -> u64 {
             0
         }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use bigfleet_proto::gate::saturating_count;
 use bigfleet_proto::v1alpha1::{
     GetHistoryRequest, GetHistoryResponse, HistoryRange, HistorySeries, UnmetReason,
 };
+use bigfleet_proto::validate::saturating_count;
 use bigfleet_types::{CapacityType, MachineState, Resources, UnixNanos};
 use tonic::Status;
 

@@ -1,8 +1,8 @@
 //! Represents a List as the difference from the previous one.
 
-use bigfleet_proto::gate::Unreadable;
-pub use bigfleet_proto::gate::machine::Known;
-use bigfleet_proto::gate::machine::{Difference, OwnIds, Said, Violation};
+use bigfleet_proto::validate::Unreadable;
+pub use bigfleet_proto::validate::machine::Known;
+use bigfleet_proto::validate::machine::{Difference, OwnIds, Said, Violation};
 use bigfleet_types::MachineId;
 
 use super::{CallError, CallId, Input, Reported};

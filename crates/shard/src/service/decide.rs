@@ -9,7 +9,7 @@ use bigfleet_net::admin::Readiness;
 use bigfleet_net::clock::SystemClock;
 use bigfleet_net::ids;
 use bigfleet_types::Clock;
-use bigfleet_types::chance::Chance;
+use bigfleet_types::chance::Rng;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -242,7 +242,7 @@ impl OsRng {
     }
 }
 
-impl Chance for OsRng {
+impl Rng for OsRng {
     fn next_u64(&mut self) -> u64 {
         match ids::random_u64() {
             Ok(next) => std::mem::replace(&mut self.0, next),

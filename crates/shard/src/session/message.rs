@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use bigfleet_proto::gate::rollup::Update;
 use bigfleet_proto::v1alpha1::{ReclaimAck, ReportAck, ShardReport};
+use bigfleet_proto::validate::rollup::Update;
 use bigfleet_types::UnixNanos;
 use tokio::sync::oneshot;
 

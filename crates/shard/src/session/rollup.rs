@@ -9,7 +9,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 use bigfleet_net::log_limit::LogLimit;
-use bigfleet_proto::gate::rollup::{Heading, Ingest, Update, carries_report};
+use bigfleet_proto::validate::rollup::{Heading, Ingest, Update, carries_report};
 use bigfleet_types::ClusterId;
 use bytes::Bytes;
 use tokio::sync::{Notify, Semaphore, mpsc};

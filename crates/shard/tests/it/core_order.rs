@@ -3,7 +3,7 @@
 use bigfleet_shard::control::Control;
 use bigfleet_shard::io::{Input, Output, SessionId};
 use bigfleet_shard::metrics::Metrics;
-use bigfleet_types::chance::{Chance as _, Seeded, shuffle};
+use bigfleet_types::chance::{Rng as _, Seeded, shuffle};
 use bigfleet_types::{
     CapacityType, Group, Machine, MachineState, Need, Operator, PenaltyBucket, Profile, Requirement,
     SpreadTerm, UnixNanos, WhenUnsatisfiable, keys,

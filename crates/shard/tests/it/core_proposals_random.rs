@@ -4,7 +4,7 @@ use bigfleet_proto::v1alpha1::node_usage::Use::{self, Busy, Drained, Empty, Fail
 use bigfleet_shard::control::Config;
 use bigfleet_shard::io::Input;
 use bigfleet_types::MachineState::{Configured, Speculative};
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 
 use crate::core_model::cluster;
 use crate::core_reporter::{Reporter, listed, machine, node, usage, world};

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bigfleet_shard::io::{CallError, Input};
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{CapacityType, MachineState};
 
 use crate::core_model::{Fault, Model, Op, ambiguous, cluster, gpu, need, priced};

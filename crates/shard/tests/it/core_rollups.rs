@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_proto::gate::rollup;
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::{CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement};
+use bigfleet_proto::validate::rollup;
 use bigfleet_shard::io::{Change, CloseReason, Ingest, Input, SessionId};
 use bigfleet_types::MachineState;
 use proptest::prelude::*;
@@ -29,7 +29,7 @@ enum Step {
     Wait(u64),
 }
 
-/// One of few rows, so that they meet; perhaps a gang, perhaps one that the gate refuses.
+/// One of few rows, so that they meet; perhaps a gang, perhaps one thin validation refuses.
 fn row() -> impl Strategy<Value = CapacityNeed> {
     (0..4i32, 0..3u8, 1..4u32, 0..40u8).prop_map(|(priority, group, gpus, odd)| {
         let gang = group > 0;
@@ -119,7 +119,7 @@ impl Pair {
         let change = self.ingest.accept(&cluster("a"), &message.encode_to_vec());
         let all = all.map_err(|error| error.to_string());
         let change = change.map_err(|error| error.to_string());
-        assert_eq!(all.as_ref().err(), change.as_ref().err(), "the gate");
+        assert_eq!(all.as_ref().err(), change.as_ref().err(), "validation");
         self.differed |= change.as_ref().is_ok_and(|change| !change.whole);
         let hand_in = |world: &mut World, rows: Result<Change, String>| {
             let session = world.sessions[&cluster("a")];

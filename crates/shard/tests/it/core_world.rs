@@ -12,7 +12,7 @@ use bigfleet_shard::io::{
     Reported, SessionId,
 };
 use bigfleet_shard::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos};
 use bytes::Bytes;
 use prometheus_client::encoding::text::encode;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bigfleet_engine::matches;
 use bigfleet_operator::aggregate::Aggregate;
-use bigfleet_types::chance::{Chance, shuffle};
+use bigfleet_types::chance::{Rng, shuffle};
 use bigfleet_types::{ClusterId, Machine, MachineId, Need, NeedKey, Resources, UnixNanos};
 
 use super::draw;

@@ -57,7 +57,7 @@ pub enum Requests {
 /// How requests become rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Through {
-    /// One CapacityRequest a pod, summed up by the operator's aggregation and read by the shard's gate.
+    /// One CapacityRequest a pod, summed up by the operator's aggregation and read by the shard's validation.
     Operator,
     /// The operator's row for one pod, multiplied. The same rows for the cost of one request a workload.
     Multiplied,

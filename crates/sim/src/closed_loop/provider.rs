@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
-use bigfleet_types::chance::Chance;
+use bigfleet_types::chance::Rng;
 use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState};
 
 use super::draw;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bigfleet_operator::aggregate::Aggregate;
 use bigfleet_operator::io::{CapacityRequest, CoLocation, LabelSelector};
-use bigfleet_proto::gate::rollup;
 use bigfleet_proto::v1alpha1::ClusterCapacityNeeds;
+use bigfleet_proto::validate::rollup;
 use bigfleet_types::{ClusterId, Machine, Need, keys};
 
 /// The label that names a machine's rack.
@@ -114,7 +114,7 @@ impl Workload {
     }
 }
 
-/// The aggregate as the shard's gate reads it.
+/// The aggregate as the shard's validation reads it.
 pub(super) fn rows(cluster: &ClusterId, aggregate: &Aggregate) -> Result<Vec<Need>, String> {
     let message = ClusterCapacityNeeds {
         cluster_id: cluster.to_string(),

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use bigfleet_sim::closed_loop::fleet::{Pool, gang};
 use bigfleet_sim::closed_loop::history::churn;
 use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Through, Workload};
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 
 /// Counts what a thread allocated and has not freed.
 struct Counting;

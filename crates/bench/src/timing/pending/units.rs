@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use bigfleet_engine::{Decisions, Engine, Event};
 use bigfleet_kubernetes::observe;
-use bigfleet_proto::gate::rollup::Ingest;
+use bigfleet_proto::validate::rollup::Ingest;
 use bigfleet_types::keys;
 use serde_json::json;
 
@@ -16,7 +16,7 @@ use crate::operator::objects::Template;
 use crate::timing::{Laps, Made, Run};
 use crate::workload::START;
 
-pub(crate) const WHAT: &str = "pods and requests in memory to actions: the operator's model and plans, rows with units, the gate, the engine";
+pub(crate) const WHAT: &str = "pods and requests in memory to actions: the operator's model and plans, rows with units, validation, the engine";
 
 pub(crate) fn run(pods: u64) -> Result<Run> {
     Ok(decide(pods)?.0)

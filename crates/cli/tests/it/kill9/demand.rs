@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bigfleet_operator::memory::{Deployment, MemoryCluster, PodSpec};
-use bigfleet_types::chance::{Chance as _, Seeded};
+use bigfleet_types::chance::{Rng as _, Seeded};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 

@@ -8,7 +8,7 @@ use bigfleet_proto::v1alpha1::instruct_ack::Outcome;
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::open_transfer::State::{Adopted, Lent};
 use bigfleet_proto::v1alpha1::{NodeSelectorRequirement, PoolCount, Shortfall};
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{UnixNanos, keys};
 
 use super::fleet::{Fleet, pool, shortfall, transfer};

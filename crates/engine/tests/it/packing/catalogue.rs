@@ -1,6 +1,6 @@
 //! A cloud-like catalogue and ordinary workloads.
 
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::placement::Unit;
 
 use super::scene::pods;

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::placement::Unit;
 
 use super::catalogue::{SHAPES, catalogue, deployment, mix};

@@ -1,7 +1,7 @@
 //! What the next decision buys and drops after one was carried out, in any order or in part.
 
 use bigfleet_engine::ActionKind;
-use bigfleet_types::chance::{Chance, Seeded};
+use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{MachineState, Operator, keys};
 
 use super::catalogue::{catalogue, mix};

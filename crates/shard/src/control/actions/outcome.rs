@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_proto::gate::machine::other_owner;
+use bigfleet_proto::validate::machine::other_owner;
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 use tracing::{error, info, warn};
 

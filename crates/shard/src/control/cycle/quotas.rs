@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_engine::{Action, ActionKind};
-use bigfleet_proto::gate::saturating_count;
+use bigfleet_proto::validate::saturating_count;
 use bigfleet_types::{MachineState, UnixNanos};
 use tracing::warn;
 

@@ -1,11 +1,11 @@
 //! Executes the coordinator's instructions on the ownership state.
 
-use bigfleet_proto::gate::selector::Selector;
 use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
 use bigfleet_proto::v1alpha1::instruct_ack::Outcome;
 use bigfleet_proto::v1alpha1::{
     self as wire, CoordinatorInstruction, InstructAck, MachineSelector, TransferOwnership, TransferPhase,
 };
+use bigfleet_proto::validate::selector::Selector;
 use bigfleet_types::{MachineId, ShardId};
 use tracing::info;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bigfleet_engine::VictimRank;
-use bigfleet_proto::gate::selector::Selector;
+use bigfleet_proto::validate::selector::Selector;
 use bigfleet_types::{Machine, MachineState, PenaltyBucket};
 use tracing::info;
 

@@ -3,7 +3,7 @@
 //! A loss takes effect at once, and a gain only when it is on disk. A change is written only after the calls
 //! on the machines that it takes away have ended, so everything on disk may be reported to the coordinator.
 
-use bigfleet_proto::gate::machine::OwnIds;
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_types::{MachineId, ShardId, UnixNanos};
 use tracing::info;
 

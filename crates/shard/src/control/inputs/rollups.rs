@@ -1,7 +1,7 @@
 //! Handles roll-ups: checks each against the empty roll-up guard and passes the changed rows to the engine.
 
 use bigfleet_engine::Event;
-use bigfleet_proto::gate::rollup::{Row, Update};
+use bigfleet_proto::validate::rollup::{Row, Update};
 use bigfleet_types::{ClusterId, Resources, UnixNanos};
 use tracing::{error, warn};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_proto::gate::saturating_count;
 use bigfleet_proto::v1alpha1::{ListSessionsResponse, SessionRow};
+use bigfleet_proto::validate::saturating_count;
 use bigfleet_types::ClusterId;
 use itertools::EitherOrBoth;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bigfleet_engine::Unserved;
-use bigfleet_proto::gate::saturating_count;
 use bigfleet_proto::v1alpha1::{self as wire, PoolCount, ShardSummary};
+use bigfleet_proto::validate::saturating_count;
 use bigfleet_types::{Fingerprint, MachineState, NeedKey, Resources};
 
 use crate::cause::Cause;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_proto::gate::machine::other_owner;
+use bigfleet_proto::validate::machine::other_owner;
 use bigfleet_types::{
     Attribution, ClusterId, Machine, MachineId, MachineState, Observed, Resources, UnixNanos,
 };

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_engine::Engine;
-use bigfleet_proto::gate::rollup::{Extension, Row};
+use bigfleet_proto::validate::rollup::{Extension, Row};
 use bigfleet_types::{ClusterId, Need, NeedKey, UnixNanos};
 
 use self::guard::RollupGuard;

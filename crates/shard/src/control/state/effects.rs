@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use bigfleet_proto::v1alpha1::ShardMessage;
 use bigfleet_proto::v1alpha1::shard_message::Payload;
-use bigfleet_types::chance::Chance;
+use bigfleet_types::chance::Rng;
 
 use self::audit_trail::AuditTrail;
 use self::log_limiter::LogLimiter;
@@ -23,11 +23,11 @@ pub(crate) struct Effects {
     pub(crate) needs_cycle: bool,
     pub(crate) audit_trail: AuditTrail,
     pub(crate) log_limiter: LogLimiter,
-    rng: Box<dyn Chance>,
+    rng: Box<dyn Rng>,
 }
 
 impl Effects {
-    pub(crate) fn new(rng: Box<dyn Chance>) -> Self {
+    pub(crate) fn new(rng: Box<dyn Rng>) -> Self {
         Self {
             outputs: VecDeque::new(),
             timers: Timers::default(),

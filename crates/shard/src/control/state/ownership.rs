@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_engine::Action;
-use bigfleet_proto::gate::machine::{OwnIds, other_owner};
+use bigfleet_proto::validate::machine::{OwnIds, other_owner};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
 
 use self::loans::LoanTimers;

@@ -1,6 +1,6 @@
 //! The empty roll-up guard: a sharp drop in demand is accepted only after several roll-ups confirm it.
 
-use bigfleet_proto::gate::rollup::Row;
+use bigfleet_proto::validate::rollup::Row;
 
 use crate::control::state::config::{GUARD_ROLLUPS, GUARD_ROWS};
 

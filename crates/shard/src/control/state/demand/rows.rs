@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use bigfleet_proto::gate::rollup::{Report, Row, RowKey, Update, row_key};
+use bigfleet_proto::validate::rollup::{Report, Row, RowKey, Update, row_key};
 use bigfleet_types::{Fingerprint, Profile};
 
 use crate::control::state::demand::guard::RollupSize;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use bigfleet_proto::gate::saturating_count;
 use bigfleet_proto::v1alpha1::QuotaUsage;
+use bigfleet_proto::validate::saturating_count;
 use bigfleet_types::{Machine, MachineId, NeedKey, UnixNanos};
 
 use crate::cause::Cause;

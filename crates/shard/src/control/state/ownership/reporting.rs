@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bigfleet_proto::gate::saturating_count;
 use bigfleet_proto::v1alpha1::{self as wire, InstructAck};
+use bigfleet_proto::validate::saturating_count;
 use bigfleet_types::{Fingerprint, Machine, Profile, Resources, UnixNanos};
 
 use crate::control::state::shortfalls::ProfileDeficit;

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_proto::gate::rollup::Report;
+use bigfleet_proto::validate::rollup::Report;
 use bigfleet_types::placement::{NodeReport, NodeUse};
 use bigfleet_types::{ClusterId, Machine, MachineId};
 

@@ -1,9 +1,9 @@
 use std::time::Duration;
 
-use bigfleet_proto::gate::saturating_count;
-use bigfleet_proto::gate::session::{Blob, NoBlob, blob, hello};
-use bigfleet_proto::gate::shardread::Inspect;
 use bigfleet_proto::v1alpha1::{BootstrapBlobResponse, Hello, InspectNeedsRequest};
+use bigfleet_proto::validate::saturating_count;
+use bigfleet_proto::validate::session::{Blob, NoBlob, blob, hello};
+use bigfleet_proto::validate::shardread::Inspect;
 use bigfleet_types::ClusterId;
 use bytes::Bytes;
 

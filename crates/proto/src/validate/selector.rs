@@ -5,7 +5,7 @@ use bigfleet_types::{CapacityType, PenaltyBucket, Profile, Requirement, Resource
 use super::{Error, Problem, Texts, amounts};
 use crate::v1alpha1::{MachineSelector, NodeSelectorRequirement};
 
-/// A `MachineSelector` after the gate.
+/// A `MachineSelector` after validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Selector {

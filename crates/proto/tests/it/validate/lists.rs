@@ -1,11 +1,11 @@
-//! Lists read where they lie say what the generated decoder and the gate say record by record, whatever the bytes.
+//! Lists parsed in place say what the generated decoder and validation say record by record, whatever the bytes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use bigfleet_proto::gate::Unreadable;
-use bigfleet_proto::gate::machine::{Difference, Known, Listing, Record, Violation, record};
 use bigfleet_proto::v1alpha1::{HostRef, Machine, MachineList, Resources};
+use bigfleet_proto::validate::Unreadable;
+use bigfleet_proto::validate::machine::{Difference, Known, Listing, Record, Violation, record};
 use bigfleet_types::MachineId;
 use bytes::Bytes;
 use proptest::collection::vec;

@@ -16,12 +16,12 @@ use super::{
     Change, Error, MAX_NEEDS, Problem, Report, Row, RowKey, Texts, Update, accept_profile, accept_row, limit,
     of_session, report, row_key,
 };
-use crate::gate::Unreadable;
-use crate::gate::cursor::{Cursor, Read, Unusual, delimited, varint};
-use crate::gate::digest::WideKey;
 use crate::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, NodeReport, NodeSelectorRequirement, TopologySpread,
 };
+use crate::validate::Unreadable;
+use crate::validate::cursor::{Cursor, Read, Unusual, delimited, varint};
+use crate::validate::digest::WideKey;
 
 /// Peers cannot choose digests, so a fast hasher is safe here.
 type ByDigest<T> = HashMap<u128, T, foldhash::fast::RandomState>;
@@ -127,7 +127,7 @@ pub struct Ingest {
 }
 
 impl Ingest {
-    /// Takes the next roll-up of the stream, the bytes of a [`ClusterCapacityNeeds`], through the gate, by the rules of
+    /// Takes the next roll-up of the stream, the bytes of a [`ClusterCapacityNeeds`], through validation, by the rules of
     /// [`super::accept`].
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-use bigfleet_proto::gate::metadata::{
+use bigfleet_proto::validate::metadata::{
     FINGERPRINT, GROUP, INTERRUPTION, PRIORITY, RECLAMATION, decode, encode,
 };
 use bigfleet_types::{Attribution, NanoDollars, PenaltyBucket, StampedPenalty};

@@ -9,10 +9,10 @@ use bigfleet_types::Labels;
 use hashbrown::HashMap;
 
 use super::view::View;
-use crate::gate::amounts::Supply;
-use crate::gate::cursor::{Cursor, Read, Unusual, delimited, fixed64, varint};
-use crate::gate::digest::Key;
-use crate::gate::{Error, Texts, amounts};
+use crate::validate::amounts::Supply;
+use crate::validate::cursor::{Cursor, Read, Unusual, delimited, fixed64, varint};
+use crate::validate::digest::Key;
+use crate::validate::{Error, Texts, amounts};
 
 const ID: u64 = delimited(1);
 const STATE: u64 = varint(2);

@@ -1,14 +1,14 @@
-//! Units and node reports at the gate, and partial `allocatable`.
+//! Units and node reports in validation, and partial `allocatable`.
 
 use std::sync::Arc;
 
-use bigfleet_proto::gate::machine::{Known, record};
-use bigfleet_proto::gate::rollup::{Ingest, Update, accept};
 use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_proto::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, Machine, MachineList, MachineState, NodeReport, NodeUsage, Resources,
     TypeAllocatable, Unit,
 };
+use bigfleet_proto::validate::machine::{Known, record};
+use bigfleet_proto::validate::rollup::{Ingest, Update, accept};
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{ClusterId, MachineId};
 use prost::Message as _;

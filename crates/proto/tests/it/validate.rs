@@ -1,4 +1,4 @@
-//! The gate, row by row of its tables, and against arbitrary messages.
+//! Validation, row by row of its tables, and against arbitrary messages.
 
 mod arbitrary;
 mod lists;

@@ -1,10 +1,10 @@
-use bigfleet_proto::gate::machine::{
-    Known, Listing, MAX_LAST_ERROR_BYTES, Reason, Record, Violation, acknowledged, record,
-};
-use bigfleet_proto::gate::metadata;
 use bigfleet_proto::v1alpha1::{
     CapacityType, HostRef, Machine, MachineList, MachineState, Resources, TransitionAck,
 };
+use bigfleet_proto::validate::machine::{
+    Known, Listing, MAX_LAST_ERROR_BYTES, Reason, Record, Violation, acknowledged, record,
+};
+use bigfleet_proto::validate::metadata;
 use bigfleet_types::{Attribution, MachineId, StampedPenalty};
 use bytes::Bytes;
 use prost::Message as _;

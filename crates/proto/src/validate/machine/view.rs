@@ -2,9 +2,9 @@
 
 use bigfleet_types::Labels;
 
-use crate::gate::amounts::Supply;
-use crate::gate::{Error, Texts, amounts};
 use crate::v1alpha1 as wire;
+use crate::validate::amounts::Supply;
+use crate::validate::{Error, Texts, amounts};
 
 /// The fields of `Machine`. Vectors and labels are read already: few of them differ, so whoever reads many records reads
 /// each only once.

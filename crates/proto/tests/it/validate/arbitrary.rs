@@ -1,15 +1,15 @@
-//! Whatever decodes goes through the gate without a panic, and what passes keeps the promises of the domain types.
+//! Whatever decodes goes through validation without a panic, and what passes keeps the promises of the domain types.
 
 use std::collections::BTreeMap;
 
-use bigfleet_proto::gate::machine::{Violation, acknowledged, record};
-use bigfleet_proto::gate::rollup::{Heading, Ingest};
-use bigfleet_proto::gate::shardread::Inspect;
-use bigfleet_proto::gate::{MAX_AMOUNT, rollup, session};
 use bigfleet_proto::v1alpha1::{
     BootstrapBlobResponse, CapacityNeed, ClusterCapacityNeeds, Hello, HostRef, InspectNeedsRequest, Machine,
     NodeSelectorRequirement, Resources, TopologySpread, TransitionAck,
 };
+use bigfleet_proto::validate::machine::{Violation, acknowledged, record};
+use bigfleet_proto::validate::rollup::{Heading, Ingest};
+use bigfleet_proto::validate::shardread::Inspect;
+use bigfleet_proto::validate::{MAX_AMOUNT, rollup, session};
 use bigfleet_types::{ClusterId, MachineState, Need};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
@@ -120,7 +120,7 @@ fn try_rollup(message: &ClusterCapacityNeeds) {
     }
 }
 
-/// Bytes read where they lie say what the generated decoder and the gate say, and once more they say nothing new.
+/// Bytes parsed in place say what the generated decoder and validation say, and once more they say nothing new.
 fn try_rollup_bytes(session: &str, bytes: &[u8]) {
     let session = ClusterId::trusted(session.to_owned());
     let slow = ClusterCapacityNeeds::decode(bytes)

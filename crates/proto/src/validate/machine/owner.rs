@@ -1,6 +1,6 @@
 //! Which shard bound a machine.
 //!
-//! A shard writes its id into `shard_metadata` with every Configure. [`Machine`] has no field for it, so the gate marks the
+//! A shard writes its id into `shard_metadata` with every Configure. [`Machine`] has no field for it, so validation marks the
 //! machines of other shards with a reserved label. A shard's own machines, and those without an owner, are unchanged.
 
 use std::collections::BTreeSet;

@@ -16,10 +16,10 @@ use super::owner::OwnIds;
 use super::view::View;
 use super::walk::{self, Reader};
 use super::{MAX_REVISION_BYTES, Record, Violation};
-use crate::gate::Unreadable;
-use crate::gate::cursor::{Cursor, Unusual, delimited};
-use crate::gate::digest::Key;
 use crate::v1alpha1::MachineList;
+use crate::validate::Unreadable;
+use crate::validate::cursor::{Cursor, Unusual, delimited};
+use crate::validate::digest::Key;
 
 const MACHINES: u64 = delimited(1);
 const REVISION: u64 = delimited(2);
@@ -39,7 +39,7 @@ pub struct Difference<R> {
     pub violations: Vec<Violation>,
 }
 
-/// A List after the gate.
+/// A List after validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listing {
     /// Its records.
@@ -106,7 +106,7 @@ struct Walk<'k, 'a> {
 }
 
 impl Known {
-    /// Takes the next List of the provider, the bytes of a [`MachineList`], through the gate record by record. Field paths
+    /// Takes the next List of the provider, the bytes of a [`MachineList`], through validation record by record. Field paths
     /// begin with `machines[i]`.
     ///
     /// # Errors
@@ -175,7 +175,7 @@ impl Known {
         self.by_id.find(self.digests.of(id), is).copied()
     }
 
-    /// Takes records that are past the gate for the next List: for a provider in the same process.
+    /// Takes records that are after validation for the next List: for a provider in the same process.
     pub fn next<R>(
         &mut self,
         records: Vec<R>,

@@ -1,10 +1,10 @@
 use std::collections::BTreeMap;
 
-use bigfleet_proto::gate::rollup::{MAX_NEEDS, Rollup, accept};
-use bigfleet_proto::gate::{Error, MAX_AMOUNT, Problem};
 use bigfleet_proto::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement, PenaltyBucket, TopologySpread,
 };
+use bigfleet_proto::validate::rollup::{MAX_NEEDS, Rollup, accept};
+use bigfleet_proto::validate::{Error, MAX_AMOUNT, Problem};
 use bigfleet_types::{ClusterId, IdError, Need, Operator, QuantityError, Requirement};
 
 use prost::Message as _;

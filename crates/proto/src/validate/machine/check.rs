@@ -11,8 +11,8 @@ use bigfleet_types::{
 use super::owner::{OWNER_KEY, OwnIds};
 use super::view::View;
 use super::{MAX_LABELS, MAX_LAST_ERROR_BYTES, MAX_METADATA_BYTES, Reason, Record, Refused, Violation};
-use crate::gate::amounts::Supply;
-use crate::gate::{Error, Problem, Texts, metadata};
+use crate::validate::amounts::Supply;
+use crate::validate::{Error, Problem, Texts, metadata};
 
 const CUT_MARK: &str = " [cut]";
 const NO_ERROR_GIVEN: &str = "the provider reports FAILED without an error";

@@ -112,7 +112,7 @@ impl fmt::Display for Violation {
     }
 }
 
-/// One record after the gate.
+/// One record after validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
     /// The id that it carries, also when the rest was refused: the machine was seen. `None` when the id itself is bad.
@@ -123,7 +123,7 @@ pub struct Record {
     pub violations: Vec<Violation>,
 }
 
-/// An acknowledgement after the gate.
+/// An acknowledgement after validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Acknowledged {
     /// The provider's name for the operation.
