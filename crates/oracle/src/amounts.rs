@@ -67,17 +67,17 @@ impl Amounts {
         want.0.iter().all(|(name, amount)| self.get(name) >= *amount)
     }
 
-    /// The progress rule (engine.md 8.2): it lessens at least one amount of `missing`.
+    /// The progress rule: it lessens at least one amount of `missing`.
     pub(crate) fn lessens(&self, missing: &Self) -> bool {
         missing.0.keys().any(|name| self.get(name) > 0)
     }
 
-    /// How many times `unit` fits (engine.md 7, whole gangs); the largest number when `unit` is empty.
+    /// How many times `unit` fits; the largest number when `unit` is empty.
     pub(crate) fn times_that_fits(&self, unit: &Self) -> i128 {
         unit.0.iter().map(|(name, amount)| self.get(name) / amount).min().unwrap_or(LIMIT)
     }
 
-    /// The sum over `deficit` of this vector's share of it, in 10^-9 (decide-format.md 3.6); with `cap`, no
+    /// The sum over `deficit` of this vector's share of it, in 10^-9; with `cap`, no
     /// dimension counts for more than the whole.
     pub(crate) fn coverage(&self, deficit: &Self, cap: bool) -> i128 {
         const ONE: i128 = 1_000_000_000;

@@ -1,4 +1,4 @@
-//! Gangs: one value of the Same key for all machines (engine.md 9).
+//! Gangs: one value of the Same key for all machines.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,8 +1,7 @@
-//! A second decision engine: the rules written down as plainly as they read, with loops over all machines for every
-//! Need. It is slow on purpose. Tests and simulations compare the real engine's answers with it, so it shares none of
-//! that engine's code, only the words of its input and output.
+//! The reference implementation of the decision engine: the same rules without caches, with a loop over all machines for
+//! every Need. Tests and simulations compare the engine with it, so it shares only the engine's input and output types.
 //!
-//! Comments name the paragraph of the engine's specification that a piece follows ("engine.md 8.2").
+//! `docs/algorithm.md` describes the rules.
 
 mod amounts;
 mod gang;
@@ -26,10 +25,10 @@ use bigfleet_types::MachineState;
 use pass::Pass;
 use row::Unit;
 
-/// Decides everything afresh (engine.md 1.2): demand is normalised, then the three phases run on the same fleet.
+/// Decides everything afresh: demand is normalised, then the three phases run on the same fleet.
 #[must_use]
 pub fn decide(world: &World) -> Outcome {
-    // engine.md 1.1: a withheld machine does not exist; a Configured one is never withheld.
+    // A withheld machine does not exist; a Configured one is never withheld.
     let visible = world.machines.iter().filter(|(machine, facts)| {
         machine.state == MachineState::Configured || facts.eligibility != Eligibility::WITHHELD
     });

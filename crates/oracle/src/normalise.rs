@@ -1,4 +1,4 @@
-//! Demand before the phases: equal keys merged, gangs that fit one machine folded (engine.md 3.3, 7).
+//! Demand before the phases: equal keys merged, gangs that fit one machine folded.
 
 use std::collections::BTreeMap;
 
@@ -31,12 +31,12 @@ pub(crate) fn rows(world: &World, units: &[Unit<'_>]) -> Vec<Row> {
         }
     }
     plain.extend(folds.into_values());
-    // engine.md 3.4.
+    // Needs are served in precedence order.
     plain.sort_by_key(|row| (row.precedence(), row.arrival, row.key()));
     plain
 }
 
-/// engine.md 3.3: rows of one key become one.
+/// Rows of one key become one.
 fn merged(world: &World) -> Vec<Row> {
     let mut rows: BTreeMap<NeedKey, Row> = BTreeMap::new();
     for (cluster, needs) in &world.demand {
@@ -68,7 +68,7 @@ fn earlier(a: i64, b: i64) -> i64 {
     if a == 0 || b == 0 { a.max(b) } else { a.min(b) }
 }
 
-/// engine.md 7: some machine within reach holds the whole gang, and no machine serves it already as one of several.
+/// Some machine within reach holds the whole gang, and no machine serves it already as one of several.
 fn foldable(row: &Row, units: &[Unit<'_>]) -> bool {
     if row.same_key().is_none() {
         return false;
@@ -86,7 +86,7 @@ fn foldable(row: &Row, units: &[Unit<'_>]) -> bool {
     fits_one && !served_by_several
 }
 
-/// engine.md 7: the plain Need of one gang.
+/// The plain Need of one gang.
 fn folded(gang: &Row) -> Row {
     let plain = |requirement: &Requirement| match requirement.operator {
         Operator::Same if requirement.values.is_empty() => {
@@ -110,7 +110,7 @@ fn folded(gang: &Row) -> Row {
     }
 }
 
-/// decide-format.md 3.10.
+/// The group name of a fold: a hash of what each of its gangs requests.
 fn fold_group(aggregate: &Amounts) -> String {
     let length = |n: usize| u32::try_from(n).unwrap_or(u32::MAX).to_be_bytes();
     let mut hash = Sha256::new();

@@ -25,7 +25,7 @@ pub(crate) struct Pass<'w> {
     pub(crate) used_drains: BTreeSet<usize>,
     /// Victims of all Needs.
     pub(crate) victims: BTreeSet<usize>,
-    /// engine.md 12.5.3.
+    /// Machines kept for a gang that is moving to another domain.
     pub(crate) reserved: BTreeSet<usize>,
 }
 
@@ -50,7 +50,7 @@ pub(crate) struct Progress {
     pub(crate) unresolved: Option<Amounts>,
 }
 
-/// Where a machine stands in the credit walk of a Need (engine.md 6.4).
+/// Where a machine stands in the credit walk of a Need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Part {
     OwnBound,
@@ -93,7 +93,7 @@ impl<'w> Pass<'w> {
         units.into_iter().fold(Amounts::default(), |sum, unit| sum.add(&self.contribution(row, unit)))
     }
 
-    /// What is left of machines without those, the last first, that the others make superfluous (engine.md 8.4).
+    /// What is left of machines without those, the last first, that the others make superfluous.
     /// Only those of `from` may go.
     pub(crate) fn without_surplus(
         &self,
@@ -115,7 +115,7 @@ impl<'w> Pass<'w> {
         self.units[unit].capacity.covers(&self.rows[row].min_unit)
     }
 
-    /// It matches and is large enough for the largest pod (engine.md 5 and 8.2).
+    /// It matches and is large enough for the largest pod.
     pub(crate) fn is_suitable(&self, row: usize, unit: usize) -> bool {
         self.rows[row].matches(&self.units[unit]) && self.covers_floor(row, unit)
     }
@@ -147,7 +147,7 @@ impl<'w> Pass<'w> {
         nobody_known.then_some(Part::CreatingForUnknown)
     }
 
-    /// Creditable to the Need: unclaimed, matching, and its own or as large as the largest pod (engine.md 8.2).
+    /// Creditable to the Need: unclaimed, matching, and its own or as large as the largest pod.
     pub(crate) fn creditable(&self, row: usize, unit: usize) -> Option<Part> {
         let part = self.part(row, unit)?;
         let own = matches!(part, Part::OwnBound | Part::OwnCreating);
@@ -155,7 +155,7 @@ impl<'w> Pass<'w> {
         (self.units[unit].facts.eligibility.creditable && !self.is_claimed(unit) && fits).then_some(part)
     }
 
-    /// engine.md 6.4: all that could be credited to the Need, five parts, each in keep order.
+    /// All that could be credited to the Need, five parts, each in keep order.
     pub(crate) fn walk(&self, row: usize) -> Vec<usize> {
         let mut walk: Vec<(Part, KeepOrder, usize)> = self
             .all_units()
@@ -165,14 +165,14 @@ impl<'w> Pass<'w> {
         walk.into_iter().map(|(_, _, unit)| unit).collect()
     }
 
-    /// engine.md 6.4: Configured before Configuring, then price, the more valuable first, id.
+    /// Configured before Configuring, then price, the more valuable first, id.
     pub(crate) fn keep_order(&self, unit: usize) -> KeepOrder {
         let of = &self.units[unit];
         let late = of.state() != MachineState::Configured;
         (late, of.machine.price.nano(), Reverse(of.penalties()[1]), unit)
     }
 
-    /// engine.md 6.3, with the domain values of 11 before the id.
+    /// The order in which free machines are acquired. Spread domains break ties before the id.
     pub(crate) fn acquisition_order(&self, row: usize, unit: usize) -> AcquisitionOrder {
         let (need, of) = (&self.rows[row], &self.units[unit]);
         let values =

@@ -1,4 +1,4 @@
-//! Phase 1: credit, then acquire (engine.md 8).
+//! Phase 1: credit, then acquire.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::amounts::Amounts;
 use crate::pass::{Part, Pass};
 
 impl Pass<'_> {
-    /// engine.md 8.1: Needs of equal precedence in two rounds, so that none takes a machine that serves its equal.
+    /// Needs of equal precedence in two rounds, so that none takes a machine that serves its equal.
     pub(crate) fn phase1(&mut self) {
         let mut start = 0;
         while start < self.rows.len() {
@@ -70,7 +70,7 @@ impl Pass<'_> {
         domains.values().any(|sum| sum.covers(&self.rows[row].aggregate))
     }
 
-    /// Claims a bound or Creating machine if something is missing that it has (engine.md 8.2, progress).
+    /// Claims a bound or Creating machine if something is missing that it has.
     pub(crate) fn credit(&mut self, row: usize, unit: usize) {
         let worth = self.contribution(row, unit);
         if worth.lessens(&self.progress[row].remaining) {
@@ -81,7 +81,7 @@ impl Pass<'_> {
         }
     }
 
-    /// engine.md 8.2, floor guarantee: some machine of the Need is as large as its largest pod.
+    /// Some machine of the Need is as large as its largest pod.
     fn guarantee_floor(&mut self, row: usize) {
         let (floor, aggregate) = (self.rows[row].min_unit.clone(), self.rows[row].aggregate.clone());
         if floor.is_zero() || self.progress[row].credited.iter().any(|unit| self.covers_floor(row, *unit)) {
@@ -104,7 +104,7 @@ impl Pass<'_> {
         self.progress[row].remaining = remaining;
     }
 
-    /// engine.md 8.1.2 and 11: the cheapest machine that helps and keeps the spread, again and again; Idle ones first,
+    /// The cheapest machine that helps and keeps the spread, again and again; Idle ones first,
     /// Speculative ones only if the Need may provision. Then the trim of 8.4.
     pub(crate) fn acquire(&mut self, row: usize, domain: Option<&str>, provision: bool) {
         let missing = self.progress[row].remaining.clone();

@@ -1,4 +1,4 @@
-//! Phase 2: what Phase 1 left unsatisfied preempts what matters less (engine.md 12).
+//! Phase 2: what Phase 1 left unsatisfied preempts what matters less.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::pass::Pass;
 
 const NANO: i128 = 1_000_000_000;
 
-/// How long a victim's drain may take (engine.md 12.3).
+/// How long a victim's drain may take.
 #[must_use]
 pub fn grace(preemptor: i32, victim: i32) -> Duration {
     Duration::from_secs(match gap(preemptor, victim) {
@@ -22,7 +22,7 @@ pub fn grace(preemptor: i32, victim: i32) -> Duration {
     })
 }
 
-/// How good a victim is, in nano-points; the highest is preempted first (engine.md 12.1, decide-format.md 3.5).
+/// How good a victim is, in nano-points; the highest is preempted first.
 #[must_use]
 pub fn victim_score(
     rules: &VictimPolicy,
@@ -71,7 +71,7 @@ impl Pass<'_> {
         }
     }
 
-    /// engine.md 12.4.1: its own drains, then for plain Needs those of preemptors that matter as much, then those of
+    /// Its own drains, then for plain Needs those of preemptors that matter as much, then those of
     /// unknown purpose; each part by id.
     fn take_pending_drains(&mut self, row: usize, deficit: &mut Amounts) -> Vec<usize> {
         let domain = self.progress[row].domain.clone();
@@ -106,7 +106,7 @@ impl Pass<'_> {
         }
     }
 
-    /// engine.md 12.4.2: victims by score until they cover, then without those that the others make superfluous.
+    /// Victims by score until they cover, then without those that the others make superfluous.
     /// Gives them in the order picked, and what is left. In a domain of a gang, if given.
     pub(crate) fn pick(
         &self,
@@ -139,7 +139,7 @@ impl Pass<'_> {
         (picks, left)
     }
 
-    /// engine.md 12.2, but for progress and spread.
+    /// Whether the Need may preempt the machine. The caller checks progress and spread.
     fn may_be_victim(&self, row: usize, unit: usize) -> bool {
         let (need, of) = (&self.rows[row], &self.units[unit]);
         of.state() == MachineState::Configured

@@ -1,4 +1,4 @@
-//! Phase 3: what no Need claims goes back (engine.md 13).
+//! Phase 3: what no Need claims goes back.
 
 use std::time::Duration;
 

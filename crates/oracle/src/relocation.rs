@@ -1,4 +1,4 @@
-//! Gangs preempt all or nothing, and may move to another domain for it (engine.md 12.5).
+//! Gangs preempt all or nothing, and may move to another domain for it.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +54,7 @@ impl Pass<'_> {
         left.is_zero().then_some(Move { have, victims })
     }
 
-    /// engine.md 12.5.2: the machine is the gang's for the taking.
+    /// The machine is the gang's for the taking.
     fn is_had(&self, row: usize, unit: usize) -> bool {
         let (need, of) = (&self.rows[row], &self.units[unit]);
         if !need.matches(of) || self.reserved.contains(&unit) || self.victims.contains(&unit) {
@@ -80,7 +80,7 @@ impl Pass<'_> {
         }
     }
 
-    /// engine.md 12.5.3: keeps the new domain for the gang and gives back what it took in the old one.
+    /// Keeps the new domain for the gang and gives back what it took in the old one.
     fn make_move(&mut self, row: usize, to: Move) {
         let drains = to.have.iter().filter(|unit| self.units[**unit].state() == MachineState::Draining);
         self.used_drains.extend(drains);

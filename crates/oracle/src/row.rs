@@ -33,7 +33,7 @@ impl Row {
         }
     }
 
-    /// Priority and both buckets, the highest first (engine.md 3.4).
+    /// Priority and both buckets, the highest first.
     pub(crate) fn precedence(&self) -> Precedence {
         let profile = &self.profile;
         (Reverse(profile.priority()), Reverse(profile.interruption()), Reverse(profile.reclamation()))
@@ -44,7 +44,7 @@ impl Row {
         self.profile.same().map(|requirement| &*requirement.key)
     }
 
-    /// engine.md 7: a machine meets a folded Need in whole gangs, any other with all that it has.
+    /// A machine meets a folded Need in whole gangs, any other with all that it has.
     pub(crate) fn contribution(&self, unit: &Unit<'_>) -> Amounts {
         if self.members.is_empty() {
             return unit.capacity.clone();
@@ -52,7 +52,7 @@ impl Row {
         self.min_unit.times(unit.capacity.times_that_fits(&self.min_unit))
     }
 
-    /// engine.md 5, the operator table.
+    /// Whether the machine meets every requirement of the Need.
     pub(crate) fn matches(&self, unit: &Unit<'_>) -> bool {
         self.profile.requirements().iter().all(|requirement| {
             let value = unit.machine.attribute(&requirement.key);
@@ -69,7 +69,7 @@ impl Row {
         })
     }
 
-    /// engine.md 6.1: the machine's stamps, or what it is created for, name this Need.
+    /// The machine's stamps, or what it is created for, name this Need.
     pub(crate) fn owns(&self, unit: &Unit<'_>) -> bool {
         if unit.is_bound_to(&self.cluster) {
             return unit.stamp()
@@ -78,13 +78,13 @@ impl Row {
         unit.state() == MachineState::Creating && unit.facts.created_for.as_ref() == Some(&self.key())
     }
 
-    /// engine.md 6.3: kinds of extended resources that the machine has and neither vector asks for.
+    /// Kinds of extended resources that the machine has and neither vector asks for.
     pub(crate) fn unrequested_kinds(&self, unit: &Unit<'_>) -> usize {
         let asked = |name: &str| self.aggregate.get(name) > 0 || self.min_unit.get(name) > 0;
         unit.capacity.iter().filter(|(name, _)| is_extended(name) && !asked(name)).count()
     }
 
-    /// engine.md 6.2 and decide-format.md 3.3: (infinite, half nano-dollars).
+    /// (infinite, half nano-dollars).
     pub(crate) fn effective_cost(&self, unit: &Unit<'_>) -> (bool, i128) {
         let price = 2 * i128::from(unit.machine.price.nano());
         let probability = i128::from(unit.machine.interruption_probability.nano());
@@ -100,7 +100,7 @@ impl Row {
 pub(crate) struct Unit<'w> {
     pub(crate) machine: &'w Machine,
     pub(crate) facts: &'w Facts,
-    /// engine.md 6.1: allocatable where said, else resources.
+    /// Allocatable where said, else resources.
     pub(crate) capacity: Amounts,
 }
 
@@ -124,7 +124,7 @@ impl<'w> Unit<'w> {
             && self.facts.eligibility.acquirable
     }
 
-    /// The value of a label as a domain: an empty one is none (engine.md 5).
+    /// The value of a label as a domain: an empty one is none.
     pub(crate) fn domain(&self, key: &str) -> Option<&str> {
         self.machine.attribute(key).filter(|value| !value.is_empty())
     }

@@ -1,4 +1,4 @@
-//! Topology spread (engine.md 11).
+//! Topology spread.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ pub(crate) fn is_enforced(term: &SpreadTerm) -> bool {
 }
 
 impl Pass<'_> {
-    /// The terms that are enforced: none for a gang (engine.md 9, Same beats spread), never the hostname (5).
+    /// The terms that are enforced: none for a gang, never the hostname (5).
     pub(crate) fn spread_terms(&self, row: usize) -> Vec<&SpreadTerm> {
         let row = &self.rows[row];
         row.profile.spread().iter().filter(|term| row.same_key().is_none() && is_enforced(term)).collect()

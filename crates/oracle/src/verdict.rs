@@ -1,4 +1,4 @@
-//! What is said about every Need (engine.md 14), and the list of actions (engine.md 1).
+//! What is said about every Need, and the list of actions.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -23,7 +23,7 @@ impl Pass<'_> {
         }
     }
 
-    /// engine.md 1.2: acquisitions and victims by Need, Reclaims by cluster, Deletes.
+    /// Acquisitions and victims by Need, Reclaims by cluster, Deletes.
     fn actions(&self) -> Vec<Action> {
         let mut actions = Vec::new();
         for row in 0..self.rows.len() {

@@ -78,7 +78,7 @@ fn write(path: &Path, bytes: &[u8]) -> Result<()> {
 
 /// The SHA-256 of `bytes` in hexadecimal.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
+    hex::encode(Sha256::digest(bytes))
 }
 
 /// Used instead of the current time, so that the same commit gives the same files.

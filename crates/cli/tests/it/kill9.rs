@@ -36,9 +36,9 @@ fn millis(chance: &mut Seeded, least: u64, most: u64) -> Duration {
     Duration::from_millis(least + chance.below(most - least))
 }
 
-/// Drill 24 of the shard and its counterpart of the provider, at random points, with drains by Reclaim and by Preempt.
+/// Kills the shard and the provider at random points, with drains by Reclaim and by Preempt.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn drill24_kill9_while_demand_moves() {
+async fn the_fleet_survives_kills_while_demand_moves() {
     let points = from_environment("BIGFLEET_KILL9_POINTS").unwrap_or(POINTS);
     let seed = from_environment("BIGFLEET_KILL9_SEED").unwrap_or_else(some_seed);
     println!("kill9: {points} points, BIGFLEET_KILL9_SEED={seed}");

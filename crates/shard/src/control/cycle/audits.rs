@@ -99,7 +99,7 @@ impl DecisionAuditor<'_> {
             }
             None => {}
         }
-        self.engine.flushed().forget();
+        self.engine.flushed().invalidate();
         self.effects.needs_cycle = true;
         #[cfg(feature = "faults")]
         {
