@@ -3,12 +3,14 @@
 
 mod bad_input;
 mod clusters;
+mod config_file;
 mod conformance;
 mod coordinator;
 mod coordinator_bench;
 mod ctl;
 mod ctl_compatibility;
 mod ctl_coordinator;
+mod ctl_errors;
 mod decide;
 mod demo;
 mod e2e_fleet;
@@ -26,8 +28,10 @@ mod provider_cleanup;
 mod provider_kill9;
 mod provider_restart;
 mod quorum;
+mod reference;
 mod released;
 mod simulate;
 mod startup;
 mod tls;
+mod user_files;
 mod what_if;
