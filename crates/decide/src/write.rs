@@ -131,7 +131,7 @@ impl Input {
             let seconds = i64::try_from(duration.as_secs()).unwrap_or(i64::MAX);
             if std::time::Duration::from_secs(seconds.unsigned_abs()) != duration {
                 beside.other.push(format!(
-                    "policy.{name} is {} seconds, but the file holds only whole seconds below 2^63",
+                    "policy.{name} is {}s, but the file holds only whole seconds below 2^63",
                     duration.as_secs_f64()
                 ));
             }

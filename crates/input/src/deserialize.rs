@@ -12,7 +12,7 @@ use crate::node::Node;
 impl Node<'_> {
     /// Reads the value as a `T` that is built from structs, maps, lists, options, unit variants and scalars.
     ///
-    /// Scalars are read [leniently](Self::lenient). A null string, list or map is empty.
+    /// Scalars are read [leniently](Self::lenient). A null field is absent, and a null value of a map is empty.
     ///
     /// # Errors
     /// The first key that is unknown, repeated, missing or of the wrong type.
@@ -40,7 +40,7 @@ impl de::Error for Error {
     }
 
     fn missing_field(name: &'static str) -> Self {
-        Self(Refused::at(name, "is missing; add it"))
+        Self(Refused::at(name, "is missing or empty; give it a value"))
     }
 }
 
@@ -122,17 +122,18 @@ impl<'de> Deserializer<'de> for Reader<'_> {
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let entries = if self.node.is_null() { Vec::new() } else { self.node.entries()? };
-        visitor.visit_map(Entries { rest: entries.into_iter(), current: None, depth: self.child_depth()? })
+        self.deserialize_struct("", &[], visitor)
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         _: &'static str,
-        _: &'static [&'static str],
+        fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        self.deserialize_map(visitor)
+        let mut entries = if self.node.is_null() { Vec::new() } else { self.node.entries()? };
+        entries.retain(|(key, node)| !(node.is_null() && fields.contains(&key.as_str())));
+        visitor.visit_map(Entries { rest: entries.into_iter(), current: None, depth: self.child_depth()? })
     }
 
     fn deserialize_enum<V: Visitor<'de>>(

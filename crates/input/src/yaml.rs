@@ -45,7 +45,7 @@ pub(crate) fn to_json(text: &str, schema: Schema, limits: Limits) -> Result<Vec<
     syntax::refuse_nul(text).map_err(|error| Failure { error, is_syntax: false })?;
     for event in Parser::new_from_str_with_options(text, options! { emit_comments: false }) {
         let (event, span) =
-            event.map_err(|error| Failure { error: syntax::explain(&error), is_syntax: true })?;
+            event.map_err(|error| Failure { error: syntax::explain(&error, text), is_syntax: true })?;
         let position = Position::of(&span.start);
         if event.is_node() {
             start = start.or(Some(position));

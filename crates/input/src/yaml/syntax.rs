@@ -14,9 +14,12 @@ pub(super) fn refuse_nul(text: &str) -> Result<(), ParseError> {
 }
 
 /// Rewords the common mistakes with a remedy. The others keep the parser's description.
-pub(super) fn explain(cause: &ScanError) -> ParseError {
+pub(super) fn explain(cause: &ScanError, text: &str) -> ParseError {
     use ErrorKind as Kind;
     let position = Position::of(cause.marker());
+    if let Some((problem, line)) = pasted_text(text, position.line) {
+        return error(problem, Position { line, column: 1 });
+    }
     let problem = match cause.kind() {
         Kind::RecursionLimitExceeded => {
             return ParseError {
@@ -67,6 +70,24 @@ pub(super) fn explain(cause: &ScanError) -> ParseError {
         _ => return error(&cause.info().replace(char::is_control, " "), position),
     };
     error(problem, position)
+}
+
+/// Finds what copying from a web page or another language leaves behind, and its line. The parser takes such a line
+/// for the start of a text and fails on the next one.
+fn pasted_text(text: &str, error_line: usize) -> Option<(&'static str, usize)> {
+    text.lines().zip(1..=error_line).skip(error_line.saturating_sub(3)).find_map(|(line, number)| {
+        let line = line.trim_start_matches([' ', '\t']);
+        let problem = if line.starts_with("```") {
+            "it contains a Markdown code fence; remove the ``` lines"
+        } else if line.starts_with("//") || line.starts_with("/*") {
+            "comments begin with #; replace the // or /*"
+        } else if line.starts_with('\u{a0}') || line.contains(":\u{a0}") {
+            "it contains a no-break space (U+00A0); replace it with a plain space"
+        } else {
+            return None;
+        };
+        Some((problem, number))
+    })
 }
 
 fn error(problem: &str, position: Position) -> ParseError {

@@ -98,7 +98,7 @@ fn derived_types_follow_the_same_rules() {
     let labels = BTreeMap::from([("1.10".to_owned(), "off".to_owned()), ("empty".to_owned(), String::new())]);
     assert_eq!(
         machines(
-            "- {id: 007, count: 007, powered: on, labels: {1.10: off, empty: }}\n- {id: 1.50, count: , labels: }"
+            "- {id: 007, count: 007, powered: on, labels: {1.10: off, empty: }}\n- {id: 1.50, count: , labels: , powered: }"
         ),
         Ok(vec![
             Machine { id: "007".into(), count: Some(7), powered: true, labels },
@@ -106,7 +106,7 @@ fn derived_types_follow_the_same_rules() {
         ])
     );
     for (text, expected) in [
-        ("- id: a\n- count: 1", "$[1].id: is missing; add it (line 2, column 3)"),
+        ("- id: a\n- count: 1", "$[1].id: is missing or empty; give it a value (line 2, column 3)"),
         (
             "- id: a\n  cuont: 1",
             "$[0].cuont: is an unknown key; use one of: id, count, powered, labels (line 2, column 3)",
@@ -116,7 +116,7 @@ fn derived_types_follow_the_same_rules() {
             "- {id: a, labels: {a/b: []}}",
             "$[0].labels[\"a/b\"]: must be a string, not an array (line 1, column 20)",
         ),
-        ("- {id: a, powered: }", "$[0].powered: is empty; it must be a boolean (line 1, column 11)"),
+        ("- {id: a, powered: []}", "$[0].powered: must be a boolean, not an array (line 1, column 11)"),
         ("id: a", "$: must be an array, not an object"),
     ] {
         assert_eq!(machines(text), Err(expected.to_owned()));

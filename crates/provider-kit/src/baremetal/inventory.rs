@@ -45,8 +45,7 @@ struct File {
     #[serde(default)]
     provider: String,
     hooks: BTreeMap<String, HookEntry>,
-    /// Optional only to refuse `machines:` without a list: a truncated file must not remove every machine.
-    machines: Option<Vec<Entry>>,
+    machines: Vec<Entry>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -135,11 +134,8 @@ impl Inventory {
     fn from_root(root: Node<'_>) -> Result<Self, Refused> {
         let file: File = root.deserialize()?;
         let hooks = hooks(file.hooks).map_err(|refused| refused.within("hooks"))?;
-        let machines = file
-            .machines
-            .ok_or_else(|| Refused::at("machines", "is missing or empty; list the machines, or write []"))?;
         let mut inventory = Self { provider: file.provider, hooks, ..Self::default() };
-        for (index, entry) in machines.into_iter().enumerate() {
+        for (index, entry) in file.machines.into_iter().enumerate() {
             let is_repeated = inventory.addresses.contains_key(&entry.id);
             let instance = inventory.take(entry);
             let repeated = is_repeated.then(|| Invalid::Duplicate { id: instance.id.clone() });
@@ -232,7 +228,6 @@ fn hooks(entries: BTreeMap<String, HookEntry>) -> Result<BTreeMap<String, Hook>,
 fn hook(HookEntry { command, timeout }: HookEntry) -> Result<Hook, Refused> {
     let wrong = |problem: &dyn std::fmt::Display| Refused::at("command", problem);
     let program = match command {
-        Value::Null => None,
         Value::String(line) => Program::split(&line).map_err(|unbalanced| wrong(&unbalanced))?,
         words => Program::of(Vec::<String>::deserialize(words).map_err(|_| {
             wrong(&"must be a command line or a list of words; quote a word that contains \": \" or brackets")
