@@ -2,8 +2,8 @@
 
 use bigfleet_types::{MachineId, UnixNanos};
 
-/// The claims and excess timers after a decision, in the engine's internal numbering. [`Snapshot::marked`]
-/// translates them.
+/// The claims and excess timers after a decision, in the engine's internal numbering.
+/// [`crate::Snapshot::marked`] translates them.
 #[derive(Debug)]
 pub struct Marks {
     /// By slot: whether a Need claims the machine.
