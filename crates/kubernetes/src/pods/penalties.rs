@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_input::{Limits, Node, Refused};
 use bigfleet_types::Quantity;
-use serde_json::Value;
 
 /// Most characters of a penalty.
 const MAX_LENGTH: usize = 64;
@@ -40,6 +40,17 @@ pub enum Error {
     },
 }
 
+/// An empty value counts as an empty mapping.
+fn entries(node: Node<'_>) -> Result<Vec<(String, Node<'_>)>, Refused> {
+    if node.is_null() { Ok(Vec::new()) } else { node.entries() }
+}
+
+/// The text as typed, except for integers that only YAML can spell, such as `1_000`. `None` for other values than scalars.
+fn scalar_text(node: Node<'_>) -> Option<String> {
+    let text = node.lenient().text().ok()?;
+    Some(node.int64().ok().filter(|_| parse(&text).is_err()).map_or(text, |number| number.to_string()))
+}
+
 impl Defaults {
     /// Reads the file's text: class names, each with `interruptionPenalty` and `reclamationPenalty`, quantities that
     /// are not negative. An empty text has no defaults.
@@ -47,15 +58,19 @@ impl Defaults {
     /// # Errors
     /// Every variant of [`Error`].
     pub fn parse(yaml: &str) -> Result<Self, Error> {
-        if yaml.lines().all(|line| line.trim().is_empty() || line.trim_start().starts_with('#')) {
-            return Ok(Self::default());
-        }
-        let file: BTreeMap<String, Option<BTreeMap<String, Value>>> =
-            serde_saphyr::from_str(yaml).map_err(|error| Error::Malformed(error.to_string()))?;
+        let scalar = |(field, node): (String, Node<'_>)| (field, scalar_text(node));
+        let fields = |(class, node): (String, Node<'_>)| {
+            let fields = entries(node).map_err(|refused| refused.within(&class))?;
+            Ok((class, Vec::from_iter(fields.into_iter().map(scalar))))
+        };
+        let file: Vec<_> = bigfleet_input::parse(yaml, Limits::SETTINGS, |root| {
+            entries(root)?.into_iter().map(fields).collect()
+        })
+        .map_err(|error| Error::Malformed(error.to_string()))?;
         let mut classes = BTreeMap::new();
         for (class, fields) in file {
             let mut penalties = Penalties::default();
-            for (field, scalar) in fields.unwrap_or_default() {
+            for (field, scalar) in fields {
                 let wrong =
                     |problem: String| Error::Value { class: class.clone(), field: field.clone(), problem };
                 let slot = match field.as_str() {
@@ -66,11 +81,7 @@ impl Defaults {
                         return Err(wrong(known.to_owned()));
                     }
                 };
-                let text = match scalar {
-                    Value::Number(number) => number.to_string(),
-                    Value::String(text) => text,
-                    _ => return Err(wrong("is neither a quantity nor a number".to_owned())),
-                };
+                let text = scalar.ok_or_else(|| wrong("is neither a quantity nor a number".to_owned()))?;
                 parse(&text).map_err(wrong)?;
                 *slot = Some(text);
             }

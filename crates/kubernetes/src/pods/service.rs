@@ -157,7 +157,8 @@ pub fn start(client: Client, mut options: Options) -> Result<Handle, Error> {
 }
 
 fn read(path: &Path) -> Result<String, Error> {
-    std::fs::read_to_string(path).map_err(|source| Error::Unreadable { path: path.to_owned(), source })
+    bigfleet_input::read_text(path, bigfleet_input::Limits::SETTINGS)
+        .map_err(|source| Error::Unreadable { path: path.to_owned(), source })
 }
 
 fn parse(path: &Path, text: &str) -> Result<Defaults, Error> {

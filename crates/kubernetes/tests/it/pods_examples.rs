@@ -400,3 +400,15 @@ fn a_file_of_defaults_that_cannot_be_used_names_class_and_field() {
         assert!(Defaults::parse(yaml).is_ok(), "{yaml:?}");
     }
 }
+
+#[test]
+fn the_defaults_file_is_read_like_other_user_files() {
+    let plain =
+        Defaults::parse(r#"{"007": {"interruptionPenalty": 1000}, "b": {"interruptionPenalty": "1000"}}"#);
+    assert_eq!(
+        Defaults::parse("007: &a {interruptionPenalty: 1_000}\r\nb: {<<: *a}\r\n"),
+        Ok(plain.unwrap())
+    );
+    let repeated = Defaults::parse("a:\na:\n").unwrap_err().to_string();
+    assert!(repeated.contains("line 2") && !repeated.contains("Policy"), "{repeated}");
+}
