@@ -21,8 +21,7 @@ use clap::{ArgMatches, Command};
 
 use crate::console::{print, ready};
 use crate::ctl;
-pub(crate) use crate::outcome::Outcome;
-use crate::outcome::{Failure, block_on};
+use crate::outcome::{Failure, Outcome, block_on};
 
 /// The whole command line.
 pub(crate) fn tree() -> Command {

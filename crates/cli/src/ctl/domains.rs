@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::client::{self, Shard};
 use super::output::{List, or_dash};
 use super::{Context, text};
-use crate::command::Outcome;
+use crate::outcome::Outcome;
 
 const HEADERS: [&str; 9] =
     ["DOMAIN", "IDLE", "SPECULATIVE", "BOUND", "OTHER", "$/H", "GANGS", "UNSATISFIED", "MISSING"];
