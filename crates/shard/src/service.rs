@@ -78,7 +78,7 @@ pub enum StartError {
     Audit(#[from] audit::OpenError),
     /// The operating system provides no random numbers.
     #[error(transparent)]
-    Rng(#[from] ids::Error),
+    Chance(#[from] ids::Error),
     /// The decision thread cannot be started.
     #[error("cannot start the decision thread: {0}")]
     Thread(std::io::Error),

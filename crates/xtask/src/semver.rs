@@ -17,6 +17,9 @@ const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-
 /// The lints that generated wire messages are exempt from: they may gain fields and variants.
 const WIRE_GROWTH: [&str; 2] = ["constructible_struct_adds_field", "enum_variant_added"];
 const WIRE_FILE: &str = "/bigfleet.v1alpha1.rs:";
+/// The items of this file are now re-exported from another crate, which the tool reports as missing.
+/// `crates/decide/tests/it/released_api.rs` checks their signatures instead.
+const MOVED_FILE: &str = "previously in file crates/decide/src/json.rs:";
 
 /// Checks every library of the release, and fails with the changes that would break a user's program.
 pub(crate) fn run() -> Result<()> {
@@ -83,12 +86,12 @@ fn compare(old: &Path, new: &Path) -> Result<Vec<String>> {
         "cargo-semver-checks failed: {report}{}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let is_wire_growth = |(lint, item): &(&str, &str)| WIRE_GROWTH.contains(lint) && item.contains(WIRE_FILE);
-    Ok(found
-        .into_iter()
-        .filter(|one| !is_wire_growth(one))
-        .map(|(lint, item)| format!("{lint}: {item}"))
-        .collect())
+    let breaks = found.into_iter().filter(|(lint, item)| !is_exempt(lint, item));
+    Ok(breaks.map(|(lint, item)| format!("{lint}: {item}")).collect())
+}
+
+fn is_exempt(lint: &str, item: &str) -> bool {
+    WIRE_GROWTH.contains(&lint) && item.contains(WIRE_FILE) || item.contains(MOVED_FILE)
 }
 
 /// The lint and the item of each failure in a report.
@@ -118,5 +121,13 @@ mod tests {
                 ("function_missing", "function a::g, previously in file a.rs:5")
             ]
         );
+    }
+
+    #[test]
+    fn only_generated_messages_may_grow() {
+        let generated = "variant A:B in target/out/bigfleet.v1alpha1.rs:7";
+        assert!(is_exempt("enum_variant_added", generated));
+        assert!(!is_exempt("enum_variant_missing", generated));
+        assert!(!is_exempt("enum_variant_added", "variant A:B in crates/shard/src/service.rs:7"));
     }
 }

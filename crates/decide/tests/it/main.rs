@@ -9,6 +9,7 @@ mod oracle;
 mod permutations;
 mod printed;
 mod refused;
+mod released_api;
 mod total;
 mod units;
 mod written;
