@@ -87,30 +87,20 @@ impl<'a> View<'a, '_> {
     }
 }
 
-/// The length from which a run of equal machines is counted by division instead of one by one.
-const LONG_RUN: usize = 6;
-
-/// Caches, for the last few capacities, the usable capacity and whether it covers the minimum unit. Cleared
-/// for each step.
+/// Caches, for the last capacity, the usable capacity and whether it covers the minimum unit. Cleared for each
+/// step.
 #[derive(Default)]
-struct UsableCache(Vec<(CapacityIx, ResourceVector, bool)>);
+struct UsableCache(Option<(CapacityIx, ResourceVector, bool)>);
 
 impl UsableCache {
-    const KEPT: usize = 4;
-
     #[inline]
     fn of(&mut self, view: &View<'_, '_>, member: &Member) -> (&[i64], bool) {
         let ix = view.fleet.membership.info(member).capacity;
-        let at = self.0.iter().position(|(known, ..)| *known == ix).unwrap_or_else(|| {
-            self.0.truncate(Self::KEPT - 1);
-            self.0.push((
-                ix,
-                view.row.usable_capacity(view.fleet.capacity_of(member)).into_owned(),
-                view.is_large(member),
-            ));
-            self.0.len() - 1
+        self.0.take_if(|(known, ..)| *known != ix);
+        let (_, usable, is_large) = self.0.get_or_insert_with(|| {
+            (ix, view.row.usable_capacity(view.fleet.capacity_of(member)).into_owned(), view.is_large(member))
         });
-        (self.0[at].1.amounts(), self.0[at].2)
+        (usable.amounts(), *is_large)
     }
 }
 
@@ -130,7 +120,7 @@ impl<'a> Credit<'a> {
     pub(super) fn reset(&mut self, row: &Row) {
         self.deficit.reset(&row.aggregate);
         self.picks.clear();
-        self.usable_cache.0.clear();
+        self.usable_cache = UsableCache::default();
         self.min_unit_met = row.min_unit.is_zero();
     }
 
@@ -156,12 +146,7 @@ impl<'a> Credit<'a> {
             let run;
             (run, left) = left.split_at(left.iter().take_while(|member| member.info == first.info).count());
             let run_of_wanted = run.iter().filter(|member| counts && wanted(member));
-            if run.len() < LONG_RUN {
-                self.picks.extend(run_of_wanted.take_while(|_| self.deficit.take(usable)));
-            } else {
-                self.picks.extend(run_of_wanted.take(self.deficit.room_for(usable)));
-                self.deficit.take_many(usable, self.picks.len() - before);
-            }
+            self.picks.extend(run_of_wanted.take_while(|_| self.deficit.take(usable)));
             self.min_unit_met |= is_large && self.picks.len() > before;
         }
         view.own_machines.len() - left.len()

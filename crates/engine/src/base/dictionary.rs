@@ -1,15 +1,9 @@
-//! A string interner for millions of strings, with one buffer for all of them and batched lookups.
+//! A string interner for millions of strings, with one buffer for all of them.
 
 use std::hash::BuildHasher;
 
-use smallvec::SmallVec;
-
 use super::hash::Keyed;
 use super::hash_index::Index;
-use super::prefetch;
-
-/// The largest batch for which [`Dictionary::intern_all`] does not allocate.
-pub(crate) const AT_ONCE: usize = 64;
 
 /// A list of byte strings in one buffer.
 #[derive(Debug, Clone, Default)]
@@ -72,18 +66,6 @@ impl Dictionary {
         self.intern_hashed(text, hash(text))
     }
 
-    /// Interns the strings at some positions of a list. It works in stages, so that the cache misses overlap.
-    pub(crate) fn intern_all(&mut self, list: &Strings, some: &[usize]) -> SmallVec<[u32; AT_ONCE]> {
-        some.iter().for_each(|at| prefetch::slice(list.get(*at)));
-        let hashes: SmallVec<[_; AT_ONCE]> =
-            some.iter().map(|at| hash(list.get(*at))).inspect(|hash| self.index.prefetch(*hash)).collect();
-        let likely = hashes.iter().filter_map(|hash| Some(self.index.find(*hash, |_| true)? as usize));
-        let likely: SmallVec<[_; AT_ONCE]> =
-            likely.inspect(|at| prefetch::value(&self.texts.ends[*at])).collect();
-        likely.iter().for_each(|at| prefetch::slice(self.texts.get(*at)));
-        some.iter().zip(&hashes).map(|(at, hash)| self.intern_hashed(list.get(*at), *hash)).collect()
-    }
-
     fn find_hashed(&self, text: &[u8], hash: u64) -> Option<u32> {
         self.index.find(hash, |number| self.texts.get(number as usize) == text)
     }
@@ -112,14 +94,12 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn equal_texts_and_no_others_share_a_number(texts in proptest::collection::vec("[ab]{0,5}", 0..200), at_once in 1..99usize) {
-            let (mut list, mut dictionary) = (Strings::default(), Dictionary::default());
-            texts.iter().for_each(|text| list.push(text.as_bytes()));
-            for some in Vec::from_iter(0..texts.len()).chunks(at_once) {
-                for (at, number) in some.iter().zip(dictionary.intern_all(&list, some)) {
-                    assert_eq!(dictionary.texts().get(number as usize), texts[*at].as_bytes());
-                    assert_eq!(dictionary.find(texts[*at].as_bytes()), Some(number));
-                }
+        fn equal_texts_and_no_others_share_a_number(texts in proptest::collection::vec("[ab]{0,5}", 0..200)) {
+            let mut dictionary = Dictionary::default();
+            for text in &texts {
+                let number = dictionary.intern(text.as_bytes());
+                assert_eq!(dictionary.texts().get(number as usize), text.as_bytes());
+                assert_eq!(dictionary.find(text.as_bytes()), Some(number));
             }
             assert_eq!(dictionary.len(), std::collections::BTreeSet::from_iter(texts).len());
         }

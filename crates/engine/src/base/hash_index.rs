@@ -3,8 +3,6 @@
 //! Each entry stores part of the hash beside the number, so a lookup costs one cache miss and growing reads
 //! no string.
 
-use super::prefetch;
-
 /// The low bits of a hash, and the number that it maps to.
 #[derive(Debug, Clone, Copy)]
 struct Entry {
@@ -39,11 +37,6 @@ impl Index {
     /// A number with this hash for which `is_match` holds.
     pub(crate) fn find(&self, hash: u64, is_match: impl Fn(u32) -> bool) -> Option<u32> {
         self.position(hash, is_match).map(|at| self.entries[at].number)
-    }
-
-    /// Prefetches the home position of a hash.
-    pub(crate) fn prefetch(&self, hash: u64) {
-        self.entries.get(self.home(low(hash))).into_iter().for_each(prefetch::value);
     }
 
     /// Adds a number.

@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 
 use super::location::Location;
 use super::table::Fleet;
-use crate::base::dictionary::{AT_ONCE, Strings};
+use crate::base::dictionary::Strings;
 use crate::base::index::{PlaceIx, Slot};
 use crate::base::prefetch;
 use crate::model::attribution::{Owner, OwnerName};
@@ -22,6 +22,9 @@ pub struct Handle {
     slot: Slot,
     generation: u16,
 }
+
+/// The number of transitions whose machines are prefetched together.
+const PREFETCHED: usize = 64;
 
 /// A batch of state changes for [`crate::Engine::apply_transitions`]. It has the effect of one
 /// [`crate::Event::Machine`] each, in a fraction of the time.
@@ -110,16 +113,14 @@ impl Fleet {
         // Translate the batch's own place indices to those of the fleet.
         let ours: SmallVec<[PlaceIx; 32]> =
             places.all().iter().map(|place| self.places.number(Some(place))).collect();
-        for (start, some) in (0..).step_by(AT_ONCE).zip(all.chunks(AT_ONCE)) {
+        for (start, some) in (0..).step_by(PREFETCHED).zip(all.chunks(PREFETCHED)) {
             self.prefetch_for(some);
-            let unknown: SmallVec<[usize; AT_ONCE]> =
-                (start..start + some.len()).filter(|at| all[*at].owner(symbols).is_none()).collect();
-            let mut looked_up = symbols.owners(clusters, attributions, &unknown);
-
-            for transition @ Transition { machine: Handle { slot, generation }, to, .. } in some {
-                if let Some(owner) = transition.owner(symbols).or_else(|| looked_up.next())
-                    && self.records.get(slot.at()).is_some_and(|record| record.generation == *generation)
-                {
+            for (at, transition) in (start..).zip(some) {
+                let Transition { machine: Handle { slot, generation }, to, .. } = transition;
+                let hinted = transition.owner(symbols);
+                let owner =
+                    hinted.unwrap_or_else(|| symbols.owner_of_bytes(clusters.get(at), attributions.get(at)));
+                if self.records.get(slot.at()).is_some_and(|record| record.generation == *generation) {
                     let mut to = *to;
                     to.place = ours.get(to.place.at()).copied().unwrap_or(PlaceIx::NONE);
                     self.relocate(*slot, to, owner);

@@ -121,21 +121,13 @@ impl Symbols {
         Owner { cluster: self.cluster(name.cluster), attribution: self.attribution(name.attribution.bytes()) }
     }
 
-    /// Interns the owners at some positions of two parallel lists.
-    pub(crate) fn owners(
-        &mut self,
-        clusters: &Strings,
-        attributions: &Strings,
-        some: &[usize],
-    ) -> impl Iterator<Item = Owner> + use<> {
-        let (clusters, attributions) =
-            (self.clusters.intern_all(clusters, some), self.attributions.intern_all(attributions, some));
-        let new = (self.names.len()..self.clusters.len()).map(|at| self.clusters.texts().get(at));
-        self.names.extend(new.map(|name| ClusterId::trusted(String::from_utf8_lossy(name))));
-        clusters
-            .into_iter()
-            .zip(attributions)
-            .map(|(cluster, attribution)| Owner { cluster: cluster.into(), attribution: attribution.into() })
+    /// Interns the owner with this cluster id and attribution.
+    pub(crate) fn owner_of_bytes(&mut self, cluster: &[u8], attribution: &[u8]) -> Owner {
+        let number = self.clusters.intern(cluster);
+        if self.names.len() < self.clusters.len() {
+            self.names.push(ClusterId::trusted(String::from_utf8_lossy(cluster)));
+        }
+        Owner { cluster: number.into(), attribution: self.attributions.intern(attribution).into() }
     }
 
     pub(crate) fn cluster(&mut self, id: &ClusterId) -> ClusterIx {

@@ -6,19 +6,13 @@ use smallvec::SmallVec;
 use crate::model::resource_vector::ResourceVector;
 
 /// The progress in one dimension.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy)]
 struct Progress {
     wanted: i64,
     /// The sum of the machines taken, up to the one that covers this dimension.
     taken: i64,
     /// The same sum without the last of these machines.
     before: i64,
-}
-
-impl Progress {
-    fn room_for(&self, amount: i64) -> i64 {
-        if self.taken < self.wanted && amount > 0 { (self.wanted - self.taken - 1) / amount + 1 } else { 0 }
-    }
 }
 
 /// The uncovered part of a row's aggregate.
@@ -56,23 +50,6 @@ impl Deficit {
             }
         }
         helps
-    }
-
-    /// The number of machines with this usable capacity that would each reduce the deficit.
-    pub(crate) fn room_for(&self, usable: &[i64]) -> usize {
-        let numbers = self.dimensions.iter().zip(usable).map(|(progress, amount)| progress.room_for(*amount));
-        usize::try_from(numbers.max().unwrap_or(0)).unwrap_or(usize::MAX)
-    }
-
-    /// [`Self::take`], `number` times.
-    pub(crate) fn take_many(&mut self, usable: &[i64], number: usize) {
-        let Some(but_one) = number.checked_sub(1).and_then(|number| i64::try_from(number).ok()) else {
-            return;
-        };
-        for (progress, amount) in self.dimensions.iter_mut().zip(usable) {
-            progress.taken += amount * (progress.room_for(*amount) - 1).clamp(0, but_one);
-        }
-        self.take(usable);
     }
 
     pub(crate) fn missing(&self) -> ResourceVector {
@@ -138,22 +115,6 @@ mod tests {
             (&[16, 32, 0], true),
         ] {
             assert_eq!(bounds.allows(&vector(wanted)), allowed, "{wanted:?}");
-        }
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn equal_machines_count_as_if_each_came_alone(wanted: [u8; 3], runs: [([u8; 3], u8); 3]) {
-            let (mut alone, mut together) = (Deficit::default(), Deficit::default());
-            alone.reset(&vector(&wanted.map(i64::from)));
-            together.reset(&vector(&wanted.map(i64::from)));
-            for (usable, number) in runs {
-                let (usable, number) = (usable.map(|amount| i64::from(amount % 12)), usize::from(number % 40));
-                let taken = (0..number).filter(|_| alone.take(&usable)).count();
-                assert_eq!(together.room_for(&usable).min(number), taken);
-                together.take_many(&usable, taken);
-                assert_eq!((&alone.dimensions, alone.open), (&together.dimensions, together.open));
-            }
         }
     }
 
