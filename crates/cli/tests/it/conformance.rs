@@ -23,7 +23,7 @@ fn fakecloud_survives_being_killed_and_reports_say_so() {
     let done = certify(out.path(), &provider("fakecloud"), &["--profile", "durable"]);
     assert_eq!(done.status.code(), Some(0), "{}{}", stderr(&done), stdout(&done));
     let last = stdout(&done).lines().last().unwrap().to_owned();
-    assert_eq!(last, "CERTIFIED: all 7 behaviours of durable hold");
+    assert_eq!(last, "CERTIFIED: all 7 behaviours of durable passed or do not apply");
     assert!(stderr(&done).contains("ok       B1001"), "progress goes to standard error: {}", stderr(&done));
     let report = std::fs::read_to_string(out.path().join("report.json")).unwrap();
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_decide::json::{Ids, Node, Object, Refused, shown};
+use bigfleet_decide::Refused;
+use bigfleet_decide::json::{Ids, Node, Object, Refused as JsonRefused, shown};
 
 #[test]
-fn the_json_reader_keeps_its_paths_and_signatures() -> Result<(), bigfleet_decide::Refused> {
+fn the_json_reader_keeps_its_paths_and_signatures() -> Result<(), Refused> {
     let root = Node::parse(r#"{"n": [7], "on": true, "map": {"k": "v"}, "extra": 1}"#)?;
     let entries: Vec<(String, Node<'_>)> = root.entries()?;
     let seven: Node<'_> = entries[0].1.array()?[0];
@@ -29,6 +30,6 @@ fn the_json_reader_keeps_its_paths_and_signatures() -> Result<(), bigfleet_decid
     assert!(ids.take("a").is_err());
     let refused = Refused::here(shown("x")).within_element(2).within("list");
     assert_eq!(refused, Refused { path: "list[2]".to_owned(), reason: "\"x\"".to_owned() });
-    assert_eq!(Refused::at("key", "wrong").path, "key");
+    assert_eq!(JsonRefused::at("key", "wrong").path, "key");
     Ok(())
 }

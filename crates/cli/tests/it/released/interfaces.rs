@@ -116,7 +116,7 @@ fn every_metric_keeps_its_name_and_type() {
 
     // The reference is generated from the registries, so it also has the metrics of rare events.
     let reference = std::fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
-    let quiet = read("metrics-quiet.txt").replace(' ', "");
+    let quiet = read("metrics-quiet.txt").replace(' ', "").replace("_fakecloud_", "_NAME_");
     assert_eq!(Vec::from_iter(quiet.lines().filter(|name| !reference.contains(name))), [""; 0]);
 }
 
