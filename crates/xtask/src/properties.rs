@@ -5,8 +5,14 @@ use anyhow::Result;
 use crate::workspace::{self, cargo};
 
 /// What the tests of invariants are called.
-pub(crate) const TESTS: [&str; 6] =
-    ["invariants::", "incremental::", "properties::", "against_oracle::", "core_properties::", "i22_"];
+pub(crate) const TESTS: [&str; 6] = [
+    "invariants::",
+    "incremental::",
+    "properties::",
+    "against_oracle::",
+    "core_properties::",
+    "a_bucket_is_the_least_bound",
+];
 
 /// The crates that have such tests, the quick ones first. To link the tests of all others takes longer than to run these.
 const CRATES: [&str; 5] =
