@@ -22,14 +22,14 @@ fn the_json_reader_keeps_its_paths_and_signatures() -> Result<(), Refused> {
     assert_eq!(object.take("n", |list| list.each(|_, node| node.int32())), Some(vec![7]));
     assert_eq!(object.take("on", Node::boolean), Some(true));
     assert_eq!(object.take("map", Node::text_map), Some(BTreeMap::from([("k".to_owned(), "v".to_owned())])));
-    assert_eq!(object.finish().unwrap_err().path, "extra");
+    assert_eq!(object.finish().unwrap_err().path, "$.extra");
     root.object()?.so_far()?;
 
     let mut ids = Ids::default();
     ids.take("a")?;
     assert!(ids.take("a").is_err());
     let refused = Refused::here(shown("x")).within_element(2).within("list");
-    assert_eq!(refused, Refused { path: "list[2]".to_owned(), reason: "\"x\"".to_owned() });
-    assert_eq!(JsonRefused::at("key", "wrong").path, "key");
+    assert_eq!(refused, Refused { path: "$.list[2]".to_owned(), reason: "\"x\"".to_owned() });
+    assert_eq!(JsonRefused::at("key", "wrong").path, "$.key");
     Ok(())
 }
