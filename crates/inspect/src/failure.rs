@@ -1,18 +1,21 @@
-//! A failed call in words.
+//! Messages for failed calls.
 
-use std::error::Error;
+use std::error::Error as _;
 
-use tonic::Status;
+use bigfleet_net::describe::{self, CHECK_PORT};
+use tonic::{Code, Status};
 
-/// The message of a status, without tonic's dump of its fields.
+/// Why a call failed and, unless the server itself refused it, what to check.
 #[must_use]
 pub fn plain(status: &Status) -> String {
-    let root = std::iter::successors(status.source(), |error| (*error).source()).last();
-    match root {
-        Some(cause) => {
-            format!("cannot reach it: {cause}; check that it is running and that the address is right")
-        }
-        None if status.message().is_empty() => status.code().description().to_lowercase(),
-        None => status.message().to_owned(),
+    let cause = describe::status(status);
+    if describe::is_broken_connection(status) {
+        format!("{cause}; {CHECK_PORT}, and see its log")
+    } else if status.source().is_some() {
+        format!("cannot reach it: {cause}; check that it is running and that the address is right")
+    } else if status.code() == Code::Unimplemented {
+        format!("it does not offer this service; {CHECK_PORT}")
+    } else {
+        cause
     }
 }

@@ -15,7 +15,7 @@ use tonic::transport::{Channel, Endpoint};
 use tower::{BoxError, ServiceExt as _};
 
 use crate::listen::Addr;
-use crate::tls::explain::Explained;
+use crate::tls::explain::{Explained, is_hang_up};
 use crate::tls::{Summary, Tls};
 use crate::{describe, limits};
 
@@ -112,7 +112,10 @@ pub async fn probe(addr: &str, options: &Options) -> Result<Option<Summary>, Str
     let greeted = tokio::time::timeout(limit, greet)
         .await
         .map_err(|_| format!("no answer within {}", describe::duration(limit)))?;
-    greeted.map_err(|error| describe::error(&*error))
+    greeted.map_err(|error| match error.downcast_ref() {
+        Some(error) if is_hang_up(error) => format!("{}; {}", describe::CLOSED, describe::CHECK_PORT),
+        _ => describe::error(&*error),
+    })
 }
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}

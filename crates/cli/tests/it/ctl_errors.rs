@@ -24,9 +24,9 @@ fn failure(command: &str, flags: &[&str]) -> String {
     let output = run(&[&["ctl"], &Vec::from_iter(command.split(' '))[..], flags].concat());
     let message = stdout(&output) + &stderr(&output);
     assert!(matches!(output.status.code(), Some(1..=5)), "{command}: {message}");
-    for internal in
-        ["{", "Some(", "Error(", "tonic", "hyper", "h2 ", "transport error", "frame", "MetadataMap"]
-    {
+    let dumps = ["{", "Some(", "Error(", "MetadataMap"];
+    let libraries = ["tonic", "hyper", "h2 ", "transport error", "frame", "eof", "pipe", "reset", "stream"];
+    for internal in dumps.into_iter().chain(libraries) {
         assert!(!message.contains(internal), "{command} shows {internal:?}: {message}");
     }
     message
@@ -65,6 +65,12 @@ fn a_wrong_port_is_reported_as_such() {
         &failure("machines", &["--provider", &metrics]),
         &[&format!("provider {metrics}"), "gRPC port"],
     );
+    let doctor = failure("doctor", &["--shard", &metrics, "--provider", &metrics]);
+    assert_has(&doctor, &[&metrics, "does not speak gRPC", "gRPC port"]);
+    for command in COORDINATOR_COMMANDS {
+        let message = failure(command, &["--coordinator", &metrics, "--timeout=1"]);
+        assert_has(&message, &[&metrics, "does not speak gRPC"]);
+    }
     let message = failure("list-shards", &["--coordinator", &provider, "--timeout=2"]);
     assert_has(&message, &[&provider, "must be a coordinator's --listen address"]);
 }

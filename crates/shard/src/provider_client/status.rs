@@ -2,6 +2,7 @@
 
 use std::error::Error;
 
+use bigfleet_net::describe;
 use bigfleet_net::metrics::code_label;
 use tonic::{Code, Status};
 
@@ -30,19 +31,9 @@ pub(super) fn classify(status: &Status) -> CallError {
     }
 }
 
-/// The code and what was said, with the cause that the transport hides behind "transport error", cut to a
-/// bounded length.
+/// The status code and the reason, cut to a bounded length.
 pub(super) fn message(status: &Status) -> String {
-    let mut text = format!("{}: {}", code_label(status.code()), status.message());
-    let mut cause = status.source();
-    while let Some(error) = cause {
-        let part = error.to_string();
-        if !text.contains(&part) {
-            text.push_str(": ");
-            text.push_str(&part);
-        }
-        cause = error.source();
-    }
+    let mut text = format!("{}: {}", code_label(status.code()), describe::status(status));
     if text.len() > MAX_MESSAGE_BYTES {
         text.truncate(text.floor_char_boundary(MAX_MESSAGE_BYTES));
         text.push_str("...");
