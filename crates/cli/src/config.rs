@@ -4,7 +4,6 @@
 //! for each flag. Every flag `--some-name` is also the variable `BIGFLEET_SOME_NAME` and the key `some-name` of the
 //! file that `--config` names. Its [`kind`] parses the text in the same way, whatever the origin.
 
-mod duration;
 mod file;
 pub(crate) mod kind;
 mod print;
@@ -12,7 +11,6 @@ mod program;
 mod sources;
 mod table;
 
-pub(crate) use duration::parse_duration;
 pub(crate) use program::{Program, Unsupported};
 pub(crate) use sources::{Sources, variable};
 pub(crate) use table::Flag;

@@ -9,8 +9,6 @@ use std::time::Duration;
 use bigfleet_net::{admin, listen};
 use bigfleet_types::duration;
 
-use super::duration::parse_duration;
-
 /// The syntax and range of a flag's value.
 pub(crate) trait Kind {
     /// The type of the field in the settings struct.
@@ -185,7 +183,7 @@ impl Kind for AnyDuration {
     const PLACEHOLDER: &'static str = "DURATION";
 
     fn parse(text: &str) -> Result<Duration, String> {
-        parse_duration(text)
+        duration::parse(text).map_err(|error| error.to_string())
     }
 
     fn canonical(value: &Duration) -> Option<String> {
@@ -201,7 +199,7 @@ impl Kind for PositiveDuration {
     const PLACEHOLDER: &'static str = "DURATION";
 
     fn parse(text: &str) -> Result<Duration, String> {
-        match parse_duration(text)? {
+        match AnyDuration::parse(text)? {
             Duration::ZERO => Err("must be longer than zero".to_owned()),
             positive => Ok(positive),
         }

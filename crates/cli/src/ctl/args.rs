@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use clap::{Arg, ArgGroup, Command, value_parser};
 
 use super::flags::{option, switch};
-use crate::config::parse_duration;
 
 fn limit(help: &'static str) -> Arg {
     option("limit", "N", help).value_parser(value_parser!(u32).range(1..))
@@ -21,7 +20,7 @@ fn need() -> Arg {
 
 /// Accepts a number of seconds, or a duration of whole seconds such as `30s` or `1.5m`.
 fn timeout_seconds(text: &str) -> Result<u64, &'static str> {
-    let duration = || parse_duration(text).ok().filter(|time| time.subsec_nanos() == 0);
+    let duration = || bigfleet_types::duration::parse(text).ok().filter(|time| time.subsec_nanos() == 0);
     let seconds = text.parse().ok().or_else(|| duration().map(|time| time.as_secs()));
     seconds.filter(|seconds| (1..=600).contains(seconds)).ok_or("write 1 to 600 seconds, such as 30 or 2m")
 }

@@ -6,7 +6,6 @@ use bigfleet_types::{UnixNanos, duration};
 use clap::ArgMatches;
 use jiff::Timestamp;
 
-use crate::config::parse_duration;
 use crate::outcome::Failure;
 
 /// RFC 3339 in UTC, to the second; `None` for 0, which means unset.
@@ -39,7 +38,7 @@ pub(super) fn flag(matches: &ArgMatches, flag: &str) -> Result<i64, Failure> {
     let Some(text) = matches.get_one::<String>(flag) else { return Ok(0) };
     let ago =
         |age: Duration| nanos(Timestamp::now()).saturating_sub(age.as_nanos().try_into().unwrap_or(i64::MAX));
-    let time = parse(text).or_else(|| parse_duration(text).ok().map(ago));
+    let time = parse(text).or_else(|| duration::parse(text).ok().map(ago));
     time.map(|time| time.max(1)).ok_or_else(|| {
         Failure::Usage(format!(
             "--{flag}: {text:?} is neither a time such as 2026-01-31T14:02:00Z nor an age such as 15m"

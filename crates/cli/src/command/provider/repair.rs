@@ -8,7 +8,6 @@ use bigfleet_provider_kit::server::cleanup::{self, Action, Report, Request};
 use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
 use comfy_table::{Table, presets};
 
-use crate::config::parse_duration;
 use crate::console::print;
 use crate::ctl::output::{or_dash, printable};
 use crate::outcome::{Failure, Outcome, block_on, say};
@@ -17,7 +16,7 @@ pub(super) fn command() -> Command {
     let switch = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
     let option = |name: &'static str, value| Arg::new(name).long(name).value_name(value);
     let seconds = |text: &str| {
-        let grace = parse_duration(text)?;
+        let grace = bigfleet_types::duration::parse(text).map_err(|error| error.to_string())?;
         u32::try_from(grace.as_secs()).map_err(|_| "is longer than 136 years".to_owned())
     };
     Command::new("repair")

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_shard::options::Settings;
-use bigfleet_types::{CapacityType, MachineState};
+use bigfleet_types::{CapacityType, MachineState, duration};
 
 use crate::config::kind::{AnyDuration, Count, PositiveDuration, Switch, Text};
-use crate::config::{parse_duration, settings};
+use crate::config::settings;
 use crate::outcome::Failure;
 
 const STUCK_BY_TYPE: &str =
@@ -69,7 +69,7 @@ fn stuck_after_by_type(text: &str) -> Result<BTreeMap<(CapacityType, MachineStat
                 ));
             }
         };
-        match parse_duration(limit.trim()) {
+        match duration::parse(limit.trim()) {
             Ok(Duration::ZERO) => Err(format!("the duration in {entry:?} must be above zero")),
             Ok(limit) => Ok(((capacity, state), limit)),
             Err(error) => Err(format!("the duration in {entry:?}: {error}")),
