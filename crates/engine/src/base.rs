@@ -1,4 +1,4 @@
-//! Containers, index types and prefetching. This layer knows nothing about the algorithm.
+//! Containers and index types. This layer knows nothing about the algorithm.
 
 pub(crate) mod bits;
 pub(crate) mod buffers;
@@ -6,5 +6,4 @@ pub(crate) mod dictionary;
 pub(crate) mod hash;
 pub(crate) mod hash_index;
 pub(crate) mod index;
-pub(crate) mod prefetch;
 pub(crate) mod sorted;

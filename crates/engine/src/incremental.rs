@@ -11,7 +11,6 @@ use crate::allocate::{Carried, SatisfiedGangs};
 use crate::base::bits::has;
 use crate::base::hash::{Map, Set};
 use crate::base::index::{AttributionIx, ClusterIx, RowIx};
-use crate::base::prefetch;
 use crate::demand::{Demand, FreeFitCache, Plan, Row, Tables, compare_neighbours};
 use crate::fleet::{Fleet, MembershipChange};
 use crate::model::attribution::Owner;
@@ -111,12 +110,7 @@ impl IncrementalState {
             self.cluster_states[cluster.at()].changes.attribution_changed(*attribution);
             self.dirty.push(*cluster);
         }
-        for membership_changes in changes.membership_changes.chunks(prefetch::BATCH) {
-            membership_changes
-                .iter()
-                .for_each(|change| prefetch::value(&self.cluster_states[change.cluster.at()]));
-            membership_changes.iter().for_each(|change| self.apply_membership_change(change));
-        }
+        changes.membership_changes.iter().for_each(|change| self.apply_membership_change(change));
 
         let mut refolds = Vec::new();
         // A free machine that holds a whole gang came or went, which affects every cluster with such gangs.
@@ -184,10 +178,6 @@ impl IncrementalState {
             rows.extend(demand.take_plan(&name, plan.foldings, plan.made, matching));
         }
         let state = &self.cluster_states[cluster.at()];
-        for planned in state.planned.iter().filter(|planned| planned.version != demand.version(planned.ix)) {
-            prefetch::value(&state.cached_demands[planned.at as usize]);
-            self.verdicts.prefetch(RowHandle { cluster, at: planned.at });
-        }
         // Usually only amounts change, and the rows keep their handles and their order.
         let are_same = rows.iter().eq(state.planned.iter().map(|planned| &planned.ix));
         if !are_same || !state.planned.iter().all(|planned| state.is_same_row(planned, demand)) {

@@ -11,7 +11,7 @@
 //!
 //! | Layer | Contents |
 //! |---|---|
-//! | `base` | Index types, hash tables, bit sets, prefetching |
+//! | `base` | Index types, hash tables, bit sets |
 //! | `model` | Events, decisions, policy, symbols, resource vectors, classes, matching, cost |
 //! | `fleet` | Machine records, pools, cluster membership, the change log |
 //! | `demand` | Rows, and the folding of gangs |

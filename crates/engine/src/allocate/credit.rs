@@ -257,7 +257,6 @@ impl<'a> CandidateList<'a> {
                 let same = keyed.last().filter(|(_, last)| last.attribution == member.attribution);
                 let is_named =
                     same.map_or_else(|| view.state.names(member.attribution), |(is_named, _)| *is_named);
-                view.fleet.prefetch_rank(member.slot);
                 keyed.push((is_named, member));
             }
         }

@@ -9,7 +9,6 @@ use super::walk::Walker;
 use super::{checks, units};
 use crate::base::hash::Set;
 use crate::base::index::ClusterIx;
-use crate::base::prefetch;
 use crate::model::step::{Round, RowHandle, Step};
 use crate::pack::Packer;
 use crate::pass::Pass;
@@ -45,9 +44,7 @@ pub(crate) fn run<'a>(
         candidates,
         credit,
     };
-    for (at, cluster) in clusters.iter().enumerate() {
-        prefetch_for(walker.pass, cluster_states, &clusters[at..]);
-        prefetch::touch(walker.pass.fleet.membership.of(*cluster), |member| member.slot.at());
+    for cluster in clusters {
         walker.walk(*cluster, &mut cluster_states[cluster.at()], None);
     }
     // Requests of the previous pass compete again, unless their rows have just run a step.
@@ -112,30 +109,6 @@ pub(crate) fn keep_open(
             cluster_states[handle.cluster.at()].row_states[handle.at as usize].repeats_request = true;
             request.credited.truncate(local);
             requests.push(request);
-        }
-    }
-}
-
-/// Prefetches for the next three clusters, one level of indirection deeper for each nearer one.
-fn prefetch_for(pass: &Pass<'_>, cluster_states: &[ClusterState], clusters: &[ClusterIx]) {
-    if let Some(cluster) = clusters.get(3) {
-        prefetch::value(&cluster_states[cluster.at()]);
-        pass.fleet.membership.prefetch(*cluster);
-    }
-    if let Some(cluster) = clusters.get(2) {
-        cluster_states[cluster.at()].prefetch();
-    }
-    if let Some(cluster) = clusters.get(1) {
-        let state = &cluster_states[cluster.at()];
-        for (row_state, entry) in state.row_states.iter().zip(&state.cached_demands) {
-            let trigger = row_state.triggers[0].max(row_state.triggers[1]);
-            if state
-                .changes
-                .invalidates(trigger, row_state.attribution, || pass.matching.bits(row_state.profile))
-            {
-                pass.demand.prefetch(row_state.ix);
-                prefetch::value(&entry.bounds);
-            }
         }
     }
 }

@@ -19,7 +19,6 @@ use crate::base::hash::{KeyedMap, KeyedSet, Map, Set};
 use crate::base::index::{
     AttributionIx, ClassIx, ClusterIx, KeyIx, ProfileIx, RowIx, SharedListIx, Slot, ValueIx,
 };
-use crate::base::prefetch::{self, Batch};
 use crate::demand::{Precedence, Row, compare_neighbours};
 use crate::model::resource_vector::ResourceVector;
 use crate::model::step::{Round, RowHandle};
@@ -231,24 +230,16 @@ impl SatisfiedGangs {
     ) -> Vec<(ReplayPoint, Vec<(RowHandle, Staleness)>)> {
         // Equal keys share one allocation. Their order by address does not affect the result.
         let mut groups = BTreeMap::new();
-        for some in stale.chunks(prefetch::BATCH) {
-            for ((handle, staleness), gang) in some.iter().zip(self.prefetch(some)) {
-                let before = replay.count(|row| gang.follows(row, *handle, replay.pass));
-                let group = groups.entry((before, Arc::as_ptr(&gang.group_key)));
-                group
-                    .or_insert_with(|| ((before, gang.group_key.clone()), Vec::new()))
-                    .1
-                    .push((*handle, *staleness));
-            }
+        for (handle, staleness) in stale {
+            let gang = &self.by_handle[handle];
+            let before = replay.count(|row| gang.follows(row, *handle, replay.pass));
+            let group = groups.entry((before, Arc::as_ptr(&gang.group_key)));
+            group
+                .or_insert_with(|| ((before, gang.group_key.clone()), Vec::new()))
+                .1
+                .push((*handle, *staleness));
         }
         groups.into_values().collect()
-    }
-
-    /// Looks up and prefetches some gangs.
-    fn prefetch(&self, some: &[(RowHandle, Staleness)]) -> Batch<&SatisfiedGang> {
-        let gangs: Batch<&SatisfiedGang> = some.iter().map(|(handle, _)| &*self.by_handle[handle]).collect();
-        gangs.iter().for_each(|gang| prefetch::value(*gang));
-        gangs
     }
 
     /// The domains of the `touched` classes.
@@ -342,15 +333,12 @@ impl SatisfiedGangs {
     ) {
         let (best, group) = (index.best_covered(&key.aggregate), &self.groups[key]);
         let shared_list = (group.published.as_ref() == Some(&best)).then_some(group.shared_list);
-        for batch in stale.chunks(prefetch::BATCH) {
-            self.prefetch(batch).iter().for_each(|gang| prefetch::slice(&gang.credit));
-            for (handle, staleness) in batch {
-                let is_new = |value| *staleness == Staleness::All || changed.contains(&(key.profile, value));
-                if let Some(gang) = self.by_handle.get_mut(handle)
-                    && (gang.update_own(index, is_new) || *staleness == Staleness::All)
-                {
-                    choices.push((*handle, gang.choice(symbols, &best, shared_list)));
-                }
+        for (handle, staleness) in stale {
+            let is_new = |value| *staleness == Staleness::All || changed.contains(&(key.profile, value));
+            if let Some(gang) = self.by_handle.get_mut(handle)
+                && (gang.update_own(index, is_new) || *staleness == Staleness::All)
+            {
+                choices.push((*handle, gang.choice(symbols, &best, shared_list)));
             }
         }
     }

@@ -161,8 +161,7 @@ fn group(aggregate: &Resources) -> Group {
         hash.update(name.as_str().as_bytes());
         hash.update(u64::try_from(amount).unwrap_or(0).to_be_bytes());
     }
-    let hex: String = hash.finalize().iter().take(16).map(|byte| format!("{byte:02x}")).collect();
-    Group::new(&format!("fold/{hex}"))
+    Group::new(&format!("fold/{}", hex::encode(&hash.finalize()[..16])))
 }
 
 #[cfg(test)]

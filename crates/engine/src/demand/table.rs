@@ -12,7 +12,6 @@ use super::merge::merge;
 use super::row::{Row, compile};
 use crate::base::hash::{Keyed, KeyedMap, KeyedSet, Set};
 use crate::base::index::{ClusterIx, RowIx};
-use crate::base::prefetch;
 use crate::model::matching::Matching;
 use crate::model::resource_vector::ResourceVector;
 use crate::model::symbols::Symbols;
@@ -437,11 +436,6 @@ impl Demand {
 
     pub(crate) fn row(&self, ix: RowIx) -> Option<&Row> {
         self.rows[ix.at()].as_ref()
-    }
-
-    /// Prefetches a row.
-    pub(crate) fn prefetch(&self, ix: RowIx) {
-        prefetch::value(&self.rows[ix.at()]);
     }
 
     /// The version of a row. It takes a new, never used value when the row changes or its index is reused.

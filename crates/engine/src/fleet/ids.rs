@@ -8,7 +8,6 @@ use super::id_order::Order;
 use crate::base::hash::Keyed;
 use crate::base::hash_index::Index;
 use crate::base::index::Slot;
-use crate::base::prefetch;
 
 /// The location of an id in the buffer: its start in the high bits and its length in the low bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +28,7 @@ impl Span {
     }
 }
 
-/// The id strings, by slot.
+/// The id strings, by slot. Unlike the append-only `Strings`, an entry can be replaced or removed.
 #[derive(Debug, Default)]
 pub(crate) struct Names {
     texts: String,
@@ -85,13 +84,6 @@ impl Ids {
     /// The slot of an id.
     pub(crate) fn find(&self, id: &str) -> Option<Slot> {
         self.index.find(hash(id), |slot| self.text(slot.into()) == id).map(Slot::from)
-    }
-
-    /// Prefetches the ids of some occupied slots.
-    pub(crate) fn prefetch(&self, slots: impl Iterator<Item = Slot> + Clone) {
-        let Names { texts, spans } = &self.names;
-        slots.clone().for_each(|slot| prefetch::value(&spans[slot.at()]));
-        slots.for_each(|slot| prefetch::slice(&texts.as_bytes()[spans[slot.at()].range()]));
     }
 
     /// Assigns an id to the next slot, or to one that was vacated before the last [`Self::settle`].

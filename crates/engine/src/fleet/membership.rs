@@ -18,7 +18,6 @@ use super::record::Record;
 use crate::base::buffers::recycled;
 use crate::base::hash::Map;
 use crate::base::index::{AttributionIx, ClassIx, ClusterIx, MemberInfoIx, Slot};
-use crate::base::prefetch;
 use crate::base::sorted::merge_tail;
 use crate::model::attribution::Owner;
 use crate::model::class::Classes;
@@ -109,11 +108,6 @@ impl Membership {
         self.by_cluster.get_mut(cluster.at()).map(|machines| &mut machines.excess)
     }
 
-    /// Prefetches the header of a cluster's list.
-    pub(crate) fn prefetch(&self, cluster: ClusterIx) {
-        self.by_cluster.get(cluster.at()).into_iter().for_each(prefetch::value);
-    }
-
     /// Removes all claims.
     pub(crate) fn unclaim_all(&self) {
         let members = self.by_cluster.iter().flat_map(|machines| &machines.members);
@@ -130,32 +124,12 @@ impl Membership {
         let mut moved = std::mem::take(&mut self.moved);
         moved.sort_unstable();
         moved.dedup();
-        let by_cluster: Vec<_> = moved.chunk_by(|(a, _), (b, _)| a.cluster == b.cluster).collect();
-        for (at, moved) in by_cluster.iter().enumerate() {
-            self.prefetch_for(&by_cluster[at..], from);
+        for moved in moved.chunk_by(|(a, _), (b, _)| a.cluster == b.cluster) {
             let mut machines = std::mem::take(self.machines_mut(moved[0].0.cluster));
             self.settle_one(&mut machines, moved, from, &mut on_change);
             *self.machines_mut(moved[0].0.cluster) = machines;
         }
         self.moved = recycled(moved);
-    }
-
-    /// Prefetches for the next two clusters, one level of indirection deeper for the nearer one.
-    fn prefetch_for(&self, by_cluster: &[&[(Owner, Slot)]], from: &Sources<'_>) {
-        let moved =
-            |distance: usize| by_cluster.get(distance).into_iter().copied().flatten().take(prefetch::BATCH);
-        for (owner, slot) in moved(2) {
-            prefetch::value(&from.records[slot.at()]);
-            prefetch::value(&from.ranks[slot.at()]);
-            self.prefetch(owner.cluster);
-        }
-        for record in moved(1).map(|(_, slot)| &from.records[slot.at()]) {
-            prefetch::value(from.classes.get(record.class));
-            self.preemptible.prefetch(record.class);
-        }
-        if let Some((owner, _)) = moved(1).next() {
-            prefetch::slice(self.excess(owner.cluster));
-        }
     }
 
     fn machines_mut(&mut self, cluster: ClusterIx) -> &mut ClusterMachines {
@@ -176,11 +150,6 @@ impl Membership {
         let (ClusterMachines { members, excess }, cluster) = (machines, moved[0].0.cluster);
         let mut slots: SmallVec<[Slot; 16]> = moved.iter().map(|(_, slot)| *slot).collect();
         slots.sort_unstable();
-        slots
-            .iter()
-            .take(prefetch::BATCH)
-            .for_each(|slot| self.preemptible.prefetch_list(from.records[slot.at()].class));
-        prefetch::touch(members, |member| member.slot.at());
 
         // Remove all touched machines, then add again those that are still members.
         excess.retain(|slot| slots.binary_search(slot).is_err());

@@ -10,7 +10,6 @@ use super::record::Record;
 use crate::base::buffers::recycled;
 use crate::base::hash::{Map, Set};
 use crate::base::index::{ClassIx, PlaceIx, PoolIx, Slot};
-use crate::base::prefetch;
 use crate::base::sorted::merge_tail;
 use crate::model::attribution::Owner;
 
@@ -145,18 +144,11 @@ impl Pools {
     /// follow.
     pub(crate) fn admit(&mut self, records: &mut [Record]) {
         let mut moved = std::mem::take(&mut self.moved);
-        for some in moved.chunks_mut(prefetch::BATCH) {
-            some.iter().for_each(|(_, slot)| prefetch::value(&records[slot.at()]));
-            some.iter()
-                .map(|(_, slot)| &records[slot.at()])
-                .filter_map(|record| self.free[tier(record.place)?].get(record.class.at()))
-                .for_each(prefetch::value);
-            for (ix, slot) in some.iter_mut().filter(|(ix, _)| *ix == PoolIx::NONE) {
-                let record = &mut records[slot.at()];
-                if record.is_pooled() {
-                    record.pool = self.open(record.class, record.place, record.owner);
-                    *ix = record.pool;
-                }
+        for (ix, slot) in moved.iter_mut().filter(|(ix, _)| *ix == PoolIx::NONE) {
+            let record = &mut records[slot.at()];
+            if record.is_pooled() {
+                record.pool = self.open(record.class, record.place, record.owner);
+                *ix = record.pool;
             }
         }
         moved.retain(|(ix, _)| *ix != PoolIx::NONE);
@@ -169,33 +161,24 @@ impl Pools {
         let mut moved = std::mem::take(&mut self.moved);
         moved.sort_unstable();
         moved.dedup();
-        let by_pool: Vec<_> = moved.chunk_by(|a, b| a.0 == b.0).collect();
-        for some in by_pool.chunks(prefetch::BATCH) {
-            some.iter().for_each(|moved| prefetch::value(self.get(moved[0].0)));
-            for moved in some {
-                prefetch::slice(self.get(moved[0].0).members());
-                prefetch::value(&records[moved[0].1.at()]);
+        for moved in moved.chunk_by(|a, b| a.0 == b.0) {
+            let ix = moved[0].0;
+            let Pool { class, place, owner, members } = &mut self.all[ix.at()];
+            members.retain(|slot| moved.binary_search_by_key(slot, |(_, slot)| *slot).is_err());
+            let stayed = members.len();
+            members.extend(moved.iter().map(|(_, slot)| *slot).filter(|slot| records[slot.at()].pool == ix));
+            merge_tail(members, stayed, |a, b| ranks[a.at()].cmp(&ranks[b.at()]));
+            if *place == PlaceIx::UNOWNED {
+                self.unowned.insert(ix);
             }
-            for moved in some {
-                let ix = moved[0].0;
-                let Pool { class, place, owner, members } = &mut self.all[ix.at()];
-                members.retain(|slot| moved.binary_search_by_key(slot, |(_, slot)| *slot).is_err());
-                let stayed = members.len();
-                members
-                    .extend(moved.iter().map(|(_, slot)| *slot).filter(|slot| records[slot.at()].pool == ix));
-                merge_tail(members, stayed, |a, b| ranks[a.at()].cmp(&ranks[b.at()]));
-                if *place == PlaceIx::UNOWNED {
-                    self.unowned.insert(ix);
+            match (members.first(), tier(*place)) {
+                (None, _) => self.close(ix),
+                (Some(first), Some(tier)) => self.free[tier][class.at()].1 = *first,
+                (Some(_), None) => {
+                    self.draining_for.extend((*owner != Owner::NOBODY).then_some((*owner, ix)))
                 }
-                match (members.first(), tier(*place)) {
-                    (None, _) => self.close(ix),
-                    (Some(first), Some(tier)) => self.free[tier][class.at()].1 = *first,
-                    (Some(_), None) => {
-                        self.draining_for.extend((*owner != Owner::NOBODY).then_some((*owner, ix)))
-                    }
-                }
-                settled(ix);
             }
+            settled(ix);
         }
         self.moved = recycled(moved);
     }

@@ -1,7 +1,6 @@
 //! Indexes which clusters have preemptible machines of each class, so that preemption scans only those.
 
 use crate::base::index::{ClassIx, ClusterIx};
-use crate::base::prefetch;
 
 /// A priority and a cluster, and the number of such machines.
 type Entry = ((i32, ClusterIx), u32);
@@ -15,19 +14,6 @@ impl PreemptibleIndex {
     pub(crate) fn below(&self, class: ClassIx, priority: i32) -> impl Iterator<Item = ClusterIx> {
         let entries = self.0.get(class.at()).into_iter().flatten();
         entries.map_while(move |((own, cluster), _)| (*own < priority).then_some(*cluster))
-    }
-
-    /// Prefetches the header of a class's list.
-    pub(super) fn prefetch(&self, class: ClassIx) {
-        self.0.get(class.at()).into_iter().for_each(prefetch::value);
-    }
-
-    /// Prefetches a class's list.
-    pub(super) fn prefetch_list(&self, class: ClassIx) {
-        self.0
-            .get(class.at())
-            .into_iter()
-            .for_each(|entries| prefetch::slice(&entries[..entries.len().min(64)]));
     }
 
     /// Adds `change` to the count of a class, priority and cluster.

@@ -14,7 +14,6 @@ use super::pools::Pools;
 use super::record::{EligibilityBits, NEVER, Record};
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, ClusterIx, PlaceIx, PoolIx, ShapeIx, Slot};
-use crate::base::prefetch;
 use crate::model::attribution::Owner;
 use crate::model::class::Classes;
 use crate::model::event::{Eligibility, Facts};
@@ -55,7 +54,6 @@ impl Fleet {
     /// Adds a machine or replaces everything known about it.
     pub(crate) fn upsert(&mut self, machine: &Machine, facts: &Facts, symbols: &mut Symbols) {
         let known = self.ids.find(machine.id.as_str());
-        known.into_iter().for_each(|slot| self.prefetch(slot));
         let (to, name) = Location::of(machine, facts, &mut self.places);
         let owner = name.map_or(Owner::NOBODY, |name| symbols.owner(&name));
         let shape = self.shapes.of(machine, known.map(|slot| self.shape_of[slot.at()]));
@@ -237,11 +235,6 @@ impl Fleet {
         self.ids.ranks()[slot.at()]
     }
 
-    /// Prefetches the rank of a machine.
-    pub(crate) fn prefetch_rank(&self, slot: Slot) {
-        prefetch::value(&self.ids.ranks()[slot.at()]);
-    }
-
     pub(crate) fn state(&self, slot: Slot) -> MachineState {
         self.records[slot.at()].state
     }
@@ -308,11 +301,6 @@ impl Fleet {
 
     pub(crate) fn price(&self, slot: Slot) -> NanoDollars {
         self.classes.get(self.class(slot)).price
-    }
-
-    /// Prefetches the record of a machine.
-    pub(crate) fn prefetch(&self, slot: Slot) {
-        prefetch::value(&self.records[slot.at()]);
     }
 
     pub(crate) fn eligibility(&self, slot: Slot) -> Eligibility {

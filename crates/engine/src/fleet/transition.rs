@@ -8,9 +8,8 @@ use super::location::Location;
 use super::table::Fleet;
 use crate::base::dictionary::Strings;
 use crate::base::index::{PlaceIx, Slot};
-use crate::base::prefetch;
-use crate::model::attribution::{Owner, OwnerName};
-use crate::model::decision::{Action, Hint};
+use crate::model::attribution::Owner;
+use crate::model::decision::Action;
 use crate::model::event::Facts;
 use crate::model::place::Places;
 use crate::model::symbols::Symbols;
@@ -23,9 +22,6 @@ pub struct Handle {
     generation: u16,
 }
 
-/// The number of transitions whose machines are prefetched together.
-const PREFETCHED: usize = 64;
-
 /// A batch of state changes for [`crate::Engine::apply_transitions`]. It has the effect of one
 /// [`crate::Event::Machine`] each, in a fraction of the time.
 #[derive(Debug, Clone, Default)]
@@ -33,8 +29,7 @@ pub struct Transitions {
     all: Vec<Transition>,
     /// The few distinct places in this batch.
     places: Places,
-    /// By transition: the owner's cluster id, and below its attribution. They are read only when there is no
-    /// valid hint.
+    /// By transition: the owner's cluster id, and below its attribution. Both are empty without an owner.
     clusters: Strings,
     attributions: Strings,
 }
@@ -43,15 +38,7 @@ pub struct Transitions {
 struct Transition {
     machine: Handle,
     to: Location,
-    /// `None` if the machine has no owner.
-    owner: Option<Hint>,
-}
-
-impl Transition {
-    /// `None` if the owner has to be looked up.
-    fn owner(&self, symbols: &Symbols) -> Option<Owner> {
-        self.owner.map_or(Some(Owner::NOBODY), |hint| hint.owner(symbols))
-    }
+    has_owner: bool,
 }
 
 impl Transitions {
@@ -59,16 +46,12 @@ impl Transitions {
     /// kind](Machine::is_same_kind) as the previous one, because only its state, cluster and attribution are
     /// read.
     ///
-    /// `cause` is the action of the same engine that is being executed on the machine, if any. It only saves
-    /// time: if the record names a different Need, the record wins.
-    pub fn push(&mut self, handle: Handle, machine: &Machine, facts: &Facts, cause: Option<&Action>) {
+    /// The last argument is ignored; pass `None`.
+    pub fn push(&mut self, handle: Handle, machine: &Machine, facts: &Facts, _cause: Option<&Action>) {
         let (to, name) = Location::of(machine, facts, &mut self.places);
         self.clusters.push(name.as_ref().map_or(&[], |name| name.cluster.as_str().as_bytes()));
         self.attributions.push(name.as_ref().map_or(&[], |name| name.attribution.bytes()));
-        let is_followed = |action: &&Action| action.need_key.as_ref().map(OwnerName::of_need) == name;
-        let owner =
-            name.is_some().then(|| cause.filter(is_followed).map(|action| action.hint).unwrap_or_default());
-        self.all.push(Transition { machine: handle, to, owner });
+        self.all.push(Transition { machine: handle, to, has_owner: name.is_some() });
     }
 
     /// The number of transitions.
@@ -97,13 +80,6 @@ impl Fleet {
         self.ids.find(id.as_str()).map(|slot| Handle { slot, generation: self.records[slot.at()].generation })
     }
 
-    /// Prefetches the records of some machines and the supply counts of their classes.
-    fn prefetch_for(&self, some: &[Transition]) {
-        let records = some.iter().filter_map(|transition| self.records.get(transition.machine.slot.at()));
-        records.clone().for_each(prefetch::value);
-        self.classes.read_supplies(records.map(|record| record.class));
-    }
-
     /// Applies transitions in order.
     pub(crate) fn apply_transitions(
         &mut self,
@@ -113,54 +89,18 @@ impl Fleet {
         // Translate the batch's own place indices to those of the fleet.
         let ours: SmallVec<[PlaceIx; 32]> =
             places.all().iter().map(|place| self.places.number(Some(place))).collect();
-        for (start, some) in (0..).step_by(PREFETCHED).zip(all.chunks(PREFETCHED)) {
-            self.prefetch_for(some);
-            for (at, transition) in (start..).zip(some) {
-                let Transition { machine: Handle { slot, generation }, to, .. } = transition;
-                let hinted = transition.owner(symbols);
-                let owner =
-                    hinted.unwrap_or_else(|| symbols.owner_of_bytes(clusters.get(at), attributions.get(at)));
-                if self.records.get(slot.at()).is_some_and(|record| record.generation == *generation) {
-                    let mut to = *to;
-                    to.place = ours.get(to.place.at()).copied().unwrap_or(PlaceIx::NONE);
-                    self.relocate(*slot, to, owner);
-                }
+        for (at, Transition { machine: Handle { slot, generation }, to, has_owner }) in all.iter().enumerate()
+        {
+            let owner = if *has_owner {
+                symbols.owner_of_bytes(clusters.get(at), attributions.get(at))
+            } else {
+                Owner::NOBODY
+            };
+            if self.records.get(slot.at()).is_some_and(|record| record.generation == *generation) {
+                let mut to = *to;
+                to.place = ours.get(to.place.at()).copied().unwrap_or(PlaceIx::NONE);
+                self.relocate(*slot, to, owner);
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use bigfleet_types::{ClusterId, Fingerprint, Group, MachineState, NeedKey};
-
-    use super::*;
-    use crate::ActionKind;
-
-    #[test]
-    fn a_hint_replaces_the_lookup_until_the_next_rebuild() {
-        let key = NeedKey {
-            cluster: ClusterId::trusted("a"),
-            fingerprint: Fingerprint([7; 16]),
-            group: Group::new("g"),
-        };
-        let (mut symbols, mut transitions) = (Symbols::default(), Transitions::default());
-        let owner = symbols.owner(&OwnerName::of_need(&key));
-        let machine = Machine::new(MachineId::trusted("m"), MachineState::Creating);
-        let cause = Action {
-            kind: ActionKind::Provision,
-            machine: machine.id.clone(),
-            cluster: None,
-            need: None,
-            need_key: Some(key.clone()),
-            hint: Hint::new(owner, &symbols),
-            grace: std::time::Duration::ZERO,
-            preemptor_priority: 0,
-        };
-        let facts = Facts { created_for: Some(key), ..Facts::default() };
-        transitions.push(Handle { slot: Slot::new(0), generation: 0 }, &machine, &facts, Some(&cause));
-        assert_eq!(transitions.all[0].owner(&symbols), Some(owner));
-        symbols.epoch += 1;
-        assert_eq!(transitions.all[0].owner(&symbols), None);
     }
 }

@@ -178,13 +178,6 @@ impl Classes {
         self.supplies[ix.at()]
     }
 
-    /// Loads the supply counts of some classes into the cache. It reads them, because processors drop
-    /// prefetches that follow a long run of others.
-    pub(crate) fn read_supplies(&self, classes: impl Iterator<Item = ClassIx>) {
-        let supplies = classes.filter_map(|ix| self.supplies.get(ix.at()));
-        std::hint::black_box(supplies.map(|supply| supply.idle.max(supply.speculative)).max());
-    }
-
     pub(crate) fn get(&self, ix: ClassIx) -> &Class {
         &self.all[ix.at()]
     }

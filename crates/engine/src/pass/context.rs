@@ -141,7 +141,6 @@ impl<'a> Pass<'a> {
 
     /// Claims a machine whose pool is already known.
     pub(crate) fn claim_in(&mut self, slot: Slot, ix: PoolIx) {
-        self.fleet.prefetch(slot);
         self.claims.take(slot, ix, self.claimer);
         self.supply_cache.pool_changed(&self.fleet.pools, ix);
     }

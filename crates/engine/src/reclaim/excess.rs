@@ -6,7 +6,6 @@ use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{MachineState, UnixNanos};
 
 use crate::base::index::{ClusterIx, Slot};
-use crate::base::prefetch;
 use crate::fleet::Fleet;
 use crate::state::{Claims, Unclaimed};
 
@@ -39,26 +38,19 @@ impl Excess {
     ) -> u64 {
         self.by_cluster.resize(reported.len(), None);
         let (mut examined, mut excess) = (0, Vec::new());
-        for some in clusters.chunks(prefetch::BATCH) {
-            for (cluster, range) in some {
-                prefetch::slice(fleet.membership.excess(*cluster));
-                slots[range.clone()].iter().take(prefetch::BATCH).for_each(|slot| fleet.prefetch(*slot));
-            }
-            for (cluster, range) in some {
-                let has_reported = reported[cluster.at()];
-                let unclaimed = if has_reported { &slots[range.clone()] } else { &[] };
-                examined += unclaimed.len() as u64;
-                excess.clear();
-                excess
-                    .extend(unclaimed.iter().filter(|slot| fleet.state(**slot) == MachineState::Configured));
-                fleet.set_excess(*cluster, &excess, |slot| !has_reported || claims.has(slot));
-                let waits = |slot: &Slot| {
-                    let since = fleet.start_excess(*slot, now);
-                    let since = if goes_at_once(fleet, *slot) { AT_ONCE } else { since };
-                    Some(since).filter(|_| fleet.releasable(*slot))
-                };
-                self.set(*cluster, excess.iter().filter_map(waits).min());
-            }
+        for (cluster, range) in clusters {
+            let has_reported = reported[cluster.at()];
+            let unclaimed = if has_reported { &slots[range.clone()] } else { &[] };
+            examined += unclaimed.len() as u64;
+            excess.clear();
+            excess.extend(unclaimed.iter().filter(|slot| fleet.state(**slot) == MachineState::Configured));
+            fleet.set_excess(*cluster, &excess, |slot| !has_reported || claims.has(slot));
+            let waits = |slot: &Slot| {
+                let since = fleet.start_excess(*slot, now);
+                let since = if goes_at_once(fleet, *slot) { AT_ONCE } else { since };
+                Some(since).filter(|_| fleet.releasable(*slot))
+            };
+            self.set(*cluster, excess.iter().filter_map(waits).min());
         }
         examined
     }

@@ -6,7 +6,6 @@ use bigfleet_types::MachineState;
 
 use crate::allocate::Outcome;
 use crate::base::index::Slot;
-use crate::base::prefetch;
 use crate::demand::Row;
 use crate::model::decision::{Action, ActionKind, Hint};
 use crate::pass::Pass;
@@ -16,13 +15,7 @@ use crate::state::PreemptionSet;
 /// All Bootstrap and Provision actions, then all Preempt actions. `outcomes` is parallel to `pass.rows`.
 pub(crate) fn of(pass: &Pass<'_>, outcomes: &[Outcome], taken: &PreemptionSet) -> Vec<Action> {
     let mut actions = Vec::with_capacity(outcomes.iter().map(|outcome| outcome.acquired.len()).sum());
-    for (rows, outcomes) in pass.rows.chunks(prefetch::BATCH).zip(outcomes.chunks(prefetch::BATCH)) {
-        let slots = outcomes.iter().flat_map(|outcome| &outcome.acquired).copied().take(2 * prefetch::BATCH);
-        rows.iter().for_each(|row| prefetch::shared(&*row.need));
-        slots.clone().for_each(|slot| pass.fleet.prefetch(slot));
-        pass.fleet.ids.prefetch(slots);
-        rows.iter().zip(outcomes).for_each(|(row, outcome)| acquisitions(pass, row, outcome, &mut actions));
-    }
+    pass.rows.iter().zip(outcomes).for_each(|(row, outcome)| acquisitions(pass, row, outcome, &mut actions));
     let preemptors = pass.rows.iter().zip(outcomes).filter(|(_, outcome)| !outcome.victims().is_empty());
     preemptors.for_each(|(row, outcome)| preemptions(pass, row, outcome, taken, &mut actions));
     actions
@@ -41,7 +34,7 @@ fn acquisitions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, actions: &mut Vec
             cluster: Some(pass.symbols.name(row.cluster).clone()),
             need: Some(row.need.clone()),
             need_key: Some(row.key(pass.symbols)),
-            hint: Hint::new(row.owner(), pass.symbols),
+            hint: Hint::default(),
             grace: Duration::ZERO,
             preemptor_priority: 0,
         }
@@ -65,7 +58,7 @@ fn preemptions(
             cluster: pass.fleet.cluster(*slot).map(|cluster| pass.symbols.name(cluster).clone()),
             need: Some(row.need.clone()),
             need_key: Some(row.key(pass.symbols)),
-            hint: Hint::new(row.owner(), pass.symbols),
+            hint: Hint::default(),
             grace: preempt::grace(preemptor, *taken.victims.get(slot)?),
             preemptor_priority: preemptor,
         })

@@ -7,7 +7,6 @@ use bigfleet_types::{MachineState, Resources};
 use crate::allocate::{Allocation, Choice, Outcome};
 use crate::base::hash::KeyedMap;
 use crate::base::index::{ClassIx, ProfileIx};
-use crate::base::prefetch;
 use crate::demand::Row;
 use crate::model::decision::{
     Candidate, Gangs, MatchingSupply, Preemption, SameVerdict, Shortfall, UnmetReason, Verdict, Verdicts,
@@ -43,17 +42,11 @@ pub(crate) fn blank(row: &Row, symbols: &Symbols) -> Verdict {
 /// Updates the verdicts from an allocation. An unchanged verdict keeps its allocation, so consumers can
 /// compare by pointer.
 pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, allocation: &Allocation) {
-    for served in allocation.served.chunks(prefetch::BATCH) {
-        verdicts.prefetch_all(served.iter().map(|(handle, _)| *handle));
-        for (handle, claimed) in served {
-            Finding::served(*claimed).write(verdicts, *handle);
-        }
+    for (handle, claimed) in &allocation.served {
+        Finding::served(*claimed).write(verdicts, *handle);
     }
-    for choices in allocation.choices.chunks(prefetch::BATCH) {
-        verdicts.prefetch_all(choices.iter().map(|(handle, _)| *handle));
-        let known = choices.iter().filter_map(|(handle, _)| verdicts.get(*handle)?.same.as_ref());
-        known.for_each(|same| prefetch::slice(&same.candidates));
-        choices.iter().for_each(|(handle, choice)| write_domain(verdicts, *handle, choice, pass.symbols));
+    for (handle, choice) in &allocation.choices {
+        write_domain(verdicts, *handle, choice, pass.symbols);
     }
     for (ix, best) in &allocation.published {
         let candidates = best.iter().filter_map(|coverage| {
@@ -63,20 +56,13 @@ pub(crate) fn write(verdicts: &mut Verdicts, pass: &Pass<'_>, allocation: &Alloc
         verdicts.publish(*ix, candidates.collect());
     }
     let mut evaluator = Evaluator::default();
-    for (rows, outcomes) in pass.rows.chunks(prefetch::BATCH).zip(allocation.outcomes.chunks(prefetch::BATCH))
+    for (row, outcome) in pass.rows.iter().zip(&allocation.outcomes).filter(|(_, outcome)| outcome.is_open())
     {
-        outcomes
+        evaluator.of(pass, row, outcome).write(verdicts, outcome.request.handle);
+        outcome
+            .choice
             .iter()
-            .filter_map(|outcome| outcome.acquired.first())
-            .for_each(|slot| pass.fleet.prefetch(*slot));
-        verdicts.prefetch_all(outcomes.iter().map(|outcome| outcome.request.handle));
-        for (row, outcome) in rows.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_open()) {
-            evaluator.of(pass, row, outcome).write(verdicts, outcome.request.handle);
-            outcome
-                .choice
-                .iter()
-                .for_each(|choice| write_domain(verdicts, outcome.request.handle, choice, pass.symbols));
-        }
+            .for_each(|choice| write_domain(verdicts, outcome.request.handle, choice, pass.symbols));
     }
 }
 

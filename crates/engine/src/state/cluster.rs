@@ -7,7 +7,6 @@ use super::bounds::DemandBounds;
 use super::change_set::{ChangeSet, Trigger};
 use super::claims::{Claim, Claims};
 use crate::base::index::{AttributionIx, ProfileIx, RowIx};
-use crate::base::prefetch;
 use crate::demand::{Demand, Mode, Precedence, Row, compare_neighbours};
 use crate::fleet::Member;
 use crate::model::resource_vector::ResourceVector;
@@ -122,14 +121,6 @@ pub(crate) struct ClusterState {
 }
 
 impl ClusterState {
-    /// Prefetches the lists that every walk reads.
-    pub(crate) fn prefetch(&self) {
-        prefetch::slice(&self.row_states);
-        prefetch::slice(&self.steps);
-        prefetch::slice(&self.positions);
-        prefetch::slice(&self.attributions);
-    }
-
     /// Returns a test for whether a machine is available to a step, which means that no earlier step claims
     /// it.
     pub(crate) fn open_to(&self, step: Step) -> impl Fn(&Member) -> bool + Copy {

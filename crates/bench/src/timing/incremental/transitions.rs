@@ -211,7 +211,7 @@ impl World {
             let records: Vec<_> = movers.iter().map(|mover| (mover, step.of(mover, self.now))).collect();
             let start = Instant::now();
             for (mover, (machine, facts)) in &records {
-                transitions.push(mover.handle, machine, facts, mover.cause);
+                transitions.push(mover.handle, machine, facts, None);
             }
             make += start.elapsed();
         }

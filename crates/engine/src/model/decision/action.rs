@@ -6,9 +6,6 @@ use std::time::Duration;
 
 use bigfleet_types::{ClusterId, MachineId, Need, NeedKey};
 
-use crate::model::attribution::Owner;
-use crate::model::symbols::Symbols;
-
 /// The kind of an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ActionKind {
@@ -72,7 +69,7 @@ pub struct Action {
     pub need: Option<Arc<Need>>,
     /// The key of `need`.
     pub need_key: Option<NeedKey>,
-    /// The engine's internal form of `need_key`, for [`crate::Transitions::push`].
+    /// Unused; write `Hint::default()`.
     pub hint: Hint,
     /// How long the drain may take; zero unless Preempt or Reclaim.
     pub grace: Duration,
@@ -80,34 +77,6 @@ pub struct Action {
     pub preemptor_priority: i32,
 }
 
-/// The engine's internal indices for an [`Action::need_key`], which save [`crate::Transitions`] a lookup.
-///
-/// A hint is meaningless to any other engine and is not part of a decision: all hints compare equal and print
-/// alike. The default is no hint.
-#[derive(Clone, Copy, Default)]
-pub struct Hint(Option<(u32, Owner)>);
-
-impl Hint {
-    pub(crate) fn new(owner: Owner, symbols: &Symbols) -> Self {
-        Self(Some((symbols.epoch, owner)))
-    }
-
-    /// The owner, unless a rebuild has renumbered the symbols since.
-    pub(crate) fn owner(self, symbols: &Symbols) -> Option<Owner> {
-        self.0.filter(|(epoch, _)| *epoch == symbols.epoch).map(|(_, owner)| owner)
-    }
-}
-
-impl PartialEq for Hint {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Hint {}
-
-impl fmt::Debug for Hint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Hint").finish_non_exhaustive()
-    }
-}
+/// The type of [`Action::hint`]. It holds nothing, and exists only so that older programs still compile.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Hint(());

@@ -10,7 +10,6 @@ use std::sync::{Arc, OnceLock};
 use super::shared_candidates::merged;
 use super::verdict::{Candidate, Verdict};
 use crate::base::index::SharedListIx;
-use crate::base::prefetch;
 use crate::model::step::RowHandle;
 
 /// One verdict per Need after folding. It is immutable and cheap to clone.
@@ -93,19 +92,6 @@ impl Verdicts {
     /// The verdict of a row.
     pub(crate) fn get(&self, handle: RowHandle) -> Option<&Verdict> {
         self.entry(handle)?.verdict.as_deref()
-    }
-
-    /// Prefetches the verdict of a row.
-    pub(crate) fn prefetch(&self, handle: RowHandle) {
-        self.get(handle).into_iter().for_each(prefetch::shared);
-    }
-
-    /// Prefetches the verdicts of some rows, one level of indirection at a time.
-    pub(crate) fn prefetch_all(&self, handles: impl Iterator<Item = RowHandle> + Clone) {
-        let list = |handle: RowHandle| self.0.by_cluster.get(handle.cluster.at()).map(|list| &**list);
-        handles.clone().filter_map(list).for_each(prefetch::shared);
-        handles.clone().filter_map(|handle| self.entry(handle)).for_each(prefetch::value);
-        handles.for_each(|handle| self.prefetch(handle));
     }
 
     /// The verdict of a row for modification. Clones of the table keep the old verdict.

@@ -28,10 +28,8 @@ impl EngineSync<'_> {
                 && !self.restrictions.shapes.is_reduced(&record.machine)
         };
         if let Some(handle) = record.handle.filter(|_| before.is_some_and(is_same_kind)) {
-            let cause =
-                record.in_flight.as_ref().and_then(|in_flight| Some(&in_flight.work.as_ref()?.action));
             let facts = FactsView!(self).facts(now, record);
-            return self.engine.transitions().push(handle, &record.machine, &facts, cause);
+            return self.engine.transitions().push(handle, &record.machine, &facts, None);
         }
         let event = FactsView!(self).as_event(now, record);
         let engine = self.engine.flushed();
