@@ -121,6 +121,5 @@ fn fold_group(aggregate: &Amounts) -> String {
         hash.update(name.as_bytes());
         hash.update(u64::try_from(amount).unwrap_or(u64::MAX).to_be_bytes());
     }
-    let hex: String = hash.finalize().iter().take(16).map(|byte| format!("{byte:02x}")).collect();
-    format!("fold/{hex}")
+    format!("fold/{}", hex::encode(&hash.finalize()[..16]))
 }

@@ -1,7 +1,5 @@
 //! `printf` with the verbs that boot scripts need, and Go's quoting.
 
-use std::fmt::Write as _;
-
 use super::{OUTPUT_BYTES, Value};
 
 /// The widest field.
@@ -88,11 +86,7 @@ fn formatted(verb: char, argument: &Value) -> Result<String, String> {
         ('d', Value::Int(number)) => Ok(number.to_string()),
         ('x', Value::Int(number)) if *number < 0 => Ok(format!("-{:x}", number.unsigned_abs())),
         ('x', Value::Int(number)) => Ok(format!("{number:x}")),
-        ('x', Value::Text(text)) => Ok(text.bytes().fold(String::new(), |mut out, byte| {
-            // Writing into a text cannot fail.
-            let _ = write!(out, "{byte:02x}");
-            out
-        })),
+        ('x', Value::Text(text)) => Ok(hex::encode(text.as_bytes())),
         ('t', Value::Bool(truth)) => Ok(truth.to_string()),
         ('s' | 'q' | 'd' | 'x' | 't', other) => {
             Err(format!("printf: %{verb} does not take {}", other.kind()))

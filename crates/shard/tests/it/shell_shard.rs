@@ -10,7 +10,6 @@ use bigfleet_proto::v1alpha1::shard_read_client::ShardReadClient;
 use bigfleet_proto::v1alpha1::{InspectNeedsHeader, InspectNeedsRequest, NeedView};
 use bigfleet_shard::options::Options;
 use bigfleet_shard::service::{Handle, Shard};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tonic::Status;
 
 use crate::shell_operator::LONG;
@@ -55,13 +54,12 @@ pub(crate) async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Op
 
 /// An HTTP GET: the status code and the body.
 pub(crate) async fn get(addr: SocketAddr, path: &str) -> (u16, String) {
-    let mut stream = tokio::net::TcpStream::connect(addr).await.unwrap();
-    let request = format!("GET {path} HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+    let request = ureq::get(format!("http://{addr}{path}")).config().proxy(None).http_status_as_error(false);
+    let call = move || {
+        let mut response = request.build().call().unwrap();
+        (response.status().as_u16(), response.body_mut().read_to_string().unwrap())
+    };
+    tokio::task::spawn_blocking(call).await.unwrap()
 }
 
 /// The sum of all samples of a series whose labels hold every one of `labels`; 0 when there is none.

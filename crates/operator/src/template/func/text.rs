@@ -1,7 +1,5 @@
 //! The template functions on text. Names and argument order are those of Go and Sprig, as in Helm.
 
-use std::fmt::Write as _;
-
 use sha2::{Digest as _, Sha256};
 
 use super::Function;
@@ -35,13 +33,7 @@ pub(super) fn call(function: Function, arguments: &[Value]) -> Option<Result<Val
             check_size(text.matches(&**old).count().saturating_mul(new.len()))
                 .map(|()| text.replace(&**old, new))
         }
-        (F::Sha256sum, [Text(text)]) => {
-            Ok(Sha256::digest(text.as_bytes()).iter().fold(String::new(), |mut hex, byte| {
-                // Writing to a String cannot fail.
-                let _ = write!(hex, "{byte:02x}");
-                hex
-            }))
-        }
+        (F::Sha256sum, [Text(text)]) => Ok(hex::encode(Sha256::digest(text.as_bytes()))),
         (F::ShellQuote, [value]) => shell_quote(&value.to_string()),
         (F::Print, all) => Ok(print(all)),
         (F::Println, all) => Ok(Vec::from_iter(all.iter().map(Value::to_string)).join(" ") + "\n"),
