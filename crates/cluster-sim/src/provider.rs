@@ -184,12 +184,12 @@ impl Provider {
         self.timers.next()
     }
 
-    pub(crate) fn step(&mut self, now: UnixNanos, clusters: &mut [&mut Cluster]) {
+    pub(crate) fn step(&mut self, now: UnixNanos, clusters: &mut [impl AsMut<Cluster>]) {
         while let Some((id, operation, stage)) = self.timers.pop(now) {
             let Some(slot) = self.slots.get_mut(&id).filter(|slot| slot.operations == operation) else {
                 continue;
             };
-            let cluster = slot.cluster().and_then(|index| clusters.get_mut(index));
+            let cluster = slot.cluster().and_then(|index| clusters.get_mut(index)).map(AsMut::as_mut);
             let node = slot.node().unwrap_or_default();
             match (stage, cluster) {
                 (Stage::Register, _) if self.failing_joins > 0 => self.failing_joins -= 1,

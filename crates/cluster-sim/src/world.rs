@@ -36,6 +36,12 @@ pub(crate) struct Site {
     controller: Option<PodController>,
 }
 
+impl AsMut<Cluster> for Site {
+    fn as_mut(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+}
+
 /// A closed loop of clusters, BigFleet and a provider.
 pub struct World {
     pub(crate) settings: Settings,
@@ -259,8 +265,7 @@ impl World {
         );
         self.now = now;
         self.sites.iter_mut().for_each(|site| site.cluster.step(now));
-        let mut clusters: Vec<_> = self.sites.iter_mut().map(|site| &mut site.cluster).collect();
-        self.provider.step(now, &mut clusters);
+        self.provider.step(now, &mut self.sites);
         for shard in self.shards.iter_mut().flatten() {
             shard.step(now, &mut self.provider);
             for (at, session, message) in shard.outbox.drain(..) {
