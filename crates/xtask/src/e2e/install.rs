@@ -4,6 +4,7 @@
 
 mod charts;
 mod host;
+mod leaks;
 mod monitoring;
 mod pods;
 mod story;
@@ -91,6 +92,8 @@ struct Installation {
     kubectl: Kubectl,
     helm: Helm,
     pods: Pods,
+    /// The secret part of the token with which the host joined.
+    bootstrap_secret: Option<String>,
 }
 
 impl Installation {
@@ -126,6 +129,7 @@ fn run_steps(kubebox: &Kubebox, folder: &Path) -> Result<()> {
         reaper,
         plane,
         kubectl,
+        bootstrap_secret: None,
     };
     for (name, step) in story::STEPS {
         let start = Instant::now();

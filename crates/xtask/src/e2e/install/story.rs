@@ -9,7 +9,7 @@ use super::super::suite::deployment;
 use super::super::world::{ensure, name};
 use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
-use super::{Installation, NAMESPACE, host, monitoring};
+use super::{Installation, NAMESPACE, host, leaks, monitoring};
 
 type Step = (&'static str, fn(&mut Installation) -> Result<()>);
 
@@ -21,12 +21,16 @@ pub(super) const STEPS: &[Step] = &[
     ("the three charts install with TLS, in dry-run mode", install),
     ("after an upgrade a host joins, its pod runs, and the dashboards have data", first_node),
     ("the web dashboard's chart shows that machine with a readonly certificate", web_dashboard),
+    ("no key or token is in a log, file, metric, object or answer", leaks::check),
     ("the operator can touch no other Secret", secrets_are_protected),
     ("a rollback keeps the machine, and uninstalling keeps the pod and the data", roll_back_and_uninstall),
 ];
 
-const ADMIN: &str =
+pub(super) const ADMIN: &str =
     "--tls-cert certs/admin/tls.crt --tls-key certs/admin/tls.key --tls-ca certs/admin/ca.crt";
+pub(super) const DASHBOARD_TOKEN: &str = "a-token-for-this-test-only";
+/// So that the search for secrets covers debug messages too.
+const VERBOSE: &str = "--log-level=debug";
 const SHARD_METRICS: &str = "127.0.0.1:8780";
 /// A coordinator, a shard, fakecloud, the operator and the pod controller.
 const PODS: usize = 5;
@@ -73,9 +77,10 @@ fn install(it: &mut Installation) -> Result<()> {
         "--boot-command=/bin/sh -c 'cat >/{BOOTED}/.new && mv /{BOOTED}/.new /{BOOTED}/$BIGFLEET_OPERATION'"
     );
     let servers = json!({
-        "coordinator": {"replicas": 1, "snapshotExport": {"existingClaim": "backups"}},
-        "shard": {"dryRun": true, "provider": {"id": "bigfleet-fakecloud"}},
-        "fakecloud": {"enabled": true, "extraArgs": [boot]},
+        "coordinator": {"replicas": 1, "snapshotExport": {"existingClaim": "backups"}, "extraArgs": [VERBOSE]},
+        "shard": {"dryRun": true, "provider": {"id": "bigfleet-fakecloud"},
+            "auditLog": "/var/lib/bigfleet-shard/audit.jsonl", "extraArgs": [VERBOSE]},
+        "fakecloud": {"enabled": true, "extraArgs": [boot, VERBOSE]},
     });
     let template =
         std::fs::read_to_string(charts::directory().join(OPERATOR).join("files/bootstrap/kubeadm.tmpl"))?;
@@ -85,9 +90,12 @@ fn install(it: &mut Installation) -> Result<()> {
         "shardAddress": format!("bigfleet-shard-0.{NAMESPACE}.svc:7780"),
         "shardID": "bigfleet-shard-0",
         "bootstrapTemplate": template,
+        "extraArgs": [VERBOSE],
         "bootstrap": {"mintTokens": true, "ttl": "30s", "nodeTaints": ["fleet=true:NoSchedule"]},
     });
-    for (chart, values) in [(SERVERS, servers), (OPERATOR, operator), (POD_CONTROLLER, json!({}))] {
+    for (chart, values) in
+        [(SERVERS, servers), (OPERATOR, operator), (POD_CONTROLLER, json!({"extraArgs": [VERBOSE]}))]
+    {
         let file = it.folder.join(format!("{chart}.json"));
         std::fs::write(&file, values.to_string())?;
         it.helm.run(&["install", chart, chart, "--values", &file.to_string_lossy()])?;
@@ -141,50 +149,41 @@ fn first_node(it: &mut Installation) -> Result<()> {
         )
     })?;
     let expired = host::as_token(it, &token)?;
+    it.bootstrap_secret = Some(secret.to_owned());
     it.until("the expired token to be refused", |_| {
         expired.refused(&["get", "--raw", "/api"], "", "logged in")
-    })?;
-    let mut outputs =
-        vec![it.kubectl.run(&["get", "events,upcomingnodes,configmaps", "-A", "-o", "json"])?];
-    for entry in std::fs::read_dir(&it.folder)? {
-        let path = entry?.path();
-        if path.extension().is_some_and(|extension| extension == "log") {
-            outputs.push(String::from_utf8_lossy(&std::fs::read(path)?).into_owned());
-        }
-    }
-    ensure(!outputs.iter().any(|text| text.contains(secret)), || {
-        "a log or an object holds the token".to_owned()
     })
 }
 
 fn web_dashboard(it: &mut Installation) -> Result<()> {
-    let token = "a-token-for-this-test-only";
     it.bigfleet("certs readonly")?;
     it.kubectl.run(&["apply", "-f", &it.folder.join("certs/readonly/secret.yaml").to_string_lossy()])?;
-    it.kubectl.create(&[json!({"apiVersion": "v1", "kind": "Secret", "stringData": {"token": token},
+    it.kubectl
+        .create(&[json!({"apiVersion": "v1", "kind": "Secret", "stringData": {"token": DASHBOARD_TOKEN},
         "metadata": {"name": "bigfleet-dashboard-token", "namespace": NAMESPACE}})])?;
     // All pods share one network here, and the pod controller has the default port.
-    it.helm.run(&["install", DASHBOARD, DASHBOARD, "--set", "port=8090"])?;
+    it.helm.run(&[
+        "install",
+        DASHBOARD,
+        DASHBOARD,
+        "--set",
+        &format!("port=8090,extraArgs={{{VERBOSE}}}"),
+    ])?;
     it.until("the dashboard to be ready", |it| it.pods.ready(PODS + 1))?;
-    let read = |token: &str| {
-        let mut curl = std::process::Command::new("curl");
-        curl.args([
-            "-sS",
-            "--noproxy",
-            "*",
-            "--oauth2-bearer",
-            token,
-            "http://127.0.0.1:8090/api/v1/fleet/overview",
-        ]);
-        Ok::<Value, anyhow::Error>(serde_json::from_str(&crate::workspace::output(&mut curl)?)?)
-    };
     it.until("the dashboard to show the machine", |_| {
-        let totals = read(token)?;
+        let totals = read_dashboard(DASHBOARD_TOKEN, "fleet/overview")?;
         ensure(totals["machinesByState"]["Configured"] == 1, || totals.to_string())
     })?;
-    ensure(read("wrong")?["code"] == "unauthorized", || "a wrong token was accepted".to_owned())?;
-    it.helm.run(&["uninstall", DASHBOARD])?;
-    it.until("the dashboard to end", |it| it.pods.ready(PODS))
+    let refusal = read_dashboard("wrong", "fleet/overview")?;
+    ensure(refusal["code"] == "unauthorized", || "a wrong token was accepted".to_owned())
+}
+
+/// Requests a path of the dashboard's API.
+pub(super) fn read_dashboard(token: &str, path: &str) -> Result<Value> {
+    let mut curl = std::process::Command::new("curl");
+    curl.args(["-sS", "--noproxy", "*", "--oauth2-bearer", token])
+        .arg(format!("http://127.0.0.1:8090/api/v1/{path}"));
+    Ok(serde_json::from_str(&crate::workspace::output(&mut curl)?)?)
 }
 
 fn secrets_are_protected(it: &mut Installation) -> Result<()> {
@@ -197,6 +196,8 @@ fn secrets_are_protected(it: &mut Installation) -> Result<()> {
 }
 
 fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
+    it.helm.run(&["uninstall", DASHBOARD])?;
+    it.until("the dashboard to end", |it| it.pods.ready(PODS))?;
     let before = running_workload(it)?;
     let shard = |it: &Installation| {
         it.kubectl.run(&["get", "pod", "bigfleet-shard-0", "-n", NAMESPACE, "-o=jsonpath={.metadata.uid}"])
