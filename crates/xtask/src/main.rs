@@ -17,6 +17,7 @@ mod schema;
 mod semver;
 mod sim;
 mod test;
+mod test_executables;
 mod traces;
 mod workspace;
 

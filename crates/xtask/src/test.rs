@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 
 use crate::workspace::{self, cargo};
-use crate::{guards, licenses};
+use crate::{guards, licenses, test_executables};
 
 /// A step's name and what it does.
 type Step = (&'static str, fn() -> Result<()>);
@@ -25,7 +25,7 @@ const STEPS: &[Step] = &[
             "warnings",
         ]))
     }),
-    ("test", || workspace::run(&mut cargo(["test", "--workspace", "--locked"]))),
+    ("test", test_executables::run),
     ("guards", guards::run),
 ];
 

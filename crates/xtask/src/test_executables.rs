@@ -1,0 +1,127 @@
+//! Runs the workspace's test executables, two at a time.
+//!
+//! `cargo test` runs them one after another. Several of them mostly wait for timers of real processes, so the cores
+//! would be idle for much of the run.
+
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+
+use anyhow::{Context, Result, bail};
+use serde_json::Value;
+
+use crate::workspace::{self, cargo};
+
+/// Each executable already runs one test for each core.
+const CONCURRENT: usize = 2;
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Executable {
+    /// The package's folder, in which cargo would run the executable.
+    folder: PathBuf,
+    /// The target's root source file.
+    name: String,
+    path: PathBuf,
+}
+
+/// Builds and runs everything that `cargo test --workspace` does.
+///
+/// # Errors
+/// The build or a test fails.
+pub(crate) fn run() -> Result<()> {
+    let mut build = cargo(["test", "--workspace", "--locked", "--no-run"]);
+    build.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
+    let built = build.output().context("cannot start cargo")?;
+    if !built.status.success() {
+        bail!("the tests do not compile");
+    }
+    run_all(&executables(&String::from_utf8_lossy(&built.stdout)))?;
+    workspace::run(&mut cargo(["test", "--workspace", "--locked", "--doc"]))
+}
+
+/// The test executables in cargo's JSON messages, ordered by package.
+fn executables(messages: &str) -> Vec<Executable> {
+    let parse = |line: &str| {
+        let message: Value = serde_json::from_str(line).ok()?;
+        let path = message["executable"].as_str().filter(|_| message["profile"]["test"] == true)?;
+        Some(Executable {
+            folder: PathBuf::from(message["manifest_path"].as_str()?).parent()?.to_owned(),
+            name: message["target"]["src_path"].as_str()?.to_owned(),
+            path: path.into(),
+        })
+    };
+    let mut found: Vec<_> = messages.lines().filter_map(parse).collect();
+    found.sort();
+    found
+}
+
+/// Runs all executables, also after a failure, and names those that failed.
+fn run_all(executables: &[Executable]) -> Result<()> {
+    if executables.is_empty() {
+        bail!("cargo reported no test executable");
+    }
+    let queue = Mutex::new(executables.iter());
+    let next = || queue.lock().ok()?.next();
+    let work = || Vec::from_iter(std::iter::from_fn(next).filter_map(|executable| executable.run().err()));
+    let failures: Vec<String> = std::thread::scope(|scope| {
+        let workers = Vec::from_iter((0..CONCURRENT).map(|_| scope.spawn(work)));
+        let results = workers.into_iter().map(|worker| worker.join());
+        results.flat_map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    });
+    if !failures.is_empty() {
+        bail!("{}", failures.join("; "));
+    }
+    Ok(())
+}
+
+impl Executable {
+    /// Prints the output in one piece at the end, so that two executables do not interleave.
+    fn run(&self) -> Result<(), String> {
+        let name = &self.name;
+        println!("-- started {name}");
+        let mut command = Command::new(&self.path);
+        command.current_dir(&self.folder).env("CARGO_MANIFEST_DIR", &self.folder);
+        let output =
+            command.output().map_err(|error| format!("cannot start the tests of {name}: {error}"))?;
+        let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        println!("-- finished {name}{out}{err}");
+        if output.status.success() {
+            Ok(())
+        } else {
+            Err(format!("the tests of {name} failed ({})", output.status))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn executable(name: &str, path: &str) -> Executable {
+        Executable { folder: "/".into(), name: name.to_owned(), path: path.into() }
+    }
+
+    #[test]
+    fn programs_and_libraries_are_not_run_as_tests() {
+        let message = |is_test: bool, path: Option<&str>| {
+            json!({"executable": path, "profile": {"test": is_test}, "manifest_path": "/Cargo.toml",
+                "target": {"src_path": "main.rs"}})
+        };
+        let all = [message(false, Some("program")), message(false, None), message(true, Some("tests"))];
+        let lines = all.map(|message| message.to_string()).join("\n");
+        assert_eq!(executables(&lines), [executable("main.rs", "tests")]);
+    }
+
+    #[test]
+    fn every_failure_is_named_and_no_tests_at_all_is_a_failure() {
+        let all = [("a", "false"), ("b", "true"), ("c", "/no/such/file"), ("d", "false")];
+        let all = all.map(|(name, path)| executable(name, path));
+        let error = run_all(&all).unwrap_err().to_string();
+        let named = ["a", "b", "c", "d"].map(|name| error.contains(&format!("tests of {name}")));
+        assert_eq!(named, [true, false, true, true], "{error}");
+        run_all(&all[1..2]).unwrap();
+        assert!(run_all(&[]).is_err());
+    }
+}
