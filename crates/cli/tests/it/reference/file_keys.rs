@@ -49,6 +49,7 @@ fn taken_keys(code: &str) -> impl Iterator<Item = &str> {
 /// The fields of the structs that derive `Deserialize`.
 fn deserialized_fields(code: &str) -> impl Iterator<Item = &str> {
     let items = code.split("Deserialize)]").skip(1).filter_map(|rest| rest.split("\n}").next());
-    let lines = items.flat_map(str::lines).filter(|line| line.starts_with("    ") && !line.contains("#["));
+    let is_field = |line: &&str| line.starts_with("    ") && !line.trim_start().starts_with(['#', '/']);
+    let lines = items.flat_map(str::lines).filter(is_field);
     lines.filter_map(|line| line.split_once(": ")?.0.split_whitespace().last())
 }
