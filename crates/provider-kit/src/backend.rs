@@ -19,22 +19,25 @@ pub struct Error {
 }
 
 impl Error {
-    /// An error that says `reason`.
+    /// Creates an error with the message `reason`.
     #[must_use]
     pub fn new(reason: impl Into<String>) -> Self {
         Self { reason: reason.into(), untouched: false, unresumable: false }
     }
 
-    /// An error of a Create that made nothing, such as a refused quota: the machine fails as after any other, and the
-    /// next reconciliation that shows it without a host makes it Speculative again.
+    /// Creates the error for a Create that left nothing behind, such as one refused for lack of quota.
+    ///
+    /// The machine fails as usual, but becomes Speculative again at the next reconciliation that shows it without a
+    /// host.
     #[must_use]
     pub fn untouched(reason: impl Into<String>) -> Self {
         Self { untouched: true, ..Self::new(reason) }
     }
 
-    /// The answer of [`Backend::resume`] for work that the back end cannot take up. The kit then goes by
-    /// [`Backend::describe`]: a Create whose host exists and a Delete whose host is gone have succeeded. Otherwise the
-    /// machine fails.
+    /// Creates the error that [`Backend::resume`] returns for an operation that it cannot resume.
+    ///
+    /// The kit then relies on [`Backend::describe`]: a Create whose host exists and a Delete whose host is gone
+    /// have succeeded. Otherwise the machine fails.
     #[must_use]
     pub fn unresumable(kind: Kind) -> Self {
         Self {
@@ -47,31 +50,31 @@ impl Error {
         self.unresumable
     }
 
-    /// The back end has no way to check an interrupted join; `remedy` says how to give it one.
+    /// The back end cannot check an interrupted join. `remedy` explains how to enable that check.
     pub(crate) fn join_unknown(remedy: &str) -> Self {
         Self::new(format!("the back end cannot tell whether the node joined ({remedy})"))
     }
 
-    /// Whether nothing was made.
+    /// Whether the failed operation created nothing.
     #[must_use]
     pub fn is_untouched(&self) -> bool {
         self.untouched
     }
 }
 
-/// A host that was made.
+/// The result of a successful Create.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Created {
-    /// Its name; must not be empty.
+    /// The host's reference. Must not be empty.
     pub host: Host,
-    /// What the hardware has, where it is known better now than when the slot was described.
+    /// The host's actual resources, if they differ from the slot's description.
     pub resources: Option<std::collections::BTreeMap<String, String>>,
-    /// What pods can use of it, likewise.
+    /// The resources that pods can use, if they differ from the slot's description.
     pub allocatable: Option<std::collections::BTreeMap<String, String>>,
 }
 
 impl Created {
-    /// A host as its slot described it.
+    /// Creates a result that keeps the resources of the slot's description.
     #[must_use]
     pub fn host(provider: impl Into<String>, reference: impl Into<String>) -> Self {
         let host = Host { provider: provider.into(), reference: reference.into() };
@@ -92,11 +95,11 @@ impl From<Created> for Outcome {
 pub struct Operation<'a> {
     /// The machine's id.
     pub id: &'a MachineId,
-    /// The machine as it was when the work began, in its transitional state.
+    /// The machine at the start of the operation, in its transitional state.
     pub machine: &'a pb::Machine,
     /// The operation's id.
     pub operation_id: &'a str,
-    /// For a Drain: the time that pods get, in seconds.
+    /// For a Drain: the grace period for pods, in seconds.
     pub grace_seconds: i64,
 }
 
@@ -126,8 +129,10 @@ pub trait Backend: Send + Sync + 'static {
     /// Creates the host of a Speculative machine.
     async fn create(&self, operation: Operation<'_>) -> Result<Created, Error>;
 
-    /// Makes a host join `operation.machine.cluster` by means of `blob`, a secret: never log or store it, and pass
-    /// it on through standard input or a file that only its reader may read.
+    /// Joins a host to `operation.machine.cluster` using `blob`.
+    ///
+    /// The blob is a secret: never log or store it. Pass it on through standard input or a file that only its
+    /// consumer can read.
     async fn configure(&self, operation: Operation<'_>, blob: &Blob) -> Result<(), Error>;
 
     /// Removes a host from its cluster and erases the cluster's credentials from it.
@@ -147,8 +152,8 @@ pub trait Backend: Send + Sync + 'static {
         )))
     }
 
-    /// Whether a host for the slot `machine` can be had now; where not, Create is answered with
-    /// `RESOURCE_EXHAUSTED` and nothing changes. Must not block.
+    /// Checks that a host is available for the slot `machine`. If not, Create returns `RESOURCE_EXHAUSTED` and
+    /// nothing changes. Must not block.
     ///
     /// # Errors
     /// The reason, which is sent to the caller.
@@ -164,8 +169,9 @@ pub trait Backend: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Finishes a Create, Drain or Delete that a restart of the provider interrupted. Must find out by the operation
-    /// id how far the work came. The default is [`Error::unresumable`].
+    /// Finishes a Create, Drain or Delete that a restart of the provider interrupted.
+    ///
+    /// Use the operation id to find out how far the operation got. The default returns [`Error::unresumable`].
     async fn resume(&self, work: &Work) -> Result<Outcome, Error> {
         Err(Error::unresumable(work.kind))
     }
@@ -185,21 +191,25 @@ pub trait Backend: Send + Sync + 'static {
         true
     }
 
-    /// Whether [`Backend::resume`], or for Configure [`Backend::resume_configure`], can finish work of this kind. A
-    /// planned stop waits for all other work, and always for [`Backend::configure`] to return. Default false.
+    /// Whether [`Backend::resume`], or for Configure [`Backend::resume_configure`], can finish operations of this
+    /// kind.
+    ///
+    /// A graceful stop waits for all other operations, and always for [`Backend::configure`] to return. Default
+    /// false.
     fn can_resume(&self, kind: Kind) -> bool {
         let _ = kind;
         false
     }
 
-    /// Whether [`Backend::describe`] knows which machines have a host now: where it does, a machine whose host it no
-    /// longer shows has failed. By default the same as [`Backend::is_authoritative`].
+    /// Whether [`Backend::describe`] reliably reports which machines have a host.
+    ///
+    /// If so, a machine whose host is no longer reported fails. Defaults to [`Backend::is_authoritative`].
     fn knows_hosts(&self) -> bool {
         self.is_authoritative()
     }
 
-    /// Whether a machine that [`Backend::describe`] leaves out is gone. True for everything that asks a real
-    /// substrate.
+    /// Whether a machine that [`Backend::describe`] omits no longer exists. True for every back end that queries
+    /// real infrastructure.
     fn is_authoritative(&self) -> bool {
         true
     }

@@ -1,4 +1,4 @@
-//! Machines that somebody owns: an inventory in YAML, and local programs that switch them on and make them join.
+//! A back end for owned hardware: a YAML inventory, and local programs (hooks) that power hosts on and join them.
 //!
 //! | Call | Hook | Standard input |
 //! |---|---|---|
@@ -7,12 +7,15 @@
 //! | Drain | `release` | |
 //! | Delete | `power_off`; without one Delete is `UNIMPLEMENTED` | |
 //!
-//! A hook learns its machine through `BIGFLEET_OPERATION` (the hook's name), `BIGFLEET_OPERATION_ID` (the same when it
-//! runs again), `BIGFLEET_MACHINE_ID`, `BIGFLEET_ADDRESS`, `BIGFLEET_INSTANCE_TYPE`, `BIGFLEET_ZONE`,
-//! `BIGFLEET_CLUSTER`, and `release` also `BIGFLEET_GRACE_SECONDS`. It ends with status 0 when the work is done; any
-//! other status fails the machine, with the hook's last line on standard error as the reason. At its time limit it is
-//! killed with its whole process group. After a restart of the provider an interrupted hook runs again, all but
-//! `boot`, whose blob is gone: a planned stop waits for it, and after a crash `ready` decides whether the host joined.
+//! A hook's environment contains `BIGFLEET_OPERATION` (the hook's name), `BIGFLEET_OPERATION_ID` (unchanged on a
+//! rerun), `BIGFLEET_MACHINE_ID`, `BIGFLEET_ADDRESS`, `BIGFLEET_INSTANCE_TYPE`, `BIGFLEET_ZONE` and
+//! `BIGFLEET_CLUSTER`. `release` also gets `BIGFLEET_GRACE_SECONDS`.
+//!
+//! A hook exits with status 0 when it has finished. Any other status fails the machine, with the last line of
+//! standard error as the reason. On timeout, the hook's whole process group is killed.
+//!
+//! After a restart of the provider, interrupted hooks run again. The exception is `boot`, whose blob is not stored:
+//! a graceful stop waits for it, and after a crash `ready` decides whether the host joined.
 
 mod inventory;
 
@@ -35,25 +38,26 @@ use inventory::Hook;
 
 pub use inventory::{Broken, Inventory};
 
-/// The provider's name in hosts, where the inventory does not give one.
+/// The provider name in host references, unless the inventory sets one.
 pub const PROVIDER: &str = "baremetal";
 
-/// The back end.
+/// A back end that manages the machines of an inventory file.
 #[derive(Debug)]
 pub struct BareMetal {
     path: PathBuf,
     label: Option<String>,
     known: Mutex<Arc<Inventory>>,
-    /// The warnings of the last reading, so that each is logged once.
+    /// The warnings from the last read of the inventory, kept so that each is logged once.
     warnings: Mutex<Vec<String>>,
 }
 
 impl BareMetal {
-    /// The machines of an inventory. The file is read again at every reconciliation, so machines can be added and
-    /// removed. `label` overrides the provider name that the inventory gives its hosts.
+    /// Opens the inventory at `path`. `label` overrides the inventory's provider name.
+    ///
+    /// The file is read again at every reconciliation, so machines can be added and removed.
     ///
     /// # Errors
-    /// When the file cannot be read or breaks a rule; the text names file, line and field.
+    /// The file cannot be read or is invalid. The message names the file, line and field.
     pub fn open(path: impl Into<PathBuf>, label: Option<String>) -> Result<Self, Broken> {
         let path = path.into();
         let inventory = Inventory::read(&path)?;
@@ -87,7 +91,7 @@ impl BareMetal {
         Created::host(self.label(&inventory), address.unwrap_or(id.as_str()))
     }
 
-    /// Runs a hook; one that is not there has nothing to do.
+    /// Runs a hook. Succeeds at once if the inventory does not define it.
     async fn run(
         &self,
         name: &'static str,
@@ -182,7 +186,7 @@ impl Backend for BareMetal {
         kind != Kind::Configure || self.known().ready().is_some()
     }
 
-    /// An inventory says which machines there are, but not which of them are switched on.
+    /// An inventory lists the machines, but does not track which of them are powered on.
     fn knows_hosts(&self) -> bool {
         false
     }

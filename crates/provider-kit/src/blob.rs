@@ -5,18 +5,18 @@ use std::fmt;
 use bytes::Bytes;
 use zeroize::Zeroize;
 
-/// What a host needs to join a cluster. Printed without its content, wiped when dropped, never stored.
+/// The data that a host needs to join a cluster. It is hidden in `Debug` output, zeroed on drop and never stored.
 #[derive(Clone, Default)]
 pub struct Blob(Vec<u8>);
 
 impl Blob {
-    /// Takes the bytes; without a copy where nobody else holds them.
+    /// Takes ownership of `bytes`. Copies them only if they are shared.
     #[must_use]
     pub fn new(bytes: impl Into<Bytes>) -> Self {
         Self(bytes.into().into())
     }
 
-    /// The secret itself.
+    /// Returns the secret bytes.
     #[must_use]
     pub fn expose(&self) -> &[u8] {
         &self.0

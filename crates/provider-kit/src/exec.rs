@@ -1,9 +1,9 @@
 //! A back end that runs an external program: one JSON request on its standard input, one JSON response on its standard
 //! output.
 //!
-//! Each piece of work runs the program in a new process, up to [`CONCURRENT`] at one time for each operation, killed with its whole
-//! process group when the work is given up. What it prints on standard error is for people: its last line becomes the
-//! reason when it ends with a status other than 0. [`protocol`] has every field; [`schema`] is the same as JSON Schema.
+//! Each operation starts a new process, with up to [`CONCURRENT`] of each kind at a time. Cancelling an operation
+//! kills its whole process group. Standard error is free-form: if the exit status is not 0, its last line becomes
+//! the failure reason. [`protocol`] documents every field, and [`schema`] returns the same as JSON Schema.
 
 pub mod protocol;
 
@@ -24,22 +24,24 @@ use crate::program::{Program, Run, environment};
 use crate::table::{Outcome, Work};
 use protocol::{Answer, Described, Machine, Request, Task};
 
-/// Programs that run at one time for each operation; further work waits, within its timeout. The limit is per
-/// operation so that drains with a grace of hours cannot starve joins.
+/// The maximum number of concurrent processes for each kind of operation.
+///
+/// Further operations wait, within their timeout. The limit is per kind so that drains with a grace period of hours
+/// cannot starve joins.
 pub const CONCURRENT: usize = 32;
-/// Longest answer, in bytes.
+/// The maximum size of a response, in bytes.
 const ANSWER: usize = 64 * 1024 * 1024;
-/// The provider's name in hosts, where the program does not give one.
+/// The provider name in host references, unless the program sets one.
 pub const PROVIDER: &str = "exec";
 const WHAT: &str = "back end";
 
-/// The JSON Schema of requests and answers.
+/// Returns the JSON Schema of requests and responses.
 #[must_use]
 pub fn schema() -> serde_json::Value {
     schemars::schema_for!(protocol::Protocol).to_value()
 }
 
-/// What the program's latest description said beside its machines.
+/// The capabilities from the program's latest `describe` response.
 #[derive(Debug, Clone, Copy, Default)]
 struct Capabilities {
     can_delete: bool,
@@ -47,7 +49,7 @@ struct Capabilities {
     resumes: bool,
 }
 
-/// The back end.
+/// A back end that delegates every operation to an external program.
 #[derive(Debug)]
 pub struct Exec {
     program: Program,
@@ -55,13 +57,15 @@ pub struct Exec {
     seed_count: u64,
     fake: bool,
     capabilities: Mutex<Capabilities>,
-    /// By [`Task`].
+    /// Concurrency limits, indexed by [`Task`].
     slots: [Semaphore; 6],
 }
 
 impl Exec {
-    /// A back end behind `program`. `label` is what hosts call their provider, if the program is not to say; `seed_count`
-    /// and `fake` are passed on for programs that can pretend.
+    /// Creates a back end that runs `program`.
+    ///
+    /// `label` is the provider name for hosts that the program returns without one. `seed_count` and `fake` are
+    /// passed on for programs that can simulate machines.
     #[must_use]
     pub fn new(program: Program, label: Option<String>, seed_count: u64, fake: bool) -> Self {
         Self {
@@ -100,7 +104,7 @@ impl Exec {
             .map_err(|error| Error::new(error.to_string()))?;
         let run = Run { what: WHAT, environment, input: Some(&input), output: ANSWER };
         let ended = self.program.run(run).await?;
-        // An answer that says why counts more than a status that does not.
+        // An error in the response is more informative than the exit status, so it takes precedence.
         if let Ok(Answer { error: Some(reason), untouched, .. }) = serde_json::from_slice(&ended.output) {
             return Err(if untouched { Error::untouched(reason) } else { Error::new(reason) });
         }

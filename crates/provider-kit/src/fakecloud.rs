@@ -1,8 +1,8 @@
 //! A simulated cloud with machines of all four capacity types, latencies, stock-outs and fault injection. It is the kit
 //! with a simulated back end, so it follows the whole provider contract.
 //!
-//! [`Options`] is what the flags of `bigfleet provider fakecloud` map to, and what a `--archetypes` file holds a part
-//! of ([`Class`]):
+//! The flags of `bigfleet provider fakecloud` map to [`Options`] as follows. An `--archetypes` file holds a list of
+//! [`Class`] values.
 //!
 //! | Flag | Field |
 //! |---|---|
@@ -63,17 +63,17 @@ pub use control::Control;
 pub use knobs::{Corruption, ListFault};
 pub use options::{Dwell, InvalidOptions, Latencies, Latency, Market, Options, Shed, StockOuts};
 
-/// What happens on a pretended host when it joins or leaves a cluster. The future is dropped at the timeout.
+/// Callbacks for a simulated host that joins or leaves a cluster. Their futures are dropped on timeout.
 #[async_trait]
 pub trait NodeHook: Send + Sync + 'static {
-    /// The host joins `operation.machine.cluster`; returns when its node is Ready there.
+    /// Joins the host to `operation.machine.cluster` and returns when its node is Ready.
     async fn configure(&self, operation: Operation<'_>, blob: &Blob) -> Result<(), Error>;
 
-    /// The host leaves its cluster; returns when its node is gone.
+    /// Removes the host from its cluster and returns when its node is gone.
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error>;
 }
 
-/// A fake cloud that does not serve yet.
+/// A builder for a fake cloud.
 pub struct FakeCloud {
     options: Options,
     kit: server::Options,
@@ -94,10 +94,10 @@ impl std::fmt::Debug for FakeCloud {
 }
 
 impl FakeCloud {
-    /// A fake cloud with nothing durable, no hook beside the boot command of the options, and the kit's defaults.
+    /// Creates a fake cloud with in-memory state and no hook other than the boot command in `options`.
     ///
     /// # Errors
-    /// When the options contradict themselves; the text names the field.
+    /// The options are invalid. The message names the field.
     pub fn new(options: Options) -> Result<Self, InvalidOptions> {
         options.validate()?;
         let kit = server::Options {
@@ -117,7 +117,7 @@ impl FakeCloud {
         })
     }
 
-    /// Calls `hook` when hosts join and leave, before the boot command if there is one too.
+    /// Calls `hook` when a host joins or leaves, before any boot command.
     #[must_use]
     pub fn hook(mut self, hook: Arc<dyn NodeHook>) -> Self {
         self.hook = Some(hook);
@@ -139,22 +139,24 @@ impl FakeCloud {
         self
     }
 
-    /// Records in `folder`, which must hold nothing else, which hosts have received their blob. Without a hook or a
-    /// command, an interrupted join then resumes only if its host had; by default every such join resumes.
+    /// Records in `folder` which hosts have received their blob. The folder must hold nothing else.
+    ///
+    /// Without a hook or a command, an interrupted join then resumes only if its host received the blob. By default
+    /// every such join resumes.
     #[must_use]
     pub fn receipts(mut self, folder: impl Into<PathBuf>) -> Self {
         self.receipts = Some(receipts::Receipts(folder.into()));
         self
     }
 
-    /// Keeps its state in `store`.
+    /// Keeps the provider's state in `store`.
     #[must_use]
     pub fn store(mut self, store: impl Store) -> Self {
         self.store = Box::new(store);
         self
     }
 
-    /// Changes the kit's own options: timeouts, the metrics listener.
+    /// Changes the kit's server options, such as timeouts and the metrics listener.
     #[must_use]
     pub fn kit(mut self, change: impl FnOnce(&mut server::Options)) -> Self {
         change(&mut self.kit);
@@ -185,7 +187,7 @@ impl FakeCloud {
     }
 }
 
-/// A fake cloud that serves.
+/// A running fake cloud.
 #[derive(Debug)]
 pub struct Handle {
     kit: server::Handle,
@@ -193,31 +195,31 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// Where it is bound, with its true port.
+    /// The bound address, with the actual port.
     #[must_use]
     pub fn local_addr(&self) -> SocketAddr {
         self.kit.local_addr()
     }
 
-    /// Where a client on this machine reaches it.
+    /// The address that a local client connects to.
     #[must_use]
     pub fn dial_addr(&self) -> SocketAddr {
         self.kit.dial_addr()
     }
 
-    /// Inspects the cloud and injects faults.
+    /// Returns the handle that inspects the cloud and injects faults.
     #[must_use]
     pub fn control(&self) -> &Control {
         &self.control
     }
 
-    /// What an admin listener shows.
+    /// The metrics, readiness and build information for an admin listener.
     #[must_use]
     pub fn pages(&self) -> &bigfleet_net::admin::Pages {
         self.kit.pages()
     }
 
-    /// The kit's handle: admin listener, waiting for a failure.
+    /// The kit's handle, which exposes the admin listener and server failures.
     pub fn kit(&mut self) -> &mut server::Handle {
         &mut self.kit
     }
@@ -228,10 +230,10 @@ impl Handle {
         self.kit
     }
 
-    /// Stops it; see [`server::Handle::shutdown`].
+    /// Stops the cloud; see [`server::Handle::shutdown`].
     ///
     /// # Errors
-    /// When the server had failed by itself.
+    /// The server had already failed.
     pub async fn shutdown(self) -> Result<(), server::Failed> {
         self.kit.shutdown().await
     }

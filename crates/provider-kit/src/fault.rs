@@ -26,12 +26,12 @@ use crate::table::{Outcome, Work};
 
 /// The label of slots whose Create fails, and its value.
 pub const CREATE_FAULT: (&str, &str) = ("conformance.fault/create", "error");
-/// Slots with that label.
+/// The number of slots with that label.
 const FAULTY_SLOTS: u64 = 8;
-/// How long after the timeout a late success comes.
+/// How long after the timeout a `fault-slow-ok` Configure succeeds.
 const LATE: Duration = Duration::from_secs(1);
 
-/// The back end.
+/// A back end whose operations fail on request.
 #[derive(Debug)]
 pub struct Fault {
     sound: Pretend,
@@ -39,8 +39,10 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// `count` sound slots `slot-N` beside eight `faulty-N`. `provider` names it in hosts, and `timeout` is the timeout
-    /// that its kit runs with: what comes late must come later.
+    /// Creates `count` healthy `slot-N` slots and eight `faulty-N` slots.
+    ///
+    /// `provider` is the name in host references. `timeout` must be the kit's transition timeout, so that a late
+    /// success arrives after it.
     #[must_use]
     pub fn new(provider: impl Into<String>, count: u64, timeout: Duration) -> Self {
         let mut slots = seeds::quarters("slot", count);

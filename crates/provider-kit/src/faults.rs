@@ -8,7 +8,7 @@ use tonic::Status;
 
 use crate::kind::Kind;
 
-/// One of the six calls.
+/// A `CapacityProvider` gRPC method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Method {
     /// Create.
@@ -55,38 +55,38 @@ impl From<Kind> for Method {
     }
 }
 
-/// Points at which a call may go wrong on its way in or out. The default of each does nothing.
+/// Fault-injection points before and after a call. By default, none of them injects a fault.
 #[async_trait]
 pub trait Faults: Send + Sync + 'static {
-    /// Before the request is looked at. May wait, for ever if it likes; an error is the answer, and the request has
-    /// no effect. `machine` is empty for List.
+    /// Runs before the request is processed, and may wait indefinitely. An error becomes the response, and the
+    /// request has no effect. `machine` is empty for List.
     async fn before(&self, method: Method, machine: &str) -> Result<(), Status> {
         let _ = (method, machine);
         Ok(())
     }
 
-    /// After the request had its effect. An error is sent in place of the answer.
+    /// Runs after the request has taken effect. An error replaces the response.
     async fn after(&self, method: Method, machine: &str) -> Result<(), Status> {
         let _ = (method, machine);
         Ok(())
     }
 
-    /// Whether answers are changed now; while they are not, lists are sent as they are stored.
+    /// Whether responses are currently modified. If not, List sends the stored encoding without decoding it.
     fn alters(&self) -> bool {
         true
     }
 
-    /// Changes a machine on its way into any answer.
+    /// Modifies a machine in any response.
     fn machine(&self, machine: &mut pb::Machine) {
         let _ = machine;
     }
 
-    /// The machines that List shows in place of the present ones, without cursors; `None` for the present ones.
+    /// Returns an older snapshot for List to serve, without cursors, or `None` to serve the current state.
     fn past(&self) -> Option<Arc<Vec<Arc<pb::Machine>>>> {
         None
     }
 
-    /// Changes a List answer, its machines already changed one by one.
+    /// Modifies a List response, after `machine` has been applied to each of its machines.
     fn list(&self, list: pb::MachineList) -> pb::MachineList {
         list
     }

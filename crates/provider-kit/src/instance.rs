@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bigfleet_types::{CapacityType, IdError, MachineId, Quantity};
 
-/// A host behind a machine. Both texts may not be empty at once.
+/// The host of a machine. At least one of the two fields must be non-empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Host {
     /// The provider's name.
@@ -13,36 +13,36 @@ pub struct Host {
     pub reference: String,
 }
 
-/// One machine or quota slot, as [`crate::Backend::describe`] reports it. With a host it is Idle, without one it is
-/// Speculative; what happened to it since is the kit's to remember.
+/// One machine or quota slot, as [`crate::Backend::describe`] reports it. It starts Idle with a host and
+/// Speculative without one. The kit tracks later state changes.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Instance {
     /// The machine's id, for the life of the slot.
     pub id: String,
     /// The host, if one exists.
     pub host: Option<Host>,
-    /// The type; never empty.
+    /// The instance type; never empty.
     pub instance_type: String,
     /// The zone; may be empty unless [`crate::Options::require_zone`].
     pub zone: String,
-    /// How it is paid for; never `Unspecified`.
+    /// The capacity type; never `Unspecified`.
     pub capacity_type: CapacityType,
-    /// Dollars an hour, not negative.
+    /// The price in dollars per hour; not negative.
     pub price_per_hour: f64,
-    /// Chance of an interruption within an hour, 0 to 1; above 0 for spot.
+    /// The probability of an interruption within an hour, 0 to 1; above 0 for spot.
     pub interruption_probability: f64,
-    /// What the hardware has: resource name to Kubernetes quantity.
+    /// The hardware's resources, from resource name to Kubernetes quantity.
     pub resources: BTreeMap<String, String>,
-    /// What pods can use of it; empty means all of `resources`.
+    /// The resources that pods can use; empty means all of `resources`.
     pub allocatable: BTreeMap<String, String>,
     /// Labels.
     pub labels: BTreeMap<String, String>,
 }
 
-/// Why an instance is refused. The text names the field.
+/// Why an instance is invalid. The message names the field.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum Invalid {
-    /// The id cannot be one.
+    /// The id is invalid.
     #[error("id {id:?} {source}")]
     Id {
         /// The id as given.
@@ -67,10 +67,10 @@ pub enum Invalid {
         field: &'static str,
         /// Its value.
         value: f64,
-        /// What would be right.
+        /// The valid range.
         range: &'static str,
     },
-    /// A quantity cannot be read.
+    /// A quantity is malformed or negative.
     #[error("{id}: {field}[{name:?}] is {value:?}, not a quantity of at least 0")]
     Quantity {
         /// The machine.
@@ -91,7 +91,7 @@ pub enum Invalid {
 }
 
 impl Invalid {
-    /// The field whose rule is broken.
+    /// The name of the invalid field.
     #[must_use]
     pub fn field(&self) -> &'static str {
         match self {
@@ -102,10 +102,10 @@ impl Invalid {
 }
 
 impl Instance {
-    /// Checks every rule; gives the parsed id.
+    /// Validates every field and returns the parsed id.
     ///
     /// # Errors
-    /// The first rule that is broken.
+    /// The first invalid field.
     pub fn validate(&self, require_zone: bool) -> Result<MachineId, Invalid> {
         let id = MachineId::parse(&self.id).map_err(|source| Invalid::Id { id: self.id.clone(), source })?;
         let empty = |field| Err(Invalid::Empty { id: self.id.clone(), field });

@@ -4,12 +4,11 @@ use std::fmt;
 
 use bigfleet_types::MachineState;
 
-/// An operation that a shard asks for. Create and Drain both lead to Idle: the kind, not the target, tells them
-/// apart.
+/// An operation that a shard requests. Create and Drain both end in Idle, so the target state does not identify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Kind {
-    /// Speculative to Idle: a host is made.
+    /// Speculative to Idle: a host is created.
     Create = 0,
     /// Idle to Configured: the host joins a cluster.
     Configure = 1,
@@ -54,19 +53,19 @@ impl Kind {
         }
     }
 
-    /// The operation that a machine in `state` is undergoing; `None` in states at rest.
+    /// Returns the operation in progress in `state`, or `None` if the state is not transitional.
     #[must_use]
     pub fn under_way(state: MachineState) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.transitional() == state)
     }
 
-    /// The kind of a number, as stores write it.
+    /// Returns the kind for its stored number.
     #[must_use]
     pub fn from_number(number: u32) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| u32::from(kind.number()) == number)
     }
 
-    /// The number that stores write, 0..=3.
+    /// The number that represents the kind in the store, 0 to 3.
     #[must_use]
     pub fn number(self) -> u8 {
         self as u8

@@ -2,10 +2,10 @@
 
 use bigfleet_types::IdError;
 
-/// What is wrong with a request. The text begins with the field.
+/// Why a request is invalid. The message begins with the field name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// The machine id cannot be one.
+    /// The machine id is invalid.
     #[error("{field} {source}")]
     Id {
         /// The field.
@@ -13,14 +13,14 @@ pub enum Malformed {
         /// What is wrong.
         source: IdError,
     },
-    /// A text that must be there is not, or is too long.
+    /// A field is empty or too long.
     #[error("{field} has {len} bytes, must have {range}")]
     Length {
         /// The field.
         field: &'static str,
-        /// Its length.
+        /// Its length in bytes.
         len: usize,
-        /// What would be right.
+        /// The valid range.
         range: &'static str,
     },
     /// A number is below zero.
@@ -31,7 +31,7 @@ pub enum Malformed {
         /// Its value.
         value: i64,
     },
-    /// A state that is none.
+    /// A value is not a machine state.
     #[error("states[{index}] is {value}, which is not a valid machine state")]
     State {
         /// The position in the list.
@@ -41,10 +41,10 @@ pub enum Malformed {
     },
 }
 
-/// Checks a token that there is no mark to compare with: the first one of a shard for a machine.
+/// Validates a shard's first fencing token for a machine, for which no mark exists yet.
 ///
 /// # Errors
-/// A negative number.
+/// The epoch or the sequence number is negative.
 pub(crate) fn first_token(epoch: i64, sequence: i64) -> Result<(), Malformed> {
     not_negative("shard_epoch", epoch)?;
     not_negative("sequence_number", sequence)

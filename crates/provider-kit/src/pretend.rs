@@ -10,7 +10,7 @@ use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::table::{Outcome, Work};
 
-/// Machines whose every call succeeds at once.
+/// A back end whose operations all succeed at once.
 #[derive(Debug, Clone)]
 pub struct Pretend {
     provider: String,
@@ -19,13 +19,13 @@ pub struct Pretend {
 }
 
 impl Pretend {
-    /// Pretends to have `machines`. `provider` names it in hosts; `can_delete` says whether hosts can be deleted.
+    /// Simulates `machines`. `provider` is the name in host references, and `can_delete` enables Delete.
     #[must_use]
     pub fn new(provider: impl Into<String>, machines: Vec<Instance>, can_delete: bool) -> Self {
         Self { provider: provider.into(), machines, can_delete }
     }
 
-    /// The host that a machine gets.
+    /// Returns the simulated host of machine `id`.
     #[must_use]
     pub fn host(&self, id: &MachineId) -> Created {
         Created::host(self.provider.clone(), format!("host-{id}"))
@@ -75,7 +75,7 @@ impl Backend for Pretend {
         true
     }
 
-    /// Its hosts are as lasting as the kit's own memory of them.
+    /// Hosts that Create simulates are recorded only in the kit's table, so `describe` does not report them.
     fn is_authoritative(&self) -> bool {
         false
     }

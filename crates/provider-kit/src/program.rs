@@ -1,7 +1,8 @@
 //! Runs local programs for a back end: boot commands, inventory hooks and exec back ends.
 //!
-//! Each runs in a process group of its own, which is killed as a whole when the work is given up: at the timeout, when
-//! the machine failed otherwise, or when the provider stops. A program that ends by itself may leave processes behind.
+//! Each runs in its own process group. The whole group is killed when the operation is cancelled: on timeout, when
+//! the machine fails for another reason, or when the provider stops. A program that exits normally may leave child
+//! processes running.
 
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
@@ -31,15 +32,16 @@ pub struct Program {
 }
 
 impl Program {
-    /// A command line as people type it: words end at blanks, quotes and backslashes keep blanks in a word, as in a
-    /// shell. Nothing else of a shell is done: no variables, no patterns, no pipes. `None` when there is nothing in it.
+    /// Splits a command line into words, with shell rules for quotes and backslashes.
+    ///
+    /// Variables, globs and pipes are not interpreted. Returns `None` if the line names no program.
     ///
     /// # Errors
-    /// A quote that is not closed, or a backslash with nothing after it.
+    /// A quote is not closed, or the line ends with a backslash.
     pub fn split(line: &str) -> Result<Option<Self>, Unbalanced> {
         match shlex::split(line) {
             Some(words) => Ok(Self::of(words)),
-            // What is before the place where it goes wrong is a whole command line, nothing longer is.
+            // The longest prefix that parses ends just before the unterminated character.
             None => {
                 let starts = line.char_indices().rev();
                 let mut whole = starts.filter(|(at, _)| shlex::split(&line[..*at]).is_some());
@@ -49,7 +51,8 @@ impl Program {
         }
     }
 
-    /// A program followed by its arguments; `None` without a program.
+    /// Uses the first word as the program and the rest as arguments. Returns `None` if the first is missing or
+    /// empty.
     pub fn of(words: impl IntoIterator<Item = String>) -> Option<Self> {
         let mut words = words.into_iter();
         let program = words.next().filter(|program| !program.is_empty())?.into();
@@ -57,43 +60,43 @@ impl Program {
     }
 }
 
-/// A command line that ends in the middle of a word.
+/// A command line has an unclosed quote or a trailing backslash.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the {found} at character {position} is unterminated; close it, or escape it with a backslash")]
 pub struct Unbalanced {
-    /// Which character it is, from 1.
+    /// The position of the character, starting at 1.
     pub position: usize,
     /// A quote, or a backslash that ends the line.
     pub found: char,
 }
 
-/// What one run is given.
+/// The inputs of one program run.
 #[derive(Debug, Clone)]
 pub(crate) struct Run<'a> {
-    /// What the program is, for error texts: `boot command`, say.
+    /// The program's role in error messages, such as `boot command`.
     pub(crate) what: &'a str,
-    /// Its environment beside ours.
+    /// Variables added to the inherited environment.
     pub(crate) environment: Vec<(&'static str, String)>,
-    /// Its standard input; `None` for an empty one.
+    /// The standard input; `None` for empty input.
     pub(crate) input: Option<&'a [u8]>,
-    /// Bytes of standard output that are wanted at most; 0 leaves it unread.
+    /// The maximum size of standard output, in bytes; 0 discards it.
     pub(crate) output: usize,
 }
 
-/// How a run ended.
+/// The exit status and output of a finished program.
 #[derive(Debug)]
 pub(crate) struct Ended {
     status: ExitStatus,
-    /// Its standard output.
+    /// The standard output.
     pub(crate) output: Vec<u8>,
     stderr_tail: Vec<u8>,
 }
 
 impl Ended {
-    /// Whether it ended with status 0.
+    /// Checks that the program exited with status 0.
     ///
     /// # Errors
-    /// When not; with its last line on standard error as the reason.
+    /// It did not. The message includes the last line of standard error.
     pub(crate) fn check(&self, what: &str, name: &str) -> Result<(), Error> {
         if self.status.success() {
             return Ok(());
@@ -107,7 +110,7 @@ impl Ended {
     }
 }
 
-/// What every program learns about its machine through its environment.
+/// Returns the environment variables that describe the operation and its machine.
 pub(crate) fn environment(name: &str, operation: &Operation<'_>) -> Vec<(&'static str, String)> {
     let machine = operation.machine;
     vec![
@@ -121,7 +124,7 @@ pub(crate) fn environment(name: &str, operation: &Operation<'_>) -> Vec<(&'stati
 }
 
 impl Program {
-    /// Runs it to its end. Dropping the future kills it with its process group.
+    /// Runs the program to completion. Dropping the future kills its process group.
     pub(crate) async fn run(&self, run: Run<'_>) -> Result<Ended, Error> {
         let (what, shown) = (run.what, self.program.display());
         let pipe = |wanted: bool| if wanted { Stdio::piped() } else { Stdio::null() };
@@ -139,7 +142,7 @@ impl Program {
         let stdin = group.child.stdin.take();
         let feed = async {
             if let (Some(mut stdin), Some(input)) = (stdin, run.input) {
-                // A program may exit without reading; its exit code tells what that means.
+                // A program may exit without reading its input. The exit status decides the result.
                 let _ = stdin.write_all(input).await;
             }
         };
@@ -160,7 +163,7 @@ impl Program {
                 }
             };
             if listening {
-                // What the program started may hold the pipes for ever.
+                // Child processes may hold the pipes open indefinitely.
                 let _ = tokio::time::timeout(OUTPUT_GRACE, listen).await;
             }
             status
@@ -174,11 +177,11 @@ impl Program {
     }
 }
 
-/// Reads to the end, keeping the first bytes and one more than are wanted.
+/// Reads to the end and keeps the first `wanted + 1` bytes, so that the caller can detect excess output.
 async fn keep_head(from: Option<impl AsyncRead + Unpin>, head: &mut Vec<u8>, wanted: usize) {
     let Some(mut from) = from else { return };
     let mut buffer = vec![0; 64 * 1024];
-    // An error ends the output as an end does; the exit code decides in any case.
+    // A read error is treated as end of output. The exit status decides the result.
     while let Ok(read @ 1..) = from.read(&mut buffer).await {
         let room = wanted.saturating_add(1).saturating_sub(head.len());
         head.extend_from_slice(&buffer[..read.min(room)]);
@@ -198,7 +201,7 @@ async fn keep_tail(from: Option<impl AsyncRead + Unpin>, tail: &mut Vec<u8>) {
     }
 }
 
-/// A program with its process group, killed when dropped before its end.
+/// A running program. Dropping it before the program exits kills its process group.
 struct Group {
     child: Child,
     leader: Option<Pid>,
@@ -214,7 +217,7 @@ impl Group {
 
 impl Drop for Group {
     fn drop(&mut self) {
-        // While the leader is not reaped its id cannot belong to another group.
+        // The group id cannot be reused until the leader has been reaped.
         if !self.ended
             && let Some(leader) = self.leader
             && let Err(error) = kill_process_group(leader, Signal::KILL)
@@ -251,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn an_open_quote_is_named_with_its_place() {
+    fn an_unclosed_quote_is_reported_with_its_position() {
         for (line, position, found) in [
             ("run 'two words", 5, '\''),
             ("run \"a b\" it's", 13, '\''),

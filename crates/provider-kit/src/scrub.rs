@@ -2,14 +2,14 @@
 
 use crate::blob::Blob;
 
-/// Longest `last_error`, in bytes.
+/// The maximum length of `last_error`, in bytes.
 pub const MAX_ERROR_BYTES: usize = 4096;
-/// Shortest piece of a blob that counts as one: shorter lines are words like `EOF`.
+/// The shortest blob line that is redacted, in bytes. Shorter lines are common words such as `EOF`.
 const PIECE: usize = 8;
 const HIDDEN: &str = "[hidden]";
 const CUT: &str = " [cut]";
 
-/// `text` without join tokens (`abcdef.0123456789abcdef`), PEM blocks and lines of `blob`, at most 4 KiB long.
+/// Redacts join tokens (`abcdef.0123456789abcdef`), PEM blocks and lines of `blob`, and truncates `text` to 4 KiB.
 #[must_use]
 pub fn scrub(text: &str, blob: Option<&Blob>) -> String {
     let mut out = hide_pem(text);
@@ -28,7 +28,7 @@ pub fn scrub(text: &str, blob: Option<&Blob>) -> String {
     out
 }
 
-/// Hides every line of the blob, as it stands and without the blanks around it.
+/// Redacts every line of the blob, ignoring the whitespace around it.
 fn hide_pieces(mut text: String, blob: &[u8]) -> String {
     for line in blob.split(|b| *b == b'\n') {
         if let Ok(line) = std::str::from_utf8(line)
@@ -49,7 +49,7 @@ fn hide_pem(text: &str) -> String {
     while let Some(start) = rest.find("-----BEGIN ") {
         out.push_str(&rest[..start]);
         out.push_str(HIDDEN);
-        // Without an end the rest of the text is the block.
+        // Without an END marker, the rest of the text is treated as part of the block.
         let Some(end) = rest[start..].find("-----END ").map(|at| start + at + "-----END ".len()) else {
             return out;
         };
@@ -59,7 +59,7 @@ fn hide_pem(text: &str) -> String {
     out
 }
 
-/// Hides what has the shape of a cluster join token: six, a dot, sixteen, of lower-case letters and digits.
+/// Redacts anything in the format of a cluster join token: `[a-z0-9]{6}\.[a-z0-9]{16}`.
 fn hide_tokens(text: &str) -> String {
     const LONG: usize = 6 + 1 + 16;
     let bytes = text.as_bytes();

@@ -6,25 +6,28 @@ use bigfleet_types::CapacityType;
 
 use crate::instance::Instance;
 
-/// Type, how it is paid for, price in dollars an hour, chance of an interruption within an hour.
+/// Instance type, capacity type, price in dollars per hour, and hourly interruption probability.
 const KINDS: [(&str, CapacityType, f64, f64); 2] =
     [("m6i.large", CapacityType::OnDemand, 0.096, 0.01), ("c7g.xlarge", CapacityType::Spot, 0.058, 0.12)];
 const ZONES: [&str; 2] = ["zone-a", "zone-b"];
 
-/// `count` slots `<prefix>-0`, `<prefix>-1` and so on, a quarter each of two types in two zones: on-demand and spot. The
-/// hardware says 1 cpu and 2 GiB, what pods can use is more, so that whoever packs them must look at the right one.
+/// Returns `count` slots named `<prefix>-0`, `<prefix>-1` and so on, split evenly over an on-demand and a spot type
+/// in two zones.
+///
+/// `resources` (1 CPU, 2 GiB) is deliberately smaller than `allocatable`, to expose callers that pack pods by the
+/// wrong field.
 #[must_use]
 pub fn quarters(prefix: &str, count: u64) -> Vec<Instance> {
     iter_quarters(prefix, count).collect()
 }
 
-/// As [`quarters`], one at a time.
+/// Like [`quarters`], as an iterator.
 pub(crate) fn iter_quarters(prefix: &str, count: u64) -> impl Iterator<Item = Instance> + '_ {
     let kinds = KINDS.into_iter().flat_map(|kind| ZONES.map(|zone| (kind, zone))).cycle();
     (0..count).zip(kinds).map(move |(n, (kind, zone))| slot(format!("{prefix}-{n}"), kind, zone))
 }
 
-/// As [`quarters`], of machines that somebody owns: bare metal, at no price.
+/// Like [`quarters`], but the machines are bare metal and cost nothing.
 #[must_use]
 pub fn bare_metal(prefix: &str, count: u64) -> Vec<Instance> {
     let owned = |mut instance: Instance| {

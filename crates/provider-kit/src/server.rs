@@ -55,18 +55,18 @@ pub(crate) use reconcile::Seeds;
 pub use reconcile::{DescribeError, Reconciled};
 pub use timeouts::Timeouts;
 
-/// Why a machine fails whose host never received its blob.
+/// The `last_error` of a machine whose host never received its blob.
 const LOST_JOIN: &str = "Configure was interrupted by a restart of the provider, which does not keep bootstrap blobs; \
      replace the machine";
 
-/// How a provider runs.
+/// The provider's server options.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Options {
     /// Names the provider in metrics (`bigfleet_<name>_...`): lower-case letters, digits and `_`.
     pub name: String,
-    /// What operation ids begin with; default `op`.
+    /// The prefix of operation ids; default `op`.
     pub operation_prefix: String,
-    /// Limits of background work.
+    /// The timeouts of background operations.
     pub timeouts: Timeouts,
     /// Whether an instance without a zone is refused; default false.
     pub require_zone: bool,
@@ -74,12 +74,13 @@ pub struct Options {
     pub reconcile_interval: Option<Duration>,
     /// The timeout of [`Backend::describe`]; default 30 s.
     pub reconcile_timeout: Duration,
-    /// Answer a call only when its work has ended, so that each call lands in its stable state. For tests only:
-    /// callers must never depend on it. Default false.
+    /// Answers a call only after its operation has ended, so that the response shows a stable state. For tests
+    /// only: callers must never depend on it. Default false.
     pub settle_before_ack: bool,
-    /// Whether a shard's call is fenced by its newest epoch on any machine, not only on the same one. It closes the gap
-    /// that a superseded process has on machines which its successor has not touched yet, but is not what every suite
-    /// expects. Default false.
+    /// Whether a call is fenced against the shard's newest epoch on any machine, not only on the same one.
+    ///
+    /// This stops a superseded shard process from acting on machines that its successor has not used yet, but some
+    /// conformance suites do not expect it. Default false.
     pub strict_epoch: bool,
     /// Whether to serve gRPC reflection; default false.
     pub reflection: bool,
@@ -87,11 +88,11 @@ pub struct Options {
     pub tls: Option<Tls>,
     /// The Unix socket for repairing Failed machines (see [`admin_socket`]); default none.
     pub admin_socket: Option<PathBuf>,
-    /// Where `/metrics`, `/healthz` and `/readyz` are served; default nowhere.
+    /// The address of `/metrics`, `/healthz` and `/readyz`; off by default.
     pub metrics_addr: admin::Addr,
     /// How long a stop waits for calls in flight; default 10 s.
     pub shutdown_grace: Duration,
-    /// A rule to break, so that a suite can be shown to see it; default none.
+    /// A contract violation to enable, for testing a conformance suite; default none.
     #[cfg(feature = "defects")]
     pub defect: Option<Defect>,
 }
@@ -127,30 +128,30 @@ impl Options {
     }
 }
 
-/// Why a provider does not start.
+/// Why a provider failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The store cannot be used.
     #[error(transparent)]
     Store(#[from] store::Error),
-    /// The store refused the machines that the back end described.
+    /// The machines that the back end described could not be stored.
     #[error("cannot store the machines that the back end describes: {0}")]
     NotStored(NotStored),
-    /// The store holds what no version of the kit writes.
+    /// The store contains an invalid record.
     #[error(
         "the state store has an invalid record: {0}; restore the state directory from a backup, or move it away"
     )]
     Unreadable(#[from] Unreadable),
-    /// The back end described something impossible.
+    /// The back end described an invalid machine.
     #[error("the back end describes an invalid machine: {0}; nothing was started")]
     Instance(#[from] Invalid),
-    /// The back end did not say what it has.
+    /// The back end could not list its machines.
     #[error("{0}; nothing was started")]
     Describe(#[from] DescribeError),
     /// The system random number generator failed.
     #[error(transparent)]
     Random(#[from] ids::Error),
-    /// The admin socket cannot be listened on.
+    /// The admin socket could not be bound.
     #[error(transparent)]
     Desk(#[from] admin_socket::BindError),
     /// The reflection service cannot be built.
@@ -176,7 +177,7 @@ pub(crate) struct Shared {
     list_rotation: ListRotation,
     running: Mutex<HashMap<MachineId, CancellationToken>>,
     reconciling: tokio::sync::Mutex<()>,
-    /// Held while Failed machines are brought back, so that a repair cannot put a host to use that a release deletes.
+    /// Held during repairs and releases, so that a repair cannot return a host to use while a release deletes it.
     repairing: tokio::sync::Mutex<()>,
     stop: CancellationToken,
 }
@@ -258,8 +259,8 @@ impl Provider {
         Ok(provider)
     }
 
-    /// What must be true before anybody may ask: the table has an identity, the `lost` joins have failed, and what
-    /// the back end has is known. Returns the back end's description; nothing when `seeds` replaced it.
+    /// Prepares the table for serving: assigns its identity, fails the `lost` joins and adds the back end's
+    /// machines. Returns the back end's description, which is empty if `seeds` replaced it.
     async fn prepare(&self, seeds: Option<Seeds<'_>>, lost: &[Work]) -> Result<Vec<Instance>, StartError> {
         let identity = ids::random_u64()?.max(1);
         let (_, durable) = self.shared.journal.plan(|table| ((), table.plan_identity(identity)));
@@ -276,7 +277,8 @@ impl Provider {
         }
     }
 
-    /// One accepted call: judged, made durable, answered, and its work started.
+    /// Handles one mutating call: plans it, stores the change, starts its operation and returns the
+    /// acknowledgement.
     async fn dispatch(&self, call: Call, blob: Option<Blob>) -> Result<Ack, Status> {
         let shared = &self.shared;
         // Taken before the check, so that a stop either waits for this call's work or refuses the call.
@@ -298,7 +300,7 @@ impl Provider {
             shared.metrics.store_errors.inc();
             Status::unavailable(format!("nothing was changed: {error}"))
         })?;
-        // Under the lock, so that whoever fails the machine next finds the work to stop.
+        // Registered under the lock, so that whoever fails the machine next can cancel the operation.
         let work = plan.work.map(|work| (self.register(&work), work));
         drop(lock);
         if matches!(plan.answer, Err(Refusal::Fenced { .. } | Refusal::Superseded { .. })) {
@@ -319,7 +321,8 @@ impl Provider {
         Ok(ack)
     }
 
-    /// Whether a Create may overtake another, where that is broken on purpose: it saw the slot still free.
+    /// Simulates the race of `Defect::CreatesDoNotCollapse`: returns whether a Create found its slot still
+    /// Speculative.
     async fn overlaps(&self, call: &Call) -> bool {
         let shared = &self.shared;
         if !shared.options.switch().is(Defect::CreatesDoNotCollapse) || call.command.kind() != Kind::Create {
@@ -339,32 +342,32 @@ impl Provider {
         self.shared.journal.read().machine(id)
     }
 
-    /// All machines in id order, likewise.
+    /// All machines in id order, without injected faults.
     #[must_use]
     pub fn machines(&self) -> Vec<Arc<pb::Machine>> {
         let encoded: Vec<_> = self.shared.journal.read().records().map(|(_, r)| r.encoded()).collect();
         encoded.iter().map(|machine| Arc::new(machine.decode())).collect()
     }
 
-    /// How many machines there are.
+    /// The number of machines.
     #[must_use]
     pub fn count(&self) -> usize {
         self.shared.journal.read().count()
     }
 
-    /// The revision that a List would answer with.
+    /// The revision of the latest applied change.
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.shared.journal.read().head()
     }
 
-    /// Changes that are planned and wait for the store.
+    /// The number of planned changes that are waiting to be stored.
     #[must_use]
     pub fn waiting_writes(&self) -> usize {
         self.shared.journal.waiting()
     }
 
-    /// Abandons work in flight (a restart takes it up), writes what waits, and closes the store.
+    /// Cancels running operations (the next start resumes them), writes queued changes and closes the store.
     async fn close(&self) {
         self.shared.stop.cancel();
         self.shared.tasks.close();

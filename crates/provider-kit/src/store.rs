@@ -24,39 +24,39 @@ pub enum Error {
         /// The directory.
         path: PathBuf,
     },
-    /// The file system said no.
+    /// A file-system operation failed.
     #[error("cannot {what} {path}: {source}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         what: &'static str,
         /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: std::io::Error,
     },
-    /// The file does not hold what was written.
+    /// The file is corrupt before its last frame.
     #[error(
         "{path} is damaged at byte {offset} ({problem}), and valid records follow; nothing was changed. Restore the file from a backup, or move it away to start with an empty state: machines are then read from the back end again, but cluster bindings, fencing marks and operation ids are lost"
     )]
     Corrupt {
         /// The file.
         path: PathBuf,
-        /// Where the damage begins.
+        /// The byte offset at which the corruption begins.
         offset: u64,
         /// What is wrong there.
         problem: String,
     },
-    /// The file is of another kind or version.
+    /// The file has an unknown format or version.
     #[error(
         "{path} is not a provider state file that this version can read ({problem}); nothing was changed. Check the directory, or run the version that wrote the file"
     )]
     Foreign {
         /// The file.
         path: PathBuf,
-        /// What it begins with.
+        /// A description of the file's first bytes.
         problem: String,
     },
-    /// An earlier failure left the store in doubt.
+    /// The store is read-only, because an earlier failure left its contents uncertain.
     #[error(
         "the state store is read-only after an earlier failure ({reason}); fix the cause and restart the provider"
     )]
@@ -66,34 +66,34 @@ pub enum Error {
     },
 }
 
-/// Durable memory of a provider. Used from one thread.
+/// Durable storage for a provider's state. Only one thread uses it at a time.
 pub trait Store: Send + 'static {
-    /// Everything stored so far, oldest first. Called once, before anything else.
+    /// Returns all stored changes, oldest first. Called once, before any other method.
     ///
     /// # Errors
-    /// When the stored state cannot be trusted; the provider does not start then.
+    /// The stored state cannot be trusted. The provider does not start.
     fn load(&mut self) -> Result<Vec<Change>, Error>;
 
-    /// Makes changes durable, all or none of them. A success means that they survive a crash of the machine.
+    /// Stores `changes` atomically. After a success, they must survive a crash of the operating system.
     ///
     /// # Errors
-    /// When they do not; the caller acts as if they had never been asked for.
+    /// The changes could not be stored. The caller discards them.
     fn append(&mut self, changes: &[Change]) -> Result<(), Error>;
 
-    /// Why no change will ever be taken again; `None` while the next may be.
+    /// Returns the reason if the store has failed permanently, or `None` if it may still accept changes.
     fn broken(&self) -> Option<&str> {
         None
     }
 
-    /// Whether the store would gain from being rewritten.
+    /// Whether the store should be compacted now.
     fn wants_compaction(&self) -> bool {
         false
     }
 
-    /// Replaces everything stored so far by an equivalent that is shorter.
+    /// Replaces the stored changes with `snapshot`, which is equivalent but shorter.
     ///
     /// # Errors
-    /// When that failed; the old content is still in force.
+    /// Compaction failed. The stored state is unchanged.
     fn compact(&mut self, snapshot: &mut dyn Iterator<Item = Change>) -> Result<(), Error> {
         let _ = snapshot;
         Ok(())

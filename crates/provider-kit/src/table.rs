@@ -32,10 +32,10 @@ pub use list::Page;
 pub use plan::{Ack, Binding, Call, Checks, Command, Failure, Outcome, Plan, Refusal, Token, Work};
 pub use record::Record;
 
-/// Ids of removed machines that are remembered for deltas. An older cursor gets a full list.
+/// The number of removed machine ids kept for deltas. A cursor older than these gets a full list.
 const MAX_TOMBSTONES: usize = 10_000;
 
-/// What is wrong with a stored change.
+/// A stored change is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("stored machine {machine:?}: {problem}")]
 pub struct Unreadable {
@@ -43,7 +43,7 @@ pub struct Unreadable {
     problem: String,
 }
 
-/// What a revision stands for.
+/// The change that a revision refers to.
 #[derive(Debug, Clone, PartialEq)]
 enum Touched {
     /// The state is repeated here so that filtered lists look up only the records that match.
@@ -54,7 +54,7 @@ enum Touched {
     Removed(MachineId),
 }
 
-/// How far [`Table::snapshot_chunk`] has come.
+/// The position at which [`Table::snapshot_chunk`] continues.
 #[derive(Debug)]
 pub(crate) enum SnapshotPosition {
     /// Machines and removals from this revision are next.
@@ -87,11 +87,11 @@ pub struct Table {
     operations: u64,
     prefix: String,
     strict_epoch: bool,
-    /// Tells cursors of this table from those of others; 0 until it has one.
+    /// Distinguishes this table's cursors from those of other tables; 0 until it is assigned.
     identity: u64,
-    /// What is broken on purpose.
+    /// The deliberate contract violation that is enabled, if any.
     pub(crate) switch: Switch,
-    /// For [`Defect::MetadataShared`](crate::defects::Defect) alone.
+    /// Used only by [`Defect::MetadataShared`](crate::defects::Defect).
     latest_metadata: BTreeMap<String, String>,
 }
 
@@ -117,17 +117,17 @@ impl Table {
         }
     }
 
-    /// Fences a shard by its newest epoch on any machine, too.
+    /// Sets whether a shard's calls are also fenced against its newest epoch on any machine.
     #[must_use]
     pub fn strict_epoch(mut self, strict: bool) -> Self {
         self.strict_epoch = strict;
         self
     }
 
-    /// Makes a change true, whether just stored or read back at a start.
+    /// Applies a change that was just stored, or that was loaded at start-up.
     ///
     /// # Errors
-    /// The change says something that no version of the kit writes; the table is unchanged.
+    /// The change is invalid. The table is unchanged.
     pub fn apply(&mut self, change: Change) -> Result<(), Unreadable> {
         let Change { machine, removed, mark, revision, operations, horizon, identity } = change;
         let record = machine.map(Record::restore).transpose()?;
@@ -240,7 +240,7 @@ impl Table {
         self.records.get(id).map(Record::machine)
     }
 
-    /// One machine with the kit's own notes.
+    /// One machine with the kit's internal bookkeeping.
     #[must_use]
     pub fn record(&self, id: &str) -> Option<&Record> {
         self.records.get(id)
@@ -251,7 +251,7 @@ impl Table {
         self.records.iter()
     }
 
-    /// How many machines there are.
+    /// The number of machines.
     #[must_use]
     pub fn count(&self) -> usize {
         self.records.len()
@@ -263,21 +263,21 @@ impl Table {
         self.head
     }
 
-    /// Plans the identity of a table that has none yet: any number but 0 that no other table has.
+    /// Plans to assign `identity`, a unique non-zero number. Returns `None` if the table already has one.
     pub fn plan_identity(&self, identity: u64) -> Option<Change> {
         (self.identity == 0 && identity != 0).then(|| Change { identity, ..Change::default() })
     }
 
-    /// Machines whose operation was under way when the table was stored, in id order: machine, kind, operation id.
+    /// The operations that were in progress when the table was stored, in machine id order.
     #[must_use]
     pub fn interrupted(&self) -> Vec<Work> {
         self.records.iter().filter_map(|(id, record)| Work::under_way(id, record)).collect()
     }
 
-    /// The rules that every machine keeps at all times, for tests and for what was read from a disk.
+    /// Checks every machine's invariants. Used in tests and after loading from disk.
     ///
     /// # Errors
-    /// The first machine that breaks one, and which.
+    /// The first machine that violates an invariant, and the violation.
     pub fn audit(&self) -> Result<(), Unreadable> {
         self.records.iter().try_for_each(|(id, record)| {
             record.check().map_err(|problem| Unreadable { machine: id.to_string(), problem: problem.into() })

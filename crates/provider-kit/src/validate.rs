@@ -21,7 +21,7 @@ const MAX_NAME_BYTES: usize = 253;
 /// Checks the id of a `Get`.
 ///
 /// # Errors
-/// When no machine can have such an id.
+/// The id is not a valid machine id.
 pub fn machine_id(field: &'static str, text: &str) -> Result<MachineId, Malformed> {
     MachineId::parse(text).map_err(|source| Malformed::Id { field, source })
 }

@@ -1,4 +1,4 @@
-//! The inventory file and its rules.
+//! Parses and validates the inventory file.
 
 mod warnings;
 
@@ -14,27 +14,27 @@ use serde_json::Value;
 use crate::instance::{Host, Instance, Invalid};
 use crate::program::Program;
 
-/// Why an inventory is refused.
+/// Why an inventory was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Broken {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("{path}: {problem}")]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         problem: String,
     },
-    /// It breaks a rule.
+    /// The file is invalid.
     #[error("{path}:{line}: {field}: {problem}")]
     Rule {
         /// The file.
         path: PathBuf,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: u64,
         /// The field.
         field: String,
-        /// What is wrong, and what would be right.
+        /// The problem and how to fix it.
         problem: String,
     },
 }
@@ -56,7 +56,7 @@ struct HookEntry {
     timeout: Option<String>,
 }
 
-/// One machine, as the file gives it.
+/// One machine entry in the file.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Entry {
@@ -66,7 +66,7 @@ struct Entry {
     zone: String,
     #[serde(default)]
     address: String,
-    /// Whether it is switched on already: Idle from the beginning.
+    /// Whether the host is already powered on, so that the machine starts as Idle.
     #[serde(default)]
     powered: bool,
     #[serde(default)]
@@ -78,19 +78,18 @@ struct Entry {
     labels: BTreeMap<String, String>,
 }
 
-/// One hook.
 #[derive(Debug, Clone)]
 pub(super) struct Hook {
     pub(super) program: Program,
-    /// Its own limit, below that of the transition.
+    /// The hook's own timeout. The timeout of the whole transition also applies.
     pub(super) timeout: Option<Duration>,
 }
 
-/// Hooks by name, and whether the inventory must have them.
+/// Each hook's name, and whether it is required.
 const HOOKS: [(&str, bool); 5] =
     [("power_on", true), ("boot", true), ("release", true), ("ready", false), ("power_off", false)];
 
-/// Machines and hooks.
+/// A validated inventory of machines and hooks.
 #[derive(Debug, Clone, Default)]
 pub struct Inventory {
     provider: String,
@@ -101,10 +100,10 @@ pub struct Inventory {
 }
 
 impl Inventory {
-    /// Reads and checks a file.
+    /// Reads and validates an inventory file.
     ///
     /// # Errors
-    /// The first rule that is broken, with its line and field.
+    /// The file cannot be read, or the first validation error with its line and field.
     pub fn read(path: &Path) -> Result<Self, Broken> {
         let text = bigfleet_input::read_text(path, Limits::INVENTORY)
             .map_err(|error| Broken::Unreadable { path: path.to_owned(), problem: error.to_string() })?;
@@ -119,8 +118,8 @@ impl Inventory {
         })
     }
 
-    /// Probable mistakes that break no rule: a shared address, more allocatable than installed, and a hook whose
-    /// program is not there. Each is a sentence that begins with its field.
+    /// Returns probable mistakes that are not errors: a shared address, more allocatable than installed, or a
+    /// missing hook program. Each message begins with the field's path.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let hooks =
@@ -166,7 +165,7 @@ impl Inventory {
         }
     }
 
-    /// What hosts call their provider, if the file says.
+    /// The provider name for host references, if the file sets one.
     pub(super) fn provider(&self) -> Option<&str> {
         Some(self.provider.as_str()).filter(|provider| !provider.is_empty())
     }
@@ -175,7 +174,7 @@ impl Inventory {
         self.addresses.get(id.as_str()).map(String::as_str)
     }
 
-    /// All machines; those that are switched on from the beginning have their host.
+    /// Returns all machines. Those marked `powered` have a host.
     pub(super) fn instances(&self, label: &str) -> impl Iterator<Item = Instance> + '_ {
         let label = label.to_owned();
         self.machines.iter().cloned().map(move |mut instance| {

@@ -47,7 +47,7 @@ pub enum Task {
 }
 
 impl Task {
-    /// The name in requests and in `BIGFLEET_OPERATION`.
+    /// The name used in requests and in `BIGFLEET_OPERATION`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -90,7 +90,7 @@ pub struct Request {
     pub fake: bool,
 }
 
-/// Printed without its secret.
+/// Omits the bootstrap blob, which is a secret.
 impl std::fmt::Debug for Request {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Request")

@@ -2,7 +2,7 @@
 
 use crate::kind::Kind;
 
-/// Pieces of work that were begun on one machine since the start. Repeats and what a restart takes up again do not
+/// The number of operations started on one machine since start-up. Repeated calls and resumed operations do not
 /// count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Actions {
@@ -17,7 +17,7 @@ pub struct Actions {
 }
 
 impl Actions {
-    /// All of them.
+    /// The sum of all four counts.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.create + self.configure + self.drain + self.delete

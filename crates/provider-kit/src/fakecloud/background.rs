@@ -10,7 +10,7 @@ use super::control::Control;
 use super::market;
 use super::options::{Options, Shed};
 
-/// Starts what the options ask for.
+/// Starts the background tasks that `options` enables.
 pub(super) fn start(options: &Options, control: &Control, stop: CancellationToken) {
     if let Some(Shed { at_seconds, keep }) = options.shed {
         let (control, stop) = (control.clone(), stop.clone());
@@ -61,7 +61,8 @@ async fn fail_at_random(control: Control, rate: f64, mut rng: Seeded) {
     }
 }
 
-/// A number from the Poisson distribution, by Knuth's method in pieces small enough for `exp`.
+/// Samples a Poisson distribution with Knuth's method. The mean is split into parts so that `exp` does not
+/// underflow.
 fn poisson(mut expected: f64, rng: &mut impl Rng) -> u64 {
     const PIECE: f64 = 500.0;
     let mut count = 0;
@@ -77,7 +78,7 @@ fn poisson(mut expected: f64, rng: &mut impl Rng) -> u64 {
     count
 }
 
-/// A number from 0 to 1.
+/// Returns a random number from 0 to 1 inclusive.
 fn unit(rng: &mut impl Rng) -> f64 {
     f64::from(u32::try_from(rng.below(1 << 32)).unwrap_or(u32::MAX)) / f64::from(u32::MAX)
 }
@@ -87,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn poisson_has_the_mean_that_is_asked_for() {
+    fn poisson_has_the_requested_mean() {
         let mut rng = Seeded::new(7);
         for expected in [0.0, 0.5, 3.0, 1200.0] {
             let total: u64 = (0..400).map(|_| poisson(expected, &mut rng)).sum();

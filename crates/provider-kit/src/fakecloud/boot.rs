@@ -11,13 +11,13 @@ use crate::program::{Run, environment};
 ///
 /// Its environment gets `BIGFLEET_OPERATION` (`Configure` or `Drain`), `BIGFLEET_OPERATION_ID`, `BIGFLEET_MACHINE_ID`,
 /// `BIGFLEET_INSTANCE_TYPE`, `BIGFLEET_ZONE`, `BIGFLEET_CLUSTER`, and at Drain `BIGFLEET_GRACE_SECONDS`. At Configure
-/// the bootstrap blob comes on standard input. Exit 0 means that the node is Ready, or gone; processes that it leaves
-/// behind then live on. Anything else fails the machine, with the last line of standard error as the reason. At the
-/// timeout the program is killed with its whole process group.
+/// the bootstrap blob arrives on standard input. Exit status 0 means that the node is Ready (Configure) or gone
+/// (Drain); any child processes then keep running. Any other status fails the machine, with the last line of
+/// standard error as the reason. On timeout, the whole process group is killed.
 ///
-/// After a restart of the provider an interrupted Drain runs again, perhaps beside what the killed provider left
-/// running: the program must bear that. An interrupted Configure never runs again: a planned stop waits for it, and
-/// after a crash [`super::FakeCloud::ready_command`] decides whether the host joined.
+/// After a restart of the provider, an interrupted Drain runs again. The program must tolerate a copy of itself
+/// that the killed provider left running. An interrupted Configure never runs again: a graceful stop waits for it,
+/// and after a crash [`super::FakeCloud::ready_command`] decides whether the host joined.
 pub use crate::program::Program as BootCommand;
 
 const WHAT: &str = "boot command";

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::instance::{Host, Instance};
 use crate::table::Binding;
 
-/// The provider's name in every host.
+/// The default provider name in host references.
 pub(super) const PROVIDER: &str = "fakecloud";
 const RACK: &str = "topology.bigfleet/rack";
 const RACKS: u32 = 10;
 
-/// The default shapes, taken in turn.
+/// The default machine shapes, assigned round-robin.
 const SHAPES: [(&str, &[(&str, &str)]); 5] = [
     ("a3-highgpu-8g", &[("nvidia.com/gpu", "8")]),
     ("m6i.large", &[("cpu", "2"), ("memory", "8Gi")]),
@@ -27,7 +27,7 @@ const ZONES: [&str; 3] = ["zone-a", "zone-b", "zone-c"];
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Profile {
-    /// Nothing.
+    /// No machines.
     #[default]
     None,
     /// 8 GPU machines and 8 small ones, all idle.
@@ -37,7 +37,7 @@ pub enum Profile {
 }
 
 impl Profile {
-    /// The catalogue that `--seed-profile` means by `dev` or `demo`; any other name is that of the empty one.
+    /// Returns the profile for a `--seed-profile` value. Any name other than `dev` or `demo` selects the empty one.
     #[must_use]
     pub fn named(name: &str) -> Self {
         match name {
@@ -48,30 +48,30 @@ impl Profile {
     }
 }
 
-/// Machines of one kind.
+/// A group of machines with the same attributes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Class {
-    /// What ids begin with: `<name>-0`, `<name>-1` and so on.
+    /// The id prefix: machines are named `<name>-0`, `<name>-1` and so on.
     pub name: String,
-    /// How many.
+    /// The number of machines.
     pub count: u32,
-    /// Whether they have hosts from the beginning; otherwise they are slots.
+    /// Whether the machines start Idle, with a host. Otherwise they start Speculative.
     pub idle: bool,
-    /// The type.
+    /// The instance type.
     pub instance_type: String,
-    /// The zones, taken in turn; empty for none.
+    /// The zones, assigned round-robin; empty for no zone.
     pub zones: Vec<String>,
     /// `bare-metal`, `reserved`, `on-demand` or `spot`.
     #[serde(with = "capacity_type")]
     pub capacity_type: CapacityType,
-    /// Dollars an hour.
+    /// The price in dollars per hour.
     pub price_per_hour: f64,
-    /// Chance of an interruption within an hour, 0 to 1.
+    /// The probability of an interruption within an hour, 0 to 1.
     pub interruption_probability: f64,
-    /// What the hardware has.
+    /// The hardware's resources.
     pub resources: BTreeMap<String, String>,
-    /// What pods can use; empty for all of it.
+    /// The resources that pods can use; empty means all of `resources`.
     pub allocatable: BTreeMap<String, String>,
     /// Labels.
     pub labels: BTreeMap<String, String>,
@@ -118,7 +118,7 @@ impl Class {
     }
 }
 
-/// Machines of the default shapes.
+/// How many machines of the default shapes to create at start-up.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Seeds {
@@ -132,9 +132,9 @@ pub struct Seeds {
     pub configured_per_cluster: u32,
     /// Number of clusters.
     pub cluster_total: u32,
-    /// Only clusters whose number leaves `ordinal` when divided by this are seeded; 0 means 1.
+    /// Seeds only the clusters whose number is congruent to `ordinal` modulo this value; 0 means 1.
     pub cluster_stride: u32,
-    /// Which of `cluster_stride` this is.
+    /// The remainder that selects clusters; see `cluster_stride`.
     pub ordinal: u32,
 }
 
@@ -164,7 +164,7 @@ impl Seeds {
     }
 }
 
-/// A binding to `cluster` as a shard would have stamped it for a high-priority Need.
+/// Returns a binding to `cluster` with the attribution that a shard writes for a high-priority Need.
 pub(super) fn seeded_binding(cluster: String) -> Binding {
     let stamp = |key: &str, value: &str| (format!("bigfleet.lucy.sh/assigned-{key}"), value.to_owned());
     let metadata = [
@@ -203,7 +203,7 @@ fn amounts(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }
 
-/// Multiplies what pods can use of the divisible resources.
+/// Multiplies allocatable CPU, memory and ephemeral storage by `by`.
 fn denser(mut instance: Instance, by: u64) -> Instance {
     if by > 1 {
         let from = if instance.allocatable.is_empty() { &instance.resources } else { &instance.allocatable };
@@ -216,7 +216,7 @@ fn denser(mut instance: Instance, by: u64) -> Instance {
     instance
 }
 
-/// A quantity times a whole number, keeping its suffix and its digits after the point.
+/// Multiplies a quantity by an integer, keeping its suffix and its number of decimal places.
 fn times(quantity: &str, by: u64) -> String {
     let digits = quantity.trim_end_matches(|c: char| !c.is_ascii_digit());
     let suffix = &quantity[digits.len()..];
@@ -239,7 +239,7 @@ impl Profile {
         self.classes().iter().flat_map(|class| class.instances(1)).collect()
     }
 
-    /// The same as classes, for whoever wants other sizes.
+    /// The machines of the profile as classes, so that callers can change the counts.
     #[must_use]
     pub fn classes(self) -> Vec<Class> {
         match self {
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn profiles_hold_what_they_promise() {
+    fn profiles_have_the_documented_machines() {
         let demo = Profile::Demo.instances();
         let count = |capacity, idle: bool| {
             demo.iter().filter(|i| i.capacity_type == capacity && i.host.is_some() == idle).count()

@@ -8,11 +8,11 @@ use bigfleet_types::CapacityType;
 /// Machines that are in or out of stock together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClassKey {
-    /// The type.
+    /// The instance type.
     pub instance_type: String,
     /// The zone.
     pub zone: String,
-    /// How it is paid for.
+    /// The capacity type.
     pub capacity_type: CapacityType,
 }
 

@@ -33,7 +33,7 @@ use crate::table::{Outcome, Work};
 pub(super) struct Cloud {
     hooks: Vec<Arc<dyn NodeHook>>,
     ready: Option<BootCommand>,
-    /// Only where no hook or command plays the host.
+    /// Set only when no hook or command simulates the host.
     receipts: Option<Receipts>,
     label: String,
     instant: bool,
@@ -48,7 +48,7 @@ pub(super) struct Cloud {
     turned: Notify,
     instances: Mutex<Instances>,
     actions: Mutex<BTreeMap<MachineId, Actions>>,
-    /// Counts by machine, in the order of [`Method::ALL`].
+    /// Call counts per machine, in the order of [`Method::ALL`].
     calls: Mutex<BTreeMap<Box<str>, [u32; Method::ALL.len()]>>,
 }
 
@@ -131,7 +131,7 @@ impl Cloud {
         }
     }
 
-    /// What every piece of work goes through: its latency, its stage, its fault.
+    /// Simulates one operation: sleeps for its latency, waits while it is staged, then returns any injected error.
     async fn undergo(&self, kind: Kind, id: &MachineId) -> Result<(), Error> {
         if !self.instant {
             let latency = lock(&self.knobs).latency.of(kind);
@@ -169,7 +169,7 @@ impl Cloud {
     }
 }
 
-/// Where in a latency's range a machine lies, in thousandths: always the same for one machine and kind.
+/// Returns a position in a latency range, in thousandths. It is constant for a given machine and kind.
 fn share(id: &MachineId, kind: Kind) -> u64 {
     let seed = id
         .as_str()
@@ -205,7 +205,7 @@ impl Backend for Cloud {
 
     async fn confirm_node_ready(&self, operation: Operation<'_>) -> Result<(), Error> {
         if self.hooks.is_empty() {
-            // Nothing needs the blob, so the time passes here, where a restart can resume it.
+            // No hook needs the blob, so simulate the latency in this step, which a restart can resume.
             self.undergo(Kind::Configure, operation.id).await?;
         }
         match &self.ready {
@@ -266,7 +266,7 @@ impl Backend for Cloud {
         self.resumes && (kind != Kind::Configure || self.hooks.is_empty() || self.ready.is_some())
     }
 
-    /// Its hosts are as lasting as the kit's own memory of them.
+    /// Hosts that Create simulates are recorded only in the kit's table, so `describe` does not report them.
     fn is_authoritative(&self) -> bool {
         false
     }

@@ -30,13 +30,13 @@ impl Control {
         Self { cloud, provider }
     }
 
-    /// The provider from the inside: what it holds, before any fault.
+    /// In-process access to the provider's real state, without injected faults.
     #[must_use]
     pub fn provider(&self) -> &Provider {
         &self.provider
     }
 
-    /// All machines in id order, before any fault.
+    /// All machines in id order, without injected faults.
     #[must_use]
     pub fn machines(&self) -> Vec<Arc<pb::Machine>> {
         self.provider.machines()
@@ -48,25 +48,25 @@ impl Control {
         MachineState::from_number(self.provider.machine(id)?.state)
     }
 
-    /// Work begun on one machine.
+    /// The number of operations started on one machine.
     #[must_use]
     pub fn actions(&self, id: &str) -> Actions {
         self.cloud.actions().get(id).copied().unwrap_or_default()
     }
 
-    /// Work begun, by machine.
+    /// The number of operations started on each machine.
     #[must_use]
     pub fn all_actions(&self) -> BTreeMap<MachineId, Actions> {
         self.cloud.actions().clone()
     }
 
-    /// Calls of `method` that arrived for one machine (empty for List), however they were answered.
+    /// The number of `method` calls received for machine `id` (empty for List), including rejected calls.
     #[must_use]
     pub fn calls(&self, method: Method, id: &str) -> u64 {
         self.cloud.calls(method, id)
     }
 
-    /// Calls of `method` that arrived for any machine.
+    /// The number of `method` calls received for all machines.
     #[must_use]
     pub fn total_calls(&self, method: Method) -> u64 {
         self.cloud.total_calls(method)
@@ -81,20 +81,21 @@ impl Control {
         self.cloud.note_past(now, lag, self.machines());
     }
 
-    // Machines that come, go and break.
+    // Adding, changing and removing machines.
 
-    /// Fails a machine in any state, as a broken host or a spot reclaim would. False when unknown or Failed.
+    /// Fails a machine in any state, as a broken host or a spot interruption would. Returns false if it is unknown
+    /// or already Failed.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// The change could not be stored.
     pub async fn fail_machine(&self, id: &str, reason: &str) -> Result<bool, NotStored> {
         self.provider.fail(id, reason).await
     }
 
-    /// Makes a machine vanish from List. False when unknown.
+    /// Removes a machine, so that List omits it. Returns false if it is unknown.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// The change could not be stored.
     pub async fn remove_machine(&self, id: &str) -> Result<bool, NotStored> {
         self.cloud.instances().remove(id);
         self.provider.remove(id).await
@@ -103,27 +104,28 @@ impl Control {
     /// Adds a machine: Idle with a host, Speculative without. The instance must be valid.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// The change could not be stored.
     pub async fn add(&self, instance: Instance) -> Result<bool, NotStored> {
         self.cloud.instances().insert(instance.clone());
         self.provider.add(&instance).await
     }
 
-    /// Adds a machine that already serves `cluster`, stamped for a Need of high priority. False when its id is known.
+    /// Adds a machine that already serves `cluster`, attributed to a high-priority Need. Returns false if the id
+    /// exists.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// The change could not be stored.
     pub async fn add_configured(&self, mut instance: Instance, cluster: &str) -> Result<bool, NotStored> {
         instance.host.get_or_insert_with(|| host(&instance.id));
         self.cloud.instances().insert(instance.clone());
         self.provider.add_bound(&instance, &seeded_binding(cluster.to_owned())).await
     }
 
-    /// Changes the facts of a seeded machine: price, probability, resources, allocatable, labels. False when it is
-    /// unknown or nothing changed.
+    /// Changes a seeded machine's price, interruption probability, resources, allocatable or labels. Returns false
+    /// if it is unknown or nothing changed.
     ///
     /// # Errors
-    /// When the store refuses.
+    /// The change could not be stored.
     pub async fn edit(&self, id: &str, change: impl FnOnce(&mut Instance)) -> Result<bool, NotStored> {
         let edited = {
             let mut instances = self.cloud.instances();
@@ -139,10 +141,10 @@ impl Control {
         }
     }
 
-    /// Removes the first `fraction` (0 to 1) of the Speculative slots in id order; gives how many.
+    /// Removes the first `fraction` (0 to 1) of the Speculative machines in id order, and returns their number.
     ///
     /// # Errors
-    /// When the store refuses; some may be gone by then.
+    /// A removal could not be stored. Earlier removals remain in effect.
     pub async fn shed_speculative(&self, fraction: f64) -> Result<usize, NotStored> {
         let slots = self.ids_in(MachineState::Speculative).await;
         let count = floor_share(slots.len(), fraction);
@@ -152,9 +154,9 @@ impl Control {
         Ok(count)
     }
 
-    // Work.
+    // Faults in background operations.
 
-    /// Makes all work of a kind wait in its transitional state, or lets it go again.
+    /// Turns staging on or off for `kind`. A staged operation waits in its transitional state until it is released.
     pub fn stage(&self, kind: Kind, staged: bool) {
         self.cloud.turn(|knobs| {
             if staged {
@@ -165,12 +167,12 @@ impl Control {
         });
     }
 
-    /// Lets one machine's work of a kind go, now or when it comes to wait.
+    /// Releases one machine's staged operation of `kind`, now or as soon as it starts waiting.
     pub fn complete(&self, kind: Kind, id: &str) {
         self.cloud.turn(|knobs| knobs.released.insert((kind, id.to_owned())));
     }
 
-    /// Lets all work of a kind go that waits now; gives how much.
+    /// Releases all operations of `kind` that are waiting, and returns their number.
     pub fn complete_all(&self, kind: Kind) -> usize {
         self.cloud.turn(|knobs| {
             let held: Vec<_> = knobs.held.iter().filter(|(k, _)| *k == kind).cloned().collect();
@@ -180,26 +182,26 @@ impl Control {
         })
     }
 
-    /// Machines whose work of a kind waits in its stage, in id order.
+    /// The machines with a staged operation of `kind` waiting, in id order.
     #[must_use]
     pub fn staged(&self, kind: Kind) -> Vec<String> {
         self.cloud
             .turn(|knobs| knobs.held.iter().filter(|(k, _)| *k == kind).map(|(_, id)| id.clone()).collect())
     }
 
-    /// How long work of a kind takes from now on.
+    /// Sets the latency of future operations of `kind`.
     pub fn set_latency(&self, kind: Kind, latency: Latency) {
         self.cloud.turn(|knobs| knobs.latency.set(kind, latency));
     }
 
-    /// The next work of a kind on a machine fails, and the machine with it.
+    /// Makes the next operation of `kind` on a machine fail, which also fails the machine.
     pub fn fail_next_work(&self, id: &str, kind: Kind, reason: &str) {
         self.cloud.turn(|knobs| {
             knobs.fail_work.entry((id.to_owned(), kind)).or_default().push_back(reason.to_owned());
         });
     }
 
-    /// Puts a class out of stock, or back.
+    /// Starts or ends a stock-out of `class`.
     pub fn stock_out(&self, class: ClassKey, out: bool) {
         self.cloud.turn(|knobs| {
             if out {
@@ -210,8 +212,8 @@ impl Control {
         });
     }
 
-    /// Puts an instance type out of stock the way public clouds report it, or back: Create is accepted, and after its
-    /// latency the machine is Failed without a host.
+    /// Starts or ends a stock-out as public clouds report it: Create is accepted, and after its latency the machine
+    /// is Failed without a host.
     pub fn async_stock_out(&self, instance_type: &str, out: bool) {
         self.cloud.turn(|knobs| {
             if out {
@@ -222,12 +224,12 @@ impl Control {
         });
     }
 
-    /// Whether Delete works or answers `UNIMPLEMENTED`.
+    /// Sets whether Delete works or returns `UNIMPLEMENTED`.
     pub fn can_delete(&self, can: bool) {
         self.cloud.turn(|knobs| knobs.can_delete = can);
     }
 
-    // Calls and answers.
+    // Faults in gRPC calls and responses.
 
     /// Answers every call with `UNAVAILABLE`, until [`Control::heal`].
     pub fn break_provider(&self) {
@@ -239,13 +241,13 @@ impl Control {
         self.cloud.turn(|knobs| knobs.broken = false);
     }
 
-    /// Whether the provider is broken on purpose.
+    /// Whether every call is currently answered with an injected `UNAVAILABLE`.
     #[must_use]
     pub fn is_broken(&self) -> bool {
         self.cloud.turn(|knobs| knobs.broken)
     }
 
-    /// Leaves calls of a method unanswered, or goes on with them.
+    /// Blocks all calls of `method`, or unblocks them.
     pub fn hang(&self, method: Method, hang: bool) {
         self.cloud.turn(|knobs| {
             if hang {
@@ -256,7 +258,7 @@ impl Control {
         });
     }
 
-    /// Delays every call of a method; `None` ends it.
+    /// Delays every call of `method`. `None` removes the delay.
     pub fn set_rpc_latency(&self, method: Method, latency: Option<Latency>) {
         self.cloud.turn(|knobs| match latency {
             Some(latency) => knobs.rpc_latency.insert(method, latency),
@@ -264,19 +266,20 @@ impl Control {
         });
     }
 
-    /// Answers the next call of `method` for a machine with `status`, without any effect.
+    /// Rejects the next call of `method` for a machine with `status`. The call has no effect.
     pub fn fail_next(&self, id: &str, method: Method, status: Status) {
         self.cloud.turn(|knobs| {
             knobs.fail_calls.entry((id.to_owned(), method)).or_default().push_back(status);
         });
     }
 
-    /// The next call of `method` for a machine has its effect, but its answer is lost.
+    /// Drops the response to the next call of `method` for a machine. The call still takes effect.
     pub fn drop_next_answer(&self, id: &str, method: Method) {
         self.cloud.turn(|knobs| *knobs.drop_answers.entry((id.to_owned(), method)).or_default() += 1);
     }
 
-    /// Answers every mutating call for a machine with `FAILED_PRECONDITION`, as many providers wrongly do, or stops.
+    /// Sets whether every mutating call for a machine returns `FAILED_PRECONDITION`, a code that many providers
+    /// misuse.
     pub fn misuse_failed_precondition(&self, id: &str, misuse: bool) {
         self.cloud.turn(|knobs| {
             if misuse {
@@ -287,7 +290,7 @@ impl Control {
         });
     }
 
-    /// Spoils a machine in every answer; `None` ends it.
+    /// Corrupts a machine in every response. `None` clears the fault.
     pub fn corrupt(&self, id: &str, corruption: Option<Corruption>) {
         self.cloud.turn(|knobs| match corruption {
             Some(corruption) => knobs.corrupted.insert(id.to_owned(), corruption),
@@ -295,12 +298,12 @@ impl Control {
         });
     }
 
-    /// Reports Configuring machines as Configured already, or stops.
+    /// Sets whether Configuring machines are reported as Configured.
     pub fn early_configured(&self, early: bool) {
         self.cloud.turn(|knobs| knobs.early_configured = early);
     }
 
-    /// Spoils List; `None` ends it.
+    /// Injects a fault into List responses. `None` clears the fault.
     pub fn spoil_list(&self, fault: Option<ListFault>) {
         self.cloud.turn(|knobs| {
             knobs.list = fault;
@@ -309,11 +312,11 @@ impl Control {
     }
 }
 
-/// The whole number not above `count * fraction`.
+/// Returns `count * fraction`, rounded down.
 fn floor_share(count: usize, fraction: f64) -> usize {
     let whole = u32::try_from(count).unwrap_or(u32::MAX);
     let wanted = f64::from(whole) * fraction;
-    // Counting keeps the rounding of the conversion out; the product of a count and 0.1 may lie just below a number.
+    // Counting avoids a float-to-integer cast. The epsilon covers products that fall just below an integer.
     (0..whole).take_while(|n| f64::from(n + 1) <= wanted + 1e-9).count()
 }
 

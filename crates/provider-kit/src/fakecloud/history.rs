@@ -8,12 +8,12 @@ use bigfleet_proto::v1alpha1 as pb;
 
 type Machines = Arc<Vec<Arc<pb::Machine>>>;
 
-/// What List shows when it lags: the machines as they were a while ago.
+/// Timestamped snapshots, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct History(Mutex<VecDeque<(Instant, Machines)>>);
 
 impl History {
-    /// Notes how machines are at `now`, and forgets what is older than `lag` but for the latest such.
+    /// Records a snapshot at `now`. Of the snapshots that are at least `lag` old, only the newest is kept.
     pub(super) fn note(&self, now: Instant, lag: Duration, machines: Vec<Arc<pb::Machine>>) {
         let mut past = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         past.push_back((now, Arc::new(machines)));
@@ -23,7 +23,7 @@ impl History {
         }
     }
 
-    /// The machines of a while ago; `None` before anything was noted.
+    /// Returns the oldest retained snapshot, or `None` if none was recorded.
     pub(super) fn shown(&self) -> Option<Machines> {
         let past = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         past.front().map(|(_, machines)| Arc::clone(machines))
@@ -35,14 +35,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_past_is_as_old_as_the_lag() {
+    fn the_served_snapshot_is_as_old_as_the_lag() {
         let (past, start, lag) = (History::default(), Instant::now(), Duration::from_millis(100));
         assert!(past.shown().is_none());
         let with = |n: usize| (0..n).map(|_| Arc::default()).collect::<Vec<Arc<pb::Machine>>>();
         for n in 0..5 {
             past.note(start + Duration::from_millis(40 * u64::try_from(n).unwrap()), lag, with(n));
         }
-        // At 160 ms the latest note that is 100 ms old is the one of 40 ms.
+        // At 160 ms, the newest snapshot that is at least 100 ms old is the one from 40 ms.
         assert_eq!(past.shown().unwrap().len(), 1);
     }
 }

@@ -12,35 +12,35 @@ use crate::kind::Kind;
 use crate::table::wire_state;
 use bigfleet_types::MachineState;
 
-/// What is wrong with a machine in Get and List.
+/// A fault injected into a machine in responses.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Corruption {
-    /// Its price.
+    /// Replaces the price.
     Price(f64),
-    /// Its interruption probability.
+    /// Replaces the interruption probability.
     Probability(f64),
-    /// The number of its state.
+    /// Replaces the state with this enum value.
     State(i32),
-    /// The number of its capacity type.
+    /// Replaces the capacity type with this enum value.
     CapacityType(i32),
-    /// Its id is empty.
+    /// Clears the id.
     EmptyId,
-    /// Its cluster is missing.
+    /// Clears the cluster.
     NoCluster,
-    /// Its cluster, whatever its state.
+    /// Sets the cluster, in any state.
     Cluster(String),
-    /// A quantity that is none.
+    /// Sets the `cpu` resource to this text, typically an invalid quantity.
     Quantity(String),
 }
 
-/// What is wrong with List.
+/// A fault injected into List responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListFault {
-    /// It is empty.
+    /// Returns no machines.
     Empty,
-    /// It ends after this many machines.
+    /// Returns at most this many machines.
     Truncated(usize),
-    /// It keeps giving its next answer.
+    /// Caches the next response and returns it from then on.
     Stale,
 }
 
@@ -91,7 +91,7 @@ impl Knobs {
         }
     }
 
-    /// The error that a call gets instead of being looked at.
+    /// Returns the injected error for this call, if any. Such a call is not processed.
     pub(super) fn refusal(&mut self, method: Method, machine: &str) -> Option<Status> {
         if self.broken {
             return Some(Status::unavailable("injected fault: fakecloud is unavailable"));
@@ -105,7 +105,7 @@ impl Knobs {
         take_next(&mut self.fail_calls, (machine.to_owned(), method))
     }
 
-    /// Whether the answer of a call that had its effect gets lost.
+    /// Whether to drop the response to this call. Consumes one pending drop.
     pub(super) fn loses_answer(&mut self, method: Method, machine: &str) -> bool {
         let Some(left) = self.drop_answers.get_mut(&(machine.to_owned(), method)) else { return false };
         let lost = *left > 0;
@@ -113,7 +113,7 @@ impl Knobs {
         lost
     }
 
-    /// Whether any answer is other than it should be.
+    /// Whether any fault that modifies responses is enabled.
     pub(super) fn alters(&self) -> bool {
         self.early_configured || !self.corrupted.is_empty() || self.list.is_some()
     }

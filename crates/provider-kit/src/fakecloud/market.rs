@@ -13,12 +13,13 @@ use super::control::Control;
 use super::options::{Market, StockOuts};
 use crate::table::wire_state;
 
-/// A number from 0 to 1, 1 excluded.
+/// Returns a random number that is at least 0 and below 1.
 fn unit(rng: &mut impl Rng) -> f64 {
     f64::from(u32::try_from(rng.below(1 << 32)).unwrap_or(u32::MAX)) / (f64::from(u32::MAX) + 1.0)
 }
 
-/// Where a price goes next: a step of at most a fifth of the swing, within the swing.
+/// Returns the next price offset of a random walk. Steps are at most `swing / 5`, and the result is within
+/// ±`swing`.
 fn step(now: f64, swing: f64, rng: &mut impl Rng) -> f64 {
     let by = (unit(rng) * 2.0 - 1.0) * swing / 5.0;
     (now + by).clamp(-swing, swing)
@@ -27,7 +28,7 @@ fn step(now: f64, swing: f64, rng: &mut impl Rng) -> f64 {
 /// Moves the spot price of every class, and interrupts spot hosts.
 pub(super) async fn simulate_spot_market(control: Control, market: Market, mut rng: Seeded) {
     let every = Duration::from_millis(market.every_ms);
-    // What a machine cost and risked at the beginning; where its class stands against that.
+    // Each machine's initial price and interruption probability, and each class's relative offset from them.
     let mut base: BTreeMap<String, (f64, f64)> = BTreeMap::new();
     let mut offsets: BTreeMap<ClassKey, f64> = BTreeMap::new();
     loop {
@@ -78,7 +79,7 @@ fn has_host(machine: &pb::Machine) -> bool {
     machine.host.is_some() && !gone.contains(&machine.state)
 }
 
-/// Puts classes out of stock and back, period by period.
+/// Chooses at random, once per period, which classes are out of stock.
 pub(super) async fn simulate_stock_outs(control: Control, stock: StockOuts, mut rng: Seeded) {
     let mut out = BTreeSet::new();
     loop {
@@ -98,7 +99,7 @@ pub(super) async fn simulate_stock_outs(control: Control, stock: StockOuts, mut 
     }
 }
 
-/// Keeps noting how machines are.
+/// Records snapshots of the machines periodically, for a lagging List.
 pub(super) async fn record_history(control: Control, lag: Duration) {
     loop {
         control.note_past(Instant::now(), lag);

@@ -11,10 +11,10 @@ use crate::kind::Kind;
 use crate::seeds;
 use crate::table::Binding;
 
-/// The variable that sets how long a Create takes.
+/// The environment variable that sets the latency of Create.
 const CREATE_LATENCY: &str = "BIGFLEET_FAKE_CREATE_LATENCY";
 
-/// Why options are refused.
+/// Why the options were rejected.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum InvalidOptions {
     /// A field is out of its range.
@@ -22,10 +22,10 @@ pub enum InvalidOptions {
     Field {
         /// The field.
         field: String,
-        /// What is wrong, and what would be right.
+        /// The problem and the valid range.
         problem: String,
     },
-    /// The seeds would hold an impossible machine.
+    /// A seeded machine is invalid.
     #[error("fakecloud seed machine {0}")]
     Seed(#[from] Invalid),
 }
@@ -34,43 +34,43 @@ pub enum InvalidOptions {
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Market {
-    /// How often prices move, in milliseconds; not 0.
+    /// The interval between price changes, in milliseconds; not 0.
     pub every_ms: u64,
-    /// How far a price may be from where it began, as a part of it: 0.5 is half as much to half as much again.
+    /// The maximum relative deviation from the initial price: 0.5 allows 50% to 150% of it.
     pub swing: f64,
-    /// How many times faster than in the machines' own hours hosts are taken away; 1 is real time.
+    /// A multiplier for the rate of interruptions; 1 is real time.
     pub speed: f64,
 }
 
-/// Classes that run out.
+/// The simulation of random stock-outs.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StockOuts {
-    /// The chance that a class is out for a period, 0 to 1.
+    /// The probability that a class is out of stock in a given period, 0 to 1.
     pub chance: f64,
-    /// How long a period is, in milliseconds; not 0.
+    /// The length of a period, in milliseconds; not 0.
     pub period_ms: u64,
 }
 
-/// A range of times; each machine gets one of its own from it, always the same.
+/// A range of latencies. By default, each machine has a fixed position within it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Latency {
-    /// The shortest, in milliseconds.
+    /// The minimum, in milliseconds.
     pub min_ms: u64,
-    /// The longest, in milliseconds; not below `min_ms`.
+    /// The maximum, in milliseconds; not below `min_ms`.
     pub max_ms: u64,
 }
 
 impl Latency {
-    /// Exactly this long, to the millisecond.
+    /// Creates a constant latency, truncated to milliseconds.
     #[must_use]
     pub fn fixed(duration: Duration) -> Self {
         let ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         Self { min_ms: ms, max_ms: ms }
     }
 
-    /// The time at `fraction` (0 to 999 thousandths) of the range.
+    /// Returns the latency at position `thousandths` (0 to 999) in the range.
     #[must_use]
     pub fn at(self, thousandths: u64) -> Duration {
         let span = self.max_ms.saturating_sub(self.min_ms);
@@ -78,28 +78,28 @@ impl Latency {
     }
 }
 
-/// Which time of its range a piece of work takes.
+/// The distribution of latencies within their range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Dwell {
-    /// Each machine always the same.
+    /// A constant latency for each machine and kind of operation.
     #[default]
     Same,
-    /// Any, all alike.
+    /// A uniform distribution.
     Uniform,
-    /// Mostly short ones, and now and then one that is near the longest: as clouds are.
+    /// Mostly short, and occasionally near the maximum, as in real clouds.
     LongTail,
 }
 
 impl Dwell {
-    /// The place in the range for a piece of work, in thousandths: that of its machine, or what `drawn` (0 to 999) makes
-    /// of it.
+    /// Returns an operation's position in the latency range, in thousandths. `machine` is the machine's fixed
+    /// position, and `drawn` is a uniform random number from 0 to 999.
     #[must_use]
     pub fn place(self, machine: u64, drawn: u64) -> u64 {
         match self {
             Self::Same => machine,
             Self::Uniform => drawn.min(999),
-            // The exponential distribution, cut where one in a thousand is longer.
+            // An exponential distribution, truncated at its 99.9th percentile.
             Self::LongTail => {
                 let left = 1.0 - f64::from(u32::try_from(drawn.min(999)).unwrap_or(999)) / 1000.0;
                 let part = -left.ln() / 1000_f64.ln();
@@ -109,15 +109,15 @@ impl Dwell {
     }
 }
 
-/// How long work takes.
+/// The latency of each kind of operation. All default to 20 to 60 ms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Latencies {
-    /// Create. Default 20 to 60 ms, as for all.
+    /// Create.
     pub create: Latency,
     /// Configure, before the hook and the boot command.
     pub configure: Latency,
-    /// Drain, likewise.
+    /// Drain, before the hook and the boot command.
     pub drain: Latency,
     /// Delete.
     pub delete: Latency,
@@ -163,45 +163,46 @@ pub struct Shed {
     pub keep: f64,
 }
 
-/// What the fake cloud has and how it behaves.
+/// The machines and behaviour of the fake cloud.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
-    /// A catalogue by name. Default none.
+    /// A predefined set of machines. Default none.
     pub profile: Profile,
     /// Machines of the default shapes. Default none.
     pub seeds: Seeds,
-    /// Slots `seed-N`, a quarter each of on-demand and spot in two zones. Default none.
+    /// The number of `seed-N` slots, split evenly over on-demand and spot in two zones. Default 0.
     pub slots: u64,
-    /// The provider's name in hosts. Default `fakecloud`.
+    /// The provider name in host references. Default `fakecloud`.
     pub label: String,
-    /// A catalogue of one's own, beside the others.
+    /// Custom machine classes, in addition to the machines above.
     pub classes: Vec<Class>,
-    /// Allocatable cpu, memory and ephemeral storage of the default shapes and `classes`, times this. Default 1.
+    /// Multiplies allocatable CPU, memory and ephemeral storage of the default shapes and `classes`. Default 1.
     pub density_multiplier: u64,
-    /// Answer each call when its work has ended, and take no time for it. For tests only. Default false.
+    /// Skips simulated latency and answers each call only after its operation has ended. For tests only. Default
+    /// false.
     pub instant: bool,
-    /// How long work takes; without effect when `instant`.
+    /// The latency of operations. Ignored if `instant` is set.
     pub latency: Latencies,
     /// A program that makes hosts join and leave.
     pub boot: Option<BootCommand>,
     /// Whether Delete works. Default true.
     pub can_delete: bool,
-    /// Whether work goes on after a restart; otherwise its machines fail. Default true.
+    /// Whether interrupted operations resume after a restart. Otherwise their machines fail. Default true.
     pub resume: bool,
     /// A loss of quota.
     pub shed: Option<Shed>,
-    /// Which time of its range each piece of work takes. Default the same for each machine.
+    /// The latency distribution. Default constant for each machine.
     pub dwell: Dwell,
-    /// Spot prices that move and hosts that are taken away; default none of it.
+    /// Simulates spot price changes and interruptions. Default off.
     pub market: Option<Market>,
-    /// Classes that run out by themselves; default none.
+    /// Simulates random stock-outs. Default off.
     pub stock_outs: Option<StockOuts>,
-    /// Mutating calls a second that are let through, the others being `UNAVAILABLE`; 0, the default, for all.
+    /// The rate limit for mutating calls; excess calls get `UNAVAILABLE`. The default, 0, means no limit.
     pub calls_per_second: f64,
-    /// How far List is behind, in milliseconds. It then takes no cursor and gives none. Default 0.
+    /// How far List lags behind, in milliseconds. A lagging List ignores cursors and returns none. Default 0.
     pub list_lag_ms: u64,
-    /// Expected failures a second for each Configured machine. Default 0.
+    /// The expected failures per second for each Configured machine. Default 0.
     pub failures_per_second: f64,
     /// The seed of all random choices.
     pub random_seed: u64,
@@ -234,10 +235,10 @@ impl Default for Options {
 }
 
 impl Options {
-    /// Checks every field and every machine that they make.
+    /// Validates every field and every machine that the options would seed.
     ///
     /// # Errors
-    /// The first field that is out of its range, or machine that cannot be.
+    /// The first field that is out of range, or the first invalid machine.
     pub fn validate(&self) -> Result<(), InvalidOptions> {
         let field =
             |field: &str, problem: String| Err(InvalidOptions::Field { field: field.into(), problem });
@@ -295,8 +296,8 @@ impl Options {
         Ok(())
     }
 
-    /// Takes what the environment says: `BIGFLEET_FAKE_CREATE_LATENCY`, such as `30s`. What cannot be read is
-    /// ignored with a warning.
+    /// Applies the environment variable `BIGFLEET_FAKE_CREATE_LATENCY`, a duration such as `30s`. An invalid value
+    /// is ignored with a warning.
     #[must_use]
     pub fn take_environment(mut self, variable: impl Fn(&str) -> Option<String>) -> Self {
         if let Some(text) = variable(CREATE_LATENCY) {

@@ -1,7 +1,7 @@
 //! Evidence that a simulated host received its blob: an empty file for each join, named by its operation id.
 //!
-//! A real host that never got its blob does not join, whatever the provider's store says. These files let the fake
-//! cloud tell the same two cases apart after a crash. They are not synced, so a power failure may fail joins.
+//! A real host that never got its blob does not join, regardless of the provider's stored state. These files let
+//! the fake cloud behave the same way after a crash. They are not synced, so a power failure may fail joins.
 
 use std::collections::HashSet;
 use std::ffi::OsString;

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-/// Lets so many calls a second through, and as many at once.
+/// Allows `rate` calls per second, with a burst of one second's worth (at least one call).
 #[derive(Debug)]
 pub(super) struct Throttle {
     rate: f64,
@@ -11,12 +11,12 @@ pub(super) struct Throttle {
 }
 
 impl Throttle {
-    /// `None` for a rate of 0: no throttle.
+    /// Returns `None` for a rate of 0, which means no limit.
     pub(super) fn new(rate: f64, now: Instant) -> Option<Self> {
         (rate > 0.0).then(|| Self { rate, level: Mutex::new((rate.max(1.0), now)) })
     }
 
-    /// Whether a call may pass at `now`.
+    /// Takes a token at `now`, and returns whether one was available.
     pub(super) fn passes(&self, now: Instant) -> bool {
         let mut level = self.level.lock().unwrap_or_else(PoisonError::into_inner);
         let filled = level.0 + now.saturating_duration_since(level.1).as_secs_f64() * self.rate;

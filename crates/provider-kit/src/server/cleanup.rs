@@ -1,8 +1,8 @@
 //! Cleaning up Failed machines: listing them, repairing them, and releasing their hosts.
 //!
-//! No gRPC call leads out of Failed, so the provider's owner asks through the admin socket ([`super::admin_socket`]). A machine
-//! stays Failed until the back end has finished, so shards never see a transition that they did not request, and an
-//! interrupted clean-up can simply be repeated.
+//! No gRPC call moves a machine out of Failed, so the provider's owner uses the admin socket
+//! ([`super::admin_socket`]). A machine stays Failed until the back end has finished, so shards never see a
+//! transition that they did not request, and an interrupted clean-up can be repeated.
 
 mod release;
 
@@ -23,7 +23,7 @@ use super::admin_socket::Unanswered;
 use crate::instance::Instance;
 use crate::table::Record;
 
-/// Machines that are cleaned up at one time.
+/// The maximum number of machines that are cleaned up concurrently.
 const CONCURRENT: usize = 16;
 
 /// What to do with the selected machines.
@@ -45,7 +45,7 @@ pub enum Action {
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Request {
-    /// What to do.
+    /// The action to perform.
     pub action: Action,
     /// Only these ids; empty for any.
     pub machines: BTreeSet<String>,
@@ -57,11 +57,11 @@ pub struct Request {
     pub dry_run: bool,
     /// Release bound machines without draining them.
     pub skip_drain: bool,
-    /// The time that pods get in a release's Drain, in seconds.
+    /// The grace period for pods in a release's Drain, in seconds.
     pub grace_seconds: u32,
 }
 
-/// One machine as it was before the action, and what became of it.
+/// A machine as it was before the action, and the action's result.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Report {
@@ -71,11 +71,11 @@ pub struct Report {
     pub host: String,
     /// The cluster that it is bound to; empty for none.
     pub cluster: String,
-    /// Its price in dollars an hour.
+    /// Its price in dollars per hour.
     pub price_per_hour: f64,
     /// Why it failed.
     pub cause: String,
-    /// What was done, or would be in a dry run (empty for a list); or why nothing could be.
+    /// The action taken, or planned in a dry run (empty for a list), or the error that prevented it.
     pub result: Result<String, String>,
 }
 
@@ -92,7 +92,7 @@ impl Report {
     }
 }
 
-/// Why a clean-up did not run to its end.
+/// Why a clean-up did not complete.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -111,7 +111,7 @@ pub(super) struct Envelope {
     pub(super) cleanup: Request,
 }
 
-/// One line of the answer. A provider that does not know the request answers with `refused` too.
+/// One line of the reply. A provider that does not support the request also replies with `refused`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Line {
@@ -123,7 +123,7 @@ enum Line {
 /// Sends `request` to the provider whose admin socket is at `path`, and calls `report` as each machine is finished.
 ///
 /// # Errors
-/// When the provider does not answer to the end, or refuses. Errors of single machines are in their reports.
+/// The provider rejects the request or does not finish its reply. Errors for single machines are in their reports.
 pub async fn run(path: &Path, request: &Request, mut report: impl FnMut(Report)) -> Result<(), Error> {
     let asking = async {
         let mut stream = UnixStream::connect(path).await?;
@@ -159,8 +159,8 @@ impl Request {
 }
 
 impl Provider {
-    /// Carries out `request` and writes the answer to `out`. When the caller goes away, machines that were begun are
-    /// finished and no others are.
+    /// Executes `request` and writes the reply to `out`. If the caller disconnects, machines in progress are
+    /// finished and no others are started.
     pub(super) async fn clean_up(&self, request: &Request, mut out: OwnedWriteHalf) -> std::io::Result<()> {
         let changes = request.action != Action::List && !request.dry_run;
         let _exclusive = if changes { Some(self.shared.repairing.lock().await) } else { None };
@@ -215,7 +215,7 @@ impl Provider {
         out.write_all(&json_line(&Line::End)?).await
     }
 
-    /// Says in words why `id` is not a Failed machine.
+    /// Checks that `id` is a Failed machine. The error is a message for the user.
     pub(super) fn check_failed(&self, id: &str) -> Result<(), String> {
         match self.shared.journal.read().record(id).map(Record::state) {
             None => Err(format!("there is no machine {id:?}")),

@@ -30,7 +30,7 @@ pub enum Failed {
     Task(#[from] tokio::task::JoinError),
 }
 
-/// A provider that serves. Dropping it stops it without waiting.
+/// A running provider. Dropping the handle stops it without waiting.
 #[derive(Debug)]
 pub struct Handle {
     local: SocketAddr,
@@ -39,10 +39,10 @@ pub struct Handle {
     readiness: Readiness,
     pages: Pages,
     stop: CancellationToken,
-    /// Taken once it is known how the server ended.
+    /// `None` once the server task's result has been taken.
     serving: Option<JoinHandle<Result<grpc::Stopped, grpc::Error>>>,
     admin: Option<Supervised>,
-    /// Later than `stop`: probes must see that the provider is not ready while it stops.
+    /// Cancelled after `stop`, so that probes see the provider as not ready during shutdown.
     admin_stop: CancellationToken,
 }
 
@@ -147,7 +147,7 @@ impl Provider {
         Ok(Handle { local, dial, provider, readiness, pages, stop, serving, admin, admin_stop })
     }
 
-    /// A provider whose store takes nothing any more answers reads only.
+    /// Marks the provider as not ready if its store fails permanently, because it can then serve only reads.
     fn unready_when_broken(&self, readiness: &Readiness) {
         let (stop, mut broken) = (self.shared.stop.clone(), self.shared.journal.broken());
         let readiness = readiness.clone();
@@ -185,25 +185,25 @@ impl Provider {
 }
 
 impl Handle {
-    /// Where it is bound, with its true port.
+    /// The bound address, with the actual port.
     #[must_use]
     pub fn local_addr(&self) -> SocketAddr {
         self.local
     }
 
-    /// Where a client on this machine reaches it.
+    /// The address that a local client connects to.
     #[must_use]
     pub fn dial_addr(&self) -> SocketAddr {
         self.dial
     }
 
-    /// The provider from the inside.
+    /// In-process access to the provider.
     #[must_use]
     pub fn provider(&self) -> &Provider {
         &self.provider
     }
 
-    /// What an admin listener shows, for a program that serves several components on one.
+    /// The admin pages, for a program that serves several components on one admin listener.
     #[must_use]
     pub fn pages(&self) -> &Pages {
         &self.pages
@@ -218,16 +218,16 @@ impl Handle {
         self.admin.as_mut()?.wait_bound().await
     }
 
-    /// Follows where the admin listener is bound; `None` when there is none.
+    /// Watches the admin listener's bound address. Returns `None` if there is no admin listener.
     #[must_use]
     pub fn admin_bound(&self) -> Option<tokio::sync::watch::Receiver<Option<SocketAddr>>> {
         Some(self.admin.as_ref()?.bound())
     }
 
-    /// Waits until the server ends by itself, which it should not.
+    /// Waits until the server stops unexpectedly.
     ///
     /// # Errors
-    /// Why it ended.
+    /// The transport failed or the server task panicked.
     pub async fn failed(&mut self) -> Result<(), Failed> {
         if let Some(serving) = &mut self.serving {
             let ended = serving.await;
@@ -237,9 +237,12 @@ impl Handle {
         Ok(())
     }
 
-    /// The first step of a planned stop: becomes unready, answers mutating calls with `UNAVAILABLE`, and waits for the
-    /// work that a restart could not resume ([`Backend::can_resume`]). Get and List are still answered. The wait is
-    /// bounded by the timeouts of that work; drop the future to give up earlier. Call [`Handle::shutdown`] next.
+    /// Begins a graceful stop, and waits for the operations that a restart could not resume
+    /// ([`Backend::can_resume`]).
+    ///
+    /// The provider becomes unready and rejects mutating calls with `UNAVAILABLE`, but still serves Get and List.
+    /// The wait is bounded by the operations' timeouts; drop the future to give up earlier. Call
+    /// [`Handle::shutdown`] next.
     pub async fn finish_work(&self) {
         let shared = &self.provider.shared;
         self.readiness.set_unready("shutting down");
@@ -259,8 +262,10 @@ impl Handle {
         }
     }
 
-    /// Stops: not ready, no new calls, a bounded time for those in flight, work abandoned for the next start to take
-    /// up, and the store closed. Call [`Handle::finish_work`] first, or joins in progress may be lost.
+    /// Stops the provider. Call [`Handle::finish_work`] first, or joins in progress may be lost.
+    ///
+    /// The provider becomes unready, accepts no new calls and gives calls in flight a bounded time. It then cancels
+    /// running operations, which the next start resumes, and closes the store.
     ///
     /// # Errors
     /// The server had failed, and [`Handle::failed`] has not yet returned that error.

@@ -13,10 +13,10 @@ use tokio::sync::{oneshot, watch};
 use crate::store::{Error, Store};
 use crate::table::{Change, SnapshotPosition, Table};
 
-/// Changes in one append at most.
+/// The maximum number of changes in one append.
 const BATCH: usize = 4096;
 
-/// Why a change was not made. The text is the store's.
+/// A change could not be stored. Contains the store's error message.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{0}")]
 pub struct NotStored(Arc<str>);
@@ -35,7 +35,8 @@ struct Entry {
 /// The table and the thread that writes it.
 #[derive(Debug)]
 pub(super) struct Journal {
-    /// Not the standard mutex: that lets a scan take the lock again, chunk after chunk, before a waiting call wakes.
+    /// Not `std::sync::Mutex`, which is unfair: a scan could relock it for chunk after chunk and starve waiting
+    /// calls.
     table: Arc<Mutex<Table>>,
     sender: Mutex<Option<Sender<Entry>>>,
     waiting: Arc<AtomicUsize>,
@@ -43,15 +44,15 @@ pub(super) struct Journal {
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// A planned change on its way to the disk; awaiting it tells whether it arrived.
+/// A queued change. Wait on it to learn whether it was stored.
 #[must_use = "a change is not made before it is durable"]
 pub(super) struct Durable(Option<oneshot::Receiver<Result<(), NotStored>>>);
 
 impl Durable {
-    /// Waits until the change is durable and applied; at once when there was none.
+    /// Waits until the change is durable and applied. Returns at once if nothing was planned.
     ///
     /// # Errors
-    /// The store refused it: nothing has changed.
+    /// The change could not be stored, and the table is unchanged.
     pub(super) async fn wait(self) -> Result<(), NotStored> {
         match self.0 {
             None => Ok(()),
@@ -64,7 +65,7 @@ impl Journal {
     /// Starts the thread.
     ///
     /// # Errors
-    /// The system has no thread to give.
+    /// The thread could not be spawned.
     pub(super) fn start(table: Table, store: Box<dyn Store>) -> std::io::Result<Self> {
         let table = Arc::new(Mutex::new(table));
         let waiting = Arc::new(AtomicUsize::new(0));
@@ -83,10 +84,9 @@ impl Journal {
         Ok(Self { table, sender, waiting, broken, thread })
     }
 
-    /// Plans one change and queues it. The caller holds the lock of the machine that it concerns until the change
-    /// is durable.
+    /// Plans one change and queues it. The caller must hold the machine's lock until the change is durable.
     pub(super) fn plan<R>(&self, plan: impl FnOnce(&mut Table) -> (R, Option<Change>)) -> (R, Durable) {
-        // The lock is held over the queueing: changes must be queued in the order in which they were planned.
+        // Queue under the lock, so that changes are stored in the order in which they were planned.
         let mut table = self.read();
         let (result, change) = plan(&mut table);
         let durable = Durable(change.map(|change| self.queue(change)));
@@ -99,13 +99,13 @@ impl Journal {
         let sender = self.sender.lock();
         if let Some(sender) = sender.as_ref() {
             self.waiting.fetch_add(1, Ordering::SeqCst);
-            // When the thread is gone the entry is dropped with its sender, which tells the receiver.
+            // If the writer thread has exited, the entry is dropped and the receiver gets an error.
             let _ = sender.send(Entry { change, done });
         }
         receiver
     }
 
-    /// The table as readers may see it.
+    /// Locks the table. Its machines reflect durable changes only.
     pub(super) fn read(&self) -> MutexGuard<'_, Table> {
         self.table.lock()
     }
@@ -115,12 +115,12 @@ impl Journal {
         self.waiting.load(Ordering::SeqCst)
     }
 
-    /// Becomes why, once the store will never take a change again.
+    /// A watch that is set to the reason when the store fails permanently.
     pub(super) fn broken(&self) -> watch::Receiver<Option<Arc<str>>> {
         self.broken.clone()
     }
 
-    /// Takes no more changes, writes those that wait, and closes the store.
+    /// Stops accepting changes, writes the queued ones and closes the store.
     pub(super) async fn close(&self) {
         drop(self.sender.lock().take());
         let thread = self.thread.lock().take();
@@ -175,7 +175,7 @@ impl Writer {
         };
         self.waiting.fetch_sub(count, Ordering::SeqCst);
         for (planner, result) in planners.into_iter().zip(results) {
-            // A planner that went away has no use for the answer.
+            // The caller may have stopped waiting.
             let _ = planner.send(result);
         }
     }

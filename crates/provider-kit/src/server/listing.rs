@@ -19,24 +19,24 @@ use tonic::server::NamedService;
 
 use crate::table::{Encoded, Page};
 
-/// Bytes of one piece of an answer, or a little more.
+/// The target size of a body chunk, in bytes. A chunk ends with a whole machine, so it may be slightly larger.
 const PIECE: usize = 128 * 1024;
-/// The number of `MachineList.machines`.
+/// The protobuf field number of `MachineList.machines`.
 const MACHINES: u32 = 1;
 
 /// A List response. The service attaches it to an empty response, whose body [`Lists`] then replaces.
 #[derive(Debug, Clone)]
 pub(super) struct Listed {
     machines: Vec<Encoded>,
-    /// The message after its machines.
+    /// The encoded fields that follow the machines.
     tail: Bytes,
-    /// Bytes of the message.
+    /// The length of the whole message, in bytes.
     length: u32,
 }
 
 impl Listed {
     /// # Errors
-    /// `RESOURCE_EXHAUSTED` for an answer that no caller takes.
+    /// `RESOURCE_EXHAUSTED` if the response exceeds the List size limit.
     pub(super) fn new(page: Page) -> Result<Self, Status> {
         let rest =
             pb::MachineList { revision: page.cursor.into(), removed_ids: page.removed, ..Default::default() };
@@ -69,9 +69,9 @@ impl Listed {
     }
 }
 
-/// The bytes as they are made.
+/// A response body that is encoded chunk by chunk.
 struct Pieces {
-    /// What the next piece begins with.
+    /// The bytes that start the next chunk.
     next: BytesMut,
     machines: std::vec::IntoIter<Encoded>,
     tail: Option<Bytes>,
@@ -108,7 +108,7 @@ impl http_body::Body for Pieces {
     }
 }
 
-/// A service whose lists are sent piece by piece.
+/// Wraps a service so that its List responses are streamed in chunks.
 #[derive(Debug, Clone)]
 pub(super) struct Lists<S>(pub(super) S);
 

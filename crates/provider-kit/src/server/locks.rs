@@ -44,7 +44,7 @@ impl Drop for MachineGuard {
     fn drop(&mut self) {
         self.held = None;
         let mut map = self.locks.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // The map's own reference is the last one: nobody waits, and nobody can begin to while the map is locked.
+        // Only the map holds a reference, so no task is waiting, and none can start to while the map is locked.
         if map.get(&self.id).is_some_and(|lock| Arc::strong_count(lock) == 1) {
             map.remove(&self.id);
         }

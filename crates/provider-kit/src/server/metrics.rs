@@ -14,7 +14,7 @@ use tonic::Code;
 use crate::faults::Method;
 use crate::kind::Kind;
 
-/// Every status that the kit itself answers with.
+/// Every status code that the kit itself returns.
 const CODES: [Code; 10] = [
     Code::Ok,
     Code::InvalidArgument,
@@ -28,7 +28,7 @@ const CODES: [Code; 10] = [
     Code::Unavailable,
 ];
 
-/// What all programs count alike.
+/// Security counters that have the same names in all BigFleet components.
 #[derive(Debug)]
 pub(super) struct Security {
     pub(super) rejected: Rejections,
@@ -37,7 +37,7 @@ pub(super) struct Security {
 }
 
 impl Security {
-    /// Registers everything.
+    /// Registers the counters.
     pub(super) fn register(registry: &mut Registry) -> Self {
         let help = "Calls rejected because of the caller's identity, by call and reason; treat any increase as a security event";
         let rejected = counters(registry, "bigfleet_identity_rejected", help);
@@ -56,7 +56,7 @@ impl Security {
         Self { rejected, connections, fenced }
     }
 
-    /// A call was fenced.
+    /// Counts a fenced call.
     pub(super) fn fenced(&self) {
         self.fenced.inc();
     }
@@ -74,7 +74,7 @@ pub(super) struct Metrics {
 }
 
 impl Metrics {
-    /// Registers everything under `bigfleet_<name>_`.
+    /// Registers the metrics with the prefix `bigfleet_<name>_`.
     pub(super) fn register(registry: &mut Registry, name: &str) -> Self {
         let name = |rest: &str| format!("bigfleet_{name}_{rest}");
         let metrics = Self {

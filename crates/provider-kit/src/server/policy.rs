@@ -7,21 +7,21 @@ use tonic::{Extensions, Status};
 
 use crate::faults::Method;
 
-/// The rule of one server.
+/// The access policy of one server.
 #[derive(Debug)]
 pub(super) struct Policy(Access);
 
 impl Policy {
-    /// The rule of a server with TLS, or of one without.
+    /// Creates the policy. `secure` is true if the server uses TLS.
     pub(super) fn new(secure: bool, rejected: Rejections) -> Self {
         Self(Access::counting_in("provider", secure.then_some(rejected)))
     }
 
-    /// Whether the caller may move machines in the name of `shard`. No other role may, not even an administrator's, and
-    /// under TLS there is no caller without a name.
+    /// Checks that the caller may change machines as `shard`. No other identity may, not even an administrator.
+    /// Under TLS, `shard` must not be empty.
     ///
     /// # Errors
-    /// `PERMISSION_DENIED` with what is required and what was shown.
+    /// `PERMISSION_DENIED`, with the required and the presented identity.
     pub(super) fn check_write(
         &self,
         extensions: &Extensions,
@@ -35,7 +35,7 @@ impl Policy {
         self.0.require_own(extensions.get(), method.name(), Role::Shard, shard)
     }
 
-    /// Whether the caller may call Get and List.
+    /// Checks that the caller may call Get and List.
     ///
     /// # Errors
     /// As [`Policy::check_write`].

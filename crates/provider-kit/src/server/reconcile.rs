@@ -13,23 +13,23 @@ use crate::backend;
 use crate::instance::{Instance, Invalid};
 use crate::table::{Binding, Change, Table};
 
-/// Machines whose changes are stored together.
+/// The number of machines whose changes are stored in one batch.
 const CHUNK: usize = 1024;
 
 /// Valid machines with distinct ids to start with, each with its binding if it has one. They are produced one at a
 /// time because an `Instance` is several times the size of a record.
 pub(crate) type Seeds<'a> = Box<dyn Iterator<Item = (Instance, Option<Binding>)> + Send + 'a>;
 
-/// Why the back end's machines are not known.
+/// Why the back end could not list its machines.
 #[derive(Debug, thiserror::Error)]
 pub enum DescribeError {
-    /// It says so itself.
+    /// The back end returned an error.
     #[error("the back end cannot describe its machines: {0}")]
     Refused(#[from] backend::Error),
-    /// It took too long.
+    /// The call timed out.
     #[error("the back end did not describe its machines within {}", duration::print(*.0))]
     Timeout(Duration),
-    /// It panicked.
+    /// The back end panicked.
     #[error("the back end panicked while it described its machines; see the provider's log")]
     Panic,
 }
@@ -37,9 +37,9 @@ pub enum DescribeError {
 /// The result of one reconciliation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Reconciled {
-    /// Machines that are new, changed, failed or gone.
+    /// The number of machines that were added, changed, failed or removed.
     pub changed: usize,
-    /// Instances that broke a rule and were left out.
+    /// The number of invalid instances that were skipped.
     pub invalid: usize,
 }
 
@@ -118,7 +118,8 @@ impl Provider {
         Ok(Reconciled { changed, invalid })
     }
 
-    /// Takes over instances; whatever is known but not in `named` has vanished, if the back end's word counts.
+    /// Merges `instances` into the table. If the back end is authoritative, known machines not in `named` have
+    /// vanished.
     async fn absorb(
         &self,
         instances: &[Instance],
@@ -142,14 +143,14 @@ impl Provider {
         Ok(changed)
     }
 
-    /// Plans a change for each of `ids` and waits for all of them together. Work of machines that changed their
-    /// state is stopped.
+    /// Plans a change for each of `ids`, waits until all are stored, and cancels operations that they made
+    /// obsolete.
     async fn change_all(
         &self,
         ids: &[MachineId],
         mut plan: impl FnMut(&mut Table, usize) -> Option<Change>,
     ) -> Result<usize, NotStored> {
-        // In id order, so that two of these cannot wait for each other.
+        // Lock in id order to avoid a deadlock between concurrent calls.
         let mut order: Vec<usize> = (0..ids.len()).collect();
         order.sort_by(|a, b| ids[*a].cmp(&ids[*b]));
         let mut locks = Vec::with_capacity(ids.len());
@@ -177,7 +178,7 @@ impl Provider {
         failure.map_or(Ok(changed), Err)
     }
 
-    /// Plans a change of one machine and waits for it. Its work is stopped if it changed its state.
+    /// Plans a change to one machine, waits until it is stored, and cancels an operation that it made obsolete.
     pub(super) async fn change_one(
         &self,
         id: &str,
@@ -196,19 +197,18 @@ impl Provider {
         Ok(planned)
     }
 
-    /// Adds a machine that the back end came to have, or refreshes a known one. Gives whether anything changed.
-    /// The instance must be valid.
+    /// Adds a new machine or updates a known one, and returns whether anything changed. The instance must be valid.
     ///
     /// # Errors
-    /// When the store refuses; nothing has changed.
+    /// The change could not be stored, and the table is unchanged.
     pub async fn add(&self, instance: &Instance) -> Result<bool, NotStored> {
         self.change_one(&instance.id, |table| table.plan_instance(instance, None)).await
     }
 
-    /// Adds a machine that already serves a cluster. False when its id is known or it has no host.
+    /// Adds a machine that already serves a cluster. Returns false if the id exists or the instance has no host.
     ///
     /// # Errors
-    /// When the store refuses; nothing has changed.
+    /// The change could not be stored, and the table is unchanged.
     pub async fn add_bound(&self, instance: &Instance, binding: &Binding) -> Result<bool, NotStored> {
         self.change_one(&instance.id, |table| table.plan_bound(instance, binding)).await
     }
@@ -229,25 +229,27 @@ impl Provider {
         }
     }
 
-    /// Fails a machine, as when its host was taken away, and stops its work. False when it is unknown or Failed.
+    /// Fails a machine, for example after losing its host, and cancels its operation. Returns false if it is
+    /// unknown or already Failed.
     ///
     /// # Errors
-    /// When the store refuses; nothing has changed.
+    /// The change could not be stored, and the table is unchanged.
     pub async fn fail(&self, id: &str, reason: &str) -> Result<bool, NotStored> {
         self.change_one(id, |table| table.plan_failure(id, reason)).await
     }
 
-    /// Forgets a machine: it leaves every list. False when it is unknown.
+    /// Removes a machine from the table. Returns false if it is unknown.
     ///
     /// # Errors
-    /// When the store refuses; nothing has changed.
+    /// The change could not be stored, and the table is unchanged.
     pub async fn remove(&self, id: &str) -> Result<bool, NotStored> {
         self.change_one(id, |table| table.plan_removal(id)).await
     }
 
-    /// Brings a Failed machine back as what the back end now says it is: Idle with a host, Speculative without.
-    /// False when the machine is not Failed or the back end does not have it. This is a local act of the provider's
-    /// owner: no call on the wire leads out of Failed.
+    /// Resets a Failed machine to the back end's current description: Idle with a host, Speculative without.
+    ///
+    /// Returns false if the machine is not Failed or the back end does not describe it. Only the provider's owner
+    /// can do this: no gRPC call moves a machine out of Failed.
     ///
     /// # Errors
     /// The back end failed or described the machine invalidly, or the store failed.
@@ -277,7 +279,7 @@ mod tests {
     use crate::table::{Call, Command, Token};
     use crate::{Blob, MemStore, NoFaults, Options};
 
-    /// Has one host, `m`, and takes for ever.
+    /// A back end with one host, `m`, whose operations never finish.
     struct Endless;
 
     #[async_trait]
@@ -299,7 +301,7 @@ mod tests {
         }
     }
 
-    /// A machine fails, is repaired and taken into use again, all before the failure's call has come to its end.
+    /// A machine fails, is repaired and is configured again, all before the call that failed it returns.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_failure_does_not_stop_the_work_that_came_after_it() {
         let options = Options { reconcile_interval: None, ..Options::default() };
@@ -318,10 +320,10 @@ mod tests {
         let mut fail = Box::pin(async move { p.fail("m", "its disk died").await });
         let mut repair = Box::pin(async move { q.repair("m").await });
         let mut configure = Box::pin(async move { r.dispatch(call, Some(Blob::default())).await });
-        // They wait at the lock, in this order.
+        // The three calls queue for the machine's lock in this order.
         assert!(poll!(&mut fail).is_pending() && poll!(&mut repair).is_pending());
         assert!(poll!(&mut configure).is_pending());
-        // On threads of their own, because each comes to stand still in the middle.
+        // Each runs on its own thread, because each blocks while releasing the lock.
         let handle = tokio::runtime::Handle::current();
         let (f, r, c) = (handle.clone(), handle.clone(), handle);
         let fail = std::thread::spawn(move || f.block_on(fail));

@@ -35,8 +35,8 @@ impl Provider {
         }
     }
 
-    /// Answers a List: at most `limit` machines (0: all) in one of `states` (empty: any). The flag says whether the
-    /// answer continues from `cursor`.
+    /// Lists at most `limit` machines (0: all) in one of `states` (empty: any). The returned flag is true if the
+    /// page continues from `cursor`.
     pub(super) async fn list(
         &self,
         states: &BTreeSet<MachineState>,

@@ -16,18 +16,19 @@ use crate::faults::Method;
 use crate::table::{Ack, Call, Page, Refusal};
 use crate::validate::{self, Malformed};
 
-/// The response header that says whether a List continued from its cursor (`delta`) or not (`full`). The contract
-/// forbids an error for an unknown cursor, and the message cannot tell the two apart; a caller that took a full answer
-/// for a delta would miss removals.
+/// The response header that marks a List as continuing from its cursor (`delta`) or not (`full`).
+///
+/// The contract forbids an error for an unknown cursor, and the message does not distinguish the two cases. A
+/// caller that mistook a full list for a delta would miss removals.
 const LIST_KIND: &str = "bigfleet-list";
 
-/// The service over a provider.
+/// The gRPC service of a provider.
 #[derive(Debug, Clone)]
 pub(super) struct Service(pub(super) Provider);
 
 impl Service {
-    /// One call from first byte to answer. What it does runs in a task of its own: a caller that goes away must not
-    /// stop a change between its record and its work.
+    /// Runs one call, with fault injection and metrics. `work` runs in its own task, so that a caller that
+    /// disconnects cannot cancel it between storing a change and starting its operation.
     async fn serve<T: Send + 'static>(
         &self,
         method: Method,

@@ -1,4 +1,4 @@
-//! Time limits of background work.
+//! Timeouts of background operations.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub(super) fn timed_out(kind: Kind, limit: Duration) -> String {
     format!("timeout: {kind} took longer than {}", duration::print(limit))
 }
 
-/// How long work of each kind may take before the machine fails.
+/// How long each kind of operation may take before the machine fails.
 ///
 /// While all four limits are at their defaults, bare-metal machines get longer ones: 6 h for Create, 1 h for Configure
 /// and Delete, and the grace period plus 1 h for Drain. Any other value applies to every capacity type.
@@ -29,7 +29,8 @@ pub struct Timeouts {
     pub create: Duration,
     /// Configure and the node-ready check together; default 5 min.
     pub configure: Duration,
-    /// Drain; default 10 min. A Drain always gets its grace period and then this limit or a minute, whichever is less.
+    /// Drain; default 10 min. A Drain always gets at least its grace period plus this limit or 1 min, whichever is
+    /// less.
     pub drain: Duration,
     /// Delete; default 5 min.
     pub delete: Duration,
@@ -60,7 +61,7 @@ impl Timeouts {
         }
     }
 
-    /// The limit for one piece of work.
+    /// The timeout of one operation.
     pub(super) fn of_work(&self, work: &Work) -> Duration {
         self.limit(work.kind, work.machine.capacity_type(), work.grace_seconds)
     }

@@ -22,13 +22,13 @@ use crate::kind::Kind;
 use crate::scrub::scrub;
 use crate::table::{Failure, Outcome, Work};
 
-/// Pause before the result of work is offered to a failing store again.
+/// The delay between attempts to store an operation's result.
 const STORE_RETRY: Duration = Duration::from_secs(1);
 
-/// How work begins.
+/// Whether an operation is new or resumed.
 #[derive(Debug)]
 pub(super) enum Begin {
-    /// A call was accepted just now. A planned stop waits until `token` is dropped.
+    /// A call was just accepted. A graceful stop waits until `token` is dropped.
     Fresh { blob: Option<Blob>, token: TaskTrackerToken },
     /// A restart interrupted it. `described` is the outcome, if the back end's description shows that it was reached.
     Resumed { described: Option<Outcome> },
@@ -41,7 +41,7 @@ impl Provider {
         self.shared.tasks.spawn(async move { provider.work(work, begin, cancel).await });
     }
 
-    /// Resumes the work that a restart interrupted. `described` is what the back end said at this start.
+    /// Resumes the operations that a restart interrupted. `described` is the back end's machine list from start-up.
     pub(super) fn resume_all(&self, interrupted: Vec<Work>, described: &[Instance]) {
         let trusted = !interrupted.is_empty() && self.shared.backend.knows_hosts();
         let described = if trusted { described } else { &[] };
@@ -60,20 +60,20 @@ impl Provider {
         }
     }
 
-    /// Makes work known, so that it can be stopped.
+    /// Registers a running operation and returns the token that cancels it.
     pub(super) fn register(&self, work: &Work) -> CancellationToken {
         let cancel = CancellationToken::new();
         self.shared.running().insert(work.machine_id.clone(), cancel.clone());
         cancel
     }
 
-    /// Does work and records its end. Returns without one when the machine moved on or the provider stops.
+    /// Runs an operation and stores its result. Stores nothing if the operation is cancelled or the provider stops.
     pub(super) async fn work(&self, work: Work, begin: Begin, cancel: CancellationToken) {
         let shared = &self.shared;
         shared.metrics.transition(work.kind, "started");
         let limit = shared.options.timeouts.of_work(&work);
         let rejoins = work.kind == Kind::Configure && matches!(begin, Begin::Resumed { .. });
-        // Outlives the work, so that a planned stop also waits until the result is stored.
+        // Outlives the operation, so that a graceful stop also waits until the result is stored.
         let token = Mutex::new(None);
         let did = AssertUnwindSafe(perform(&*shared.backend, &work, begin, &token)).catch_unwind();
         let mut did = std::pin::pin!(did.fuse());
@@ -130,7 +130,7 @@ impl Provider {
             drop(lock);
             shared.metrics.store_errors.inc();
             if shared.journal.broken().borrow().is_some() {
-                // The next start takes the work up.
+                // The store has failed permanently. The next start resumes the operation.
                 return shared.stop.cancelled().await;
             }
             tokio::select! {
@@ -140,8 +140,8 @@ impl Provider {
         }
     }
 
-    /// Stops the work of a machine that has moved on. The caller holds its lock: without it, this could stop the work
-    /// of a call that was accepted meanwhile.
+    /// Cancels the operation of a machine that is no longer in a transitional state. The caller must hold the
+    /// machine's lock, or this could cancel the operation of a call that was accepted meanwhile.
     pub(super) fn stop_stale_work(&self, id: &MachineId) {
         let works = {
             let table = self.shared.journal.read();
@@ -153,8 +153,8 @@ impl Provider {
     }
 }
 
-/// One piece of work. Errors come back fit for `last_error`. `unresumable` holds the work's token for as long as a
-/// restart would lose it.
+/// Calls the back end for one operation, and scrubs errors for `last_error`. `unresumable` holds the operation's
+/// token for as long as a restart would lose the operation.
 async fn perform(
     backend: &dyn Backend,
     work: &Work,

@@ -10,51 +10,51 @@ use super::Error;
 
 const LOCK: &str = "LOCK";
 
-/// Files in one folder. Bytes are durable after [`Disk::sync`] of their file, names after [`Disk::sync_names`].
+/// The files of one directory. Contents are durable after [`Disk::sync`], and names after [`Disk::sync_names`].
 pub trait Disk: Send + fmt::Debug {
-    /// All bytes of a file; `None` when there is none of that name.
+    /// Reads a whole file. Returns `None` if it does not exist.
     ///
     /// # Errors
-    /// What the system says, as for all of these.
+    /// The operating system's error, as in all methods of this trait.
     fn read(&mut self, name: &str) -> io::Result<Option<Vec<u8>>>;
-    /// Makes a file of these bytes, in place of what it held.
+    /// Creates or overwrites a file with `bytes`.
     ///
     /// # Errors
-    /// The file may hold a part then.
+    /// After an error, the file may be partly written.
     fn write(&mut self, name: &str, bytes: &[u8]) -> io::Result<()>;
-    /// Adds bytes at the end of a file.
+    /// Appends `bytes` to a file.
     ///
     /// # Errors
-    /// A part may have been added then.
+    /// After an error, some of the bytes may have been appended.
     fn append(&mut self, name: &str, bytes: &[u8]) -> io::Result<()>;
-    /// Shortens a file to this many bytes.
+    /// Truncates a file to `len` bytes.
     ///
     /// # Errors
-    /// It is as long as it was then.
+    /// After an error, the length is unchanged.
     fn cut(&mut self, name: &str, len: u64) -> io::Result<()>;
-    /// Makes what a file holds durable.
+    /// Makes a file's contents durable.
     ///
     /// # Errors
-    /// What is durable is not known then, and asking again would not tell.
+    /// After an error, it is unknown which bytes are durable, even if a retry succeeds.
     fn sync(&mut self, name: &str) -> io::Result<()>;
-    /// Gives a file another name, in place of whatever had that name: wholly or not at all.
+    /// Renames a file atomically, replacing any file named `to`.
     ///
     /// # Errors
-    /// Which of both is not known then.
+    /// After an error, it is unknown whether the rename happened.
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()>;
-    /// Removes a file; one that is not there is no error.
+    /// Removes a file. A missing file is not an error.
     ///
     /// # Errors
-    /// It may still be there then.
+    /// After an error, the file may still exist.
     fn remove(&mut self, name: &str) -> io::Result<()>;
-    /// Makes the names durable.
+    /// Makes the directory entries durable.
     ///
     /// # Errors
-    /// What is durable is not known then.
+    /// After an error, it is unknown which entries are durable.
     fn sync_names(&mut self) -> io::Result<()>;
 }
 
-/// A real folder, locked while this lives.
+/// A real directory, locked until this value is dropped.
 #[derive(Debug)]
 pub(super) struct Folder {
     dir: PathBuf,
@@ -64,7 +64,7 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    /// Makes the folder if it is missing, and locks it.
+    /// Creates the directory if it is missing, and locks it.
     pub(super) fn lock(dir: &Path) -> Result<Self, Error> {
         let io = |what: &'static str, path: &Path| {
             let path = path.to_owned();
@@ -72,7 +72,7 @@ impl Folder {
         };
         if !dir.is_dir() {
             fs::create_dir_all(dir).map_err(io("create", dir))?;
-            // A new folder is nowhere before its parent is durable too.
+            // A new directory survives a crash only once its parent has been synced.
             let parent =
                 dir.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
             File::open(parent).and_then(|parent| parent.sync_all()).map_err(io("sync", parent))?;
@@ -87,7 +87,7 @@ impl Folder {
         }
     }
 
-    /// The file open for adding to its end.
+    /// Returns the file, opened for appending.
     fn file(&mut self, name: &str) -> io::Result<&mut File> {
         let open = match self.open.take() {
             Some((kept, file)) if kept == name => (kept, file),
@@ -108,7 +108,7 @@ impl Disk for Folder {
 
     fn write(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
         self.open = None;
-        // For its owner only: `shard_metadata` is nobody else's business.
+        // Readable by the owner only, because `shard_metadata` is private.
         let mut options = OpenOptions::new();
         let mut file =
             options.create(true).write(true).truncate(true).mode(0o600).open(self.dir.join(name))?;
@@ -128,7 +128,7 @@ impl Disk for Folder {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
-        // An open file keeps its bytes, not its name.
+        // The cached handle would follow the file, not its name.
         self.open = None;
         fs::rename(self.dir.join(from), self.dir.join(to))
     }

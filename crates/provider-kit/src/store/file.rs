@@ -1,8 +1,8 @@
 //! An append-only log in a folder of its own.
 //!
-//! `machines.log` holds all changes; `LOCK` keeps a second process out. An append is one write and one fsync, for
-//! however many changes wait. When most of the log is history it is rewritten: a temporary file, fsync, rename,
-//! fsync of the folder.
+//! `machines.log` holds all changes, and `LOCK` excludes other processes. Each batch of changes takes one write and
+//! one fsync. When most of the log is obsolete, it is compacted: write a temporary file, fsync it, rename it, and
+//! fsync the directory.
 
 use std::io;
 use std::path::PathBuf;
@@ -25,24 +25,24 @@ const COMPACT_FACTOR: u64 = 4;
 /// Changes per frame in a rewritten log.
 const SNAPSHOT_BATCH: usize = 1000;
 
-/// How often a store waited for the disk. Clones share the count.
+/// A counter of a store's fsync calls. Clones share the count.
 #[derive(Debug, Clone, Default)]
 pub struct Fsyncs(Arc<AtomicU64>);
 
 impl Fsyncs {
-    /// Appends that reached the disk so far; rewriting is not counted.
+    /// The number of fsync calls for appends so far. Compaction is not counted.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.0.load(Ordering::SeqCst)
     }
 }
 
-/// What opening a store cut from its end.
+/// An incomplete write that was truncated from the log when the store was opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recovered {
-    /// Bytes of a write that had not completed.
+    /// The number of bytes removed.
     pub bytes: u64,
-    /// What was wrong with them.
+    /// Why they were invalid.
     pub problem: String,
 }
 
@@ -50,7 +50,7 @@ pub struct Recovered {
 #[derive(Debug)]
 pub struct FileStore {
     disk: Box<dyn Disk>,
-    /// The folder, for texts.
+    /// The directory, for error messages.
     dir: PathBuf,
     /// Bytes of the log that are durable.
     len: u64,
@@ -64,8 +64,8 @@ pub struct FileStore {
 }
 
 impl FileStore {
-    /// Opens the store in `dir`, made if missing, and locks it until dropped. A write that a crash cut short is
-    /// removed from the end and logged.
+    /// Opens the store in `dir`, creating the directory if needed, and locks it until dropped. A write left
+    /// incomplete by a crash is truncated and logged.
     ///
     /// # Errors
     /// When the folder is locked or cannot be used, or the log is damaged before its end. The log is then unchanged.
@@ -75,7 +75,7 @@ impl FileStore {
         Self::open_on(Box::new(disk), dir)
     }
 
-    /// As [`FileStore::open`], on a disk of one's own; `dir` is what error texts call it.
+    /// Like [`FileStore::open`], on a custom disk. `dir` is used only in messages.
     ///
     /// # Errors
     /// As [`FileStore::open`].
@@ -94,7 +94,7 @@ impl FileStore {
                 Bytes::from_static(HEADER)
             }
         };
-        // Also for a log that is there: its name may come from a process that was killed before it did this.
+        // Also needed for an existing log: the process that renamed it may have been killed before this sync.
         disk.sync_names().map_err(io("sync", ""))?;
         if bytes.get(..HEADER.len()) != Some(HEADER) {
             let start = &bytes[..bytes.len().min(HEADER.len())];
@@ -118,8 +118,8 @@ impl FileStore {
                 Some(Recovered { bytes: u64::try_from(cut).unwrap_or(u64::MAX), problem })
             }
         };
-        // What was read may be in memory only, if the process before this one was killed in the middle: nobody may act on
-        // what a crash of the machine could still take back.
+        // If the previous process was killed before its fsync, the data just read may be only in the page cache.
+        // Sync it so that nothing acts on data that a power failure could still lose.
         disk.sync(LOG).map_err(io("sync", LOG))?;
         Ok(Self {
             disk,
@@ -134,26 +134,26 @@ impl FileStore {
         })
     }
 
-    /// Rewrites the log from this many bytes on (default 16 MiB), once it has grown fourfold.
+    /// Sets the minimum log size for compaction, in bytes (default 16 MiB). The log must also have grown fourfold.
     #[must_use]
     pub fn compact_from(mut self, bytes: u64) -> Self {
         self.compact_from = bytes;
         self
     }
 
-    /// What opening cut away, if anything.
+    /// The incomplete write that was truncated on opening, if any.
     #[must_use]
     pub fn recovered(&self) -> Option<&Recovered> {
         self.recovered.as_ref()
     }
 
-    /// The count of waits for the disk.
+    /// The store's fsync counter.
     #[must_use]
     pub fn fsyncs(&self) -> Fsyncs {
         self.fsyncs.clone()
     }
 
-    /// Bytes of the log.
+    /// The size of the log, in bytes.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.len
@@ -198,7 +198,7 @@ impl Store for FileStore {
         self.frame("encode changes for", &mut bytes, changes)?;
         if let Err(source) = self.disk.append(LOG, &bytes) {
             let error = self.io("append to", LOG, source);
-            // The file may hold a part of it: cut it off, or give up for good.
+            // Truncate any partial write. If that fails too, the store becomes read-only.
             if let Err(undo) = self.disk.cut(LOG, self.len) {
                 self.broken = Some(format!("{error}; truncating the partial write also failed: {undo}"));
             }
@@ -206,7 +206,8 @@ impl Store for FileStore {
         }
         self.fsyncs.0.fetch_add(1, Ordering::SeqCst);
         if let Err(source) = self.disk.sync(LOG) {
-            // The system may have dropped the pages: what the file holds now is not known before it is read again.
+            // The kernel may have dropped the dirty pages, so the contents are unknown until the file is read
+            // again.
             let error = self.io("sync", LOG, source);
             self.broken = Some(error.to_string());
             return Err(error);
@@ -225,7 +226,7 @@ impl Store for FileStore {
 
     fn compact(&mut self, snapshot: &mut dyn Iterator<Item = Change>) -> Result<(), Error> {
         self.usable()?;
-        // Whatever comes of it, do not try again before the log has grown once more.
+        // Even if compaction fails, do not retry until the log has grown again.
         self.base = self.len;
         self.disk.write(TEMPORARY, HEADER).map_err(|source| self.io("write", TEMPORARY, source))?;
         let (mut bytes, mut written) = (Vec::new(), HEADER.len());
@@ -245,7 +246,7 @@ impl Store for FileStore {
         self.disk.sync(TEMPORARY).map_err(|source| self.io("sync", TEMPORARY, source))?;
         let placed = self.disk.rename(TEMPORARY, LOG).and_then(|()| self.disk.sync_names());
         if let Err(source) = placed {
-            // Which of both files has the name is not known: nothing more may be appended.
+            // It is unknown which of the two files is now the log, so further appends are unsafe.
             let error = self.io("rename the temporary file to", LOG, source);
             self.broken = Some(error.to_string());
             return Err(error);
@@ -261,7 +262,7 @@ impl Store for FileStore {
 mod tests {
     use super::*;
 
-    /// A real folder whose syncs fail once told to.
+    /// A real directory whose `sync` fails while the flag is set.
     #[derive(Debug)]
     struct NoSync(Folder, Arc<std::sync::atomic::AtomicBool>);
 

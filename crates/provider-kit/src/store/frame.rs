@@ -1,29 +1,29 @@
 //! The file format: a header, then frames. A frame is a marker, the payload's length, a checksum over length and
 //! payload, and the payload: one batch of changes, each with its length before it.
 //!
-//! A frame is written whole by one append, so a crash can damage only the last one. Damage with a whole frame after
-//! it is something else, and is never cut away.
+//! Each frame is written by one append, so a crash can damage only the last one. Damage that is followed by a valid
+//! frame is corruption, and is never truncated.
 
 use bytes::Bytes;
 use prost::Message as _;
 
 use crate::table::Change;
 
-/// What a file begins with; the last byte is the version.
+/// The file's magic bytes. The last byte is the format version.
 pub(super) const HEADER: &[u8; 8] = b"BFSTORE\x01";
 const MARKER: &[u8; 4] = b"\xB1\xF1BF";
 const FRAME_HEAD: usize = 4 + 4 + 4;
 
-/// What was read from a file's frames.
+/// The result of parsing a file's frames.
 #[derive(Debug)]
 pub(super) struct Read {
     pub(super) changes: Vec<Change>,
-    /// Bytes of header and whole frames.
+    /// The length of the header and all valid frames, in bytes.
     pub(super) good: usize,
     pub(super) end: End,
 }
 
-/// What follows the last frame that is whole.
+/// The state of the file after the last valid frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum End {
     Clean,
@@ -55,7 +55,7 @@ pub(super) fn write<'a>(
     Ok(())
 }
 
-/// Reads the frames of a whole file, header included and already checked. What is read shares the file's bytes.
+/// Parses the frames of `file`, whose header the caller has already checked. The changes share the file's buffer.
 pub(super) fn read(file: &Bytes) -> Read {
     let mut changes = Vec::new();
     let mut at = HEADER.len();
@@ -95,7 +95,7 @@ fn frame(bytes: &[u8]) -> Result<&[u8], String> {
     if checksum(&length, payload) == sum { Ok(payload) } else { Err("the checksum does not match".into()) }
 }
 
-/// Takes all changes of a batch, or none.
+/// Decodes a batch into `changes`. On error, `changes` is left as it was.
 fn decode(mut payload: Bytes, changes: &mut Vec<Change>) -> Result<(), String> {
     let before = changes.len();
     while !payload.is_empty() {

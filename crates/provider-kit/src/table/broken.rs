@@ -8,7 +8,7 @@ use crate::defects::Defect;
 use crate::kind::Kind;
 
 impl Table {
-    /// As the sound plan, but for one thing.
+    /// Like `plan_sound`, but with `defect` applied.
     pub(super) fn plan_broken(&mut self, defect: Defect, call: &Call, checks: &dyn Checks) -> Plan {
         let id = &call.machine;
         let refused = |refusal| Plan { answer: Err(refusal), change: None, work: None };
@@ -75,14 +75,14 @@ impl Table {
         plan
     }
 
-    /// The id that a Create gets when it began before another one that is under way.
+    /// Gives a repeated Create its own operation id, for `Defect::CreatesDoNotCollapse`.
     pub(crate) fn mint_another(&mut self, call: &Call, plan: &mut Plan) {
         if let (Ok(ack), None) = (&mut plan.answer, &plan.work) {
             ack.operation_id = self.next_operation(call.command.kind(), &call.machine);
         }
     }
 
-    /// What is read back of a stored change.
+    /// Applies the enabled defect to a change that is loaded from the store.
     pub(crate) fn read_back(&self, mut change: Change) -> Change {
         match self.switch.on() {
             Some(Defect::MarksLostOverRestart) => change.mark = None,
@@ -92,7 +92,7 @@ impl Table {
         change
     }
 
-    /// A machine on its way out.
+    /// Applies the enabled defect to a machine in a response.
     pub(crate) fn spoil(&self, machine: &mut pb::Machine) {
         match self.switch.on() {
             Some(Defect::MetadataShared) if machine.state() == pb::MachineState::Configured => {

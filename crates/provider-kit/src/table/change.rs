@@ -2,22 +2,22 @@
 
 use bytes::Bytes;
 
-/// One step in the life of a provider.
+/// One atomic change to a provider's state.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Change {
     /// A machine's new version.
     #[prost(message, optional, tag = "1")]
     pub machine: Option<StoredMachine>,
-    /// Id of a machine that is gone; empty for none.
+    /// The id of a removed machine; empty for none.
     #[prost(string, tag = "2")]
     pub removed: String,
-    /// A fencing mark that moved.
+    /// A fencing mark that advanced.
     #[prost(message, optional, tag = "3")]
     pub mark: Option<Mark>,
-    /// The revision after the change; 0 when it shows in no list.
+    /// The revision after the change; 0 if the change does not affect List.
     #[prost(uint64, tag = "4")]
     pub revision: u64,
-    /// Operation numbers used up.
+    /// The highest operation number assigned so far.
     #[prost(uint64, tag = "5")]
     pub operations: u64,
     /// Removals up to this revision are forgotten.
@@ -28,22 +28,22 @@ pub struct Change {
     pub identity: u64,
 }
 
-/// A machine and what the kit remembers of its operations.
+/// A machine and the kit's record of its operations.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct StoredMachine {
-    /// What callers see: the encoding of a `Machine` of the wire.
+    /// The protobuf encoding of the `Machine` that callers see.
     #[prost(bytes = "bytes", tag = "1")]
     pub machine: Bytes,
     /// The revision at which it last changed.
     #[prost(uint64, tag = "2")]
     pub revision: u64,
-    /// The operations whose repeat gets the same answer.
+    /// The operations for which a repeated call returns the same id.
     #[prost(message, repeated, tag = "3")]
     pub operations: Vec<StoredOperation>,
-    /// The grace of the latest Drain, in seconds.
+    /// The grace period of the latest Drain, in seconds.
     #[prost(int64, tag = "4")]
     pub grace_seconds: i64,
-    /// Whether it failed in a Create that made nothing.
+    /// Whether the machine failed in a Create that created nothing.
     #[prost(bool, tag = "5")]
     pub untouched: bool,
 }

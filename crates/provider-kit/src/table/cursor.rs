@@ -3,22 +3,22 @@
 //! A cursor carries a checksum over itself and the table's identity. An altered cursor, or one from a provider with
 //! another state, is ignored and yields a full list. As a number, a cursor grows with the revision.
 
-/// Check digits of a cursor.
+/// The number of check digits in a cursor.
 const DIGITS: usize = 6;
 const MODULUS: u64 = 1_000_000;
 
-/// What a cursor says.
+/// A decoded cursor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cursor {
     /// Everything up to this revision was seen.
     Since(u64),
-    /// In the middle of a whole list in pages: machines as of `head`, in the order of their revisions, from the one
-    /// after `start` around to it; `at` was the last one sent.
+    /// A position in a paged full list as of revision `head`. The list is in revision order, starts after `start`
+    /// and wraps around to it. `at` is the last revision sent.
     Walk { head: u64, start: u64, at: u64 },
 }
 
 impl Cursor {
-    /// The bytes, for a table with this identity.
+    /// Encodes the cursor for the table with this identity.
     pub(super) fn write(self, identity: u64) -> Vec<u8> {
         let check = self.check(identity);
         let text = match self {
@@ -28,7 +28,7 @@ impl Cursor {
         text.into_bytes()
     }
 
-    /// What the bytes say; `None` for all that [`Cursor::write`] did not make for this identity.
+    /// Decodes a cursor. Returns `None` unless [`Cursor::write`] produced `bytes` for this identity.
     pub(super) fn read(bytes: &[u8], identity: u64) -> Option<Self> {
         let text = std::str::from_utf8(bytes).ok()?;
         let (body, _) = text.split_at_checked(text.len().checked_sub(DIGITS)?)?;
@@ -41,7 +41,7 @@ impl Cursor {
                 Self::Walk { head, start, at }
             }
         };
-        // Writing it again refuses wrong digits and every other spelling at once.
+        // Re-encoding rejects both wrong check digits and non-canonical forms.
         (cursor.write(identity) == bytes).then_some(cursor)
     }
 
@@ -71,7 +71,7 @@ mod tests {
     ];
 
     #[test]
-    fn a_cursor_says_what_was_written() {
+    fn a_cursor_round_trips() {
         for cursor in SAMPLES {
             assert_eq!(Cursor::read(&cursor.write(42), 42), Some(cursor));
         }
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn changed_bytes_and_foreign_cursors_are_none() {
+    fn altered_and_foreign_cursors_are_rejected() {
         for cursor in SAMPLES {
             let bytes = cursor.write(42);
             assert_eq!(Cursor::read(&bytes, 43), None, "of another life");

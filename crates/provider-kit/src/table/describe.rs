@@ -11,14 +11,17 @@ use super::{Change, Record, Table, wire_resources};
 use crate::defects::Defect;
 use crate::instance::Instance;
 
-/// Why a vanished host failed, in `last_error`.
+/// The `last_error` of a machine whose host has vanished.
 pub(crate) const HOST_GONE: &str = "host gone: the back end no longer has it";
 
 impl Table {
-    /// Plans what an instance brings: a machine that was not known, changed facts, or nothing. Life-cycle states
-    /// are never touched, except that a host which the back end no longer has fails its machine: `as_of` is the
-    /// revision at which the back end was asked (machines that changed since are left alone), `None` for a back end
-    /// whose word on hosts does not count.
+    /// Plans to add the machine that `instance` describes, or to update its attributes. Returns `None` if nothing
+    /// changed.
+    ///
+    /// The state changes in only two cases, both for an instance without a host. A machine whose Create failed
+    /// without creating anything becomes Speculative. An Idle or Configured machine fails, unless it has changed
+    /// since `as_of`, the revision at which the back end was queried. `as_of` is `None` if the back end does not
+    /// track hosts.
     pub fn plan_instance(&mut self, instance: &Instance, as_of: Option<u64>) -> Option<Change> {
         let Some(known) = self.records.get(instance.id.as_str()) else {
             return Some(self.change(described(instance), None));
@@ -46,7 +49,8 @@ impl Table {
         (looked || record.machine() != before).then(|| self.change(record, None))
     }
 
-    /// Plans what it means that the back end left out a known machine: a slot goes, a host at rest fails.
+    /// Plans for a machine that the back end omitted: a Speculative one is removed, and an Idle or Configured one
+    /// fails. Machines that changed after revision `as_of` are left alone.
     pub fn plan_vanished(&mut self, id: &MachineId, as_of: u64) -> Option<Change> {
         let record = self.records.get(id).filter(|record| record.revision <= as_of)?;
         match record.state {
@@ -75,14 +79,14 @@ impl Table {
         Some(self.change(record, None))
     }
 
-    /// Plans the end of a machine: it leaves every list. `None` when the id is not known.
+    /// Plans the removal of a machine. Returns `None` if the id is unknown.
     pub fn plan_removal(&mut self, id: &str) -> Option<Change> {
         self.records.get(id)?;
         self.planned += 1;
         Some(Change { removed: id.to_owned(), revision: self.planned, ..Change::default() })
     }
 
-    /// Plans the way back of a Failed machine, to what the back end says it is. `None` when it is not Failed.
+    /// Plans to reset a Failed machine to the back end's description. Returns `None` if it is not Failed.
     pub fn plan_repair(&mut self, instance: &Instance) -> Option<Change> {
         self.records.get(instance.id.as_str()).filter(|record| record.state == MachineState::Failed)?;
         Some(self.change(described(instance), None))

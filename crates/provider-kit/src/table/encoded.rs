@@ -8,14 +8,14 @@ use bytes::Bytes;
 use prost::Message as _;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
-/// A machine in its encoding, of which it is known that it can be decoded. Clones share the bytes.
+/// The protobuf encoding of a machine, known to be valid. Clones share the bytes.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Encoded {
     bytes: Bytes,
     pub(super) facts: Facts,
 }
 
-/// What is there of a machine.
+/// Which of a machine's optional fields are set. `noted` refers to `shard_metadata`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Facts {
     pub(super) host: bool,
@@ -36,23 +36,23 @@ impl Facts {
 }
 
 impl Encoded {
-    /// The bytes of a machine.
+    /// Encodes a machine.
     #[must_use]
     pub fn of(machine: &pb::Machine) -> Self {
         Self { bytes: machine.encode_to_vec().into(), facts: Facts::of(machine) }
     }
 
-    /// Looks through bytes from somewhere else; gives also the machine's id and the number of its state.
+    /// Validates encoded bytes without fully decoding them. Also returns the machine's id and state number.
     ///
     /// # Errors
-    /// When they are no machine.
+    /// The bytes are not a valid `Machine` message.
     pub(super) fn checked(bytes: Bytes) -> Result<(Self, String, i32), &'static str> {
         let (mut id, mut state, mut facts) = (String::new(), 0, Facts::default());
         let mut rest = &bytes[..];
         while let Some((number, value)) = field(&mut rest)? {
             match (number, value) {
                 (1, Value::Bytes(part)) => text(part)?.clone_into(&mut id),
-                // As protobuf has it: the low half counts.
+                // Protobuf truncates an enum's varint to its low 32 bits.
                 (2, Value::Number(low)) => state = i32::from_le_bytes([low[0], low[1], low[2], low[3]]),
                 (3, Value::Bytes(part)) => {
                     pairs(part)?;
@@ -75,31 +75,31 @@ impl Encoded {
         Ok((Self { bytes, facts }, id, state))
     }
 
-    /// The machine.
+    /// Decodes the machine.
     #[must_use]
     pub fn decode(&self) -> pb::Machine {
-        // Checked when it was made: there is no error that could come.
+        // Cannot fail, because the bytes were validated on construction.
         pb::Machine::decode(&self.bytes[..]).unwrap_or_default()
     }
 
-    /// The machine, to be shared.
+    /// Decodes the machine into an `Arc`.
     pub(super) fn shared(&self) -> Arc<pb::Machine> {
         Arc::new(self.decode())
     }
 
-    /// Its bytes.
+    /// The encoded bytes.
     #[must_use]
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 }
 
-/// What a field has.
+/// A field's value, by protobuf wire type.
 enum Value<'a> {
-    /// Little end first.
+    /// A varint, as little-endian bytes.
     Number([u8; 8]),
     Bytes(&'a [u8]),
-    /// Eight bytes.
+    /// A fixed 64-bit value.
     Wide,
     Other,
 }
@@ -132,7 +132,7 @@ fn text(part: &[u8]) -> Result<&str, &'static str> {
     std::str::from_utf8(part).map_err(|_| "a string field is not valid UTF-8")
 }
 
-/// A message of texts with numbers 1 and 2: a host, or an entry of a map.
+/// Validates a message with string fields 1 and 2: a host or a map entry.
 fn pairs(mut part: &[u8]) -> Result<(), &'static str> {
     while let Some((number, value)) = field(&mut part)? {
         match (number, value) {
@@ -144,7 +144,7 @@ fn pairs(mut part: &[u8]) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// A message with one map of texts.
+/// Validates a `Resources` message, which holds one map of strings.
 fn amounts(mut part: &[u8]) -> Result<(), &'static str> {
     while let Some((number, value)) = field(&mut part)? {
         match (number, value) {
@@ -185,20 +185,20 @@ mod tests {
     }
 
     #[test]
-    fn what_is_picked_out_is_what_is_in_it() {
+    fn validation_extracts_the_encoded_fields() {
         for machine in [full(), pb::Machine::default(), pb::Machine { state: -3, ..pb::Machine::default() }] {
             let encoded = Encoded::of(&machine);
             let (checked, id, state) = Encoded::checked(encoded.bytes().clone()).unwrap();
             assert_eq!((&checked, id, state), (&encoded, machine.id.clone(), machine.state));
             assert_eq!(checked.decode(), machine);
         }
-        // An empty host is one.
+        // An empty host message still counts as a host.
         let machine = pb::Machine { host: Some(pb::HostRef::default()), ..pb::Machine::default() };
         let (checked, ..) = Encoded::checked(Encoded::of(&machine).bytes().clone()).unwrap();
         assert_eq!(checked.facts, Facts::of(&machine));
     }
 
-    /// The check lets nothing through that the decoder refuses.
+    /// Validation accepts nothing that the decoder rejects.
     #[test]
     fn what_passes_the_check_can_be_decoded() {
         let bytes = full().encode_to_vec();

@@ -19,14 +19,14 @@ pub(super) struct Marks {
 
 #[derive(Debug, Default)]
 struct ShardMarks {
-    /// The highest epoch of all of them. The mark that has it is never the least recently used one while epochs are
-    /// strict: whatever is used later has it too.
+    /// The shard's highest epoch. With strict epochs, eviction cannot lose it, because every mark that is used
+    /// later has the same epoch or a higher one.
     newest: Option<i64>,
     marks: BTreeMap<String, (i64, i64)>,
     ghosts: UnknownMarks,
 }
 
-/// Ids by the time of their last use.
+/// The ids of unknown machines ("ghosts"), in order of last use.
 #[derive(Debug, Default)]
 struct UnknownMarks {
     uses: u64,
@@ -35,10 +35,10 @@ struct UnknownMarks {
 }
 
 impl Marks {
-    /// Whether a token is newer than the mark of its pair.
+    /// Checks that `token` is newer than the mark for this shard and machine.
     ///
     /// # Errors
-    /// The mark that it is not newer than: epoch, sequence.
+    /// The current mark as (epoch, sequence), if the token is not newer.
     pub(super) fn check(&self, shard: &str, machine: &str, token: (i64, i64)) -> Result<(), (i64, i64)> {
         match self.shards.get(shard).and_then(|s| s.marks.get(machine)) {
             Some(mark) if token <= *mark => Err(*mark),
@@ -51,12 +51,12 @@ impl Marks {
         self.shards.get(shard)?.newest
     }
 
-    /// Whether a token of this pair was accepted before.
+    /// Whether a mark exists for this shard and machine.
     pub(super) fn has(&self, shard: &str, machine: &str) -> bool {
         self.shards.get(shard).is_some_and(|shard| shard.marks.contains_key(machine))
     }
 
-    /// Moves a mark, never back. `known` says whether the machine exists.
+    /// Advances a mark; an older token leaves it unchanged. `known` is true if the machine exists.
     pub(super) fn set(&mut self, mark: Mark, known: bool) {
         let shard = self.shards.entry(mark.shard_id).or_default();
         let token = (mark.epoch, mark.sequence);
@@ -70,14 +70,14 @@ impl Marks {
         }
     }
 
-    /// A machine came into being: its marks are kept for good.
+    /// Exempts the marks of a machine that now exists from eviction.
     pub(super) fn adopt(&mut self, machine: &str) {
         for shard in self.shards.values_mut() {
             shard.ghosts.forget(machine);
         }
     }
 
-    /// A machine is gone for good: its marks are ghosts from now on.
+    /// Makes the marks of a removed machine evictable.
     pub(super) fn orphan(&mut self, machine: &str) {
         for shard in self.shards.values_mut() {
             if shard.marks.contains_key(machine)
@@ -88,7 +88,7 @@ impl Marks {
         }
     }
 
-    /// All marks; those of machines that do not exist in the order of their use.
+    /// All marks. Those of unknown machines come last, in order of use.
     pub(super) fn iter(&self) -> impl Iterator<Item = Mark> + '_ {
         self.known_after(None).chain(self.ghosts())
     }
@@ -125,7 +125,7 @@ impl UnknownMarks {
         }
     }
 
-    /// Notes a use; gives the id that is one too many.
+    /// Records a use of `id`. Returns the evicted id if the limit was exceeded.
     fn touch(&mut self, id: String) -> Option<String> {
         self.forget(&id);
         self.uses += 1;

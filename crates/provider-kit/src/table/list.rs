@@ -19,21 +19,22 @@ use super::cursor::Cursor;
 use super::{Record, Table, Touched};
 use crate::defects::Defect;
 
-/// One answer.
+/// The result of one List call.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Page {
-    /// Machines in the order of their latest change, in a capped whole list from somewhere in the middle.
+    /// The machines in revision order. A full list with a limit may start in the middle and wrap around.
     pub machines: Vec<Encoded>,
     /// The cursor for the next call.
     pub cursor: Vec<u8>,
-    /// Machines that are gone since the cursor that was given; empty in a whole list.
+    /// The ids of machines removed since the request's cursor; empty in a full list.
     pub removed: Vec<String>,
-    /// The revision of the last machine, 0 without one: where the next capped list without a cursor begins.
+    /// The revision of the last machine, or 0 if there is none. The next limited List without a cursor starts after
+    /// it.
     pub last: u64,
 }
 
 impl Page {
-    /// Some other machines than a table's, without a cursor.
+    /// Builds a page without a cursor from an older snapshot, for a lagging List.
     pub(crate) fn of_past(past: &[Arc<pb::Machine>], states: &BTreeSet<MachineState>, limit: usize) -> Self {
         let wanted = |machine: &&Arc<pb::Machine>| {
             states.is_empty() || states.iter().any(|state| i32::from(state.number()) == machine.state)
@@ -45,9 +46,10 @@ impl Page {
 }
 
 impl Table {
-    /// Machines in one of `states` (empty: any) that changed since `cursor`, at most `limit` of them (0: all). A
-    /// cursor that this table did not give, or one too old to know all removals, means everything, which then begins
-    /// after the revision `start` when it is capped.
+    /// Lists at most `limit` machines (0: all) that are in one of `states` (empty: any) and changed since `cursor`.
+    ///
+    /// A cursor that this table did not issue, or that is older than the retained removals, yields a full list.
+    /// With a limit, that list begins after revision `start`.
     #[must_use]
     pub fn list(&self, states: &BTreeSet<MachineState>, limit: usize, cursor: &[u8], start: u64) -> Page {
         match self.parse_cursor(cursor) {
@@ -71,7 +73,7 @@ impl Table {
         self.parse_cursor(cursor).is_some()
     }
 
-    /// The cursor that leads to every change from now on.
+    /// Returns a cursor for all changes after the current revision.
     pub(crate) fn head_cursor(&self) -> Vec<u8> {
         Cursor::Since(self.head).write(self.identity)
     }
@@ -86,7 +88,7 @@ impl Table {
         self.records.range::<MachineId, _>((from, Bound::Unbounded)).take(limit)
     }
 
-    /// Whether these bytes are an error where a rule is broken on purpose; they never are otherwise.
+    /// Whether `Defect::GarbageCursorIsAnError` rejects this cursor. Always false without that defect.
     pub(crate) fn refuses_cursor(&self, cursor: &[u8]) -> bool {
         self.switch.is(Defect::GarbageCursorIsAnError)
             && !cursor.is_empty()
@@ -122,12 +124,13 @@ impl Table {
         page
     }
 
-    /// Pages of a whole list: `(start, head]` and then `(0, start]`, from after `at`.
+    /// Returns the next page of a full list, which covers `(start, head]` and then `(0, start]`, continuing after
+    /// `at`.
     fn walk(&self, states: &BTreeSet<MachineState>, limit: usize, head: u64, start: u64, at: u64) -> Page {
         let range = |from, to| self.revisions.range((Bound::Excluded(from), Bound::Included(to)));
         let (first, second) =
             if at >= start { ((at, head), (0, start)) } else { ((at, start), (start, start)) };
-        // An excluded and an included bound that are equal are a panic of the map.
+        // Skip empty ranges, because `BTreeMap::range` panics if the start is after the end.
         let first = (first.0 < first.1).then(|| range(first.0, first.1)).into_iter().flatten();
         let second = (second.0 < second.1).then(|| range(second.0, second.1)).into_iter().flatten();
         let mut page = Page::default();

@@ -12,7 +12,7 @@ use crate::instance::Host;
 use crate::kind::Kind;
 use crate::malformed::{self, Malformed};
 
-/// Who calls: a shard's process and the number of its attempt.
+/// A fencing token, which identifies a shard process and orders its calls.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Token {
     /// The shard.
@@ -24,40 +24,40 @@ pub struct Token {
 }
 
 impl Token {
-    /// Whether this is the token of a caller without fencing, such as a person's test client: all of it is zero.
+    /// Whether this is the zero token, which callers without fencing use, such as a manual test client.
     #[must_use]
     pub fn is_unfenced(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// To whom a machine is bound.
+/// A machine's assignment to a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Binding {
     /// The cluster; never empty.
     pub cluster: String,
-    /// The shard's notes, kept byte for byte.
+    /// The shard's metadata, stored byte for byte.
     pub metadata: BTreeMap<String, String>,
 }
 
-/// What is asked for.
+/// The operation that a call requests, with its arguments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
-    /// Make a host.
+    /// Create a host.
     Create,
     /// Join a cluster.
     Configure(Binding),
     /// Leave the cluster.
     Drain {
-        /// Time that pods get, in seconds, not negative.
+        /// The grace period for pods, in seconds; not negative.
         grace_seconds: i64,
     },
-    /// Give the host back.
+    /// Delete the host.
     Delete,
 }
 
 impl Command {
-    /// The operation.
+    /// The kind of operation.
     #[must_use]
     pub fn kind(&self) -> Kind {
         match self {
@@ -69,21 +69,21 @@ impl Command {
     }
 }
 
-/// One call, its shape already checked.
+/// A validated mutating call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     /// The machine.
     pub machine: MachineId,
-    /// Who calls.
+    /// The caller's fencing token.
     pub token: Token,
-    /// What is asked for.
+    /// The requested operation.
     pub command: Command,
 }
 
 /// Why a call is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The caller is superseded, or the attempt was seen before.
+    /// The token is stale, or has been used before.
     #[error(
         "fenced: token (epoch {epoch}, sequence {sequence}) of shard {shard:?} is not newer than the accepted (epoch {mark_epoch}, sequence {mark_sequence}) for this machine"
     )]
@@ -99,7 +99,7 @@ pub enum Refusal {
         /// The mark's sequence number.
         mark_sequence: i64,
     },
-    /// The shard's newer process was here already, with whatever machine.
+    /// With strict epochs: the shard has already used a newer epoch on some machine.
     #[error(
         "fenced: epoch {epoch} of shard {shard:?} is superseded by epoch {newest}; a newer process of this shard is running"
     )]
@@ -129,29 +129,29 @@ pub enum Refusal {
         /// The cluster that was asked for.
         asked: String,
     },
-    /// The back end cannot give hosts of this kind back.
+    /// The back end cannot delete this machine's host.
     #[error("machine {0:?} cannot be deleted: the provider does not support Delete for it")]
     CannotDelete(MachineId),
-    /// The machine is not where the operation starts.
+    /// The machine is not in the state that the operation starts from.
     #[error("{kind} requires machine {machine:?} to be {origin}, but it is {state}{}", because(.last_error))]
     Position {
         /// The operation.
         kind: Kind,
         /// The machine.
         machine: MachineId,
-        /// Where the operation starts.
+        /// The state that the operation requires.
         origin: MachineState,
-        /// Where the machine is.
+        /// The machine's actual state.
         state: MachineState,
         /// Why it failed, if it did.
         last_error: String,
     },
-    /// The back end has no such host to give now.
+    /// The back end has no capacity for this machine now.
     #[error("machine {machine:?} is out of stock: {reason}")]
     OutOfStock {
         /// The machine.
         machine: MachineId,
-        /// What the back end says.
+        /// The back end's reason.
         reason: String,
     },
 }
@@ -160,62 +160,62 @@ fn because(last_error: &str) -> String {
     if last_error.is_empty() { String::new() } else { format!(" ({last_error})") }
 }
 
-/// What the back end can do, asked while a call is judged. Answers must be instant.
+/// The back end's capabilities, queried while a call is planned. The methods must not block.
 pub trait Checks {
     /// Whether the host of a machine can be deleted.
     fn can_delete(&self, machine: &pb::Machine) -> bool;
-    /// Whether a host for a machine can be had now.
+    /// Checks that a host is available for `machine`.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason that none is available.
     fn in_stock(&self, machine: &pb::Machine) -> Result<(), String>;
 }
 
-/// What a successful call is answered with.
+/// The acknowledgement of an accepted call.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Ack {
-    /// The same for every repeat.
+    /// The operation's id. A repeated call returns the same one.
     pub operation_id: String,
     /// The machine as it is once the change is applied.
     pub machine: Arc<pb::Machine>,
 }
 
-/// Work that the back end must now do.
+/// An operation for the back end to run.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Work {
-    /// The operation.
+    /// The kind of operation.
     pub kind: Kind,
-    /// Its id.
+    /// The operation's id.
     pub operation_id: String,
     /// The machine's id.
     pub machine_id: MachineId,
     /// The machine in its transitional state.
     pub machine: Arc<pb::Machine>,
-    /// The grace of a Drain, in seconds.
+    /// The grace period of a Drain, in seconds.
     pub grace_seconds: i64,
 }
 
-/// A judged call: store `change` first, then answer, then start `work`.
+/// The plan for a call: store `change`, then send `answer`, then start `work`.
 #[derive(Debug)]
 pub struct Plan {
-    /// What to answer.
+    /// The response to the call.
     pub answer: Result<Ack, Refusal>,
-    /// What to make durable and apply before anything else; a refused call may have moved the fencing mark.
+    /// The change to store and apply first. Even a refused call can advance the fencing mark.
     pub change: Option<Change>,
-    /// What to start.
+    /// The operation to start, if any.
     pub work: Option<Work>,
 }
 
-/// How work ended well.
+/// The result of a successful operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// A host was made.
+    /// A host was created.
     Created {
         /// The host.
         host: Host,
-        /// What the hardware has, if it is known better now.
+        /// The host's actual resources, if they differ from the slot's description.
         resources: Option<BTreeMap<String, String>>,
-        /// What pods can use of it, if it is known better now.
+        /// The resources that pods can use, if they differ from the slot's description.
         allocatable: Option<BTreeMap<String, String>>,
     },
     /// The host joined its cluster and its node is Ready.
@@ -237,12 +237,12 @@ impl Outcome {
     }
 }
 
-/// How work ended badly.
+/// The result of a failed operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// Why, for `last_error`.
+    /// The reason, for `last_error`.
     pub reason: String,
-    /// Whether it was a Create that made nothing.
+    /// Whether the operation was a Create that created nothing.
     pub untouched: bool,
 }
 
@@ -253,11 +253,11 @@ impl<T: Into<String>> From<T> for Failure {
 }
 
 impl Table {
-    /// Judges one call: fence, existence, repeat, position, in this order.
+    /// Plans one call. The checks run in this order: fencing, existence, repeated call, machine state.
     ///
-    /// A token with a negative number is malformed, but only where no mark says what it is compared with: the contract
-    /// wants it refused as an argument (B211) and compared like any other (B1201, B1204), and this rule does both.
-    /// Shards of ours never send one.
+    /// A token with a negative number is malformed only if there is no mark to compare it with. This satisfies both
+    /// B211, which requires it to be rejected as an invalid argument, and B1201 and B1204, which compare it like
+    /// any other. BigFleet's shards never send one.
     pub fn plan(&mut self, call: &Call, checks: &dyn Checks) -> Plan {
         match self.switch.on() {
             None => self.plan_sound(call, checks),
@@ -375,7 +375,8 @@ impl Table {
         Plan { answer: Ok(ack), change: Some(self.change(record, mark)), work: Some(work) }
     }
 
-    /// Plans the end of work. `None` when the machine has moved on meanwhile: the result is stale.
+    /// Plans the result of a finished operation. Returns `None` if the result is stale because the machine's state
+    /// has changed meanwhile.
     pub fn plan_end(&mut self, work: &Work, result: Result<Outcome, Failure>) -> Option<Change> {
         let record = self.records.get(&work.machine_id)?;
         let late =

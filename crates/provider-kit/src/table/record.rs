@@ -11,14 +11,14 @@ use super::{Unreadable, wire_state};
 use crate::instance::Host;
 use crate::kind::Kind;
 
-/// What callers see, as it is kept or while it is changed.
+/// The fields that callers see: encoded while stored, decoded while being edited.
 #[derive(Debug, Clone, PartialEq)]
 enum Shown {
     Kept(Encoded),
     Changing(Arc<pb::Machine>),
 }
 
-/// A machine and its notes.
+/// A machine and the kit's bookkeeping for it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Record {
     shown: Shown,
@@ -27,7 +27,7 @@ pub struct Record {
     /// At most one of each kind. Most machines have none or one, so this is smaller than an array by kind.
     pub(super) operations: Box<[(Kind, Box<str>)]>,
     pub(super) grace_seconds: i64,
-    /// Failed in a Create that made nothing.
+    /// Whether the machine failed in a Create that created nothing.
     pub(super) untouched: bool,
 }
 
@@ -54,7 +54,7 @@ impl Record {
         }
     }
 
-    /// The same, encoded.
+    /// The machine as callers see it, encoded.
     pub(crate) fn encoded(&self) -> Encoded {
         match &self.shown {
             Shown::Kept(machine) => machine.clone(),
@@ -73,19 +73,21 @@ impl Record {
         self.revision
     }
 
-    /// The id of the latest operation of a kind, as long as its target has not been left.
+    /// The id of the latest operation of `kind`. It is discarded when another operation starts from its target
+    /// state.
     #[must_use]
     pub fn operation(&self, kind: Kind) -> Option<&str> {
         self.operations.iter().find(|(of, _)| *of == kind).map(|(_, id)| &**id)
     }
 
-    /// The operation id that a repeat of `kind` gets: the machine is in, or has reached, the kind's target.
+    /// The operation id to return for a repeated `kind` call, if the machine is in its transitional or target
+    /// state.
     pub(super) fn repeat(&self, kind: Kind) -> Option<&str> {
         let there = self.state == kind.transitional() || self.state == kind.target();
         self.operation(kind).filter(|_| there)
     }
 
-    /// Starts an operation. Those that led to the state now left lose their ids.
+    /// Starts an operation, and discards the ids of the operations that led to the current state.
     pub(super) fn start(&mut self, kind: Kind, operation: String) {
         let earlier = std::mem::take(&mut self.operations).into_iter();
         let kept = earlier.filter(|(of, _)| *of != kind && of.target() != self.state);
@@ -98,7 +100,7 @@ impl Record {
         self.edit().state = wire_state(state);
     }
 
-    /// The one place where a binding ends.
+    /// Clears the cluster, the metadata and `last_error`. Every binding ends here.
     pub(super) fn unbind(&mut self) {
         let machine = self.edit();
         machine.cluster.clear();
@@ -121,7 +123,7 @@ impl Record {
         self.edit().host = Some(pb::HostRef { provider, r#ref });
     }
 
-    /// The broken rule, if there is one.
+    /// Checks the record's invariants, and returns the first violation.
     pub(super) fn check(&self) -> Result<(), &'static str> {
         let Facts { host, bound, noted, error } = match &self.shown {
             Shown::Kept(machine) => machine.facts,

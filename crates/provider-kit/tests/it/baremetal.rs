@@ -1,4 +1,4 @@
-//! Inventories and their hooks: what is refused where, time limits, and what a hook learns.
+//! Inventories and their hooks: validation errors, timeouts and the hook environment.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -160,7 +160,7 @@ async fn a_hook_beyond_its_time_is_killed_with_its_whole_group() {
     );
     let begun = Instant::now();
     for pid in std::fs::read_to_string(&pids).unwrap().lines() {
-        // A process that is gone, or a zombie of this test's init, runs no more.
+        // A process has stopped if it is gone, or is a zombie that init has not reaped yet.
         let stat = format!("/proc/{pid}/stat");
         while std::fs::read_to_string(&stat).is_ok_and(|stat| !stat.contains(") Z ")) {
             assert!(begun.elapsed() < PATIENCE, "process {pid} outlives its hook");

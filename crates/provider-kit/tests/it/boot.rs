@@ -1,4 +1,4 @@
-//! The boot command: real programs.
+//! Tests the boot command with real programs.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -54,7 +54,7 @@ async fn the_program_sees_the_operation_and_the_blob() {
 }
 
 #[tokio::test]
-async fn a_bad_exit_fails_the_machine_with_its_last_words_but_never_the_blob() {
+async fn a_bad_exit_fails_the_machine_with_its_stderr_but_never_the_blob() {
     let dir = tempfile::tempdir().unwrap();
     let cloud = start(shell(dir.path(), "echo first >&2; echo no network >&2; exit 3")).await;
     cloud.client.configure("idle-0", "a").await.unwrap();
@@ -78,7 +78,7 @@ async fn a_bad_exit_fails_the_machine_with_its_last_words_but_never_the_blob() {
     cloud.stop().await;
 }
 
-/// Whether a process is there and not just a dead entry.
+/// Whether a process exists and is not a zombie.
 fn alive(pid: &str) -> bool {
     std::fs::read_to_string(format!("/proc/{pid}/stat"))
         .is_ok_and(|stat| !stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('Z')))
@@ -103,7 +103,7 @@ async fn a_time_out_kills_the_whole_process_group() {
 }
 
 #[tokio::test]
-async fn what_a_good_program_leaves_behind_lives_on() {
+async fn children_of_a_successful_program_keep_running() {
     let dir = tempfile::tempdir().unwrap();
     // The child keeps standard error open, as a daemon might.
     let cloud = start(shell(dir.path(), r#"sleep 1000 & echo $! > "$1/daemon""#)).await;

@@ -1,5 +1,6 @@
-//! A disk that drops what was not synced and tears writes, failing at every step of a store's life: what was acknowledged
-//! is there after each crash, and nothing else is but the one change that was under way.
+//! Crash tests on a simulated disk that drops unsynced data and tears writes, with a fault at every step in turn.
+//!
+//! After each crash the store must hold all acknowledged changes, and no other except the one in progress.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,7 +15,7 @@ use bigfleet_types::chance::{Rng as _, Seeded};
 
 use crate::fixture::Anything;
 
-/// What a file holds, and what of it is on the disk.
+/// A file's visible contents and its durable contents.
 #[derive(Debug, Clone, Default)]
 struct Bytes {
     seen: Vec<u8>,
@@ -23,9 +24,9 @@ struct Bytes {
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fault {
-    /// The power goes: the step may have happened in part, and nothing happens after it.
+    /// A power failure: the step may be partly done, and no later step runs.
     Crash,
-    /// The step fails, the system goes on.
+    /// The step fails, but the system keeps running.
     Error,
 }
 
@@ -34,7 +35,7 @@ struct Inner {
     files: Vec<Bytes>,
     names: BTreeMap<String, usize>,
     durable_names: BTreeMap<String, usize>,
-    /// Names as they were after each change since they were last synced.
+    /// The directory entries after each change since the last sync.
     history: Vec<BTreeMap<String, usize>>,
     steps: u64,
     fault: Option<(u64, Fault)>,
@@ -42,12 +43,12 @@ struct Inner {
     chance: Option<Seeded>,
 }
 
-/// The double. Clones are the same disk.
+/// The simulated disk. Clones share its state.
 #[derive(Debug, Clone, Default)]
 struct Double(Arc<Mutex<Inner>>);
 
 impl Inner {
-    /// Counts a step; what is to happen to it.
+    /// Counts a step and returns the fault to inject into it, if any.
     fn step(&mut self) -> io::Result<Option<Fault>> {
         if self.off {
             return Err(io::Error::other("the power is off"));
@@ -71,7 +72,7 @@ impl Inner {
         self.history.push(self.names.clone());
     }
 
-    /// The power comes back: of what was not synced, any part may be there.
+    /// Restores power. Any part of the unsynced data may have survived.
     fn reboot(&mut self) {
         let which = self.below(self.history.len() + 1);
         let mut names = vec![self.durable_names.clone()];
@@ -84,7 +85,7 @@ impl Inner {
             let len = short + self.below(long - short + 1);
             let source = if seen.len() >= durable.len() { &seen } else { &durable };
             let mut bytes = source[..len].to_vec();
-            // Blocks that were given to the file but not written.
+            // Blocks that were allocated to the file but never written.
             if len > durable.len() && self.below(3) == 0 {
                 let from = durable.len() + self.below(len - durable.len());
                 bytes[from..].fill(0);
@@ -192,9 +193,9 @@ impl Disk for Double {
 struct Life {
     disk: Double,
     store: Option<FileStore>,
-    /// What was acknowledged.
+    /// The acknowledged state.
     table: Table,
-    /// The change whose append failed and that may be there all the same.
+    /// The change whose append failed, but which may still have reached the disk.
     doubtful: Option<Change>,
     running: Vec<Work>,
     told: BTreeSet<String>,
@@ -223,7 +224,7 @@ impl Life {
         life
     }
 
-    /// Opens the store and replaces the table by what it holds; false when the disk does not let it.
+    /// Opens the store and loads the table from it. Returns false if opening fails.
     fn open(&mut self) -> bool {
         let opened = FileStore::open_on(Box::new(self.disk.clone()), PathBuf::from("double"));
         let Ok(store) = opened else { return false };
@@ -238,7 +239,7 @@ impl Life {
         true
     }
 
-    /// Stores a change and makes it true, or neither.
+    /// Stores and applies a change. Returns false, without applying it, if the append fails.
     fn keep(&mut self, change: Change) -> bool {
         let store = self.store.as_mut().unwrap();
         if store.append(std::slice::from_ref(&change)).is_err() {
@@ -249,13 +250,13 @@ impl Life {
         self.table.apply(change).unwrap();
         if store.wants_compaction() {
             let snapshot: Vec<Change> = self.table.snapshot().collect();
-            // The old log is in force where it fails.
+            // If compaction fails, the old log remains valid.
             let _ = store.compact(&mut snapshot.into_iter());
         }
         true
     }
 
-    /// One call or one end of work, by chance.
+    /// Makes a random call or finishes a running operation.
     fn act(&mut self, chance: &mut Seeded) {
         if !self.running.is_empty() && chance.below(2) == 0 {
             let work = self.running.remove(0);
@@ -300,9 +301,9 @@ impl Life {
         }
     }
 
-    /// Everything that was acknowledged is there, and nothing else is but the change in doubt.
+    /// Checks that the table holds every acknowledged change, and no other except possibly `doubtful`.
     fn check_after(&mut self, acknowledged: &Table, doubtful: Option<Change>, what: &str) {
-        // The count of operation ids also has those of calls that were refused; what was told is checked apart.
+        // The operation counter also includes refused calls. Ids returned to callers are checked separately.
         let facts = |table: &Table| -> Vec<Change> {
             table.snapshot().map(|change| Change { operations: 0, ..change }).collect()
         };
@@ -318,7 +319,7 @@ impl Life {
     }
 }
 
-/// One life: `acts` steps of work with a fault at one step of the disk, then a reboot, and work again.
+/// Runs random actions with a fault at one disk step, then reboots and runs more actions.
 fn live(fault: Option<(u64, Fault)>, seed: u64) -> u64 {
     let mut life = Life::begin();
     let mut chance = Seeded::new(seed);
@@ -339,7 +340,7 @@ fn live(fault: Option<(u64, Fault)>, seed: u64) -> u64 {
     life.disk.0.lock().unwrap().reboot();
     assert!(life.open(), "{what}: the store does not open");
     life.check_after(&acknowledged, doubtful, &what);
-    // The next life goes on from there: marks hold, and no operation id that was told is told again.
+    // After the reboot, fencing marks must still hold and no returned operation id may be reused.
     for work in &life.running {
         life.told.insert(work.operation_id.clone());
     }
@@ -347,7 +348,7 @@ fn live(fault: Option<(u64, Fault)>, seed: u64) -> u64 {
         life.act(&mut chance);
     }
     assert!(life.store.as_ref().unwrap().broken().is_none(), "{what}");
-    // Nothing is lost by a second crash in which the disk had synced all that was acknowledged.
+    // A second crash loses nothing, because every acknowledged change was synced.
     life.store = None;
     let acknowledged = std::mem::replace(&mut life.table, Table::new("op"));
     life.disk.0.lock().unwrap().reboot();
@@ -369,7 +370,7 @@ fn no_acknowledged_change_is_lost_at_any_step_of_the_disk() {
 }
 
 #[test]
-fn lives_are_long_enough_to_rewrite_the_log() {
+fn runs_are_long_enough_to_compact_the_log() {
     let mut life = Life::begin();
     let mut chance = Seeded::new(3);
     let before = life.disk.0.lock().unwrap().files.len();

@@ -1,4 +1,4 @@
-//! The order in which a call is judged, fencing, repeats and the four transitions.
+//! The order of checks on a call, fencing, repeated calls and the four transitions.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ async fn a_machine_goes_through_its_whole_life() {
     cloud.stop().await;
 }
 
-/// Shape before fence, fence before existence, existence before repeat, repeat before position.
+/// The checks run in this order: validation, fencing, existence, repeated call, machine state.
 #[tokio::test]
 async fn calls_are_judged_in_order() {
     let cloud = start(options()).await;
@@ -82,11 +82,11 @@ async fn calls_are_judged_in_order() {
         ..pb::ConfigureRequest::default()
     };
     assert_eq!(code(client.raw().configure(stale).await), Code::FailedPrecondition);
-    // A repeat, although the position is no start.
+    // A repeat, although Configure cannot start from this state.
     assert_eq!(code(client.configure("idle-0", "a").await), Code::Ok);
     // Another cluster, although the kind would be a repeat.
     assert_eq!(code(client.configure("idle-0", "b").await), Code::Aborted);
-    // Position, for every state at rest and every kind that does not start there or lead there.
+    // Wrong state: stable states with operations that neither start there nor are repeats.
     let wrong = [
         ("idle-0", Kind::Create),
         ("idle-0", Kind::Delete),
@@ -176,13 +176,13 @@ async fn fencing_is_per_shard_and_machine() {
         ("a", "spec-0", 5, 10, FailedPrecondition),
         ("a", "spec-0", 5, 9, FailedPrecondition),
         ("a", "spec-0", 4, i64::MAX, FailedPrecondition),
-        // Another machine and another shard have marks of their own.
+        // Other machines and other shards have their own marks.
         ("a", "spec-1", 1, 1, Ok),
         ("b", "spec-0", 0, 1, Ok),
-        // A new epoch resets the sequence, and the old one stays out.
+        // A new epoch resets the sequence, and the old epoch stays fenced.
         ("a", "spec-0", 6, 0, Ok),
         ("a", "spec-0", 5, 99, FailedPrecondition),
-        // A token that passes moves the mark although the call fails.
+        // An accepted token advances the mark even if the call fails.
         ("a", "idle-0", 7, 7, Internal),
         ("a", "idle-0", 7, 7, FailedPrecondition),
         ("a", "ghost", 7, 7, NotFound),
@@ -226,7 +226,7 @@ async fn b211_b1201_b1204_a_negative_number_is_malformed_in_a_first_token_and_co
         ("a", "spec-0", 2, -2, FailedPrecondition),
         ("a", "spec-0", 2, -1, Ok),
         ("a", "ghost", 0, -1, FailedPrecondition),
-        // Another shard and another machine were never heard of.
+        // The other shard and the other machine have no mark yet.
         ("b", "spec-0", 2, -1, InvalidArgument),
         ("a", "spec-1", 2, -1, InvalidArgument),
     ]
@@ -276,12 +276,12 @@ async fn repeats_get_the_same_operation_until_the_target_is_left() {
     let left = client.drain("spec-0", 1).await.unwrap().operation_id;
     cloud.settled("spec-0", Idle).await;
     assert_eq!(client.drain("spec-0", 1).await.unwrap().operation_id, left);
-    // The Create's target was left: Idle was reached by a Drain.
+    // The Create is no longer a repeat, because a Drain led to this Idle state.
     assert_eq!(code(client.create("spec-0").await), Code::Internal);
     let gone = client.delete("spec-0").await.unwrap().operation_id;
     cloud.settled("spec-0", Speculative).await;
     assert_eq!(client.delete("spec-0").await.unwrap().operation_id, gone);
-    // A new round has new ids.
+    // A second life cycle gets new operation ids.
     let again = client.create("spec-0").await.unwrap().operation_id;
     assert!(![first, left, gone].contains(&again));
     cloud.settled("spec-0", Idle).await;
@@ -292,7 +292,7 @@ async fn repeats_get_the_same_operation_until_the_target_is_left() {
 #[tokio::test]
 async fn parallel_repeats_start_one_operation() {
     let cloud = start(options()).await;
-    // No two calls share a token, and each goes out in order of its own: what arrives late is fenced, not applied.
+    // The calls use the zero token, so none is fenced, whatever order they arrive in.
     let calls =
         (0..32).map(|_| {
             let mut grpc = cloud.client.raw();
@@ -328,7 +328,7 @@ async fn a_stock_out_changes_nothing() {
 }
 
 #[tokio::test]
-async fn an_epoch_that_is_over_moves_nothing_where_epochs_are_strict() {
+async fn strict_epochs_fence_an_old_epoch_on_every_machine() {
     for strict in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let open = async || {
@@ -352,11 +352,11 @@ async fn an_epoch_that_is_over_moves_nothing_where_epochs_are_strict() {
             assert!(status.message().contains("epoch 1 of shard \"s\" is superseded by epoch 2"), "{status}");
             assert_eq!(cloud.control().state("spec-2"), Some(Speculative), "nothing was done");
         }
-        // Another shard's epochs are its own, and equal ones go on.
+        // Other shards have their own epochs, and the current epoch is still accepted.
         of(&cloud, "other", 1).create("spec-3").await.unwrap();
         of(&cloud, "s", 2).drain("idle-0", 0).await.unwrap_err();
         cloud.stop().await;
-        // A restart remembers.
+        // The newest epoch survives a restart.
         let cloud = open().await;
         let expected = if strict { Code::FailedPrecondition } else { Code::NotFound };
         assert_eq!(code(of(&cloud, "s", 1).create("no-such-machine").await), expected);

@@ -36,7 +36,7 @@ async fn everything_survives_a_restart() {
     let after = cloud.client.list_since(b"", 0).await;
     assert_eq!(after, before, "machines, bindings, metadata, revision");
     assert_eq!(cloud.client.list_since(&before.revision, 0).await.machines.len(), 0);
-    // The marks are there, for machines and for ghosts.
+    // Fencing marks survive, for both known and unknown machines.
     for machine in ["idle-0", "ghost"] {
         let stale = pb::CreateRequest {
             machine_id: machine.into(),
@@ -46,7 +46,7 @@ async fn everything_survives_a_restart() {
         };
         assert_eq!(code(cloud.client.raw().create(stale).await), Code::FailedPrecondition, "{machine}");
     }
-    // So are the operation ids, and new ones are new.
+    // Operation ids survive too, and are not reused.
     let successor = Client::connect(&cloud.handle.dial_addr().to_string(), "shard-0", 2);
     assert_eq!(successor.configure("idle-0", "a").await.unwrap().operation_id, joined);
     assert_ne!(successor.configure("idle-1", "a").await.unwrap().operation_id, joined);
@@ -55,7 +55,7 @@ async fn everything_survives_a_restart() {
 }
 
 #[tokio::test]
-async fn interrupted_work_of_every_kind_is_taken_up() {
+async fn interrupted_operations_of_every_kind_are_resumed() {
     let dir = tempfile::tempdir().unwrap();
     let cloud = open(dir.path(), options()).await;
     cloud.client.configure("idle-1", "a").await.unwrap();
@@ -79,7 +79,7 @@ async fn interrupted_work_of_every_kind_is_taken_up() {
     assert_eq!(successor.create("spec-0").await.unwrap().operation_id, created, "the same operation");
     cloud.stop().await;
 
-    // A double may also forget: then all of it fails.
+    // With resuming turned off, every interrupted operation fails.
     let dir = tempfile::tempdir().unwrap();
     let cloud = open(dir.path(), options()).await;
     cloud.control().stage(Kind::Create, true);
@@ -110,7 +110,7 @@ fn log(dir: &Path) -> std::path::PathBuf {
 }
 
 #[tokio::test]
-async fn a_torn_end_is_cut_and_the_rest_lives() {
+async fn a_torn_write_is_truncated_and_earlier_changes_survive() {
     let dir = tempfile::tempdir().unwrap();
     let cloud = open(dir.path(), options()).await;
     cloud.client.create("spec-0").await.unwrap();
@@ -164,7 +164,7 @@ async fn a_log_of_history_is_rewritten() {
     let (rewritten, before, dir) = live(4096).await;
     assert!(rewritten < whole / 3, "{rewritten} bytes of {whole}");
     assert_eq!(before.machines, history.machines, "the same machines in the same order");
-    // What a crash in the middle of a rewrite leaves is removed.
+    // The temporary file of an interrupted compaction is removed.
     std::fs::write(dir.path().join("machines.log.new"), b"half").unwrap();
     let cloud = open(dir.path(), options()).await;
     assert!(!dir.path().join("machines.log.new").exists());
@@ -172,7 +172,7 @@ async fn a_log_of_history_is_rewritten() {
     cloud.stop().await;
 }
 
-/// Lets appends through one by one.
+/// A store whose appends block while `closed` is set, until the test releases them.
 struct Gated {
     inner: FileStore,
     closed: Arc<AtomicBool>,
@@ -206,7 +206,7 @@ async fn changes_that_wait_share_one_fsync() {
     cloud.control().stage(Kind::Create, true);
     let before = fsyncs.count();
     closed.store(true, Ordering::SeqCst);
-    // One connection takes 64 calls at one time.
+    // One connection carries at most 64 concurrent calls.
     let addr = cloud.handle.dial_addr().to_string();
     let clients: Vec<_> = (0..4).map(|n| Client::connect(&addr, &format!("shard-{n}"), 1)).collect();
     let calls: Vec<_> = (0..200)
@@ -219,7 +219,7 @@ async fn changes_that_wait_share_one_fsync() {
         (cloud.control().provider().waiting_writes() == 200).then_some(())
     })
     .await;
-    // Nobody sees what is not durable yet.
+    // Changes are not visible until they are durable.
     assert!(cloud.control().machines().iter().all(|m| m.state != number(MachineState::Creating)));
     closed.store(false, Ordering::SeqCst);
     open.send(()).unwrap();
@@ -231,7 +231,7 @@ async fn changes_that_wait_share_one_fsync() {
     cloud.stop().await;
 }
 
-/// Fails when told to.
+/// A store whose appends fail while `fails` is set.
 struct Failing {
     fails: Arc<AtomicBool>,
 }
@@ -265,7 +265,7 @@ async fn a_failing_store_refuses_calls_before_anything_is_done() {
     fails.store(false, Ordering::SeqCst);
     cloud.client.create("spec-0").await.unwrap();
     cloud.settled("spec-0", Idle).await;
-    // A result that could not be stored is offered again.
+    // Storing a result is retried after a failure.
     cloud.control().stage(Kind::Create, true);
     cloud.client.create("spec-1").await.unwrap();
     eventually("spec-1 waits", async || (cloud.control().staged(Kind::Create) == ["spec-1"]).then_some(()))
@@ -287,7 +287,7 @@ async fn a_failing_store_refuses_calls_before_anything_is_done() {
     cloud.stop().await;
 }
 
-/// Breaks for good when told to.
+/// A store that fails permanently once `breaks` is set.
 struct Breaking {
     breaks: Arc<AtomicBool>,
     broken: Option<String>,
@@ -323,7 +323,7 @@ async fn a_provider_whose_store_is_broken_is_unready_and_says_why() {
     let readiness = cloud.handle.pages().readiness.clone();
     assert!(readiness.is_ready());
     breaks.store(true, Ordering::SeqCst);
-    // Work that ends now finds no store.
+    // The result of this operation cannot be stored.
     cloud.control().complete(Kind::Create, "spec-1");
     let reason = eventually("unready", async || readiness.reason()).await;
     assert!(reason.contains("cannot sync machines.log") && reason.contains("restart"), "{reason}");
@@ -336,10 +336,10 @@ async fn a_provider_whose_store_is_broken_is_unready_and_says_why() {
     cloud.stop().await;
 }
 
-/// Takes long over its first rewrite.
+/// A store whose first compaction blocks until the test releases it.
 struct SlowRewrite {
     wanted: Arc<AtomicBool>,
-    /// After the next write, not before: a rewrite that is due already would hold up the write that the test waits for.
+    /// Set by the next write, because a compaction that was due earlier would block the write that the test awaits.
     due: AtomicBool,
     begun: SyncSender<()>,
     go_on: Receiver<()>,
@@ -362,7 +362,7 @@ impl Store for SlowRewrite {
     fn compact(&mut self, snapshot: &mut dyn Iterator<Item = Change>) -> Result<(), Error> {
         assert!(snapshot.count() > 0);
         self.begun.send(()).unwrap();
-        // The test that fails goes away.
+        // The sender is dropped if the test fails.
         let _ = self.go_on.recv();
         Ok(())
     }
@@ -390,7 +390,7 @@ async fn reads_do_not_wait_for_a_rewrite_of_the_log() {
 }
 
 #[tokio::test]
-async fn a_store_with_nonsense_stops_the_start() {
+async fn an_invalid_stored_record_aborts_the_start() {
     struct Nonsense;
     impl Store for Nonsense {
         fn load(&mut self) -> Result<Vec<Change>, Error> {

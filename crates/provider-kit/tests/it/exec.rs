@@ -1,4 +1,4 @@
-//! Programs as back ends: answers that are none, reasons, and what they are given.
+//! Exec back ends: invalid responses, error reasons and the program's inputs.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -77,7 +77,7 @@ async fn a_program_is_given_everything_and_the_blob_only_on_its_input() {
 }
 
 #[tokio::test]
-async fn answers_that_are_none_fail_the_machine_and_say_what_came() {
+async fn invalid_responses_fail_the_machine_and_are_quoted() {
     for (script, words) in [
         (":", "invalid JSON response"),
         ("echo done", "\"done\\n\""),
@@ -96,7 +96,7 @@ async fn answers_that_are_none_fail_the_machine_and_say_what_came() {
         assert!(failed.last_error.contains(words), "{script}: {}", failed.last_error);
         handle.shutdown().await.unwrap();
     }
-    // Where nothing was made, the next look brings the slot back.
+    // If the Create created nothing, the next reconciliation restores the slot.
     let dir = tempfile::tempdir().unwrap();
     let script = "echo '{\"error\":\"no quota\",\"untouched\":true}'";
     let (handle, client) = start(dir.path(), SLOTS, script).await.unwrap();

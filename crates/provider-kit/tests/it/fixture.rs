@@ -13,7 +13,7 @@ use bigfleet_types::MachineState;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-/// How long a wait for something that must happen may take.
+/// The timeout for conditions that must eventually hold.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A fake cloud with a client.
@@ -22,7 +22,7 @@ pub(crate) struct Cloud {
     pub(crate) client: Client,
 }
 
-/// Small and asynchronous.
+/// Options for a small cloud with asynchronous operations.
 pub(crate) fn options() -> Options {
     let short = Latency { min_ms: 1, max_ms: 3 };
     Options {
@@ -60,7 +60,7 @@ impl Cloud {
     }
 }
 
-/// Calls with a token of their own each.
+/// A client that sends a new fencing token with each call.
 #[derive(Clone)]
 pub(crate) struct Client {
     grpc: CapacityProviderClient<Channel>,
@@ -161,7 +161,7 @@ impl Client {
     }
 }
 
-/// Keys and values that nobody may touch.
+/// Metadata with unusual keys and values, which must be preserved exactly.
 pub(crate) fn metadata() -> BTreeMap<String, String> {
     [("bigfleet.lucy.sh/assigned-priority", "7"), ("strange \u{0}\u{1f980}", "\u{7}"), ("empty", "")]
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
@@ -180,7 +180,7 @@ pub(crate) fn code<T: std::fmt::Debug>(result: Result<T, Status>) -> Code {
     result.map_or_else(|status| status.code(), |_| Code::Ok)
 }
 
-/// Asks until there is an answer. Fails the test only when patience ends.
+/// Polls `ask` until it returns a value. Fails the test after `PATIENCE`.
 pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(
     what: &str,
     mut ask: impl FnMut() -> F,
@@ -195,7 +195,7 @@ pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(
     }
 }
 
-/// Waits until a machine is in a state, and gives it as it is then.
+/// Waits until a machine is in `state`, and returns it.
 pub(crate) async fn settled(client: &Client, id: &str, state: MachineState) -> pb::Machine {
     eventually(&format!("{id} becomes {state}"), async || {
         Some(client.get(id).await.unwrap()).filter(|m| m.state == number(state))
@@ -203,7 +203,7 @@ pub(crate) async fn settled(client: &Client, id: &str, state: MachineState) -> p
     .await
 }
 
-/// A table's checks that let everything through.
+/// Back-end checks that allow every call.
 pub(crate) struct Anything;
 
 impl Checks for Anything {

@@ -1,4 +1,4 @@
-//! Every knob of the fake cloud.
+//! Tests the fake cloud's fault-injection settings.
 
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ async fn machines_break_vanish_and_come() {
     let failed = client.get("idle-0").await.unwrap();
     assert_eq!((failed.last_error.as_str(), failed.cluster.as_str()), ("spot reclaim", "a"));
 
-    // Work of a machine that fails meanwhile is stopped, and its result is not heard.
+    // Failing a machine cancels its operation and discards the result.
     control.stage(Kind::Create, true);
     client.create("spec-0").await.unwrap();
     assert!(control.fail_machine("spec-0", "gone").await.unwrap());
@@ -276,7 +276,7 @@ async fn a_cloud_throttles_runs_out_and_lags_behind_by_itself() {
 }
 
 #[tokio::test]
-async fn spot_prices_move_and_dear_hosts_are_taken_away() {
+async fn spot_prices_change_and_spot_hosts_are_interrupted() {
     use bigfleet_provider_kit::fakecloud::Market;
     let mut market = options();
     market.seeds.spot = 4;

@@ -85,7 +85,7 @@ async fn deltas_hold_what_changed_and_what_is_gone() {
     let whole = client.list_since(b"", 0).await;
     assert_eq!((whole.machines.len(), whole.removed_ids.len()), (9, 0));
 
-    // A cursor that is none of ours means everything.
+    // An invalid cursor yields a full list.
     let mut ahead = (order(&whole.revision) + 1).to_string().into_bytes();
     for garbage in
         [b"xyz".to_vec(), b"-1".to_vec(), b"007".to_vec(), b"+3".to_vec(), vec![0xff], ahead.clone()]
@@ -94,7 +94,7 @@ async fn deltas_hold_what_changed_and_what_is_gone() {
     }
     ahead.push(b'0');
     assert_eq!(client.list_since(&ahead, 0).await.machines.len(), 9);
-    // So does one of ours with any byte changed.
+    // So does a valid cursor with any byte changed.
     for at in 0..start.len() {
         let mut changed = start.to_vec();
         changed[at] ^= 1;
@@ -126,11 +126,11 @@ async fn b302_a_capped_list_begins_elsewhere_each_time() {
     let mut firsts = BTreeSet::new();
     for _ in 0..6 {
         firsts.insert(ids(&cloud.client.list(slots.clone()).await)[0].to_owned());
-        // Lists of other states do not disturb the turn.
+        // Lists for other states do not affect the rotation.
         cloud.client.list_since(b"", 3).await;
     }
     assert_eq!(firsts.len(), 6, "six slots, each once");
-    // From wherever a walk begins, it meets everything once, and its end is the present.
+    // Wherever paging starts, it returns every machine once and ends at the current revision.
     for _ in 0..4 {
         let (mut cursor, mut seen) = (Vec::new(), Vec::new());
         loop {
@@ -149,9 +149,9 @@ async fn b302_a_capped_list_begins_elsewhere_each_time() {
     cloud.stop().await;
 }
 
-/// What a provider without a durable store said in its last life means nothing in this one.
+/// A provider without a durable store ignores cursors from before its restart.
 #[tokio::test]
-async fn a_cursor_of_another_life_brings_a_whole_list() {
+async fn a_cursor_from_another_provider_state_yields_a_full_list() {
     let first = start(options()).await;
     let cursor = first.client.list_since(b"", 0).await.revision;
     first.stop().await;

@@ -1,4 +1,4 @@
-//! Random calls, completions and faults against the table alone: its rules hold after every step.
+//! Applies random calls, completions and faults to the table, and checks its invariants after every step.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ fn outcome(kind: Kind) -> Outcome {
     }
 }
 
-/// The table, and what must be true of it, kept apart.
+/// The table, and an independent model of its expected state.
 struct World {
     table: Table,
     marks: BTreeMap<(String, String), (i64, i64)>,
@@ -121,7 +121,7 @@ impl World {
             );
             assert!(bound || machine.shard_metadata.is_empty());
         }
-        // A list from the beginning and the machines are the same set.
+        // A full list contains exactly the table's machines.
         let page = self.table.list(&std::collections::BTreeSet::new(), 0, b"", 0);
         let mut listed: Vec<String> = page.machines.iter().map(|m| m.decode().id).collect();
         listed.sort_unstable();
@@ -200,7 +200,7 @@ proptest! {
                 }
             }
             world.check();
-            // Following the deltas gives what is there.
+            // Applying the deltas reproduces the table.
             let delta = world.table.list(&Default::default(), 0, &cursor, 0);
             cursor = delta.cursor;
             for id in delta.removed {
@@ -217,7 +217,7 @@ proptest! {
     }
 }
 
-/// A provider that comes and goes with its machines must not remember each of them for ever.
+/// With high machine turnover, the marks of removed machines must not grow without bound.
 #[test]
 fn marks_of_removed_machines_become_bounded_ghosts() {
     let mut table = Table::new("op");

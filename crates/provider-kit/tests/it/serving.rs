@@ -1,4 +1,4 @@
-//! Health, metrics, readiness, refusal to start, reconciliation with a back end that has a mind of its own.
+//! Health, metrics, readiness, start-up failures, and reconciliation with a back end whose machines change.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -46,7 +46,7 @@ async fn health_metrics_and_pages_are_served() {
     cloud.stop().await;
 }
 
-/// A back end whose machines the test moves.
+/// A back end whose machine list the test controls.
 struct Moody {
     instances: Mutex<Vec<Instance>>,
 }
@@ -124,7 +124,7 @@ async fn work_that_goes_wrong_fails_the_machine_and_says_why() {
         assert!(failed.last_error.contains(words), "{}", failed.last_error);
         assert_eq!(failed.host, None);
     }
-    // A panic within a call is an answer like any other, and the next calls are served.
+    // A panic in a call becomes an error response, and later calls are still served.
     assert_eq!(client.create("panics-early").await.unwrap_err().code(), tonic::Code::Internal);
     let mut metrics = String::new();
     prometheus_client::encoding::text::encode(&mut metrics, &handle.pages().registry).unwrap();
@@ -142,7 +142,7 @@ async fn work_that_goes_wrong_fails_the_machine_and_says_why() {
 }
 
 #[tokio::test]
-async fn an_impossible_machine_stops_the_start_but_not_a_later_look() {
+async fn an_invalid_machine_aborts_the_start_but_not_a_later_reconciliation() {
     let broken = Instance { price_per_hour: -1.0, ..slot("broken") };
     let (_, refused) = start(vec![broken.clone()]).await;
     assert!(refused.unwrap_err().to_string().contains("price_per_hour"));
@@ -168,7 +168,7 @@ async fn an_impossible_machine_stops_the_start_but_not_a_later_look() {
     assert_eq!(state("host"), Some(number(Idle)));
     assert_eq!(state("broken"), Some(number(Speculative)), "invalid is not gone");
     assert!((provider.machine("slot").unwrap().price_per_hour - 0.5).abs() < 1e-9);
-    // A host that the back end still names, but without a host behind it.
+    // The back end still lists the machine, but without its host.
     *backend.instances.lock().unwrap() = vec![slot("slot"), slot("host"), slot("new"), slot("broken")];
     provider.reconcile().await.unwrap();
     assert_eq!(state("host"), Some(number(Failed)));
@@ -194,7 +194,7 @@ async fn a_back_end_that_panics_while_it_is_asked_is_asked_again() {
 }
 
 #[tokio::test]
-async fn a_create_that_made_nothing_is_repaired_by_the_next_look_and_no_other() {
+async fn reconciliation_repairs_only_a_create_that_created_nothing() {
     let (backend, handle) = start(["no-quota", "nameless"].map(slot).to_vec()).await;
     let handle = handle.unwrap();
     let (provider, client) = (handle.provider(), Client::connect(&handle.dial_addr().to_string(), "s", 1));
@@ -215,7 +215,7 @@ async fn a_create_that_made_nothing_is_repaired_by_the_next_look_and_no_other() 
 }
 
 #[tokio::test]
-async fn the_schema_is_told_by_flag_only() {
+async fn reflection_is_served_only_when_enabled() {
     use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
     use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
     use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;

@@ -1,4 +1,4 @@
-//! Mutual TLS: who may call what, with certificates made here.
+//! Mutual TLS authorisation, with certificates that the tests generate.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use tonic::Code;
 
 use crate::fixture::{Client, Cloud, code, eventually, options, serve};
 
-/// An authority that signs what it is asked for.
+/// A test certificate authority.
 struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
@@ -48,7 +48,7 @@ impl Authority {
         }
     }
 
-    /// A list that revokes the leaves with these numbers.
+    /// A certificate revocation list for these serial numbers.
     fn revocations(&self, serials: &[u64]) -> String {
         let revoked = serials.iter().map(|serial| RevokedCertParams {
             serial_number: SerialNumber::from(*serial),
@@ -99,7 +99,7 @@ async fn only_the_shard_that_is_named_moves_machines() {
         (own.get("spec-0").await.unwrap().state == i32::from(Idle.number())).then_some(())
     })
     .await;
-    // A foreign id, and none at all: the zero token is for plaintext only.
+    // Another shard's id and an empty id are both rejected: the zero token is for plaintext only.
     for (shard_id, epoch) in [("shard-1", 1), ("", 0)] {
         let foreign = client(&cloud, Some(shard.clone()), shard_id, epoch);
         for status in [
@@ -119,7 +119,7 @@ async fn only_the_shard_that_is_named_moves_machines() {
 }
 
 #[tokio::test]
-async fn roles_may_what_they_may_and_nobody_is_nobody() {
+async fn each_role_is_limited_to_its_permitted_calls() {
     let authority = Authority::new();
     let cloud = secured(authority.tls(&[])).await;
     for (uris, looks) in [
@@ -145,12 +145,12 @@ async fn roles_may_what_they_may_and_nobody_is_nobody() {
 async fn plaintext_and_foreign_certificates_do_not_get_in() {
     let authority = Authority::new();
     let cloud = secured(authority.tls(&[])).await;
-    // What a caller is told depends on when its connection breaks.
+    // The status code depends on when the connection breaks.
     let broken = |code| matches!(code, Code::Unavailable | Code::Unknown);
     assert!(broken(code(client(&cloud, None, "s", 1).get("spec-0").await)));
     let foreign = Authority::new().tls(&["bigfleet://shard/s"]);
     assert!(broken(code(client(&cloud, Some(foreign), "s", 1).get("spec-0").await)));
-    // A client does not talk to a server that its own authority does not know either.
+    // A client also rejects a server that its own authority has not certified.
     let plain = crate::fixture::start(options()).await;
     let tls = authority.tls(&["bigfleet://shard/s"]);
     assert!(broken(code(client(&plain, Some(tls), "s", 1).get("spec-0").await)));
@@ -166,7 +166,7 @@ async fn replaced_files_are_in_force_for_new_connections_and_broken_ones_are_not
     let first = client(&cloud, Some(old.tls(&["bigfleet://shard/s"])), "s", 1);
     first.get("spec-0").await.unwrap();
     std::fs::write(dir.path().join("tls.crt"), "no certificate").unwrap();
-    // Longer than the files are left unlooked at.
+    // Longer than the interval at which the files are checked for changes.
     tokio::time::sleep(Duration::from_millis(1200)).await;
     client(&cloud, Some(old.tls(&["bigfleet://shard/s"])), "s", 1).get("spec-0").await.unwrap();
     new.issue(dir.path(), &[]);
@@ -180,7 +180,7 @@ async fn replaced_files_are_in_force_for_new_connections_and_broken_ones_are_not
     cloud.stop().await;
 }
 
-/// What `/metrics` shows.
+/// The contents of `/metrics`.
 fn metrics(cloud: &Cloud) -> String {
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, &cloud.handle.pages().registry).unwrap();
@@ -203,7 +203,7 @@ async fn an_identity_on_the_deny_list_is_cut_off_and_not_let_in_again() {
     honest.create("spec-1").await.unwrap();
     std::fs::write(&list, "# nobody yet\nbigfleet://shard/stolen\n").unwrap();
     let denied = eventually("the open connection ends", async || open.get("spec-0").await.err()).await;
-    // The connection broke under the call, or the next one knows already that the caller is nobody.
+    // Either the connection broke during the call, or a new connection was already denied.
     assert!(
         matches!(denied.code(), Code::Unavailable | Code::Unknown | Code::PermissionDenied | Code::Cancelled),
         "{denied}"
@@ -222,7 +222,7 @@ async fn an_identity_on_the_deny_list_is_cut_off_and_not_let_in_again() {
 }
 
 #[tokio::test]
-async fn a_revoked_certificate_does_not_get_in_and_what_it_has_open_ends() {
+async fn a_revoked_certificate_is_rejected_and_its_connections_close() {
     let authority = Authority::new();
     let dir = tempfile::tempdir().unwrap();
     let crl = dir.path().join("revoked.pem");
@@ -248,7 +248,7 @@ async fn a_revoked_certificate_does_not_get_in_and_what_it_has_open_ends() {
 }
 
 #[tokio::test]
-async fn certificates_out_of_their_time_do_not_get_in() {
+async fn certificates_outside_their_validity_period_are_rejected() {
     let authority = Authority::new();
     let cloud = secured(authority.tls(&[])).await;
     for (from, to) in [(2001, 2002), (2094, 2095)] {
@@ -278,7 +278,7 @@ async fn metrics_tell_when_the_certificate_ends_and_how_often_it_was_replaced() 
     authority.issue_with(dir.path(), &[], ends(2091));
     let caller = authority.tls(&["bigfleet://shard/s"]);
     eventually("the new certificate is in force", async || {
-        // A handshake looks at the files, at most once a second.
+        // A handshake checks the files for changes, at most once a second.
         client(&cloud, Some(caller.clone()), "s", 1).get("spec-0").await.unwrap();
         metrics(&cloud).contains(&line(2091)).then_some(())
     })

@@ -30,7 +30,7 @@ pub(super) fn missing_program(hook: &str, program: &Program) -> Option<String> {
     ))
 }
 
-/// `addresses` are by machine id.
+/// `addresses` is keyed by machine id.
 pub(super) fn shared_address(machines: &[Instance], addresses: &BTreeMap<String, String>) -> Option<String> {
     let mut owners = HashMap::new();
     let shared = machines.iter().enumerate().filter_map(|(index, machine)| {
@@ -64,7 +64,7 @@ pub(super) fn excess_allocatable(machines: &[Instance]) -> Option<String> {
     first_with_count(excess)
 }
 
-/// One line for each kind of mistake, however many machines have it.
+/// Returns the first warning with a count of the others, so that each kind of mistake takes one log line.
 fn first_with_count(mut warnings: impl Iterator<Item = String>) -> Option<String> {
     let first = warnings.next()?;
     Some(match warnings.count() {

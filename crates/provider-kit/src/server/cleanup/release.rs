@@ -19,8 +19,8 @@ use crate::table::{Record, Table, Work, wire_state};
 pub(super) const MOVED_ON: &str = "it changed during the clean-up; list the Failed machines again";
 
 impl Provider {
-    /// Releases the machine that was `failed` when it was selected. `instance` is the back end's description of it.
-    /// Returns the resulting state and the steps, in words.
+    /// Releases a machine. `failed` is its record at the time of selection, and `instance` is the back end's
+    /// description. Returns a summary of the resulting state and the steps taken.
     pub(super) async fn release(
         &self,
         id: &MachineId,
@@ -94,7 +94,7 @@ impl Provider {
         let state = wire_state(kind.transitional());
         let work = Work {
             kind,
-            // No two records share a revision, and a repeated release of one record repeats the id.
+            // Revisions are unique, so the id is too. Retrying the release of the same record reuses it.
             operation_id: format!(
                 "{}-release-{}-{}",
                 options.operation_prefix,
