@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bigfleet_net::tls::{self, Files, Tls};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, Issuer, KeyPair, SanType};
 
-/// Why there is no certificate.
+/// Why a certificate could not be issued.
 #[derive(Debug, thiserror::Error)]
 pub enum AuthorityError {
     /// A file cannot be read or written.
@@ -19,18 +19,18 @@ pub enum AuthorityError {
     Io {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
-    /// What was read is no authority, or it signs nothing.
+    /// The CA certificate or key is invalid, or signing failed.
     #[error("cannot issue test certificates: {0}; the CA certificate and its PKCS #8 key must be PEM files")]
     Certificate(#[from] rcgen::Error),
-    /// What was written cannot be used.
+    /// The generated TLS files could not be loaded.
     #[error(transparent)]
     Tls(#[from] tls::Error),
 }
 
-/// A certificate authority that the provider under test trusts. For tests only: its key lies around.
+/// A certificate authority that the provider under test trusts. For tests only: it leaves private keys on disk.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     certificate: String,
@@ -50,10 +50,10 @@ fn io(path: &Path) -> impl FnOnce(std::io::Error) -> AuthorityError {
 }
 
 impl Authority {
-    /// A new authority; its leaves go into `folder`, which is made.
+    /// Generates a new authority. Leaf certificates are written to `folder`, which is created if needed.
     ///
     /// # Errors
-    /// When no key can be made.
+    /// The key or certificate could not be generated.
     pub fn generate(folder: &Path) -> Result<Self, AuthorityError> {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -62,10 +62,11 @@ impl Authority {
         Self::from_pem(own.pem(), &key, folder)
     }
 
-    /// The authority of two PEM files; its leaves go into `folder`, which is made.
+    /// Loads an authority from two PEM files. Leaf certificates are written to `folder`, which is created if
+    /// needed.
     ///
     /// # Errors
-    /// When the files are no certificate and key.
+    /// The files cannot be read, or are not a certificate and a key.
     pub fn load(certificate: &Path, key: &Path, folder: &Path) -> Result<Self, AuthorityError> {
         let read = |path: &Path| std::fs::read_to_string(path).map_err(io(path));
         Self::from_pem(read(certificate)?, &read(key)?, folder)
@@ -76,15 +77,15 @@ impl Authority {
         Ok(Self { issuer, certificate, folder: folder.to_owned(), issued: AtomicU64::new(0) })
     }
 
-    /// The files of a server on 127.0.0.1.
+    /// Issues the TLS files for a server on 127.0.0.1.
     ///
     /// # Errors
-    /// When they cannot be written.
+    /// The certificate could not be issued or written.
     pub fn server(&self) -> Result<Files, AuthorityError> {
         self.issue("bigfleet://provider/conformance")
     }
 
-    /// TLS as a shard.
+    /// Issues a certificate for shard `id` and returns its TLS configuration.
     pub(crate) fn shard(&self, id: &str) -> Result<Tls, AuthorityError> {
         Ok(Tls::load(self.issue(&format!("bigfleet://shard/{id}"))?)?)
     }
@@ -110,10 +111,10 @@ impl Authority {
     }
 }
 
-/// Keys are for their owner alone, those of a test too.
+/// Writes a file that only its owner can read, because even test keys are secrets.
 fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    // A run before this one may have left the file with other permissions.
+    // An earlier run may have left the file with other permissions.
     file.set_permissions(Permissions::from_mode(0o600))?;
     file.write_all(text.as_bytes())
 }

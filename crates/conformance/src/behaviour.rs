@@ -10,28 +10,28 @@ use crate::check::Check;
 use crate::context::Context;
 use crate::lane::Lane;
 
-/// What an author claims for a provider. Each profile requires behaviours of its own.
+/// A set of capabilities that a provider's author claims. Each profile has its own required behaviours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Profile {
     /// Every provider.
     Core,
-    /// Machines can be deleted: Delete works.
+    /// The provider implements Delete.
     Cloud,
-    /// Some machines are SPOT.
+    /// The provider has spot machines.
     Spot,
-    /// Machines are owned: Delete is unimplemented.
+    /// The provider manages owned hardware and does not implement Delete.
     BareMetal,
-    /// The provider injects faults, so that its handling of failures can be seen.
+    /// The provider can inject faults, so that its failure handling can be tested.
     Fault,
-    /// What was acknowledged survives SIGKILL.
+    /// Acknowledged changes survive SIGKILL.
     Durable,
-    /// It holds up with thousands of machines.
+    /// The provider handles thousands of machines.
     Scale,
 }
 
 impl Profile {
-    /// All of them.
+    /// All profiles.
     pub const ALL: [Self; 7] =
         [Self::Core, Self::Cloud, Self::Spot, Self::BareMetal, Self::Fault, Self::Durable, Self::Scale];
 
@@ -69,30 +69,30 @@ impl FromStr for Profile {
     }
 }
 
-/// Where a behaviour's id comes from, and whether it counts.
+/// The group that a behaviour belongs to, which determines whether it affects the verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Series {
-    /// The contract's first tests, by name.
+    /// The contract's original tests, which have names instead of numbers.
     Baseline,
-    /// The 93 that extend them, B101 to B1205.
+    /// The 93 numbered behaviours, B101 to B1205.
     Extension,
     /// Advisory checks, whose ids begin with N. They do not affect the verdict.
     Ours,
 }
 
-/// An optional feature, found by a probe.
+/// An optional feature that the suite detects at run time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Feature {
     /// Delete is implemented.
     Delete,
-    /// List gives a revision that moves, and answers what changed since.
+    /// List returns an advancing revision and supports `since_revision`.
     Revision,
 }
 
 impl Feature {
-    /// In a sentence.
+    /// The feature's name in messages.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -102,23 +102,23 @@ impl Feature {
     }
 }
 
-/// The probe of a behaviour.
+/// The function that tests a behaviour.
 pub(crate) type Probe = for<'a> fn(&'a Context) -> BoxFuture<'a, Check>;
 
-/// One behaviour.
+/// One check of the conformance suite.
 #[derive(Clone, Copy)]
 pub struct Behaviour {
     /// Its id or name. Never reused, never given another meaning.
     pub id: &'static str,
-    /// Where the id comes from.
+    /// The series that it belongs to.
     pub series: Series,
     /// The process it runs against.
     pub lane: Lane,
     /// The profiles that require it; one claimed profile is enough.
     pub profiles: &'static [Profile],
-    /// A feature without which there is nothing to see: when a probe finds it absent, the behaviour does not apply.
+    /// The optional feature that it requires. Without that feature, the behaviour does not apply.
     pub needs: Option<Feature>,
-    /// What must hold, in a sentence.
+    /// The contract requirement, as one sentence.
     pub clause: &'static str,
     /// The usual fix when the check fails.
     pub mend: &'static str,
@@ -131,7 +131,7 @@ impl fmt::Debug for Behaviour {
     }
 }
 
-/// Rows of a table: every behaviour on lines of its own, with the function that watches it.
+/// Builds a table of behaviours. Each row has an id, profiles, a probe function, the clause and the usual fix.
 macro_rules! behaviours {
     ($series:ident, $lane:ident: $($id:literal [$($profile:ident)+] $(needs $feature:ident)? => $probe:path;
         $clause:literal $mend:literal)+) => {
@@ -151,18 +151,18 @@ macro_rules! behaviours {
 }
 pub(crate) use behaviours;
 
-/// Ids chosen by `--only`: words separated by commas, each an id in which `*` stands for anything.
+/// The `--only` filter: comma-separated id patterns, in which `*` matches any text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Only(Vec<String>);
 
 impl Only {
-    /// Reads the words. Empty words are left out.
+    /// Parses the patterns, ignoring empty ones.
     #[must_use]
     pub fn new(text: &str) -> Self {
         Self(text.split(',').map(str::trim).filter(|word| !word.is_empty()).map(str::to_owned).collect())
     }
 
-    /// Whether an id is chosen.
+    /// Whether `id` matches any pattern.
     #[must_use]
     pub fn takes(&self, id: &str) -> bool {
         self.0.iter().any(|pattern| matches(pattern, id))
@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_takes_words_with_stars() {
+    fn only_matches_wildcard_patterns() {
         let only = Only::new("B3*, FullLifecycle,B1*5");
         for (id, taken) in [
             ("B301", true),

@@ -10,14 +10,14 @@ use bigfleet_proto::v1alpha1 as pb;
 
 use crate::record;
 
-/// Why a probe ends before its end.
+/// Why a probe stopped early.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Stop {
-    /// The provider broke the clause; the text says with what.
+    /// The provider violated the clause. Contains what was observed.
     Broken(String),
-    /// The clause could not be checked; the text says why.
+    /// The clause could not be checked. Contains the reason.
     Skipped(String),
-    /// There is nothing to check, and that is allowed.
+    /// The clause does not apply to this provider.
     NotApplicable(String),
 }
 
@@ -28,30 +28,30 @@ impl Stop {
     }
 }
 
-/// What a probe gives.
+/// The result of a probe or one of its steps.
 pub(crate) type Check<T = ()> = Result<T, Stop>;
 
-/// Ends the probe: the clause is broken.
+/// Fails the probe with the message `what`.
 pub(crate) fn broken<T>(what: impl fmt::Display) -> Check<T> {
     Err(Stop::Broken(what.to_string()))
 }
 
-/// Ends the probe unless `holds`.
+/// Fails the probe unless `holds` is true.
 pub(crate) fn ensure(holds: bool, what: impl FnOnce() -> String) -> Check {
     if holds { Ok(()) } else { Err(Stop::Broken(what())) }
 }
 
-/// The answer of a call that must succeed.
+/// Requires a call to succeed, and returns its response.
 pub(crate) fn ok<T>(what: &str, answer: Result<T, Status>) -> Check<T> {
     answer.or_else(|status| broken(format!("{what}: must be accepted, got {}", shown(&status))))
 }
 
-/// The code of a call, OK included.
+/// The status code of a call, including OK.
 pub(crate) fn code<T>(answer: &Result<T, Status>) -> Code {
     answer.as_ref().map_or_else(Status::code, |_| Code::Ok)
 }
 
-/// A call must be answered with one of `wanted`.
+/// Requires a call to return one of the `wanted` codes.
 pub(crate) fn answers<T>(what: &str, answer: &Result<T, Status>, wanted: &[Code]) -> Check {
     let got = code(answer);
     ensure(wanted.contains(&got), || {
@@ -61,19 +61,19 @@ pub(crate) fn answers<T>(what: &str, answer: &Result<T, Status>, wanted: &[Code]
     })
 }
 
-/// A call must be refused by the fence.
+/// Requires a call to be fenced (`FAILED_PRECONDITION`).
 pub(crate) fn fenced<T>(what: &str, answer: &Result<T, Status>) -> Check {
     answers(what, answer, &[Code::FailedPrecondition])
 }
 
-/// A call must be refused, and not by the code of the fence.
+/// Requires a call to fail with any code except `FAILED_PRECONDITION`, which is reserved for fencing.
 pub(crate) fn refused<T>(what: &str, answer: &Result<T, Status>) -> Check {
     let got = code(answer);
     ensure(got != Code::Ok, || format!("{what}: must be refused, was accepted"))?;
     not_fenced(what, answer)
 }
 
-/// A call must not be refused by the code of the fence. Whether it is accepted does not matter.
+/// Requires a call not to return `FAILED_PRECONDITION`. Success and other errors are allowed.
 pub(crate) fn not_fenced<T>(what: &str, answer: &Result<T, Status>) -> Check {
     ensure(code(answer) != Code::FailedPrecondition, || {
         format!(
@@ -93,7 +93,7 @@ pub(crate) fn equal<T: PartialEq + Serialize>(what: &str, got: &T, wanted: &T) -
     ensure(got == wanted, || format!("{what}: got {}, expected {}", record::json(got), record::json(wanted)))
 }
 
-/// A status in a line.
+/// Formats a status on one line.
 pub(crate) fn shown(status: &Status) -> String {
     format!("{} {:?}", code_label(status.code()), record::truncate(status.message(), 300))
 }

@@ -26,11 +26,11 @@ pub(crate) use waits::{rest, transitional};
 pub struct Settings {
     /// How long a transition may take; default 30 s. Real clouds need minutes.
     pub settle: Duration,
-    /// How long something that must not happen is watched for; default 300 ms.
+    /// How long to poll when checking that something does not happen; default 300 ms.
     pub window: Duration,
-    /// How long one call may stay unanswered; default 10 s.
+    /// The timeout of one call; default 10 s.
     pub call: Duration,
-    /// Machines of the scale lane; default 8,000.
+    /// The number of machines in the scale lane; default 8,000.
     pub scale_seed: u32,
     /// How long the scale lane churns; default 10 s.
     pub soak: Duration,
@@ -58,26 +58,26 @@ pub(crate) struct Features {
     pub(crate) revision: bool,
 }
 
-/// What all behaviours of a run share.
+/// State shared by all behaviours of a run.
 #[derive(Debug, Default)]
 pub(crate) struct Run {
-    /// Tells this run's names from those of other runs, whose marks a provider may still keep.
+    /// Makes this run's names unique, because a provider may still hold fencing marks from earlier runs.
     tag: String,
     names: AtomicU64,
-    /// Machines that were tried on before.
+    /// Machines that this run has already used.
     used: Mutex<BTreeSet<String>>,
-    /// Machines of this run that rest in Idle because they cannot be deleted.
+    /// Machines that this run left Idle because they cannot be deleted.
     spare: Mutex<Vec<String>>,
     callers: callers::Callers,
 }
 
 impl Run {
-    /// A run that began at this Unix time in milliseconds.
+    /// Creates a run that started at this Unix time, in milliseconds.
     pub(crate) fn new(unix_millis: u128) -> Self {
         Self { tag: format!("{unix_millis:x}-{:x}", std::process::id()), ..Self::default() }
     }
 
-    /// What the same run knows of another provider: nothing.
+    /// Returns empty state, with its own tag, for another provider in the same run.
     fn elsewhere(&self) -> Self {
         let n = self.names.fetch_add(1, Ordering::Relaxed);
         Self { tag: format!("{}-{n}", self.tag), ..Self::default() }
@@ -109,10 +109,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Context {
-    /// A view of the provider at `addr`. Must run on a tokio runtime; connects at the first call.
+    /// Creates a context for the provider at `addr`. Must run on a tokio runtime; connects on the first call.
     ///
     /// # Errors
-    /// When `addr` is no address.
+    /// `addr` is invalid, or the client certificate could not be issued.
     pub(crate) fn new(
         addr: &str,
         run: &Arc<Run>,
@@ -134,14 +134,14 @@ impl Context {
         })
     }
 
-    /// The same view of another provider; calls go into the same record.
+    /// Creates a context for another provider that shares this context's call log.
     pub(crate) fn at(&self, addr: &str) -> Check<Self> {
         Ok(Self {
             addr: addr.to_owned(),
             grpc: callers::reader(addr, self.authority.as_deref())?,
             authority: self.authority.clone(),
             log: Arc::clone(&self.log),
-            // Machines of another provider are other machines.
+            // Machine ids are not shared between providers.
             run: Arc::new(self.run.elsewhere()),
             programs: self.programs.clone(),
             settings: self.settings.clone(),
@@ -150,19 +150,19 @@ impl Context {
         })
     }
 
-    /// The same provider over a connection of its own.
+    /// Creates a context for the same provider over a separate connection.
     pub(crate) fn another(&self) -> Check<Self> {
         let mut other = self.at(&self.addr)?;
         other.run = Arc::clone(&self.run);
         Ok(other)
     }
 
-    /// The calls so far, forgotten afterwards.
+    /// Returns the recorded calls and clears the log.
     pub(crate) fn calls(&self) -> Vec<Exchange> {
         self.log.take()
     }
 
-    /// A name that nothing else in this run has.
+    /// Returns a name that is unique within this run.
     pub(crate) fn unique(&self, prefix: &str) -> String {
         let n = self.run.names.fetch_add(1, Ordering::Relaxed);
         format!("conformance-{prefix}-{}-{n}", self.run.tag)
@@ -174,7 +174,7 @@ impl Context {
     }
 }
 
-/// Pairs as a map.
+/// Builds a map from string pairs.
 pub(crate) fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }

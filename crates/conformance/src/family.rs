@@ -48,7 +48,7 @@ mod tests {
     use crate::behaviour::{Profile, Series};
 
     #[test]
-    fn the_93_are_there_under_their_ids() {
+    fn the_93_extension_ids_are_stable() {
         let ids: Vec<_> = all().map(|behaviour| behaviour.id).collect();
         assert_eq!(ids.iter().collect::<BTreeSet<_>>().len(), ids.len(), "an id stands for one behaviour");
         let hundreds: &[(u32, &[u32])] = &[
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn the_baseline_has_its_tests_and_informing_ids_say_so() {
+    fn the_baseline_is_complete_and_advisory_ids_begin_with_n() {
         assert_eq!(all().filter(|b| b.series == Series::Baseline).count(), 25);
         for behaviour in all() {
             assert_eq!(behaviour.id.starts_with('N'), behaviour.series == Series::Ours, "{behaviour:?}");

@@ -6,12 +6,12 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Lane {
-    /// A plain provider.
+    /// An ordinary provider.
     Core,
-    /// One that injects faults, with a transition timeout of 2 s.
+    /// A provider that injects faults, with a transition timeout of 2 s.
     Fault,
-    /// One that is killed and started again on the same state.
+    /// A provider that is killed and restarted on the same state.
     Durable,
-    /// One with thousands of machines.
+    /// A provider with thousands of machines.
     Scale,
 }

@@ -13,23 +13,23 @@ use tokio::process::{Child, Command};
 
 use crate::lane::Lane;
 
-/// How long a program may take until it listens.
+/// How long a provider may take to start listening.
 const LISTENING: Duration = Duration::from_secs(20);
 
-/// What to start.
+/// How to start a provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Spec {
-    /// What it is for; decides the flags.
+    /// The lane, which determines the flags.
     pub lane: Lane,
-    /// How many Speculative slots it must have.
+    /// The number of Speculative slots to seed.
     pub seed: u32,
-    /// Where it keeps its state; nowhere when `None`. The path may not exist yet.
+    /// The state directory, which need not exist yet; `None` for no durable state.
     pub state: Option<PathBuf>,
-    /// The limit of its transitions; only given to the fault lane.
+    /// The transition timeout; set only for the fault lane.
     pub transition_timeout: Option<Duration>,
 }
 
-/// Why a provider was not started or killed.
+/// Why a provider could not be started or killed.
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
     /// The program cannot be run.
@@ -37,41 +37,41 @@ pub enum LaunchError {
     Spawn {
         /// The program.
         program: String,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
-    /// The program ended before it listened.
+    /// The program exited before it started listening.
     #[error("{program:?} exited ({status}) before it listened on {addr}; {log} ends with:\n{tail}")]
     Ended {
         /// The program.
         program: String,
-        /// How it ended.
+        /// Its exit status.
         status: ExitStatus,
         /// Where it should have listened.
         addr: SocketAddr,
-        /// Its output.
+        /// The path of its log file.
         log: String,
-        /// The end of it.
+        /// The last lines of the log.
         tail: String,
     },
-    /// The program runs and does not listen.
+    /// The program is running but did not start listening in time.
     #[error("{program:?} did not listen on {addr} within 20 s; {log} ends with:\n{tail}")]
     Deaf {
         /// The program.
         program: String,
         /// Where it should have listened.
         addr: SocketAddr,
-        /// Its output.
+        /// The path of its log file.
         log: String,
-        /// The end of it.
+        /// The last lines of the log.
         tail: String,
     },
-    /// Something around it failed.
+    /// Another I/O operation failed.
     #[error("{what}: {source}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         what: String,
-        /// Why it failed.
+        /// The cause.
         source: std::io::Error,
     },
 }
@@ -79,27 +79,27 @@ pub enum LaunchError {
 /// Starts providers.
 #[async_trait]
 pub trait Launch: Send + Sync {
-    /// Starts one and waits until it listens.
+    /// Starts a provider and waits until it listens.
     ///
     /// # Errors
-    /// Why there is none.
+    /// The provider could not be started or did not listen.
     async fn start(&self, spec: &Spec) -> Result<Box<dyn Running>, LaunchError>;
 }
 
-/// A provider that was started. Dropping it ends it.
+/// A running provider. Dropping it stops the provider.
 #[async_trait]
 pub trait Running: Send {
-    /// Where it is reached: `host:port`.
+    /// The provider's address, as `host:port`.
     fn addr(&self) -> &str;
 
-    /// Ends it at once, as SIGKILL does, and waits for the end.
+    /// Stops the provider abruptly, as SIGKILL does, and waits until it has exited.
     ///
     /// # Errors
-    /// When it cannot be ended.
+    /// The provider could not be killed.
     async fn kill(&mut self) -> Result<(), LaunchError>;
 }
 
-/// A command line that becomes a provider when the flags of the conformance contract are added.
+/// A command that starts a provider when the conformance flags are appended.
 #[derive(Debug)]
 pub struct Program {
     words: Vec<String>,
@@ -109,15 +109,15 @@ pub struct Program {
 }
 
 impl Program {
-    /// The program `words[0]` with the arguments after it; what it prints goes to files in `logs`, which must exist.
-    /// `None` without words.
+    /// Runs the program `words[0]` with the remaining words as arguments. Its output goes to files in `logs`, which
+    /// must exist. Returns `None` if `words` is empty.
     #[must_use]
     pub fn new(words: Vec<String>, logs: &Path) -> Option<Self> {
         let named = !words.is_empty();
         named.then(|| Self { words, logs: logs.to_owned(), tls: None, started: AtomicU32::new(0) })
     }
 
-    /// Serves under TLS with these files, given to the program by `--tls-cert`, `--tls-key` and `--tls-ca`.
+    /// Enables TLS by passing these files as `--tls-cert`, `--tls-key` and `--tls-ca`.
     #[must_use]
     pub fn tls(mut self, files: Files) -> Self {
         self.tls = Some(files);
@@ -163,7 +163,7 @@ impl Launch for Program {
             .stdin(Stdio::null())
             .stdout(out)
             .stderr(err)
-            // A wrapper's children go when the wrapper goes.
+            // Its own process group, so that killing a wrapper script also kills its children.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()
@@ -210,7 +210,7 @@ struct Process {
 }
 
 impl Process {
-    /// SIGKILL to the program and what it started; nothing when it has ended.
+    /// Sends SIGKILL to the program's process group. Does nothing if the program has been reaped.
     fn signal(&self) -> std::io::Result<()> {
         let id = self.child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         id.map_or(Ok(()), |id| Ok(kill_process_group(id, Signal::KILL)?))

@@ -6,17 +6,17 @@ use std::sync::{Mutex, PoisonError};
 use bigfleet_proto::v1alpha1 as pb;
 use serde::Serialize;
 
-/// Calls kept of each behaviour: the latest.
+/// The number of most recent calls kept for each behaviour.
 const KEPT: usize = 24;
 
-/// One call.
+/// One recorded request and its response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Exchange {
     /// The call and its fields.
     pub sent: String,
-    /// The answer.
+    /// The response or error status.
     pub received: String,
-    /// How often in a row the same was asked with the same answer.
+    /// How many times in a row this request got this response.
     pub times: u32,
 }
 
@@ -45,7 +45,7 @@ impl Log {
     }
 }
 
-/// A text cut to `most` characters, saying so.
+/// Truncates `text` to `most` characters. If it was longer, appends its original size.
 pub(crate) fn truncate(text: &str, most: usize) -> String {
     match text.char_indices().nth(most) {
         Some((at, _)) => format!("{}... ({} bytes)", text.get(..at).unwrap_or_default(), text.len()),
@@ -76,7 +76,7 @@ pub(crate) fn token_after(epoch: i64, sequence: i64, highest: Option<(i64, i64)>
     }
 }
 
-/// A machine in a line.
+/// Formats a machine on one line.
 pub(crate) fn machine(m: &pb::Machine) -> String {
     let mut text = format!("{} {}", m.id, state(m.state));
     if let Some(host) = &m.host {
@@ -94,7 +94,7 @@ pub(crate) fn machine(m: &pb::Machine) -> String {
     text
 }
 
-/// The name of a state, without the prefix that all share.
+/// The name of a state, without the `MACHINE_STATE_` prefix.
 pub(crate) fn state(number: i32) -> String {
     match pb::MachineState::try_from(number) {
         Ok(state) => state.as_str_name().trim_start_matches("MACHINE_STATE_").to_owned(),

@@ -11,39 +11,39 @@ use crate::behaviour::{Profile, Series};
 use crate::lane::Lane;
 use crate::record::Exchange;
 
-/// How one behaviour came out.
+/// The outcome of one behaviour.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "outcome", content = "reason")]
 pub enum Outcome {
-    /// It holds.
+    /// The provider meets the requirement.
     Passed,
-    /// It does not; the text says what was seen.
+    /// The provider violates the requirement. Contains what was observed.
     Failed(String),
-    /// It could not be checked, and the text says why. For a required behaviour that leaves the run incomplete.
+    /// The behaviour could not be checked, for the given reason. If it is required, the run is incomplete.
     Skipped(String),
-    /// A probe found that the feature it speaks of is absent, which is allowed.
+    /// The behaviour does not apply, for example because the provider lacks an optional feature.
     NotApplicable(String),
 }
 
-/// One behaviour's outcome.
+/// A behaviour together with its outcome.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Finding {
     /// The behaviour's id or name.
     pub id: &'static str,
-    /// Where the id comes from.
+    /// The series that it belongs to.
     pub series: Series,
-    /// Where it ran.
+    /// The lane in which it ran.
     pub lane: Lane,
-    /// What must hold.
+    /// The contract requirement.
     pub clause: &'static str,
     /// The usual fix.
     pub mend: &'static str,
-    /// How it came out.
+    /// The outcome.
     #[serde(flatten)]
     pub outcome: Outcome,
-    /// How long it took.
+    /// How long it took, in seconds.
     pub seconds: f64,
-    /// The latest calls, when it failed.
+    /// The most recent calls if it failed; otherwise empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub calls: Vec<Exchange>,
 }
@@ -53,28 +53,28 @@ pub struct Finding {
 pub struct Probes {
     /// Delete is implemented.
     pub delete: Option<bool>,
-    /// List gives a revision that moves.
+    /// List returns an advancing revision.
     pub since_revision: Option<bool>,
-    /// Some machine is SPOT.
+    /// At least one machine is a spot machine.
     pub spot: Option<bool>,
-    /// Acknowledgements come before the work is done.
+    /// Calls are acknowledged before their operation has finished.
     pub asynchronous: Option<bool>,
 }
 
-/// What the run says of the provider.
+/// The overall result of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Verdict {
     /// Every required behaviour was checked and passed.
     Certified,
-    /// A required behaviour does not hold.
+    /// A required behaviour failed.
     Failed,
     /// No required behaviour failed, but some were not checked.
     Incomplete,
 }
 
 impl Verdict {
-    /// In capitals.
+    /// The verdict's name in upper case.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -85,21 +85,21 @@ impl Verdict {
     }
 }
 
-/// A whole run.
+/// The results of a whole run.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Report {
     /// The verdict.
     pub verdict: Verdict,
-    /// What the verdict rests on, in sentences.
+    /// The reasons for the verdict.
     pub reasons: Vec<String>,
-    /// What was run against.
+    /// The address or name of the provider under test.
     pub subject: String,
     /// The profiles that were claimed.
     pub profiles: Vec<Profile>,
-    /// The words of `--only`, if it was given.
+    /// The patterns of `--only`, if it was given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub only: Option<String>,
-    /// When it began, in seconds since 1970.
+    /// The start time, in Unix seconds.
     pub unix_seconds: u64,
     /// Whether it ran under TLS.
     pub tls: bool,
@@ -114,7 +114,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// The verdict over findings, and what it rests on. A part of the suite alone never certifies.
+    /// Returns the verdict and its reasons. A run restricted by `only` is never certified.
     pub(crate) fn judge(
         findings: &[Finding],
         profiles: &[Profile],
@@ -157,7 +157,7 @@ impl Report {
         (verdict, reasons)
     }
 
-    /// How many findings there are by series and outcome: passed, failed, skipped, not applicable.
+    /// Counts the findings of each series: passed, failed, skipped, not applicable.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<Series, [usize; 4]> {
         let mut counts = BTreeMap::new();
@@ -174,15 +174,15 @@ impl Report {
         counts
     }
 
-    /// For programs: everything, as JSON.
+    /// Renders the whole report as JSON.
     ///
     /// # Errors
-    /// Never, as far as is known: every field has a JSON form.
+    /// Not expected, because every field can be serialised.
     pub fn json(&self) -> serde_json::Result<String> {
         serde_json::to_string_pretty(self).map(|text| text + "\n")
     }
 
-    /// For build servers: JUnit XML, a suite for each series.
+    /// Renders the report as JUnit XML for CI servers, with one test suite per series.
     #[must_use]
     pub fn junit(&self) -> String {
         junit::write(self)
@@ -229,7 +229,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_skip_is_no_pass_and_n_ids_decide_nothing() {
+    fn skips_prevent_certification_and_advisory_checks_do_not() {
         use Outcome::{Failed, NotApplicable, Passed, Skipped};
         let of = |outcomes: &[(Series, Outcome)], only| {
             let findings: Vec<_> = outcomes.iter().map(|(s, o)| finding("B101", *s, o.clone())).collect();

@@ -17,92 +17,91 @@ use crate::lane::Lane;
 use crate::launch::{Launch, LaunchError, Running, Spec};
 use crate::report::{Finding, Outcome, Probes, Report};
 
-/// Speculative slots that a plain provider is started with.
+/// The number of Speculative slots in the core lane.
 const CORE_SEED: u32 = 256;
-/// Those of a provider that injects faults.
+/// The number of Speculative slots in the fault lane.
 const FAULT_SEED: u32 = 64;
-/// The limit of its transitions.
+/// The transition timeout in the fault lane.
 const FAULT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What is run against.
+/// The provider under test.
 #[derive(Clone)]
 pub enum Subject {
-    /// A provider that runs already: `host:port`. It is started and killed by nobody, so that behaviours which need
-    /// that are skipped.
+    /// A provider that is already running at `host:port`. Behaviours that must start or kill it are skipped.
     Address(String),
     /// A provider that the suite starts, once for each lane.
     Program {
         /// The provider under test.
         program: Arc<dyn Launch>,
-        /// The one that injects faults; often the same.
+        /// The provider for the fault lane; often the same program.
         fault: Arc<dyn Launch>,
-        /// How it is called in reports.
+        /// The provider's name in reports.
         name: String,
     },
 }
 
-/// What is asked for.
+/// The options of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// The claims. `cloud`, `spot` and `bare-metal` bring `core` with them.
+    /// The claimed profiles. `cloud`, `spot` and `bare-metal` imply `core`.
     pub profiles: BTreeSet<Profile>,
-    /// A part of the suite; all that the profiles require when `None`.
+    /// Restricts the run to matching behaviours. `None` runs all that the profiles require.
     pub only: Option<Only>,
     /// Timeouts and sizes.
     pub settings: Settings,
-    /// Mints a certificate for each shard id, and so runs everything under TLS; plaintext when `None`.
+    /// Issues a certificate for each shard id, so that the suite runs under TLS. `None` means plaintext.
     pub authority: Option<Arc<Authority>>,
 }
 
-/// Why there is no report.
+/// Why the suite could not run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The target is no address.
+    /// The target address is invalid.
     #[error("{0}; nothing was tested")]
     Address(String),
-    /// The provider was not started.
+    /// The provider could not be started or killed.
     #[error(transparent)]
     Launch(#[from] LaunchError),
-    /// Nothing answers there.
+    /// The provider failed the initial List call.
     #[error("the provider at {addr} does not answer a List: {status}; nothing was tested")]
     Silent {
         /// The address.
         addr: String,
-        /// What came back.
+        /// The status of that call.
         status: String,
     },
-    /// `only` chose nothing.
+    /// `only` matches no behaviour.
     #[error("--only {only} matches no behaviour of the profiles {profiles}; --list prints the behaviours")]
     Nothing {
-        /// Its words.
+        /// The patterns.
         only: String,
-        /// The claims.
+        /// The claimed profiles.
         profiles: String,
     },
 }
 
-/// What happens meanwhile.
+/// A progress event.
 #[derive(Debug)]
 pub enum Event<'a> {
-    /// A lane begins, against this address, with so many behaviours.
+    /// A lane is starting.
     Lane {
         /// The lane.
         lane: Lane,
         /// The address; empty when the lane's behaviours start providers themselves.
         addr: &'a str,
-        /// Its behaviours.
+        /// The number of behaviours in the lane.
         behaviours: usize,
     },
-    /// A behaviour begins.
+    /// A behaviour is starting.
     Begun(&'a Behaviour),
-    /// A behaviour came out.
+    /// A behaviour has finished.
     Found(&'a Finding),
 }
 
-/// Runs what `options` ask for against `subject`, telling `progress` as it goes. Must run on a tokio runtime.
+/// Runs the suite against `subject` and reports events to `progress`. Must run on a tokio runtime.
 ///
 /// # Errors
-/// When nothing could be tested at all. A provider that breaks clauses is a report, not an error.
+/// The suite could not run. Contract violations are part of the report, not errors.
 pub async fn run(
     subject: &Subject,
     options: &Options,
@@ -205,7 +204,7 @@ impl Suite<'_> {
             {
                 return Err(Error::Silent { addr, status: crate::check::shown(&status) });
             }
-            // What cannot be probed is taken to be there: its behaviours then say what is wrong.
+            // Assume that undetermined features are supported, so that their behaviours report the problem.
             features = Features { delete: true, revision: true };
             let probed = self.probe(&probe).await;
             features.delete = probed.delete.unwrap_or(true);
@@ -243,7 +242,7 @@ impl Suite<'_> {
             .map_err(|stop| Error::Address(stop.into_reason()))
     }
 
-    /// What the first lane found stands; later lanes may run other programs.
+    /// Keeps the first lane's results, because later lanes may run other programs.
     fn note(&mut self, probed: Probes) {
         if self.probes == Probes::default() {
             self.probes = probed;

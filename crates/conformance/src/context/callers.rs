@@ -15,10 +15,10 @@ use crate::check::{Check, Stop};
 
 pub(super) type Client = CapacityProviderClient<Channel>;
 
-/// The shard id with which the suite reads.
+/// The shard id that the suite uses for Get and List.
 const READER: &str = "conformance-reader";
 
-/// A shard id for calls without a token, one call at a time.
+/// A shard id for calls without a token. Only one call uses it at a time.
 #[derive(Debug)]
 pub(super) struct PooledId {
     shard: String,
@@ -32,14 +32,14 @@ pub(super) struct Callers {
     pool: Mutex<Vec<PooledId>>,
 }
 
-/// Who makes one call, and with which token.
+/// The client and fencing token for one call.
 pub(super) struct Caller {
     pub(super) grpc: Client,
     pub(super) token: Token,
     pooled: Option<PooledId>,
 }
 
-/// A channel to `addr`; under TLS as `shard`.
+/// Opens a channel to `addr`. Under TLS it authenticates as `shard`.
 pub(super) fn open(addr: &str, shard: &str, authority: Option<&Authority>) -> Check<Channel> {
     let skipped = |error: &dyn std::fmt::Display| Stop::Skipped(error.to_string());
     let tls = authority.map(|authority| authority.shard(shard)).transpose().map_err(|e| skipped(&e))?;
@@ -53,7 +53,7 @@ pub(super) fn client(channel: Channel) -> Client {
         .max_encoding_message_size(limits::LIST_BYTES)
 }
 
-/// The client with which everything is read, and on plaintext everything done.
+/// The client for all reads and, without TLS, for all other calls too.
 pub(super) fn reader(addr: &str, authority: Option<&Authority>) -> Check<Client> {
     open(addr, READER, authority).map(client)
 }
@@ -64,7 +64,7 @@ impl Context {
         self.authority.is_some()
     }
 
-    /// A bare connection to the same provider, for services beside its own.
+    /// A raw channel to the same provider, for its other gRPC services.
     pub(crate) fn channel(&self) -> Check<Channel> {
         open(&self.addr, READER, self.authority.as_deref())
     }
@@ -83,7 +83,8 @@ impl Context {
         Ok(made)
     }
 
-    /// Who makes a call with `token`. A cancelled call does not return its pooled id, because it may still arrive.
+    /// Returns the caller for `token`. A cancelled call does not give back its pooled id, because it may still
+    /// arrive.
     pub(super) fn caller(&self, token: &Token) -> Result<Caller, Status> {
         if !self.secured() {
             return Ok(Caller { grpc: self.grpc.clone(), token: token.clone(), pooled: None });
@@ -98,7 +99,7 @@ impl Context {
         Ok(Caller { grpc: self.client_of(&pooled.shard)?, token, pooled: Some(pooled) })
     }
 
-    /// A call has been answered.
+    /// Returns the caller's shard id to the pool after its call has been answered.
     pub(super) fn answered(&self, caller: Caller) {
         if let Some(pooled) = caller.pooled {
             lock(&self.run.callers.pool).push(pooled);

@@ -12,11 +12,11 @@ use super::{Context, map};
 use crate::check::{Check, ok, shown};
 use crate::record;
 
-/// The cluster of calls whose cluster does not matter.
+/// The default cluster, for calls in which it is irrelevant.
 pub(crate) const CLUSTER: &str = "conformance-cluster";
 const BLOB: &[u8] = b"#cloud-config\n# conformance\n";
 
-/// Who calls: all of it zero is a caller without fencing.
+/// A fencing token. The zero token denotes a caller without fencing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Token {
     pub(crate) shard: String,
@@ -62,7 +62,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// Metadata of calls whose metadata does not matter.
+/// The default metadata, for calls in which it is irrelevant.
 pub(crate) fn metadata() -> BTreeMap<String, String> {
     map(&[("bigfleet.lucy.sh/assigned-priority", "7"), ("conformance/unknown", "kept")])
 }
@@ -106,7 +106,7 @@ impl Context {
         answer
     }
 
-    /// Under TLS: a Create over the connection of `shard`, whatever its token says.
+    /// Under TLS, sends a Create with the certificate of `shard`, regardless of the shard id in `token`.
     pub(crate) async fn create_over(
         &self,
         shard: &str,
@@ -185,7 +185,7 @@ impl Context {
         answer
     }
 
-    /// Any of the four, with a cluster and metadata that do not matter.
+    /// Makes a mutating call of `kind` with default arguments.
     pub(crate) async fn act(&self, kind: Kind, id: &str, token: &Token) -> Answer<pb::TransitionAck> {
         match kind {
             Kind::Create => self.create_as(id, token).await,
@@ -221,7 +221,7 @@ impl Context {
         self.recorded(format!("Get id={id:?}"), self.grpc.clone().get(request), record::machine).await
     }
 
-    /// A machine that must be there.
+    /// Gets a machine, and fails the probe if the call fails.
     pub(crate) async fn machine(&self, id: &str) -> Check<pb::Machine> {
         ok(&format!("Get of {id}"), self.get(id).await)
     }
@@ -230,21 +230,21 @@ impl Context {
         self.recorded(record::filter(&filter), self.grpc.clone().list(filter), record::list).await
     }
 
-    /// Machines in any of `states`; all machines without one.
+    /// Lists the machines in any of `states`, or all machines if it is empty.
     pub(crate) async fn listed(&self, states: &[pb::MachineState]) -> Check<Vec<pb::Machine>> {
         let states = states.iter().map(|state| i32::from(*state)).collect();
         let filter = pb::ListFilter { states, ..pb::ListFilter::default() };
         Ok(ok("List", self.list(filter).await)?.machines)
     }
 
-    /// What changed since a cursor; `most` 0 is no limit.
+    /// Lists at most `most` machines (0: all) that changed since `cursor`.
     pub(crate) async fn since(&self, cursor: &[u8], most: i32) -> Check<pb::MachineList> {
         let since_revision = cursor.to_vec().into();
         let filter = pb::ListFilter { since_revision, max_results: most, ..pb::ListFilter::default() };
         ok("List since a cursor", self.list(filter).await)
     }
 
-    /// The cursor of now.
+    /// Returns the provider's current List cursor.
     pub(crate) async fn cursor(&self) -> Check<Vec<u8>> {
         Ok(ok("List", self.list(pb::ListFilter::default()).await)?.revision.to_vec())
     }

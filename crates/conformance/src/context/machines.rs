@@ -17,14 +17,15 @@ fn fails_on_create(machine: &pb::Machine) -> bool {
 }
 
 impl Context {
-    /// A Speculative machine that this behaviour has not picked yet; one that the run has not used, if there is one.
+    /// Picks a Speculative machine that this behaviour has not picked yet, preferring one that the run has not
+    /// used.
     pub(crate) async fn speculative(&self) -> Check<String> {
         Ok(self.speculatives(1).await?.remove(0))
     }
 
-    /// Several of them.
+    /// Picks `wanted` Speculative machines in the same way.
     pub(crate) async fn speculatives(&self, wanted: usize) -> Check<Vec<String>> {
-        // A few are listed first: a large fleet's List for every machine would take most of the time.
+        // Try a short List first: on a large fleet, a full List for every pick would dominate the run time.
         let few = lock(&self.picked).len().saturating_add(wanted).saturating_add(16);
         let mut free = self.free_slots(i32::try_from(few).unwrap_or(0)).await?;
         if free.len() < wanted {
@@ -45,7 +46,7 @@ impl Context {
         Ok(free)
     }
 
-    /// Ids of at most `most` (0: all) Speculative machines, without those that were picked.
+    /// Lists at most `most` (0: all) Speculative machines, and returns the ids of those not picked yet.
     async fn free_slots(&self, most: i32) -> Check<Vec<String>> {
         let states = vec![i32::from(S::Speculative)];
         let filter = pb::ListFilter { states, max_results: most, ..pb::ListFilter::default() };
@@ -88,7 +89,7 @@ impl Context {
         Ok(id)
     }
 
-    /// Several Idle machines, created side by side.
+    /// Creates `wanted` Idle machines concurrently.
     pub(crate) async fn idles(&self, wanted: usize) -> Check<Vec<String>> {
         let ids = self.speculatives(wanted).await?;
         let made = ids.iter().map(async |id| {
@@ -106,7 +107,7 @@ impl Context {
         self.configured_with(cluster, &metadata()).await
     }
 
-    /// The same with metadata of its own.
+    /// A machine that serves `cluster` with the given metadata.
     pub(crate) async fn configured_with(
         &self,
         cluster: &str,
@@ -128,7 +129,7 @@ impl Context {
         self.reach(id, S::Configured).await
     }
 
-    /// Configures Idle machines side by side.
+    /// Configures Idle machines concurrently.
     pub(crate) async fn bind_all(&self, ids: &[String], cluster: &str) -> Check {
         let notes = metadata();
         for bound in join_all(ids.iter().map(|id| self.bind(id, cluster, &notes))).await {
@@ -143,8 +144,8 @@ impl Context {
         self.reach(id, S::Idle).await
     }
 
-    /// Puts back what was picked: drained, and deleted where that works. Gives the ids of machines that are not
-    /// where they were found.
+    /// Drains the picked machines, and deletes them if Delete is supported. Returns the ids of those that could not
+    /// be restored.
     pub(crate) async fn clean_up(&self) -> Vec<String> {
         let picked: Vec<String> = std::mem::take(&mut *lock(&self.picked)).into_iter().collect();
         let left = join_all(picked.iter().map(|id| self.put_back(id))).await;

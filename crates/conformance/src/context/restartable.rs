@@ -9,7 +9,7 @@ use crate::check::{Check, Stop};
 use crate::lane::Lane;
 use crate::launch::{Launch, Running, Spec};
 
-/// Machines of a provider that is killed.
+/// The number of machines that a restartable provider is seeded with.
 const SEED: u32 = 64;
 
 /// A provider that can be killed and restarted on the same state directory.
@@ -21,7 +21,7 @@ pub(crate) struct Restartable {
 }
 
 impl Context {
-    /// A provider with a state of its own, just started.
+    /// Starts a provider with its own state directory.
     pub(crate) async fn restartable(&self) -> Check<(Restartable, Self)> {
         let Some(launch) = &self.programs.subject else {
             return Err(Stop::Skipped(
@@ -31,7 +31,7 @@ impl Context {
         self.start(launch, Lane::Durable, None).await
     }
 
-    /// The same that injects faults, if there is a program for it.
+    /// Starts a restartable provider that injects faults. Returns `None` if there is no program for it.
     pub(crate) async fn restartable_with_faults(
         &self,
         timeout: Duration,
@@ -67,7 +67,7 @@ impl Restartable {
         Ok(next)
     }
 
-    /// SIGKILL, and a new process on the same state.
+    /// Sends SIGKILL, then starts a new process on the same state.
     pub(crate) async fn restart(&mut self, context: &Context) -> Check<Context> {
         if let Some(mut running) = self.running.take() {
             running.kill().await.map_err(|error| Stop::Skipped(error.to_string()))?;
@@ -76,7 +76,7 @@ impl Restartable {
         self.begin(context).await
     }
 
-    /// SIGKILL, and the state is thrown away.
+    /// Sends SIGKILL and deletes the state.
     pub(crate) async fn end(mut self) -> Check {
         if let Some(mut running) = self.running.take() {
             running.kill().await.map_err(|error| Stop::Skipped(error.to_string()))?;
@@ -87,7 +87,7 @@ impl Restartable {
 
 impl Drop for Restartable {
     fn drop(&mut self) {
-        // The process first: it must not write into a folder that is going away.
+        // Kill the process first, so that it cannot write to the directory during its removal.
         self.running = None;
         if let Err(error) = std::fs::remove_dir_all(&self.folder) {
             tracing::warn!(folder = %self.folder.display(), %error, "cannot remove the temporary state directory of the provider under test");

@@ -10,23 +10,23 @@ use super::Context;
 use crate::check::{Check, broken, ensure};
 use crate::record;
 
-/// Whether machines rest in a state.
+/// Whether `state` is stable, including Failed.
 pub(crate) fn rest(state: S) -> bool {
     matches!(state, S::Speculative | S::Idle | S::Configured | S::Failed)
 }
 
-/// Whether machines only pass through a state.
+/// Whether `state` is transitional.
 pub(crate) fn transitional(state: S) -> bool {
     matches!(state, S::Creating | S::Configuring | S::Draining | S::Deleting)
 }
 
 impl Context {
-    /// Waits until a machine is in `state`. Another FAILED than the one waited for ends the wait.
+    /// Waits until a machine is in `state`. An unexpected FAILED state fails the probe at once.
     pub(crate) async fn reach(&self, id: &str, state: S) -> Check<pb::Machine> {
         self.reach_within(id, state, self.settings.settle).await
     }
 
-    /// As [`Context::reach`], with a limit of its own.
+    /// Like [`Context::reach`], with a custom timeout.
     pub(crate) async fn reach_within(&self, id: &str, state: S, limit: Duration) -> Check<pb::Machine> {
         let machine = self.wait(id, limit, |m| m.state() == state || m.state() == S::Failed).await?;
         if machine.state() == state {
@@ -37,7 +37,7 @@ impl Context {
         broken(format!("{id} must reach {wanted} within {limit}; last seen: {}", record::machine(&machine)))
     }
 
-    /// Waits until a machine rests, wherever.
+    /// Waits until a machine is in any stable state.
     pub(crate) async fn settled(&self, id: &str) -> Check<pb::Machine> {
         let limit = self.settings.settle;
         let machine = self.wait(id, limit, |m| rest(m.state())).await?;
@@ -66,7 +66,7 @@ impl Context {
         }
     }
 
-    /// Watches a machine for the window: it must stay in `state`.
+    /// Requires a machine to stay in `state` for `Settings::window`.
     pub(crate) async fn stays(&self, id: &str, state: S) -> Check {
         self.watch(
             id,
@@ -77,7 +77,7 @@ impl Context {
         .await
     }
 
-    /// Watches a machine for a while: each look must pass `fine`.
+    /// Polls a machine for `span`, and requires every response to satisfy `fine`.
     pub(crate) async fn watch(
         &self,
         id: &str,
@@ -96,7 +96,7 @@ impl Context {
         }
     }
 
-    /// Looks at a machine as often as possible until it is in `target`; gives what was seen, equal states once.
+    /// Polls a machine every millisecond until it is in `target`. Returns one sample for each change of state.
     pub(crate) async fn trace(&self, id: &str, target: S) -> Check<Vec<pb::Machine>> {
         let begun = Instant::now();
         let mut seen: Vec<pb::Machine> = Vec::new();

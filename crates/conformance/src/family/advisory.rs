@@ -119,7 +119,7 @@ async fn no_cluster(c: &Context) -> Check {
 
 async fn many_workers(c: &Context) -> Check {
     let (ids, shard) = (c.speculatives(64).await?, c.unique("n105"));
-    // As a shard does: numbers are drawn in order, arrive in any, and a machine has one call in flight.
+    // Like a shard: sequence numbers are assigned in order but arrive in any order, with one call per machine.
     for round in 0..4_i64 {
         let drawn: Vec<_> =
             ids.iter().zip(0..).map(|(id, n)| (id, token(&shard, 1, round * 1000 + n))).collect();

@@ -12,7 +12,7 @@ use crate::check::{Check, answers, broken, code, ensure, equal, fenced, not_fenc
 use crate::context::{CLUSTER, Context, Kind, Token, metadata, token};
 use crate::record;
 
-/// Identical calls at once.
+/// The number of identical concurrent calls.
 const MANY: usize = 16;
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:

@@ -1,4 +1,4 @@
-//! B1001 to B1007: what was acknowledged survives SIGKILL.
+//! B1001 to B1007: acknowledged changes survive SIGKILL.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -66,7 +66,7 @@ async fn bindings_survive(c: &Context) -> Check {
     bound_over_restart(c, &md).await
 }
 
-/// A binding with this metadata comes back after a restart, on Get and List.
+/// Checks that Get and List return a binding with this metadata after a restart.
 pub(super) async fn bound_over_restart(c: &Context, md: &BTreeMap<String, String>) -> Check {
     let (mut provider, first) = c.restartable().await?;
     let cluster = "conformance-bound";
@@ -139,7 +139,7 @@ async fn operations_stay_new(c: &Context) -> Check {
     provider.end().await
 }
 
-/// Machines whose Create SIGKILL interrupts.
+/// The number of machines whose Create is interrupted by SIGKILL.
 const INTERRUPTED: usize = 8;
 
 async fn interrupted_work_ends(c: &Context) -> Check {
@@ -153,7 +153,7 @@ async fn interrupted_work_ends(c: &Context) -> Check {
         }
     }
     if moving.is_empty() {
-        // Too fast to be interrupted: a provider that blocks on demand shows what a restart does.
+        // Every Create finished too quickly to be interrupted, so use a provider that blocks on demand.
         provider.end().await?;
         return blocked_work_ends(c).await;
     }
@@ -172,7 +172,7 @@ async fn ended(c: &Context, id: &str) -> Check {
 }
 
 async fn blocked_work_ends(c: &Context) -> Check {
-    // Long enough to be killed in the middle.
+    // Long enough that the kill arrives while the operation is running.
     let timeout = Duration::from_secs(20);
     let Some((mut provider, first)) = c.restartable_with_faults(timeout).await? else {
         return Err(Stop::Skipped(

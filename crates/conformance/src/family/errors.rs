@@ -133,7 +133,7 @@ async fn empty_machine_id(c: &Context) -> Check {
     Ok(())
 }
 
-/// A Configure that must be kept to the byte or refused with one of `refusals` without a trace.
+/// Requires a Configure either to store `metadata` exactly, or to fail with one of `refusals` and change nothing.
 pub(super) async fn kept_or_refused(
     c: &Context,
     id: &str,
@@ -171,7 +171,7 @@ async fn large_metadata(c: &Context) -> Check {
 async fn large_blob(c: &Context) -> Check {
     let id = c.idle().await?;
     let blob = vec![b'x'; 3 << 20];
-    // A transport that refuses the frame answers RESOURCE_EXHAUSTED, which leaves no trace either.
+    // A transport that rejects the message returns RESOURCE_EXHAUSTED, which also changes nothing.
     kept_or_refused(c, &id, &map(&[("k", "v")]), &blob, &[Code::InvalidArgument, Code::ResourceExhausted])
         .await
 }

@@ -10,7 +10,7 @@ use crate::check::{Check, broken, ensure, equal, ok, refused};
 use crate::context::{Context, Kind, Token, metadata};
 use crate::record;
 
-/// The limit of transitions with which the provider of this lane is started.
+/// The transition timeout of the fault lane's provider.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Fault:
@@ -74,7 +74,7 @@ async fn timed_out(c: &Context) -> Check {
 
 async fn late_success_is_dropped(c: &Context) -> Check {
     let (id, error) = fail(c, "fault-slow-ok").await?;
-    // The work reports success about a second after the limit.
+    // The operation reports success about a second after the timeout.
     let must = "stay FAILED though its work succeeded late";
     c.watch(&id, TIMEOUT, |m| m.state() == S::Failed, must).await?;
     equal("last_error afterwards", &c.machine(&id).await?.last_error, &error)

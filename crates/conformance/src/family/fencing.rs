@@ -186,7 +186,7 @@ async fn an_epoch_ends_the_one_before(c: &Context) -> Check {
 
 async fn failed_calls_move_the_mark(c: &Context) -> Check {
     let (id, shard) = (c.speculative().await?, c.unique("b311"));
-    // Out of place: a Speculative machine cannot be configured.
+    // Wrong state: a Speculative machine cannot be configured.
     let refusal = c.act(Kind::Configure, &id, &token(&shard, 4, 4)).await;
     refused("Configure of a Speculative machine with (4, 4)", &refusal)?;
     fenced("the same token again", &c.act(Kind::Configure, &id, &token(&shard, 4, 4)).await)?;
@@ -201,12 +201,12 @@ async fn tokens_match_the_rule_at_random(c: &Context) -> Check {
     follow(c, &id, &shard, stream.collect()).await
 }
 
-/// A number below `n`.
+/// A random number below `n`.
 pub(super) fn small(rng: &mut impl Rng, n: u64) -> i64 {
     i64::try_from(rng.below(n)).unwrap_or(0)
 }
 
-/// Creates of one machine with these tokens: exactly those above the mark pass.
+/// Sends a Create for each token in `stream`, and requires exactly those above the mark to be accepted.
 pub(super) async fn follow(c: &Context, id: &str, shard: &str, stream: Vec<(i64, i64)>) -> Check {
     let mut mark: Option<(i64, i64)> = None;
     for (step, (epoch, sequence)) in stream.into_iter().enumerate() {

@@ -9,7 +9,7 @@ use crate::check::{Check, broken, ensure, equal, ok};
 use crate::context::{Context, metadata};
 use crate::record;
 
-/// Labels under which careless providers put what has a field of its own.
+/// Labels that providers mistakenly use for values that have their own field.
 const RESERVED_LABELS: [&str; 9] = [
     "instance-type",
     "instance_type",

@@ -51,7 +51,7 @@ async fn cycles_leave_nothing_behind(c: &Context) -> Check {
     Ok(())
 }
 
-/// The only transitional state of a trace may be `only`.
+/// Requires `only` to be the only transitional state in a trace.
 fn passes(seen: &[pb::Machine], only: S) -> Check {
     match seen.iter().find(|m| transitional(m.state()) && m.state() != only) {
         Some(m) => broken(format!("unexpected transitional state: {}", record::machine(m))),

@@ -155,7 +155,7 @@ async fn pages_cover_the_set(c: &Context) -> Check {
         if let Some(again) = next.machines.iter().find(|m| seen.contains(&m.id)) {
             return broken(format!("page {page} repeats {}", again.id));
         }
-        // A provider whose capped answer carries the cursor of the head cannot be paged; then the whole delta counts.
+        // A provider that returns the head cursor with a limited page cannot be paged. Rely on the full delta then.
         let ended = next.machines.is_empty() || next.revision == cursor;
         if ended && page == 2 {
             return Ok(());

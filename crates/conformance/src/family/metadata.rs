@@ -30,7 +30,7 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Copy the map out of the request; do not keep a reference to a shared or reused one."
 ];
 
-/// 55 keys, each with something that a careless store alters.
+/// 55 entries, each with content that a faulty store might alter.
 pub(super) fn hostile() -> BTreeMap<String, String> {
     let mut map = map(&[
         ("bigfleet.lucy.sh/assigned-priority", "1000000"),
@@ -107,7 +107,7 @@ async fn stored_copies_stand_alone(c: &Context) -> Check {
         &c.machine(&id).await?.shard_metadata,
         &stored,
     )?;
-    // A repeat with another map starts nothing, so it stores nothing.
+    // A repeated Configure starts no operation, so it must not store the new map.
     ok("the Configure again, with another map", c.configure(&id, "conformance-b505", &md).await)?;
     equal("shard_metadata after a repeat with another map", &c.machine(&id).await?.shard_metadata, &stored)
 }

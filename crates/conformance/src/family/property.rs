@@ -39,7 +39,7 @@ async fn tokens_follow_the_oracle(c: &Context) -> Check {
     for _ in 0..200 {
         let (epoch, sequence) = match small(&mut rng, 6) {
             0 => highest,
-            // Just below the mark and of a new epoch, sequence numbers may be negative: they compare like all others.
+            // Sequence numbers near the mark may be negative. They must compare like any others.
             1 => (highest.0, highest.1 + small(&mut rng, 5) - 2),
             2 => ((highest.0 + small(&mut rng, 3) - 1).max(1), highest.1 + small(&mut rng, 5) - 2),
             3 => (highest.0 + 1, small(&mut rng, 3)),
@@ -124,7 +124,7 @@ async fn lifecycles_follow_the_model(c: &Context) -> Check {
                 c.reach(&id, next).await?;
                 state = next;
             } else if state == target(kind) {
-                // A repeat or a call out of place, as the machine's history has it.
+                // Depending on the machine's history, this is either a repeated call or a call in the wrong state.
                 not_fenced(&what, &answer)?;
             } else {
                 refused(&what, &answer)?;
@@ -145,7 +145,7 @@ async fn only_the_fence_fences(c: &Context) -> Check {
     for step in 0..120 {
         let (s, m, e, q) = (pick(shards.len()), pick(ids.len()), pick(3), pick(12));
         let mark = marks.get(&(s, m)).copied();
-        // Numbers below zero compare like all others once there is a mark.
+        // Once a mark exists, negative numbers must compare like any others.
         let below = if mark.is_some() { 2 } else { 0 };
         let (epoch, sequence) = (1 + i64::try_from(e).unwrap_or(0), i64::try_from(q).unwrap_or(0) - below);
         let (Some(shard), Some(id)) = (shards.get(s), ids.get(m)) else { continue };
@@ -185,7 +185,7 @@ async fn codes_follow_the_rules(c: &Context) -> Check {
             2 => {
                 let shard = c.unique("b1205");
                 let bad = token(&shard, -1 - small(&mut rng, 9), small(&mut rng, 9));
-                // Out of place on purpose, so that a provider that takes the token still changes nothing.
+                // Deliberately in the wrong state, so that nothing changes even if the provider accepts the token.
                 let answer = c.act(Kind::Create, &bound, &bad).await;
                 refused(&what("negative epoch in the wrong state"), &answer)?;
             }

@@ -13,13 +13,13 @@ use crate::check::{Check, Stop, broken, ensure, ok, operation};
 use crate::context::{Context, metadata, transitional};
 use crate::record;
 
-/// What 99 of 100 Gets, and Creates, must keep to.
+/// The p99 latency limit for Get and Create.
 const CALL_BUDGET: Duration = Duration::from_millis(250);
-/// What 99 of 100 Lists must keep to.
+/// The p99 latency limit for List.
 const LIST_BUDGET: Duration = Duration::from_secs(2);
-/// What one full List must keep to.
+/// The latency limit for one full List.
 const FULL_LIST_BUDGET: Duration = Duration::from_secs(3);
-/// Machines of a page.
+/// The number of machines per page.
 const PAGE: i32 = 500;
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Scale:
@@ -104,7 +104,7 @@ async fn pages_cover_the_fleet(c: &Context) -> Check {
         if page.machines.is_empty() && n > 1 {
             break;
         }
-        // A provider whose capped answer carries the cursor of the head cannot be paged; its full List counts.
+        // A provider that returns the head cursor with a limited page cannot be paged. Rely on its full List then.
         if page.machines.is_empty() && n == 1 {
             return Ok(());
         }
@@ -249,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn p99_is_the_time_that_99_of_100_keep() {
+    fn p99_returns_the_99th_percentile() {
         let times = |n: u64| (1..=n).map(Duration::from_millis).collect::<Vec<_>>();
         assert_eq!(p99(times(100)), Duration::from_millis(99));
         assert_eq!(p99(times(120)), Duration::from_millis(119));

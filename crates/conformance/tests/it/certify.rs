@@ -1,4 +1,4 @@
-//! Our own providers are certified, and what could not be looked at never is.
+//! BigFleet's own providers are certified, and a run with skipped behaviours never is.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
@@ -101,7 +101,7 @@ async fn an_address_alone_leaves_the_durable_lane_incomplete() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn too_few_slots_are_no_pass() {
+async fn too_few_slots_prevent_certification() {
     let double = Arc::new(Double { can_delete: false, ..Double::default() });
     let spec = Spec { lane: Lane::Core, seed: 24, state: None, transition_timeout: None };
     let running = double.start(&spec).await.unwrap();

@@ -1,5 +1,5 @@
-//! Each seeded defect is seen by the behaviour that it breaks, and by no other than those that follow from it: once made
-//! by a proxy in front of a sound provider, once by a switch in the kit.
+//! Each seeded defect must fail its own behaviour, and no others except those listed with it. Every defect is
+//! injected twice: by a proxy in front of a correct provider, and by a switch in the kit.
 
 use bigfleet_conformance::{Profile, Verdict};
 use futures::{StreamExt as _, stream};
@@ -12,7 +12,7 @@ const CLOUD: &[Profile] = &[Profile::Core, Profile::Cloud, Profile::Spot];
 const FAULT: &[Profile] = &[Profile::Fault];
 const DURABLE: &[Profile] = &[Profile::Durable];
 
-/// What asks for the operation id of a repeat.
+/// Behaviours that check the operation id of a repeated call.
 const MINTED: &[&str] = &[
     "CreateIdempotent",
     "ConfigureIdempotent",
@@ -28,7 +28,8 @@ const MINTED: &[&str] = &[
     "B409",
 ];
 
-/// The defect, the behaviour that it breaks, what may fail with it, and what else may if the kit itself has it.
+/// The defect, the behaviour that must fail, the profiles to run, other behaviours that may fail, and further ones
+/// that may fail when the defect is in the kit.
 const SEEDED: &[(Defect, &str, &[Profile], Ids, Ids)] = &[
     (Defect::RepeatsMintOperations, "B206", CLOUD, MINTED, &[]),
     (Defect::OperationsPerKind, "B214", CLOUD, &[], &[]),
@@ -54,16 +55,16 @@ const SEEDED: &[(Defect, &str, &[Profile], Ids, Ids)] = &[
 
 type Ids = &'static [&'static str];
 
-/// What it is called, who has the defect, the behaviour that it breaks, and what may fail with it.
+/// The run's name, the provider, the behaviour that must fail, the profiles, and other behaviours that may fail.
 type Run = (String, Double, &'static str, &'static [Profile], Vec<&'static str>);
 
-/// Runs the suite against each double; gives those whose defect was not seen, or by others than are allowed.
+/// Runs the suite against each double. Returns a message for each missed defect or unexpected failure.
 async fn missed(runs: Vec<Run>) -> Vec<String> {
     let runs = runs.into_iter().map(|(name, double, broken, profiles, followers)| async move {
         let report = judged(double, &options(profiles, None)).await;
         let failed = failed(&report);
         let seen = failed.contains(broken) && report.verdict == Verdict::Failed;
-        // What an author is told.
+        // The text report must explain the failure to the provider's author.
         let text = report.text();
         let told = text.split("\n\n").find(|part| part.trim_start().starts_with(&format!("{broken} FAILED")));
         for line in ["  clause  ", "  seen    ", "  sent    ", "  got     ", "  fix     "] {
@@ -77,7 +78,7 @@ async fn missed(runs: Vec<Run>) -> Vec<String> {
             format!("{name}: {broken} seen: {seen}; failed too: {others:?}\n{}", report.text())
         })
     });
-    // A few at a time: they wait more than they work.
+    // The runs mostly wait, so several can share the CPU.
     stream::iter(runs).buffer_unordered(4).filter_map(async |seen| seen.err()).collect().await
 }
 

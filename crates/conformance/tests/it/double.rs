@@ -1,4 +1,4 @@
-//! Providers in this process, with a broken proxy in front when asked for.
+//! In-process providers, optionally behind a faulty proxy.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -19,19 +19,19 @@ use bigfleet_provider_kit::{self as kit, FileStore, Handle, MemStore, Store, Tim
 
 use crate::proxy::{Memory, Proxy};
 
-/// Slots of a double at most: enough for the whole suite where machines can be given back.
+/// The maximum number of slots in a double. It is enough for the whole suite if Delete works.
 pub(crate) const SLOTS: u32 = 120;
 
-/// Starts fakeclouds, each behind the same proxy if that is asked for.
+/// Starts fake clouds, optionally behind a proxy.
 pub(crate) struct Double {
     pub(crate) latency: Latency,
     pub(crate) instant: bool,
     pub(crate) can_delete: bool,
     pub(crate) tls: Option<Tls>,
     pub(crate) proxied: bool,
-    /// What the proxy gets wrong.
+    /// The defect that the proxy injects.
     pub(crate) defect: Option<Defect>,
-    /// What the kit gets wrong.
+    /// The defect that the kit injects.
     pub(crate) switch: Option<Defect>,
     pub(crate) memory: Arc<Memory>,
 }
@@ -70,7 +70,7 @@ fn io(what: &str, error: impl std::fmt::Display) -> LaunchError {
 impl Double {
     async fn cloud(&self, spec: &Spec, listener: Listener) -> Result<(Provider, SocketAddr), LaunchError> {
         let latency = self.latency;
-        // Fewer slots than are asked for: short Lists keep the tests short.
+        // Fewer slots than requested, because short Lists keep the tests fast.
         let slots = spec.seed.min(SLOTS);
         let options = fakecloud::Options {
             seeds: Seeds { speculative: slots - 20, spot: 20, ..Seeds::default() },
@@ -98,7 +98,7 @@ impl Double {
     }
 }
 
-/// A provider that breaks on demand.
+/// Starts a fault-injection provider.
 async fn fault(
     switch: Option<Defect>,
     spec: &Spec,
@@ -152,14 +152,14 @@ impl Running for Served {
     }
 }
 
-/// Short waits: what must not happen is watched for only briefly here.
+/// Options with a short window for checking that something does not happen.
 pub(crate) fn options(profiles: &[Profile], only: Option<&str>) -> Options {
     Options {
         profiles: profiles.iter().copied().collect(),
         only: only.map(Only::new),
         settings: Settings {
             window: Duration::from_millis(60),
-            // A busy machine must not decide.
+            // Long timeouts, so that a busy machine cannot fail the test.
             settle: Duration::from_secs(300),
             call: Duration::from_secs(300),
             ..Settings::default()
@@ -176,7 +176,7 @@ pub(crate) async fn judged(double: Double, options: &Options) -> Report {
     run(&subject, options, &mut |_: &Event<'_>| {}).await.unwrap()
 }
 
-/// What did not hold of all that decides.
+/// The ids of the required behaviours that failed.
 pub(crate) fn failed(report: &Report) -> BTreeSet<&'static str> {
     let failed = report
         .findings
@@ -185,7 +185,7 @@ pub(crate) fn failed(report: &Report) -> BTreeSet<&'static str> {
     failed.map(|f| f.id).collect()
 }
 
-/// What was not looked at.
+/// The ids of the skipped behaviours.
 pub(crate) fn skipped(report: &Report) -> BTreeSet<&'static str> {
     let skipped = report.findings.iter().filter(|f| matches!(f.outcome, Outcome::Skipped(_)));
     skipped.map(|f| f.id).collect()

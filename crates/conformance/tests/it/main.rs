@@ -1,4 +1,4 @@
-//! The suite against our own providers, and against the same providers broken in one way at a time.
+//! Runs the suite against BigFleet's own providers, both correct and with one defect at a time.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "helpers of tests, too, may fail a test")]
 
 mod certify;

@@ -1,4 +1,4 @@
-//! A provider in front of another that passes everything on, but for one thing that it gets wrong.
+//! A proxy that forwards calls to a provider and injects one defect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-/// What the proxy knows, over restarts of the provider behind it.
+/// The proxy's state, which survives restarts of the provider behind it.
 #[derive(Debug, Default)]
 pub(crate) struct Memory(Mutex<Known>);
 
@@ -40,7 +40,7 @@ impl Memory {
         self.0.lock().unwrap()
     }
 
-    /// The provider behind starts; again, if it keeps its state where an earlier one kept it.
+    /// Records a start of the provider. It counts as a restart if the state directory is the same as before.
     pub(crate) fn started(&self, state: Option<&Path>) {
         let mut known = self.known();
         let again = known.state.is_some() && known.state.as_deref() == state;
@@ -49,7 +49,7 @@ impl Memory {
     }
 }
 
-/// A proxy that serves. Dropping it stops it.
+/// A running proxy. Dropping it stops it.
 pub(crate) struct Proxy {
     addr: SocketAddr,
     _stop: DropGuard,
@@ -74,13 +74,13 @@ impl Proxy {
 }
 
 struct Broken {
-    /// What the proxy gets wrong.
+    /// The defect that the proxy injects.
     defect: Option<Defect>,
     inner: CapacityProviderClient<Channel>,
     memory: Arc<Memory>,
 }
 
-/// The parts of a request that are judged, by reference, so that the token can be taken out of it.
+/// The request fields that the proxy checks. The token is borrowed mutably so that it can be removed.
 struct Asked<'a> {
     kind: &'static str,
     machine: &'a str,
@@ -98,7 +98,7 @@ impl Broken {
         self.defect == Some(defect)
     }
 
-    /// Judges a call before it is passed on. Gives the mark to set if the call then succeeds.
+    /// Checks a call before it is forwarded. Returns the mark to set if the call succeeds.
     async fn before(&self, asked: Asked<'_>) -> Result<Option<((String, String), (i64, i64))>, Status> {
         let Asked { kind, machine, shard, epoch, sequence } = asked;
         let is = |defect| self.is(defect);
@@ -111,7 +111,7 @@ impl Broken {
             && !shard.is_empty();
         let place = if is(Defect::MarkPerShard) { String::new() } else { machine.to_owned() };
         let key = (shard.clone(), place);
-        // A first token is the provider's to check.
+        // The provider validates the first token itself.
         let compared = (*epoch).min(*sequence) >= 0 || self.memory.known().marks.contains_key(&key);
         let mut mark = None;
         if own_fence && compared {
@@ -143,7 +143,7 @@ impl Broken {
         Ok(self.inner.clone().get(pb::MachineRef { id: machine.to_owned() }).await?.into_inner())
     }
 
-    /// Spoils an acknowledgement.
+    /// Applies the defect to an acknowledgement.
     fn after(
         &self,
         kind: &'static str,
@@ -194,7 +194,7 @@ impl Broken {
         Ok(Response::new(ack))
     }
 
-    /// Spoils a machine.
+    /// Applies the defect to a machine.
     fn spoil(&self, mut m: pb::Machine, listed: bool) -> pb::Machine {
         let mut known = self.memory.known();
         match self.defect {
@@ -226,7 +226,7 @@ impl Broken {
         m
     }
 
-    /// An acceptance that a FAILED machine must not give.
+    /// With `FailedAccepts`, returns a false acknowledgement for a FAILED machine.
     async fn accepts_failed(&self, machine: &str) -> Option<pb::TransitionAck> {
         if !self.is(Defect::FailedAccepts) {
             return None;
@@ -236,7 +236,7 @@ impl Broken {
     }
 }
 
-/// One changing call: judged, passed on, spoiled.
+/// Handles one mutating call: checks it, forwards it and applies the defect to the response.
 macro_rules! change {
     ($self:ident, $kind:literal, $method:ident, $request:ident) => {{
         let mut request = $request.into_inner();
