@@ -7,8 +7,7 @@
 //! | `/readyz` | 200 `ok`, or 503 with the reason |
 //! | `/buildinfo` | version, commit and role as JSON |
 //!
-//! The component's work never depends on this listener: [`supervise`] binds and serves it again, with back-off,
-//! whenever it fails.
+//! The component never depends on this listener. If it fails, [`supervise`] restarts it with back-off.
 
 mod readiness;
 mod server;
@@ -34,9 +33,9 @@ pub use supervise::{Supervised, supervise};
 /// The value of a `--metrics-addr` flag: `host:port`, or `0` for no listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Addr {
-    /// No listener at all.
+    /// The listener is disabled.
     Off,
-    /// Listen here.
+    /// Listen on this address.
     On(listen::Addr),
 }
 
@@ -57,19 +56,19 @@ impl fmt::Display for Addr {
     }
 }
 
-/// Which build answers.
+/// Identifies the running build.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BuildInfo {
     /// The release, such as `0.1.0`.
     pub version: &'static str,
-    /// The commit it was built from, `unknown` when the build did not say.
+    /// The commit it was built from, or `unknown` if none was recorded.
     pub commit: &'static str,
-    /// What the process does, such as `shard`.
+    /// The component that this process runs, such as `shard`.
     pub role: &'static str,
 }
 
 impl BuildInfo {
-    /// This build in `role`. The commit is what the environment variable `BIGFLEET_COMMIT` held at compile time.
+    /// Describes this build in `role`. The commit is the value of `BIGFLEET_COMMIT` at compile time.
     #[must_use]
     pub fn this(role: &'static str) -> Self {
         Self {
@@ -90,19 +89,19 @@ impl BuildInfo {
     }
 }
 
-/// What the listener shows. Cheap to clone.
+/// The data behind the admin endpoints. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Pages {
     /// The component's metrics.
     pub registry: Arc<Registry>,
-    /// What `/readyz` answers.
+    /// The state that `/readyz` reports.
     pub readiness: Readiness,
-    /// What `/buildinfo` answers.
+    /// The build that `/buildinfo` reports.
     pub build: BuildInfo,
 }
 
 impl Pages {
-    /// The paths above as a router, for whoever serves more beside them.
+    /// Builds a router for the admin endpoints. Callers can add their own routes to it.
     pub fn router(self) -> Router {
         let Self { registry, readiness, build } = self;
         Router::new()

@@ -9,7 +9,8 @@ pub fn exponential(first: Duration, cap: Duration, attempt: u32) -> Duration {
     (0..attempt.min(96)).fold(first, |delay, _| delay.saturating_mul(2)).min(cap)
 }
 
-/// Delays that double from a first value to a cap; each is drawn from the upper half of its step.
+/// Retry delays whose step doubles up to a cap. Each delay is chosen randomly from the upper half of its
+/// step.
 #[derive(Debug, Clone)]
 pub struct Backoff {
     first: Duration,
@@ -24,19 +25,20 @@ impl Backoff {
         Self { first, cap, attempt: 0 }
     }
 
-    /// The delay before the next attempt: uniform in `[step/2, step]`, chosen by `chance`, any 64 random bits.
-    /// Doubles the step.
+    /// Returns the next delay and doubles the step. `chance` is 64 random bits, which select the delay
+    /// uniformly from `[step/2, step]`.
     pub fn next_delay(&mut self, chance: u64) -> Duration {
         let step = exponential(self.first, self.cap, self.attempt);
         self.attempt = self.attempt.saturating_add(1);
         let half = step / 2;
         let span = u64::try_from((step - half).as_nanos()).unwrap_or(u64::MAX);
-        // Multiply-and-shift maps 64 random bits onto 0..=span without a bias that could be seen.
+        // Multiply-and-shift maps 64 random bits onto 0..=span with negligible bias.
         let part = (u128::from(chance) * (u128::from(span) + 1)) >> 64;
         half + Duration::from_nanos(u64::try_from(part).unwrap_or(span))
     }
 
-    /// As [`Self::next_delay`] with randomness from the operating system. Without random bytes the whole step is taken.
+    /// As [`Self::next_delay`], with randomness from the operating system. Returns the full step if none is
+    /// available.
     pub fn next_delay_os(&mut self) -> Duration {
         self.next_delay(crate::ids::random_u64().unwrap_or(u64::MAX))
     }

@@ -4,8 +4,8 @@ use std::time::{Instant, SystemTime};
 
 use bigfleet_types::{Clock, UnixNanos};
 
-/// Starts at the wall clock and follows the monotonic clock from there, so that a step of the wall clock moves
-/// nothing. Copies share one start and agree.
+/// A clock that starts at the wall-clock time and then advances monotonically, so wall-clock adjustments do
+/// not affect it. Copies return the same time.
 #[derive(Debug, Clone, Copy)]
 pub struct SystemClock {
     wall: UnixNanos,
@@ -13,7 +13,7 @@ pub struct SystemClock {
 }
 
 impl SystemClock {
-    /// A clock that agrees with the wall clock now. A wall clock before 1970 counts as 1970.
+    /// Starts a clock at the current wall-clock time. A time before 1970 counts as 1970.
     #[must_use]
     pub fn start() -> Self {
         let started = Instant::now();
@@ -21,7 +21,8 @@ impl SystemClock {
         Self { wall: UnixNanos(0).after(wall), started }
     }
 
-    /// The monotonic instant of a point of this clock, for timers. A point before the start is the start.
+    /// Converts a time on this clock to an `Instant`, for timers. Times before the start map to the start.
+    /// Returns `None` on overflow.
     #[must_use]
     pub fn instant(&self, at: UnixNanos) -> Option<Instant> {
         self.started.checked_add(at.since(self.wall))

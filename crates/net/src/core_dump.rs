@@ -6,14 +6,13 @@ use std::io;
 use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Makes the kernel write no dump of this process when it dies, neither to a file nor to a collecting program. Programs
-/// that it starts write no file either, unless they raise their limit themselves. On Linux, debuggers of other users
-/// than root cannot attach from here on.
+/// Disables core dumps of this process, both to files and to piped handlers. Child processes write no core
+/// file either, unless they raise their limit. On Linux, only root can then attach a debugger.
 ///
 /// # Errors
-/// The kernel refuses; dumps may be written then.
+/// The kernel rejects the change. Dumps may then still be written.
 pub fn disable() -> io::Result<()> {
-    // A collecting program gets a dump whatever this limit is; only the process's own mark keeps it from one.
+    // The kernel ignores this limit for piped handlers. Only clearing the dumpable flag stops those dumps.
     let limit = Rlimit { current: Some(0), ..getrlimit(Resource::Core) };
     setrlimit(Resource::Core, limit)?;
     #[cfg(target_os = "linux")]

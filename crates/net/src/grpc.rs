@@ -26,10 +26,10 @@ use accept::{ConnectionLimit, accept};
 
 pub use crate::tls::connection::Connection;
 
-/// How long cut connections may take to go away before the server leaves them to the runtime.
+/// Time to wait for force-closed connections to finish before leaving their tasks to the runtime.
 const AFTER_CUT: Duration = Duration::from_secs(1);
 
-/// The transport ended although nobody asked it to.
+/// The server's transport failed before a stop was requested.
 #[derive(Debug, thiserror::Error)]
 #[error("the gRPC server on {addr} stopped unexpectedly: {}", describe::error(source))]
 pub struct Error {
@@ -37,16 +37,16 @@ pub struct Error {
     source: tonic::transport::Error,
 }
 
-/// How a server that was told to stop came to its end.
+/// How the server shut down after a stop request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stopped {
-    /// Every call ended within the limit.
+    /// Every call finished within the grace period.
     Drained,
-    /// The limit passed and the remaining connections were cut.
+    /// The grace period expired, and the remaining connections were closed.
     Cut,
 }
 
-/// Services on a bound listener, not serving yet.
+/// A gRPC server that is bound but not serving yet.
 #[derive(Debug)]
 pub struct Server {
     listener: Listener,
@@ -75,7 +75,7 @@ impl Server {
         }
     }
 
-    /// Adds a generated service. Its message limits are the caller's to set, from [`limits`].
+    /// Adds a generated service. The caller must set its message size limits, using [`limits`].
     #[must_use]
     pub fn add_service<S>(mut self, service: S) -> Self
     where
@@ -87,22 +87,23 @@ impl Server {
         self
     }
 
-    /// Replaces the keep-alive timings: silence before a ping, and how long it may stay unanswered.
+    /// Sets the idle time before a keep-alive ping, and the timeout for the reply.
     #[must_use]
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         self.keep_alive = (interval, timeout);
         self
     }
 
-    /// Asks every client for a certificate. Each request then carries a [`Connection`] that says whose it is; what its
-    /// owner may do is the service's to check.
+    /// Enables mutual TLS if `tls` is set. Each request then carries a [`Connection`] with the client's
+    /// identity. The service must do its own authorization.
     #[must_use]
     pub fn tls(mut self, tls: Option<Tls>) -> Self {
         self.tls = tls;
         self
     }
 
-    /// As [`Self::tls`], and refuses every call that no rule allows for the caller's role. `component` labels the refusals.
+    /// As [`Self::tls`], and also refuses every call that no rule allows for the caller's role. `component`
+    /// is the label value in the refusal metric.
     #[must_use]
     pub fn tls_with_rules(
         mut self,
@@ -116,7 +117,8 @@ impl Server {
         self.tls(tls.cloned())
     }
 
-    /// Replaces the limit of connections at one time; what is above is closed at once and counted in `refused`.
+    /// Sets the maximum number of concurrent connections. Further ones are closed immediately and counted in
+    /// `refused`.
     #[must_use]
     pub fn connections(mut self, limit: usize, refused: Counter) -> Self {
         self.connections = limit;
@@ -124,21 +126,21 @@ impl Server {
         self
     }
 
-    /// Replaces the age at which a connection under TLS is asked to end.
+    /// Sets the age at which a TLS connection is shut down gracefully.
     #[must_use]
     pub fn connection_age(mut self, age: Duration) -> Self {
         self.age = age;
         self
     }
 
-    /// Where the server is reached from this machine.
+    /// The address at which a local client can connect.
     #[must_use]
     pub fn dial_addr(&self) -> std::net::SocketAddr {
         self.listener.dial_addr()
     }
 
-    /// Serves until `stop` is cancelled, then stops accepting and waits at most `grace` for calls in flight before
-    /// it cuts the rest. Dropping the future cuts every connection too.
+    /// Serves until `stop` is cancelled. Then stops accepting, waits up to `grace` for calls in flight, and
+    /// closes the remaining connections. Dropping the future also closes every connection.
     ///
     /// # Errors
     /// When the transport fails before `stop`.
@@ -159,7 +161,8 @@ impl Server {
             .http2_max_header_list_size(limits::HEADER_BYTES)
             .http2_max_pending_accept_reset_streams(Some(limits::RESET_STREAMS));
         if tls.is_some() {
-            // A polite end: no new calls. Whoever then stays is cut.
+            // At this age the connection accepts no new calls. If it is still open at `oldest`, it is
+            // force-closed.
             server = server.max_connection_age(age);
         }
         let oldest = age.saturating_add(limits::CONNECTION_AGE_GRACE);
@@ -195,7 +198,8 @@ fn enforce(routes: Routes, access: Access, rules: &'static [Rule]) -> Routes {
     routes.into_axum_router().layer(axum::middleware::from_fn(check)).into()
 }
 
-/// A time within a fifth of `time`, so that servers which started together do not send their peers away together.
+/// Varies `time` randomly by up to 20%, so that servers that started together do not disconnect their peers
+/// at the same time.
 fn jittered(time: Duration) -> Duration {
     let fifth = time / 5;
     let span = u64::try_from(fifth.as_millis()).unwrap_or(u64::MAX).saturating_mul(2).max(1);

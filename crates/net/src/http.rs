@@ -16,13 +16,13 @@ use crate::grpc::accept::{ConnectionLimit, accept};
 use crate::listen::Listener;
 use crate::tls::Tls;
 
-/// Further connections are closed at once.
+/// Maximum concurrent connections. Further ones are closed immediately.
 const CONNECTIONS: usize = 1024;
-/// How long a connection may be silent between requests, or while it sends a request's headers.
+/// For HTTP/1, the timeout for idling and for reading headers. For HTTP/2, the keep-alive interval.
 const SILENCE: Duration = Duration::from_secs(30);
-/// The age at which a TLS connection has to show its certificate again.
+/// Age at which a TLS connection is closed, so that the client must present its certificate again.
 const TLS_AGE: Duration = Duration::from_secs(12 * 3600);
-/// Bytes of a request line and its headers together.
+/// Maximum size of a request line and its headers, in bytes.
 const HEAD_BYTES: usize = 64 * 1024;
 
 /// Serves until `stop` is cancelled, which also closes every connection. Each request carries a
@@ -34,7 +34,7 @@ pub async fn serve(listener: Listener, tls: Option<Tls>, router: Router, stop: C
     while let Some(Some(Ok(socket))) = stop.run_until_cancelled(sockets.next()).await {
         let service = TowerToHyperService::new(Extension(socket.connect_info()).layer(router.clone()));
         let io = TokioIo::new(socket);
-        // Errors of a connection are its client's: it went away, or spoke another protocol.
+        // Ignore connection errors: they mean that the client disconnected or used another protocol.
         tokio::spawn(async move {
             if is_tls {
                 let mut server = http2::Builder::new(TokioExecutor::new());

@@ -1,6 +1,6 @@
 //! Random ids that are unique across processes and restarts.
 
-/// The operating system gave no random bytes.
+/// The operating system's random number generator failed.
 #[derive(Debug, thiserror::Error)]
 #[error("the operating system's random number generator failed: {source}")]
 pub struct Error {
@@ -8,7 +8,7 @@ pub struct Error {
     source: getrandom::Error,
 }
 
-/// Eight bytes of the operating system's generator as a number, for jitter and ids.
+/// Returns a random number from the operating system's generator, for jitter and ids.
 ///
 /// # Errors
 /// When the generator cannot be read.
@@ -18,7 +18,7 @@ pub fn random_u64() -> Result<u64, Error> {
     Ok(u64::from_le_bytes(bytes))
 }
 
-/// An id of 16 lower-case hexadecimal digits, from eight bytes of the operating system's generator.
+/// Returns a random id of 16 lower-case hexadecimal digits, from the operating system's generator.
 ///
 /// # Errors
 /// When the generator cannot be read.

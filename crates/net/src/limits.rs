@@ -7,44 +7,45 @@ use std::time::Duration;
 
 const MIB: usize = 1024 * 1024;
 
-/// Any call without a limit of its own, both sides, in bytes.
+/// Maximum message size for calls without a limit of their own, in both directions, in bytes.
 pub const CALL_BYTES: usize = 16 * MIB;
-/// A provider's `List` answer at the shard, in bytes (default of `--max-list-bytes`).
+/// Maximum size of a provider's `List` response at the shard, in bytes (default of `--max-list-bytes`).
 pub const LIST_BYTES: usize = 1024 * MIB;
-/// A Session frame received by the shard, in bytes (default of `--max-rollup-bytes`).
+/// Maximum size of a Session frame received by the shard, in bytes (default of `--max-rollup-bytes`).
 pub const ROLLUP_BYTES: usize = 64 * MIB;
-/// The highest value that `--max-rollup-bytes` takes, in bytes.
+/// The highest allowed value of `--max-rollup-bytes`, in bytes.
 pub const ROLLUP_BYTES_MAX: usize = 256 * MIB;
-/// A Session frame received by the operator, in bytes.
+/// Maximum size of a Session frame received by the operator, in bytes.
 pub const OPERATOR_FRAME_BYTES: usize = 16 * MIB;
-/// A request received by a provider server, in bytes.
+/// Maximum size of a request received by a provider, in bytes.
 pub const PROVIDER_REQUEST_BYTES: usize = 8 * MIB;
-/// Needs in one roll-up.
+/// Maximum number of Needs in one roll-up.
 pub const ROLLUP_NEEDS: usize = 250_000;
 
-/// Connections of a server at one time, where it sets no limit of its own.
+/// Default maximum of concurrent connections to a server.
 pub const CONNECTIONS: usize = 10_000;
-/// Connections of a provider at one time.
+/// Maximum concurrent connections to a provider.
 pub const PROVIDER_CONNECTIONS: usize = 500;
-/// Calls at one time on one connection; further ones wait at the caller.
+/// Maximum concurrent calls on one connection. Further calls wait in the client.
 pub const STREAMS: u32 = 64;
-/// Header list of one call, in bytes.
+/// Maximum size of a call's header list, in bytes.
 pub const HEADER_BYTES: u32 = 16 * 1024;
-/// Calls that a peer may open and reset before they are looked at.
+/// Maximum number of streams that a peer may open and reset before the server has accepted them.
 pub const RESET_STREAMS: usize = 20;
-/// Flow-control window of a channel, in bytes: what a server may send before the reader took any of it. One List has
-/// more than a hundred MB, and a window is filled once per round trip.
+/// HTTP/2 flow-control window of a channel, in bytes. It is large because a List response can exceed 100 MB,
+/// and a server can send only one window per round trip.
 pub const WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// How old a connection under TLS may become, give or take a fifth: no peer stays for ever on a certificate of old.
+/// Maximum age of a TLS connection, with 20% jitter. It stops a peer from using an old certificate
+/// indefinitely.
 pub const CONNECTION_AGE: Duration = Duration::from_secs(12 * 60 * 60);
-/// How long calls may go on on a connection that is too old.
+/// Time allowed for calls to finish after their connection reaches its maximum age.
 pub const CONNECTION_AGE_GRACE: Duration = Duration::from_secs(60);
 
-/// How long a connection may be silent before a ping is sent.
+/// Idle time after which a keep-alive ping is sent.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(30);
-/// How long a ping may stay unanswered before the connection is given up.
+/// Time to wait for the reply to a ping before closing the connection.
 pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long one attempt to connect may take.
+/// Timeout of one connection attempt.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a process that was told to stop waits for calls in flight.
+/// Time that a process waits for calls in flight during shutdown.
 pub const SHUTDOWN_GRACE: Duration = Duration::from_secs(10);

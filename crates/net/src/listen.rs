@@ -1,7 +1,7 @@
-//! Listening addresses as flags give them, and the sockets bound to them.
+//! Parses listen addresses from flags, and binds them.
 //!
-//! An address is `host:port`. An empty host means every interface; port 0 lets the system choose, and
-//! [`Listener::local_addr`] tells what it chose.
+//! An address is `host:port`. An empty host means every interface. With port 0 the system chooses a port,
+//! which [`Listener::local_addr`] returns.
 
 use std::fmt;
 use std::io;
@@ -11,36 +11,36 @@ use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
 
-/// Pause after a failed accept that is not the peer's doing, such as running out of file descriptors.
+/// Delay after an accept fails for a local reason, such as running out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
-/// Why an address is not listened on.
+/// A failure to parse or bind a listen address.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The text is no `host:port`.
+    /// The text is not `host:port`.
     #[error("{addr:?} is not a listening address: {problem}; write host:port, :port or [v6-address]:port")]
     Syntax {
         /// The flag's value.
         addr: String,
-        /// What is wrong with it.
+        /// The syntax problem.
         problem: &'static str,
     },
-    /// The host has no address.
+    /// The host name does not resolve.
     #[error("cannot listen on {addr}: its host does not resolve ({source}); use an address of this machine")]
     Resolve {
         /// The flag's value.
         addr: String,
-        /// What the resolver said.
+        /// The resolver's error.
         source: io::Error,
     },
-    /// Somebody else listens there.
+    /// The port is already in use.
     #[error(
         "cannot listen on {addr}: the port is taken; stop the other process, or choose another port (0 picks a free one)"
     )]
     InUse {
         /// The flag's value.
         addr: String,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// The address belongs to no interface of this machine.
@@ -50,30 +50,30 @@ pub enum Error {
     NotLocal {
         /// The flag's value.
         addr: String,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// The process may not bind there.
+    /// The process lacks permission to bind the address.
     #[error(
         "cannot listen on {addr}: permission denied; ports below 1024 need a privilege, choose a higher one"
     )]
     Denied {
         /// The flag's value.
         addr: String,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// Anything else.
+    /// Any other bind failure.
     #[error("cannot listen on {addr}: {source}")]
     Other {
         /// The flag's value.
         addr: String,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
 }
 
-/// A checked `host:port` that nothing listens on yet. Checking touches no socket and resolves no name.
+/// A syntactically valid `host:port`. Parsing opens no socket and resolves no name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Addr {
     host: String,
@@ -132,7 +132,7 @@ impl FromStr for Addr {
     }
 }
 
-/// A bound listener: connections queue from here on, whether or not they are accepted yet.
+/// A bound listener. Incoming connections queue until they are accepted.
 #[derive(Debug)]
 pub struct Listener {
     socket: TcpListener,
@@ -140,38 +140,39 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Where the socket is bound, with its true port; a wildcard is shown as `0.0.0.0` or `[::]`.
+    /// The bound address, with the actual port. A wildcard is shown as `0.0.0.0` or `[::]`.
     #[must_use]
     pub fn local_addr(&self) -> SocketAddr {
         self.local
     }
 
-    /// Where a client on this machine reaches it: as [`Self::local_addr`], with loopback for a wildcard.
+    /// The address at which a local client can connect: [`Self::local_addr`], with a wildcard replaced by
+    /// loopback.
     #[must_use]
     pub fn dial_addr(&self) -> SocketAddr {
         dialable(self.local)
     }
 
-    /// The socket itself, for whoever accepts.
+    /// Returns the socket, to accept connections on it.
     #[must_use]
     pub fn into_socket(self) -> TcpListener {
         self.socket
     }
 }
 
-/// `addr` with loopback in place of a wildcard.
+/// Replaces a wildcard IP address with loopback.
 #[must_use]
 pub fn dialable(addr: SocketAddr) -> SocketAddr {
     let ip = match addr.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
-        // A wildcard of the sixth version takes both families, and the fourth one's loopback is always there.
+        // The IPv6 wildcard also accepts IPv4 connections, and IPv4 loopback is always available.
         IpAddr::V6(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
         ip => ip,
     };
     SocketAddr::new(ip, addr.port())
 }
 
-/// Checks and binds `addr`, in the words of the flag that gave it. Must run on a tokio runtime.
+/// Parses and binds `addr`, the value of a flag. Must run on a tokio runtime.
 ///
 /// # Errors
 /// Every variant of [`Error`]; nothing is bound then.
@@ -179,7 +180,7 @@ pub async fn bind(addr: &str) -> Result<Listener, Error> {
     bind_addr(&addr.parse()?).await
 }
 
-/// Binds a checked address. Must run on a tokio runtime.
+/// Binds a parsed address. Must run on a tokio runtime.
 ///
 /// # Errors
 /// Every variant of [`Error`] but `Syntax`; nothing is bound then.
@@ -205,7 +206,7 @@ pub async fn bind_addr(addr: &Addr) -> Result<Listener, Error> {
     })
 }
 
-/// Both families where the machine has both, else the fourth alone.
+/// Binds all interfaces: dual-stack if IPv6 is available, otherwise IPv4 only.
 async fn bind_all(port: u16) -> io::Result<TcpListener> {
     match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
         Err(e) if e.kind() != io::ErrorKind::AddrInUse && e.kind() != io::ErrorKind::PermissionDenied => {
@@ -215,8 +216,8 @@ async fn bind_all(port: u16) -> io::Result<TcpListener> {
     }
 }
 
-/// Waits for the next connection and sets its options: the server builder's own do nothing for connections that
-/// are handed to it.
+/// Accepts the next connection and sets `TCP_NODELAY`. The server builder's socket options do not apply to
+/// connections that are accepted outside it.
 pub(crate) async fn next_connection(socket: &TcpListener) -> TcpStream {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
     loop {

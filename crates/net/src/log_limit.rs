@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-/// Lets one line through, then none for a while.
+/// Allows one log line per interval.
 #[derive(Debug)]
 pub struct LogLimit {
     pause: Duration,
@@ -11,13 +11,14 @@ pub struct LogLimit {
 }
 
 impl LogLimit {
-    /// At most one line in each `pause`.
+    /// Allows at most one line per `pause`.
     #[must_use]
     pub fn every(pause: Duration) -> Self {
         Self { pause, last: None, suppressed: 0 }
     }
 
-    /// Whether to write now: `Some` with how many lines were left out since the last one.
+    /// Returns the number of lines suppressed since the last one if a line may be logged now, otherwise
+    /// `None`.
     pub fn pass(&mut self) -> Option<u64> {
         self.pass_at(Instant::now())
     }

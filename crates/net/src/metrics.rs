@@ -1,4 +1,4 @@
-//! Shared shapes of our metrics: the bucket families, labels with exact text, and registration in one line.
+//! Helpers for metrics: histogram buckets, label types and registration.
 //!
 //! Labels are arrays of (name, value) text rather than derived enums, because the derive prints Rust variant names
 //! and the label values are part of a public contract.
@@ -15,10 +15,11 @@ use prometheus_client::registry::{Metric, Registry};
 
 /// `N` labels whose values are known at compile time.
 pub type Labels<const N: usize> = [(&'static str, &'static str); N];
-/// `N` labels with values that arrive at run time, such as a cluster id. Whoever sets them bounds and removes them.
+/// `N` labels whose values are known only at run time, such as a cluster id. The caller must bound their
+/// number and remove stale series.
 pub type OwnedLabels<const N: usize> = [(&'static str, String); N];
 
-/// Bucket families of the public metrics: a first bound in seconds that doubles.
+/// The bucket layouts of the public histograms. Bounds are in seconds, and each is twice the previous one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Buckets {
     /// 1 ms to 8.192 s, 14 bounds.
@@ -56,29 +57,29 @@ impl MetricConstructor<Histogram> for Buckets {
     }
 }
 
-/// Registers `metric` under `name` and gives it back, so that a component's struct reads as its list of metrics.
-/// Counters are named without their `_total`, which the encoder adds.
+/// Registers `metric` under `name` and returns it, for use in a struct literal. Name counters without
+/// `_total`; the encoder adds it.
 pub fn register<M: Metric + Clone>(registry: &mut Registry, name: &str, help: &str, metric: M) -> M {
     registry.register(name, help, metric.clone());
     metric
 }
 
-/// A registered counter. `name` comes without `_total`.
+/// Registers and returns a counter. Omit `_total` from `name`.
 pub fn counter(registry: &mut Registry, name: &str, help: &str) -> Counter {
     register(registry, name, help, Counter::default())
 }
 
-/// A registered gauge of integers.
+/// Registers and returns an integer gauge.
 pub fn gauge(registry: &mut Registry, name: &str, help: &str) -> Gauge {
     register(registry, name, help, Gauge::default())
 }
 
-/// A registered histogram of seconds.
+/// Registers and returns a histogram of seconds.
 pub fn histogram(registry: &mut Registry, name: &str, help: &str, buckets: Buckets) -> Histogram {
     register(registry, name, help, buckets.histogram())
 }
 
-/// A registered family of counters. `name` comes without `_total`.
+/// Registers and returns a family of counters. Omit `_total` from `name`.
 pub fn counters<L>(registry: &mut Registry, name: &str, help: &str) -> Family<L, Counter>
 where
     L: EncodeLabelSet + Clone + Debug + Hash + Eq + Send + Sync + 'static,
@@ -86,7 +87,7 @@ where
     register(registry, name, help, Family::default())
 }
 
-/// A registered family of integer gauges.
+/// Registers and returns a family of integer gauges.
 pub fn gauges<L>(registry: &mut Registry, name: &str, help: &str) -> Family<L, Gauge>
 where
     L: EncodeLabelSet + Clone + Debug + Hash + Eq + Send + Sync + 'static,
@@ -94,7 +95,7 @@ where
     register(registry, name, help, Family::default())
 }
 
-/// A registered family of histograms of seconds.
+/// Registers and returns a family of histograms of seconds.
 pub fn histograms<L>(
     registry: &mut Registry,
     name: &str,
@@ -107,7 +108,7 @@ where
     register(registry, name, help, Family::new_with_constructor(buckets))
 }
 
-/// The name of a gRPC status code, as the protocol spells it: a label of call counters.
+/// The protocol's name for a gRPC status code, used as a label of call counters.
 #[must_use]
 pub fn code_label(code: tonic::Code) -> &'static str {
     use tonic::Code;

@@ -39,54 +39,54 @@ pub use identity::{Identity, Peer, Role};
 use material::{Material, Stamp};
 pub use own::{Summary, monitor};
 
-/// How often the files are looked at, at most.
+/// Minimum time between two checks for changed files.
 const RELOAD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How often the end of our own certificate is warned of.
+/// Time between two warnings that this process's certificate expires soon.
 const WARN_EVERY: Duration = Duration::from_secs(60 * 60);
-/// The part of a certificate's life that is left when warnings begin: one in so many.
+/// Expiry warnings begin when less than `1 / LAST_PART` of the certificate's lifetime remains.
 const LAST_PART: u32 = 5;
 
-/// Why TLS cannot be used.
+/// An invalid TLS configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Only a part of the three flags.
+    /// Only some of the three TLS flags are set.
     #[error(
         "{missing} must be set together with {given}: TLS needs all of --tls-cert, --tls-key and --tls-ca"
     )]
     Partial {
         /// The flags that are set.
         given: String,
-        /// The flags that are not.
+        /// The flags that are missing.
         missing: String,
     },
-    /// Plaintext, where it is not allowed.
+    /// TLS is required but not configured.
     #[error("--require-tls: there is no TLS configuration; give --tls-cert, --tls-key and --tls-ca")]
     Required,
-    /// A flag that means something with TLS only.
+    /// A flag that requires TLS is set without TLS.
     #[error("--{flag}: there is no TLS configuration; give --tls-cert, --tls-key and --tls-ca too")]
     Plaintext {
         /// The flag.
         flag: &'static str,
     },
-    /// A file cannot be read as what it should be.
+    /// A file is unreadable or has invalid content.
     #[error("--{flag} {path}: {problem}")]
     File {
-        /// The flag that names it.
+        /// The flag that names the file.
         flag: &'static str,
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// A description of the problem.
         problem: String,
     },
-    /// The files do not fit together.
+    /// The certificate and key cannot be used together.
     #[error("--tls-cert {cert} and --tls-key {key} cannot be used: {problem}")]
     Pair {
         /// The certificate's file.
         cert: PathBuf,
         /// The key's file.
         key: PathBuf,
-        /// What is wrong.
+        /// A description of the problem.
         problem: String,
     },
 }
@@ -104,15 +104,15 @@ pub struct Files {
     pub cert: PathBuf,
     /// Its private key.
     pub key: PathBuf,
-    /// The authorities that are trusted.
+    /// The bundle of trusted CA certificates.
     pub ca: PathBuf,
 }
 
 impl Files {
-    /// What the three flags say together: `None` when none is set.
+    /// Combines `--tls-cert`, `--tls-key` and `--tls-ca`. Returns `None` if none is set.
     ///
     /// # Errors
-    /// When only some are set: a typing error must not turn TLS off.
+    /// Only some flags are set. A typo must not silently disable TLS.
     pub fn from_flags(
         cert: Option<PathBuf>,
         key: Option<PathBuf>,
@@ -131,8 +131,8 @@ impl Files {
         }
     }
 
-    /// Puts `id` in the place of every `{id}` in the paths, so that one command line serves several replicas that have a
-    /// certificate each.
+    /// Replaces every `{id}` in the paths with `id`, so that replicas with separate certificates can share
+    /// one command line.
     #[must_use]
     pub fn of_id(self, id: &str) -> Self {
         let named = |path: PathBuf| match path.to_str() {
@@ -143,7 +143,7 @@ impl Files {
     }
 }
 
-/// Certificate, key and authorities in force. Clones share them.
+/// The certificate, key and CA bundle currently in use. Clones share them.
 #[derive(Debug, Clone)]
 pub struct Tls {
     files: Files,
@@ -161,11 +161,11 @@ struct State {
     stamp: Stamp,
     last_checked: Instant,
     warned: Option<Instant>,
-    /// A replacement of the certificate must have one of these, unless there are none.
+    /// A reloaded certificate must have one of these identities. Empty means any.
     identities: Vec<Identity>,
 }
 
-/// Two are the same when they share what is in force.
+/// Two values are equal if they share the same state, as clones do.
 impl PartialEq for Tls {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.state, &other.state)
@@ -176,15 +176,15 @@ impl Tls {
     /// Reads and checks the files.
     ///
     /// # Errors
-    /// When one cannot be read, holds nothing of its kind, or the key is another certificate's.
+    /// A file is unreadable or lacks the expected PEM item, or the key does not match the certificate.
     pub fn load(files: Files) -> Result<Self, Error> {
         Self::guarded(files, Guards::default())
     }
 
-    /// What all flags about TLS say together: `None` for plaintext.
+    /// Builds the configuration from the TLS flags. Returns `None` for plaintext.
     ///
     /// # Errors
-    /// As [`Tls::load`]; and when plaintext is not allowed (`require`), or a file is given that would guard nothing.
+    /// As [`Tls::load`]. Without `files`, also when `require` is set or `guards` names a file.
     pub fn from_flags(files: Option<Files>, guards: Guards, require: bool) -> Result<Option<Self>, Error> {
         let Some(files) = files else {
             return match (require, &guards.crl, &guards.denylist) {
@@ -197,7 +197,7 @@ impl Tls {
         Self::guarded(files, guards).map(Some)
     }
 
-    /// As [`Tls::load`], with files that take rights away.
+    /// As [`Tls::load`], with revocation lists and a deny list.
     ///
     /// # Errors
     /// As [`Tls::load`].
@@ -225,8 +225,8 @@ impl Tls {
         register(registry, "bigfleet_tls_reload", help, self.reloads.clone());
     }
 
-    /// Looks whether the files changed, and warns of the end of the certificate. Whoever serves calls it now and then;
-    /// each handshake does so by itself.
+    /// Reloads changed files and warns if the certificate expires soon. Servers call it periodically, and
+    /// each handshake does the same check.
     pub fn look(&self) {
         drop(self.current());
     }
@@ -239,12 +239,12 @@ impl Tls {
         &self.files
     }
 
-    /// Who the other end of a new connection counts as.
+    /// Returns the identity of a new connection's peer, after applying the deny list.
     pub(crate) fn judge(&self, leaf: &Leaf) -> Peer {
         self.current().material.guarded.judge(leaf.peer.clone())
     }
 
-    /// Why an open connection must end now; `None` as long as it may go on.
+    /// Returns the reason to close an open connection now, or `None` if it may stay open.
     pub(crate) fn ends(&self, leaf: &Leaf) -> Option<&'static str> {
         self.current().material.guarded.ends(leaf, SystemTime::now())
     }
@@ -259,7 +259,7 @@ impl Tls {
             state.last_checked = Instant::now();
             let stamp = Stamp::of(&self.files, &self.guards);
             if stamp != state.stamp {
-                // Also after a failure: the same files are not read in vain a second time.
+                // Update the stamp even if loading fails, so that the same broken files are not read again.
                 state.stamp = stamp;
                 let read = Material::read(&self.files, &self.guards).and_then(|material| {
                     // An unchanged certificate is not checked, so that its expiry cannot block a new deny list.
@@ -288,7 +288,7 @@ impl Tls {
         state
     }
 
-    /// Shows when our certificate ends, and warns in the last part of its life.
+    /// Updates the expiry gauge, and logs a warning near the end of the certificate's lifetime.
     fn report_expiry(&self, state: &mut State) {
         let Some((begin, end)) = state.material.own.validity else { return };
         let since_1970 = end.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();

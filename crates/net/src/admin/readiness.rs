@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use tokio::sync::watch;
 
-/// Why a component is not ready yet; `None` once it is. Clones share one state.
+/// Whether a component is ready, and the reason if it is not. Clones share the state.
 #[derive(Debug, Clone)]
 pub struct Readiness {
     state: watch::Sender<Option<Cow<'static, str>>>,
@@ -12,22 +12,22 @@ pub struct Readiness {
 }
 
 impl Readiness {
-    /// Not ready for `reason`; once ready, it stays ready.
+    /// Starts as not ready for `reason`. Once ready, it stays ready.
     pub fn latched(reason: impl Into<Cow<'static, str>>) -> Self {
         Self { state: watch::Sender::new(Some(reason.into())), latched: true }
     }
 
-    /// Not ready for `reason`; it may come and go.
+    /// Starts as not ready for `reason`, and can become unready again after being ready.
     pub fn settable(reason: impl Into<Cow<'static, str>>) -> Self {
         Self { latched: false, ..Self::latched(reason) }
     }
 
-    /// Says that the component is ready.
+    /// Marks the component as ready.
     pub fn set_ready(&self) {
         self.state.send_if_modified(|state| state.take().is_some());
     }
 
-    /// Says why the component is not ready. Without effect on a latched one that has been ready.
+    /// Marks the component as not ready. Has no effect on a latched state that is already ready.
     pub fn set_unready(&self, reason: impl Into<Cow<'static, str>>) {
         self.state.send_if_modified(|state| {
             let changes = !(self.latched && state.is_none());
@@ -44,7 +44,7 @@ impl Readiness {
         self.state.borrow().is_none()
     }
 
-    /// Why it is not ready, `None` when it is.
+    /// The reason why the component is not ready, or `None` if it is ready.
     #[must_use]
     pub fn reason(&self) -> Option<Cow<'static, str>> {
         self.state.borrow().clone()

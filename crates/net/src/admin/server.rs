@@ -17,16 +17,16 @@ use tokio_util::task::TaskTracker;
 use super::Pages;
 use crate::listen::{self, Listener, next_connection};
 
-/// What one client may take of the process.
+/// Limits on the resources that clients can use.
 #[derive(Debug, Clone, Copy)]
 struct Bounds {
-    /// Connections at one time; more wait in the listener's queue.
+    /// Maximum concurrent connections. Further ones wait in the listen backlog.
     connections: usize,
-    /// How long a request line and its headers may take; also how long a connection may be idle.
+    /// Timeout for reading a request line and its headers. It is also the idle timeout.
     headers: Duration,
-    /// Age at which a connection is asked to end after its request.
+    /// Age at which a connection is shut down gracefully.
     age: Duration,
-    /// How long a request may go on after its connection was asked to end.
+    /// Time allowed for the last request after a graceful shutdown begins.
     last_request: Duration,
 }
 
@@ -37,7 +37,7 @@ const BOUNDS: Bounds = Bounds {
     last_request: Duration::from_secs(5),
 };
 
-/// Bytes of a request line and its headers together.
+/// Maximum size of a request line and its headers, in bytes.
 const HEAD_BYTES: usize = 64 * 1024;
 
 /// A bound admin listener, not serving yet.
@@ -49,7 +49,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Binds `addr` for `pages`. Must run on a tokio runtime.
+    /// Binds `addr` to serve `pages`. Must run on a tokio runtime.
     ///
     /// # Errors
     /// As [`listen::bind_addr`].
@@ -57,25 +57,25 @@ impl Server {
         Ok(Self::new(listen::bind_addr(addr).await?, pages.router()))
     }
 
-    /// Serves any router with the same bounds.
+    /// Creates a server for any router, with the same limits.
     #[must_use]
     pub fn new(listener: Listener, router: Router) -> Self {
         Self { listener, router, bounds: BOUNDS }
     }
 
-    /// Where the listener is bound, with its true port.
+    /// The bound address, with the actual port.
     #[must_use]
     pub fn local_addr(&self) -> SocketAddr {
         self.listener.local_addr()
     }
 
-    /// Where a client on this machine reaches it.
+    /// The address at which a local client can connect.
     #[must_use]
     pub fn dial_addr(&self) -> SocketAddr {
         self.listener.dial_addr()
     }
 
-    /// Serves until `stop` is cancelled; requests in flight then have a few seconds left.
+    /// Serves until `stop` is cancelled, then gives requests in flight a few seconds to finish.
     pub async fn serve(self, stop: CancellationToken) {
         let socket = self.listener.into_socket();
         let service = TowerToHyperService::new(self.router);
@@ -84,7 +84,7 @@ impl Server {
         let connections = TaskTracker::new();
         loop {
             let accepted = async {
-                // The semaphore is never closed: an error here cannot happen, and would end the listener visibly.
+                // The semaphore is never closed, so acquiring cannot fail.
                 let slot = Arc::clone(&slots).acquire_owned().await.ok()?;
                 Some((slot, next_connection(&socket).await))
             };
@@ -105,7 +105,7 @@ impl Server {
     }
 }
 
-/// One connection from its first byte to its end.
+/// Serves one connection until it closes.
 async fn connection(
     stream: TcpStream,
     service: TowerToHyperService<Router>,
@@ -119,7 +119,7 @@ async fn connection(
         .serve_connection(TokioIo::new(stream), service);
     let mut connection = std::pin::pin!(connection);
     tokio::select! {
-        // Errors here are the client's: it went away, or spoke something else.
+        // Ignore errors: they mean that the client disconnected or used another protocol.
         _ = connection.as_mut() => return,
         () = stop.cancelled() => {}
         () = tokio::time::sleep(bounds.age) => {}
@@ -159,7 +159,7 @@ mod tests {
 
     async fn closed(mut stream: TcpStream) {
         let mut rest = Vec::new();
-        // A reset is a close as well.
+        // A reset also counts as closed.
         let _ = timeout(LONG, stream.read_to_end(&mut rest)).await.expect("the server never closed");
     }
 

@@ -14,7 +14,7 @@ use crate::listen;
 const FIRST_RETRY: Duration = Duration::from_millis(500);
 const LAST_RETRY: Duration = Duration::from_secs(30);
 
-/// A listener that is bound again whenever it is lost.
+/// A handle to a listener that is restarted whenever it fails.
 #[derive(Debug)]
 pub struct Supervised {
     bound: watch::Receiver<Option<SocketAddr>>,
@@ -22,24 +22,24 @@ pub struct Supervised {
 }
 
 impl Supervised {
-    /// Where it is bound now, with its true port; `None` while it waits to try again.
+    /// The bound address with the actual port, or `None` while waiting to retry.
     #[must_use]
     pub fn local_addr(&self) -> Option<SocketAddr> {
         *self.bound.borrow()
     }
 
-    /// Follows where it is bound, after `self` is gone too.
+    /// Returns a receiver of the bound address, which can outlive `self`.
     #[must_use]
     pub fn bound(&self) -> watch::Receiver<Option<SocketAddr>> {
         self.bound.clone()
     }
 
-    /// Waits until it is bound. `None` when it was stopped before that.
+    /// Waits until the listener is bound. Returns `None` if it was stopped first.
     pub async fn wait_bound(&mut self) -> Option<SocketAddr> {
         self.bound.wait_for(Option::is_some).await.ok().and_then(|bound| *bound)
     }
 
-    /// Waits for its end, after `stop` was cancelled.
+    /// Waits for the task to finish. Cancel `stop` first.
     pub async fn join(self) {
         if let Err(error) = self.task.await {
             tracing::error!(%error, "the metrics and health listener failed");
@@ -47,8 +47,8 @@ impl Supervised {
     }
 }
 
-/// Serves `pages` on `addr` in a task until `stop` is cancelled. A listener that cannot be bound or ends by itself
-/// is logged and tried again after half a second, doubling to 30 s.
+/// Serves `pages` on `addr` in a task until `stop` is cancelled. If binding fails or the listener exits, logs
+/// it and retries with a back-off from 500 ms to 30 s.
 #[must_use]
 pub fn supervise(addr: listen::Addr, pages: Pages, stop: CancellationToken) -> Supervised {
     supervise_with(addr, pages, stop, Backoff::new(FIRST_RETRY, LAST_RETRY))
@@ -69,7 +69,7 @@ pub(super) fn supervise_with(
                     let local = server.local_addr();
                     publish.send_replace(Some(local));
                     tracing::info!(%local, "serving metrics and health probes");
-                    // In a task of its own, so that a panic ends the listener and not its supervisor.
+                    // Use a separate task, so that a panic in the listener does not end the supervisor.
                     let ended = tokio::spawn(server.serve(stop.clone())).await;
                     publish.send_replace(None);
                     if !stop.is_cancelled() {

@@ -17,17 +17,18 @@ use crate::listen::{Listener, next_connection};
 use crate::log_limit::LogLimit;
 use crate::tls::{Leaf, Tls, explain};
 
-/// Handshakes at one time; more connections wait in the listener's queue.
+/// Maximum concurrent handshakes. Further connections wait in the listen backlog.
 const HANDSHAKES: usize = 256;
-/// How long one may take.
+/// Timeout of one handshake.
 const HANDSHAKE: Duration = Duration::from_secs(10);
-/// The least time between two log lines about failed handshakes.
+/// Minimum time between two log lines about failed handshakes.
 const LOG_FAILURES_EVERY: Duration = Duration::from_secs(1);
-/// How long a refused client has to read why.
+/// Time that a refused client gets to read the TLS alert.
 const LINGER: Duration = Duration::from_millis(250);
 
-/// Connections without end, until dropped: a failed accept is waited out, a failed handshake ends its connection only.
-/// Under TLS each ends when its certificate loses its rights, and when it is older than `oldest`.
+/// Returns an endless stream of connections. Failed accepts are retried, and a failed handshake closes only
+/// its own connection. A TLS connection is closed when its certificate expires or is revoked or denied, and
+/// when it is older than `oldest`.
 pub(crate) fn accept(
     listener: Listener,
     tls: Option<Tls>,
@@ -105,7 +106,7 @@ fn secure(
         let failures = Arc::new(Mutex::new(LogLimit::every(LOG_FAILURES_EVERY)));
         let socket = listener.into_socket();
         let slots = Arc::new(Semaphore::new(HANDSHAKES));
-        // Closed by nobody; were it, the listener would end visibly.
+        // The semaphore is never closed, so this loop runs until the task is aborted.
         while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
             let stream = next_connection(&socket).await;
             let Some(permit) = connection_limit.take(&stream) else { continue };
@@ -114,13 +115,13 @@ fn secure(
             tokio::spawn(async move {
                 if let Some(socket) = handshake(stream, &tls, permit, &recheck, cut, &failures).await {
                     drop(slot);
-                    // A server that has stopped wants no more connections.
+                    // Sending fails only if the server has stopped. The connection is then dropped.
                     let _ = done.send(Ok(socket)).await;
                 }
             });
         }
     });
-    // Dropped with the stream: the port is free once the server has stopped.
+    // Abort the task when the stream is dropped, so that a stopped server frees its port.
     let accepting = tokio_util::task::AbortOnDropHandle::new(accepting);
     stream::unfold((ready, accepting), async |(mut ready, accepting)| {
         Some((ready.recv().await?, (ready, accepting)))

@@ -1,4 +1,4 @@
-//! Closes open TLS connections whose certificate has lost its rights, or that are too old.
+//! Closes open TLS connections that are too old, or whose certificate has expired or is revoked or denied.
 //!
 //! One task checks all connections of a server. A timer for each would cost more than the traffic of a quiet fleet.
 
@@ -15,7 +15,8 @@ struct Connection {
     leaf: Leaf,
     from: String,
     opened: Instant,
-    /// Cancelled when the connection ends. Cancelling it ends the connection.
+    /// Cancel this token to close the connection. It is also cancelled when the connection closes for another
+    /// reason.
     cut: CancellationToken,
 }
 

@@ -15,26 +15,26 @@ use tonic::transport::server::Connected;
 use crate::tls::Peer;
 use crate::tls::connection::Connection;
 
-/// What carries the bytes.
+/// The underlying stream.
 pub(super) enum Transport {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-/// Reads and writes fail once `cut` is cancelled; a waiting read is woken for it.
+/// A connection whose reads and writes fail once `cut` is cancelled. Cancelling also wakes a pending read.
 pub(crate) struct Socket {
     transport: Transport,
     connection: Connection,
     cut: CancellationToken,
     cut_wait: Pin<Box<WaitForCancellationFutureOwned>>,
-    /// Whoever watches the connection ends with it.
+    /// Cancels `cut` on drop, so that watchers see that the connection has closed.
     _closed: DropGuard,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Socket {
-    /// `cut` is the connection's own: it ends the connection from outside, and is cancelled when the connection has
-    /// ended. `permit` is free again then.
+    /// `cut` must belong to this connection alone: cancelling it closes the connection, and dropping the
+    /// socket cancels it. Dropping the socket also releases `permit`.
     pub(super) fn new(
         transport: Transport,
         peer: Option<Peer>,
@@ -74,7 +74,8 @@ impl AsyncRead for Socket {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        // A connection always has a read pending, so this is where the cut reaches it.
+        // A connection always has a read pending, so registering the waker here is enough to notice
+        // cancellation.
         if self.cut.is_cancelled() || self.cut_wait.as_mut().poll(cx).is_ready() {
             return Poll::Ready(Err(stopping()));
         }

@@ -1,4 +1,4 @@
-//! Which roles may call which methods of a server with TLS.
+//! Authorization on TLS servers: which roles may call which methods.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -42,7 +42,8 @@ pub struct Access {
 }
 
 impl Access {
-    /// The checks of a server with this TLS. [`Tls::register_rejections`] exports its refusals.
+    /// Creates the checks for a server that uses `tls`. [`Tls::register_rejections`] exports the refusal
+    /// counts.
     #[must_use]
     pub fn new(component: &'static str, tls: Option<&Tls>) -> Self {
         Self::counting_in(component, tls.map(|tls| tls.rejections.clone()))
@@ -61,7 +62,8 @@ impl Access {
         }
     }
 
-    /// Requires an identity for which `allows` holds. `required` describes it, and follows "needs".
+    /// Requires an identity for which `allows` returns true. `required` describes that identity; the error
+    /// message puts it after the word "needs".
     ///
     /// # Errors
     /// `PERMISSION_DENIED`, naming the required and the presented identity.
@@ -73,7 +75,8 @@ impl Access {
         required: impl FnOnce() -> String,
     ) -> Result<(), Status> {
         let Some(rejections) = &self.rejections else { return Ok(()) };
-        // The server's settings decide, not the connection: a request without an identity is refused.
+        // With TLS configured, a request without an identity is refused, even if it has no connection
+        // details.
         let nobody = Peer::of(None);
         let peer = connection.and_then(|connection| connection.peer.as_ref()).unwrap_or(&nobody);
         if peer.0.as_ref().is_ok_and(allows) {

@@ -13,19 +13,19 @@ use super::explain::{self, Explained};
 use super::identity::{Identity, Peer, Role, Unknown};
 use super::{Leaf, Summary, Tls};
 
-/// What a client requires of a server's certificate, beside the authority.
+/// The requirements on a server's certificate, in addition to being signed by a trusted CA.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum Expect {
-    /// It names the dialled host. Public providers have no BigFleet identity.
+    /// The certificate names the dialled host. Third-party providers have no BigFleet identity.
     #[default]
     Host,
-    /// It names the dialled host and has this role.
+    /// The certificate names the dialled host and has this role.
     Role(Role),
-    /// It has exactly this identity, whatever host it names.
+    /// The certificate has exactly this identity. The host name is not checked.
     Identity(Identity),
-    /// It is a coordinator replica's, whatever host it names: replicas are dialled at the addresses to which one name
-    /// resolves.
+    /// The certificate belongs to a coordinator replica. The host name is not checked, because replicas are
+    /// dialled at the addresses to which one name resolves.
     Replica,
 }
 
@@ -48,7 +48,7 @@ impl Expect {
 }
 
 impl Tls {
-    /// The same certificates, for connections to a certain kind of server.
+    /// Returns a clone that checks servers against `expect`.
     #[must_use]
     pub fn expecting(&self, expect: Expect) -> Self {
         Self { expect, ..self.clone() }

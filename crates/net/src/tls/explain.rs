@@ -11,20 +11,20 @@ use tokio_rustls::rustls::{AlertDescription, CertificateError, Error};
 use super::Files;
 
 pub(crate) const FLAGS: &str = "--tls-cert, --tls-key and --tls-ca";
-/// How a TLS alert begins. No HTTP/2 connection does: it would announce a frame of 1.3 MB.
+/// The first bytes of a TLS alert. No HTTP/2 connection starts this way: it would announce a frame of 1.3 MB.
 const ALERT_RECORD: [u8; 2] = [0x15, 0x03];
 
 fn cause(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
 
-/// Whether the other side only closed the connection, as port checks do.
+/// Whether the peer just closed the connection, as TCP probes do.
 pub(crate) fn is_hang_up(error: &io::Error) -> bool {
     use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
     matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe)
 }
 
-/// Why a PEM file gave no `item`, such as `certificate`.
+/// Explains why an `item`, such as `certificate`, could not be read from a PEM file.
 pub(super) fn pem(error: &pem::Error, item: &str) -> String {
     match error {
         pem::Error::Io(error) => error.to_string(),
@@ -33,7 +33,7 @@ pub(super) fn pem(error: &pem::Error, item: &str) -> String {
     }
 }
 
-/// Why a certificate and a private key cannot be used together.
+/// Explains why a certificate and a private key cannot be used together.
 pub(super) fn pair(error: &Error) -> String {
     match error {
         Error::InconsistentKeys(_) => "the key does not belong to the certificate".to_owned(),
@@ -43,7 +43,7 @@ pub(super) fn pair(error: &Error) -> String {
     }
 }
 
-/// Why a handshake failed. `peer` is `client` or `server`, and `files` are ours.
+/// Explains why a handshake failed. `peer` is `client` or `server`, and `files` are this process's.
 pub(crate) fn handshake(error: &io::Error, peer: &str, files: &Files) -> String {
     let plaintext = || format!("the {peer} does not speak TLS; give {FLAGS} to both sides or to neither");
     let (cert, ca) = (files.cert.display(), files.ca.display());
@@ -96,8 +96,8 @@ pub(crate) fn handshake(error: &io::Error, peer: &str, files: &Files) -> String 
     }
 }
 
-/// A client's connection, whose first read tells whether the server accepts it. In TLS 1.3 a client finishes its
-/// handshake before the server has checked the client's certificate.
+/// A client stream that turns a rejection on its first read into a clear error. In TLS 1.3 the client
+/// finishes its handshake before the server has checked the client's certificate.
 #[derive(Debug)]
 pub(crate) struct Explained<S> {
     stream: S,

@@ -12,22 +12,22 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 use super::identity::{Identity, Peer, Unknown};
 use super::{Error, explain};
 
-/// How long a connection may go on after its certificate has ended.
+/// How long a connection may stay open after its certificate has expired.
 const AFTER_END: Duration = Duration::from_secs(5 * 60);
 
-/// Files that take rights away; both are optional, and read again when they change.
+/// The paths of the optional revocation lists and deny list. Both files are reloaded when they change.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Guards {
     /// Revocation lists in PEM form (`--tls-crl`).
     pub crl: Option<PathBuf>,
-    /// URIs `bigfleet://...`, one a line (`--identity-denylist`).
+    /// Denied identities as `bigfleet://...` URIs, one per line (`--identity-denylist`).
     pub denylist: Option<PathBuf>,
 }
 
-/// What the files say.
+/// The parsed revocation lists and deny list.
 #[derive(Debug, Default)]
 pub(super) struct Guarded {
-    /// For the handshake.
+    /// The revocation lists in the form that rustls needs for handshakes.
     pub(super) lists: Vec<CertificateRevocationListDer<'static>>,
     revoked: Vec<CertRevocationList<'static>>,
     denied: BTreeSet<Identity>,
@@ -67,7 +67,7 @@ impl Guarded {
         Ok(guarded)
     }
 
-    /// The peer as it counts now: nobody when it is on the list.
+    /// Replaces the peer's identity with `Unknown::Denied` if it is on the deny list.
     pub(super) fn judge(&self, peer: Peer) -> Peer {
         match peer.0 {
             Ok(identity) if self.denied.contains(&identity) => Peer(Err(Unknown::Denied(identity.uri()))),
@@ -75,7 +75,7 @@ impl Guarded {
         }
     }
 
-    /// Why a connection that is open must end now.
+    /// Returns the reason to close an open connection now, if there is one.
     pub(super) fn ends(&self, leaf: &Leaf, now: SystemTime) -> Option<&'static str> {
         if leaf.peer.0.as_ref().is_ok_and(|identity| self.denied.contains(identity)) {
             return Some("its identity was added to the deny list");
@@ -93,17 +93,17 @@ impl Guarded {
     }
 }
 
-/// The certificate of the other end, as long as its connection lives.
+/// The peer's certificate, kept for later checks while its connection is open.
 #[derive(Debug)]
 pub(crate) struct Leaf {
-    /// Who it was when it came.
+    /// The identity in the certificate, before the deny list is applied.
     pub(crate) peer: Peer,
     certificate: Option<CertificateDer<'static>>,
     not_after: Option<SystemTime>,
 }
 
 impl Leaf {
-    /// Of a chain that was already verified.
+    /// Takes the leaf certificate of an already verified chain.
     pub(crate) fn of(chain: Option<&[CertificateDer<'_>]>) -> Self {
         let leaf = chain.and_then(<[_]>::first);
         Self {
@@ -114,7 +114,7 @@ impl Leaf {
     }
 }
 
-/// From when to when a certificate is valid; `None` for one that cannot be read.
+/// Returns the start and end of a certificate's validity, or `None` if it cannot be parsed.
 pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<(SystemTime, SystemTime)> {
     let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
     let at = |seconds: i64| {
@@ -144,7 +144,7 @@ mod tests {
         assert_eq!(guarded.ends(&leaf, end + AFTER_END), None);
         let late = end + AFTER_END + Duration::from_secs(1);
         assert_eq!(guarded.ends(&leaf, late), Some("its certificate has expired"));
-        // Without a certificate there is nothing that could end.
+        // Without a certificate, nothing can expire.
         assert_eq!(guarded.ends(&Leaf::of(None), late), None);
     }
 

@@ -8,7 +8,7 @@ const SCHEME: &str = "bigfleet";
 /// Longest id, in bytes.
 const MAX_ID: usize = 253;
 
-/// What a certificate's owner is.
+/// The role of a certificate's owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     /// The operator of a cluster; the id is the cluster's.
@@ -19,9 +19,9 @@ pub enum Role {
     Coordinator,
     /// A provider.
     Provider,
-    /// People and programs that may change things; has no id.
+    /// A user or program with write access. It has no id.
     Admin,
-    /// People and programs that may look; has no id.
+    /// A user or program with read-only access. It has no id.
     Readonly,
 }
 
@@ -30,7 +30,7 @@ impl Role {
     pub const ALL: &'static [Self] =
         &[Self::Cluster, Self::Shard, Self::Coordinator, Self::Provider, Self::Admin, Self::Readonly];
 
-    /// Its name in a URI.
+    /// The role's name in a URI.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -55,9 +55,9 @@ impl Role {
 /// A role with its id, such as `shard/shard-0`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Identity {
-    /// What it is.
+    /// The owner's role.
     pub role: Role,
-    /// Which one; empty for roles that have no id.
+    /// The owner's id; empty for roles that have none.
     pub id: String,
 }
 
@@ -69,19 +69,19 @@ impl fmt::Display for Identity {
 }
 
 impl Identity {
-    /// The URI that stands for it in a certificate.
+    /// The URI that represents this identity in a certificate.
     #[must_use]
     pub fn uri(&self) -> String {
         format!("{SCHEME}://{self}")
     }
 
-    /// What a whole URI names, if it names a role and follows the rules for ids.
+    /// Parses a `bigfleet://` URI. Returns `None` if the role or id is invalid.
     #[must_use]
     pub fn of_uri(uri: &str) -> Option<Self> {
         Self::parse(uri.strip_prefix("bigfleet://")?)
     }
 
-    /// Reads the part after `bigfleet://`, without any decoding: ids have no characters that would need one.
+    /// Parses the part after `bigfleet://`. Valid ids never need percent-decoding.
     fn parse(text: &str) -> Option<Self> {
         let (name, id) = text.split_once('/').map_or((text, None), |(name, id)| (name, Some(id)));
         let role = *Role::ALL.iter().find(|role| role.name() == name)?;
@@ -97,16 +97,16 @@ fn is_id(id: &str) -> bool {
     bytes.len() <= MAX_ID && edge(bytes.first()) && edge(bytes.last()) && bytes.iter().all(|b| inner(*b))
 }
 
-/// Why a certificate says nothing about who owns it.
+/// The reason why a peer has no usable identity.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unknown {
-    /// There is no such name.
+    /// The certificate has no `bigfleet://` URI.
     #[error("no URI SAN that starts with bigfleet://")]
     None,
-    /// There is more than one, and nobody can tell which counts.
+    /// The certificate has several `bigfleet://` URIs, so its identity is ambiguous.
     #[error("{0} URI SANs that start with bigfleet://, instead of exactly one")]
     Several(usize),
-    /// It follows no rule.
+    /// The URI is not a valid identity.
     #[error("the URI SAN {0:?}, which does not name a BigFleet role")]
     Malformed(String),
     /// The certificate cannot be read.
@@ -115,7 +115,7 @@ pub enum Unknown {
     /// There is no certificate.
     #[error("no certificate")]
     NoCertificate,
-    /// Its owner is on the deny list.
+    /// The identity is on the deny list.
     #[error("{0} is on the deny list (--identity-denylist)")]
     Denied(String),
 }
@@ -134,12 +134,12 @@ impl Unknown {
     }
 }
 
-/// The other end of a connection under TLS, found out once per connection and put beside each of its requests.
+/// The identity of a TLS peer. It is determined once per connection and attached to each request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer(pub Result<Identity, Unknown>);
 
 impl Peer {
-    /// Who stands behind a chain that was already verified.
+    /// Reads the identity from an already verified chain.
     #[must_use]
     pub fn of(chain: Option<&[CertificateDer<'_>]>) -> Self {
         Self(chain.and_then(<[_]>::first).ok_or(Unknown::NoCertificate).and_then(identity))
@@ -165,7 +165,7 @@ fn identity(leaf: &CertificateDer<'_>) -> Result<Identity, Unknown> {
     }
 }
 
-/// Whether a URI is of our scheme, in any case: a second one in capitals must not hide.
+/// Whether a URI has the `bigfleet` scheme. Ignores case, so that a second URI in capitals is detected too.
 fn has_scheme(uri: &str) -> bool {
     uri.split_once(':').is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case(SCHEME))
 }

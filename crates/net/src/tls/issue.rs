@@ -16,7 +16,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 use super::{Files, Identity, Peer, Role};
 
 const AUTHORITY_LIFETIME: Duration = Duration::from_secs(10 * 365 * 86_400);
-/// Certificates begin this long ago, for machines whose clocks are behind.
+/// Certificates are backdated by this much, for machines whose clocks are behind.
 const BACKDATE: Duration = Duration::from_secs(300);
 
 /// A file cannot be read, written or used.
@@ -31,7 +31,7 @@ fn at<E: ToString>(path: &Path) -> impl Fn(E) -> Error {
     move |problem| Error { path: path.to_owned(), problem: problem.to_string() }
 }
 
-/// `ca.crt` and `ca.key` in a directory.
+/// A certificate authority, stored as `ca.crt` and `ca.key` in a directory.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     /// All of `ca.crt`. The first certificate signs; others are trusted too, while an authority is being replaced.

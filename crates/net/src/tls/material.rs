@@ -17,7 +17,7 @@ use super::any_host::AnyHost;
 use super::guard::{Guarded, Guards};
 use super::{Error, Files, Summary, explain};
 
-/// What gRPC speaks; peers of the public implementation refuse a connection without it.
+/// The ALPN protocol of gRPC. Peers of the Go implementation refuse a connection without it.
 const ALPN: &[u8] = b"h2";
 
 #[derive(Debug)]
@@ -47,7 +47,8 @@ impl Material {
             key: files.key.clone(),
             problem: explain::pair(error),
         };
-        // An authority without a list here has revoked nothing: lists come one by one while authorities are replaced.
+        // A CA without a revocation list counts as having revoked nothing, because lists arrive one at a time
+        // during a CA rotation.
         let clients = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&crypto))
             .with_crls(guarded.lists.iter().cloned())
             .only_check_end_entity_revocation()
@@ -60,7 +61,7 @@ impl Material {
             .with_client_cert_verifier(clients)
             .with_single_cert(chain.clone(), key.clone_key())
             .map_err(|error| pair(&error))?;
-        // A resumed session would not have its certificate looked at again.
+        // Disable session resumption, which would skip certificate verification.
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         server.alpn_protocols = vec![ALPN.to_vec()];
@@ -99,13 +100,13 @@ fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     let key = PrivateKeyDer::from_pem_file(path)
         .map_err(|error| Error::file("tls-key", path, &explain::pem(&error, "private key")))?;
     if std::fs::metadata(path).is_ok_and(|meta| meta.permissions().mode() & 0o007 != 0) {
-        // Not the group's bits: in a pod, a Secret belongs to root and is read through the group.
+        // Group access is allowed: in a pod, a Secret belongs to root and is read through the group.
         tracing::warn!(path = %path.display(), "the private key is accessible to other users; run chmod 600 on it");
     }
     Ok(key)
 }
 
-/// What tells that a file was replaced: time, length and number, of each. A file that is not there has none.
+/// The modification time, size and inode of each file, to detect changes. A missing file has `None`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Stamp([Option<(SystemTime, u64, u64)>; 5]);
 

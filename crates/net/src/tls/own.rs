@@ -16,13 +16,13 @@ use crate::metrics::{gauge, register};
 const RELOAD_EVERY: Duration = Duration::from_secs(10);
 const WARN_EVERY: Duration = Duration::from_secs(60 * 60);
 
-/// What a certificate says.
+/// The identity and validity period of a certificate.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Summary {
-    /// Its owner.
+    /// The owner's identity.
     pub peer: Peer,
-    /// When it begins and ends; `None` when it cannot be read.
+    /// The start and end of the validity period; `None` if the certificate cannot be parsed.
     pub validity: Option<(SystemTime, SystemTime)>,
 }
 
@@ -31,7 +31,7 @@ impl Summary {
         Self { peer: Peer::of(Some(chain)), validity: chain.first().and_then(validity) }
     }
 
-    /// `identities` is empty when any will do.
+    /// Checks that the certificate has not expired and has one of `identities`. An empty list allows any.
     pub(super) fn check(&self, files: &Files, identities: &[Identity]) -> Result<(), Error> {
         let refuse = |text: String| Err(Error::file("tls-cert", &files.cert, &text));
         if let Some(Ok(ago)) = self.validity.map(|(_, end)| SystemTime::now().duration_since(end)) {
@@ -52,7 +52,7 @@ impl Summary {
 }
 
 impl Tls {
-    /// The certificate in force.
+    /// Summarizes the certificate currently in use.
     #[must_use]
     pub fn certificate(&self) -> Summary {
         self.current().material.own.clone()
@@ -70,7 +70,8 @@ impl Tls {
         Ok(())
     }
 
-    /// Registers `bigfleet_identity_rejected`, in which [`super::Access::new`] counts.
+    /// Registers `bigfleet_identity_rejected`, which counts the refusals of checks created by
+    /// [`super::Access::new`].
     pub fn register_rejections(&self, registry: &mut Registry) {
         let help =
             "Calls refused because of the caller's identity, by call and reason; each is a security event";

@@ -23,7 +23,7 @@ fn pages() -> Pages {
     Pages { registry: Arc::new(registry), readiness: Readiness::latched(REASON), build }
 }
 
-/// The whole answer, lower-case head included.
+/// Sends a raw request and returns the whole response, including its headers.
 async fn send(addr: SocketAddr, request: &str) -> String {
     let mut stream = TcpStream::connect(addr).await.unwrap();
     stream.write_all(request.as_bytes()).await.unwrap();

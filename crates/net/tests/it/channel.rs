@@ -57,7 +57,7 @@ async fn a_server_that_answers_no_ping_fails_the_call() {
         let (mut stream, _) = socket.accept().await.unwrap();
         stream.write_all(b"\0\0\0\x04\0\0\0\0\0").await.unwrap();
         let mut sink = [0; 1024];
-        // Reads, so that the client can write, and never answers.
+        // Keep reading so that the client can write, but never respond.
         while stream.read(&mut sink).await.is_ok_and(|n| n > 0) {}
     });
     let options =

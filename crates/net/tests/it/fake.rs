@@ -1,5 +1,5 @@
-//! A gRPC service by hand: it answers `Watch` with a stream that never ends and tells when the stream is dropped,
-//! and refuses everything else, counting.
+//! A fake gRPC service. It answers `Watch` with an endless stream and reports when that stream is dropped. It
+//! refuses every other method, and counts all calls.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};

@@ -64,7 +64,7 @@ async fn a_permanent_stream_is_cut_once_the_grace_has_passed() {
     listen::bind(&running.addr.to_string()).await.unwrap();
 }
 
-/// The control of the test above: within its grace a stream lives, and nothing but the cut ends it.
+/// The control for the test above: a stream stays open during the grace period, until it is force-closed.
 #[tokio::test]
 async fn a_permanent_stream_lives_through_its_grace() {
     let mut running = start(LONG).await;
@@ -73,7 +73,7 @@ async fn a_permanent_stream_lives_through_its_grace() {
     assert!(timeout(SHORT, &mut running.serving).await.is_err(), "stopped with a stream open");
     assert!(running.dropped.try_recv().is_err(), "the stream was dropped within its grace");
     assert!(timeout(SHORT, stream.message()).await.is_err(), "the client's stream ended within the grace");
-    // Dropping the server cuts as well.
+    // Dropping the server also closes its connections.
     running.serving.abort();
     timeout(LONG, running.dropped.recv()).await.expect("the server kept the stream").unwrap();
     timeout(LONG, stream.message()).await.expect("the client still waits").unwrap_err();

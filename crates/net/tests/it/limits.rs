@@ -1,4 +1,4 @@
-//! How many connections a server takes, and how old they become.
+//! The server's limits on the number and age of connections.
 
 use std::time::Instant;
 
@@ -37,7 +37,7 @@ async fn a_connection_too_many_is_closed_and_counted() {
     assert!(asks(&mut first).await);
     assert!(!asks(&mut second).await);
     assert!(refused.get() > 0 && asks(&mut first).await);
-    // What has ended makes room.
+    // A closed connection frees its slot.
     drop(first);
     let begun = Instant::now();
     while !asks(&mut second).await {
@@ -76,7 +76,7 @@ async fn a_connection_under_tls_ends_at_its_age() {
     let serving = tokio::spawn(server.serve(stop.clone(), LONG));
     let (mut first, mut second) = (connect(addr, Some(tls.clone())), connect(addr, Some(tls)));
     assert!(asks(&mut first).await);
-    // There is one place, and the first caller stays: only its age makes room.
+    // There is one slot and the first client stays connected, so only the age limit can free it.
     let begun = Instant::now();
     while !asks(&mut second).await {
         assert!(begun.elapsed() < LONG, "the old connection never ends");

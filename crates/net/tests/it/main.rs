@@ -11,7 +11,7 @@ mod listen;
 
 use std::time::Duration;
 
-/// Longer than anything here takes; only a hang reaches it.
+/// A timeout that only a hung test reaches.
 const LONG: Duration = Duration::from_secs(30);
-/// Long enough for something to go wrong when it is not meant to happen.
+/// How long to wait when asserting that something does not happen.
 const SHORT: Duration = Duration::from_millis(300);
