@@ -10,12 +10,12 @@ pub trait Rng: Send {
 
     /// A number in `0..n`; 0 when `n` is 0.
     fn below(&mut self, n: u64) -> u64 {
-        // The high half of a 128-bit product maps the bits to the range without a bias that matters here.
+        // The high half of a 128-bit product maps the bits to the range with negligible bias.
         u64::try_from((u128::from(self.next_u64()) * u128::from(n)) >> 64).unwrap_or(0)
     }
 }
 
-/// Puts things into a random order; every order is as likely as any other.
+/// Shuffles `things` in place. Every permutation is equally likely.
 pub fn shuffle<T>(things: &mut [T], chance: &mut impl Rng) {
     for last in (1..things.len()).rev() {
         let bound = u64::try_from(last).unwrap_or(u64::MAX).saturating_add(1);
@@ -23,12 +23,12 @@ pub fn shuffle<T>(things: &mut [T], chance: &mut impl Rng) {
     }
 }
 
-/// The splitmix64 generator: tiny, seeded, the same everywhere. Not for secrets.
+/// The splitmix64 generator: small, and deterministic on every platform. Not for secrets.
 #[derive(Debug, Clone)]
 pub struct Seeded(u64);
 
 impl Seeded {
-    /// A generator whose whole sequence follows from `seed`.
+    /// Creates a generator whose sequence depends only on `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(seed)

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-/// Why a text cannot be an id.
+/// The reason why a string is not a valid id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IdError {
     /// The text is empty.
@@ -12,7 +12,7 @@ pub enum IdError {
     /// The text is longer than the 253 bytes that fit a DNS name, a metric label and a URI segment.
     #[error("has {0} bytes, at most 253 are allowed")]
     TooLong(usize),
-    /// The text holds a blank, a control character or a byte outside printable ASCII.
+    /// The text contains a space, a control character or a non-ASCII byte.
     #[error("must be printable ASCII without blanks")]
     NotPrintable,
 }
@@ -26,10 +26,10 @@ macro_rules! text_id {
         pub struct $name(Arc<str>);
 
         impl $name {
-            /// Takes an id from outside: 1 to 253 bytes of printable ASCII without blanks.
+            /// Validates an id from external input: 1 to 253 bytes of printable ASCII without spaces.
             ///
             /// # Errors
-            /// Says which of these rules the text breaks.
+            /// The text breaks one of these rules.
             pub fn parse(text: &str) -> Result<Self, IdError> {
                 if text.is_empty() {
                     return Err(IdError::Empty);
@@ -43,7 +43,8 @@ macro_rules! text_id {
                 Ok(Self(text.into()))
             }
 
-            /// Wraps a text that is known to be an id (tests, seeds, ids made by us). Nothing is checked.
+            /// Wraps a string that is known to be a valid id (in tests, seed data or generated ids) without
+            /// checking it.
             #[must_use]
             pub fn trusted(text: impl Into<Arc<str>>) -> Self {
                 Self(text.into())
@@ -77,19 +78,20 @@ macro_rules! text_id {
 }
 
 text_id!(
-    /// A Kubernetes cluster, as its operator names itself.
+    /// The id of a Kubernetes cluster, as reported by its operator.
     ClusterId
 );
 text_id!(
-    /// A machine or quota slot, as its provider names it. Stable for the life of the slot.
+    /// The id of a machine or quota slot, assigned by its provider. Stable for the life of the slot.
     MachineId
 );
 text_id!(
-    /// A shard.
+    /// The id of a shard.
     ShardId
 );
 
-/// What keeps Needs of one profile apart: one value per gang, per kind of device, or empty. Only equality counts.
+/// A name that separates Needs with the same profile: one per gang or kind of device, otherwise empty. Only
+/// equality is meaningful.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Group(Option<Arc<str>>);
 
@@ -134,7 +136,8 @@ impl fmt::Debug for Group {
 pub struct Fingerprint(pub [u8; 16]);
 
 impl Fingerprint {
-    /// Reads 32 lower-case hex digits. `None` for anything else: a foreign stamp that names no profile of ours.
+    /// Parses 32 lower-case hex digits. Returns `None` for anything else, such as a fingerprint that another
+    /// implementation stored on a machine.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let digits = text.as_bytes();
@@ -148,7 +151,7 @@ impl Fingerprint {
         Some(Self(bytes))
     }
 
-    /// What this prints as: 32 lower-case hex digits in ASCII.
+    /// The printed form: 32 lower-case hex digits in ASCII.
     #[must_use]
     pub fn digits(self) -> [u8; 32] {
         const DIGITS: &[u8; 16] = b"0123456789abcdef";
@@ -170,7 +173,7 @@ fn nibble(digit: u8) -> Option<u8> {
 
 impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // At once, as the engine asks for the text of every Need.
+        // Write all digits in one call, because the engine formats the fingerprint of every Need.
         f.write_str(std::str::from_utf8(&self.digits()).map_err(|_| fmt::Error)?)
     }
 }

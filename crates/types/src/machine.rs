@@ -12,21 +12,21 @@ use crate::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 #[repr(u8)]
 pub enum CapacityType {
-    /// Not said.
+    /// The provider did not specify a type.
     #[default]
     Unspecified = 0,
-    /// Owned; costs nothing more when used.
+    /// Owned hardware, with no additional cost when used.
     BareMetal = 1,
     /// Paid for in advance.
     Reserved = 2,
     /// Paid by the hour.
     OnDemand = 3,
-    /// Paid by the hour, may be taken away.
+    /// Paid by the hour, and may be interrupted.
     Spot = 4,
 }
 
 impl CapacityType {
-    /// The type of a wire number; `None` for unknown ones.
+    /// Converts a wire number. Returns `None` for unknown numbers.
     #[must_use]
     pub fn from_number(number: i32) -> Option<Self> {
         Some(match number {
@@ -39,7 +39,7 @@ impl CapacityType {
         })
     }
 
-    /// The value of the capacity-type label; `None` when not said.
+    /// The value of the capacity-type label; `None` if unspecified.
     #[must_use]
     pub fn label(self) -> Option<&'static str> {
         match self {
@@ -82,18 +82,18 @@ impl Labels {
         Some(&self.0[at].1)
     }
 
-    /// Keys and values, by key.
+    /// Iterates over keys and values, sorted by key.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Arc<str>, &Arc<str>)> {
         self.0.iter().map(|(key, value)| (key, value))
     }
 
-    /// How many there are.
+    /// The number of labels.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there is none.
+    /// Whether there are no labels.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -104,14 +104,14 @@ impl Labels {
         *self = self.0.iter().filter(|(key, value)| keep(key, value)).cloned().collect();
     }
 
-    /// Sets a label. Costs a copy of all of them: collect many at once.
+    /// Sets a label. This copies all labels, so use `collect` to set many.
     pub fn insert(&mut self, key: Arc<str>, value: Arc<str>) {
         *self = self.0.iter().cloned().chain([(key, value)]).collect();
     }
 }
 
 impl FromIterator<(Arc<str>, Arc<str>)> for Labels {
-    /// In any order; the last value of a key counts.
+    /// Accepts any order. For a duplicate key, the last value wins.
     fn from_iter<I: IntoIterator<Item = (Arc<str>, Arc<str>)>>(labels: I) -> Self {
         let mut labels: Vec<_> = labels.into_iter().collect();
         if !labels.is_sorted_by(|(a, _), (b, _)| a < b) {
@@ -140,7 +140,7 @@ impl From<BTreeMap<Arc<str>, Arc<str>>> for Labels {
     }
 }
 
-/// What a provider calls a host of its own.
+/// A provider's reference to one of its hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Host {
     /// The provider's name.
@@ -149,7 +149,7 @@ pub struct Host {
     pub reference: Arc<str>,
 }
 
-/// For which Need a machine was bound. Each stamp stands for itself: after a restart some may be missing.
+/// The Need for which a machine was bound. The fields are independent: after a restart some may be missing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Attribution {
     /// The Need's priority.
@@ -158,14 +158,15 @@ pub struct Attribution {
     pub interruption: Option<StampedPenalty>,
     /// The Need's reclamation penalty.
     pub reclamation: Option<StampedPenalty>,
-    /// The profile's fingerprint, as text: another implementation's stamps name none of our profiles, but count.
+    /// The profile's fingerprint. It is kept as text, because a value written by another implementation
+    /// matches none of our profiles but still counts as an attribution.
     pub fingerprint: Option<Arc<str>>,
     /// The Need's group.
     pub group: Option<Arc<str>>,
 }
 
 impl Attribution {
-    /// The stamps of a Need.
+    /// Builds the attribution for `need`.
     #[must_use]
     pub fn of(need: &Need) -> Self {
         Self {
@@ -177,52 +178,52 @@ impl Attribution {
         }
     }
 
-    /// Whether no stamp is known.
+    /// Whether no field is set.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// A machine or quota slot. Everything but the attribution is the provider's word.
+/// A machine or quota slot. All fields except the attribution are reported by the provider.
 ///
 /// A value that passed validation is consistent: Configuring, Configured and Draining machines have a cluster;
 /// Speculative, Creating, Idle and Deleting ones have none, and no attribution.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Machine {
-    /// Its name for life.
+    /// The id, which never changes.
     pub id: MachineId,
-    /// What it is doing.
+    /// The lifecycle state.
     pub state: MachineState,
-    /// The host behind it, if one exists.
+    /// The backing host, if one exists.
     pub host: Option<Host>,
     /// The cluster that it belongs to.
     pub cluster: Option<ClusterId>,
-    /// Its type; empty when not said.
+    /// The instance type; empty if unspecified.
     pub instance_type: Arc<str>,
-    /// Its zone; empty when not said.
+    /// The zone; empty if unspecified.
     pub zone: Arc<str>,
     /// How it is paid for.
     pub capacity_type: CapacityType,
-    /// Its price an hour.
+    /// The price per hour.
     pub price: NanoDollars,
-    /// The provider's estimate of being interrupted.
+    /// The provider's estimate of the probability of an interruption.
     pub interruption_probability: Probability,
-    /// What the hardware has.
+    /// The total resources of the hardware.
     pub resources: Resources,
-    /// What pods may use; empty when not said.
+    /// The resources available to pods; empty if unspecified.
     pub allocatable: Resources,
     /// The provider's labels.
     pub labels: Labels,
-    /// Why it failed; empty unless it did.
+    /// The reason for the machine's failure; empty unless it failed.
     pub last_error: Arc<str>,
-    /// For which Need it was bound.
+    /// The Need for which the machine was bound.
     pub attribution: Attribution,
 }
 
 impl Machine {
-    /// Whether two records say the same of what a machine is: type, zone, payment, price, probability, resources and labels.
-    /// Name, state, host, cluster, stamps and last error may differ.
+    /// Whether both machines have the same instance type, zone, capacity type, price, interruption
+    /// probability, resources and labels. Id, state, host, cluster, attribution and last error may differ.
     #[must_use]
     pub fn is_same_kind(&self, other: &Self) -> bool {
         let Self {
@@ -247,7 +248,7 @@ impl Machine {
             && (resources, allocatable) == (&other.resources, &other.allocatable)
     }
 
-    /// A machine with nothing but a name and a state; tests and seeds fill in the rest.
+    /// Creates a machine with only an id and a state. Tests and seed data fill in the rest.
     #[must_use]
     pub fn new(id: MachineId, state: MachineState) -> Self {
         Self {
@@ -268,14 +269,14 @@ impl Machine {
         }
     }
 
-    /// What it offers pods: `allocatable` where said, else `resources`.
+    /// The resources available to pods: `allocatable` if specified, otherwise `resources`.
     #[must_use]
     pub fn capacity(&self) -> &Resources {
         if self.allocatable.is_empty() { &self.resources } else { &self.allocatable }
     }
 
-    /// The value that requirements on `key` see: the first-class field if it is not empty, else the label as
-    /// written, else nothing. A machine without a hostname label is named by its id.
+    /// The value that requirements on `key` are matched against: the dedicated field if it is not empty,
+    /// otherwise the label. The hostname defaults to the machine's id.
     #[must_use]
     pub fn attribute(&self, key: &str) -> Option<&str> {
         let field = match key {

@@ -12,28 +12,28 @@ const NANO: f64 = 1e9;
     reason = "float to integer `as` saturates, which is the documented rule"
 )]
 fn billionths(value: f64) -> i64 {
-    // Adding a half first would round once more.
+    // Adding 0.5 before `floor` would introduce a second rounding error.
     let product = value * NANO;
     let whole = product.floor();
     (if product - whole >= 0.5 { whole + 1.0 } else { whole }) as i64
 }
 
-/// A price in nano-dollars (an hour, where it is a machine's), never negative.
+/// A non-negative amount in nano-dollars. Machine prices are per hour.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct NanoDollars(i64);
 
 impl NanoDollars {
-    /// Nothing.
+    /// Zero dollars.
     pub const ZERO: Self = Self(0);
 
-    /// Takes dollars, rounding half up to one nano-dollar and saturating. `None` when they are negative, infinite
-    /// or not a number.
+    /// Converts dollars, rounding half up to one nano-dollar and saturating. Returns `None` for a negative,
+    /// infinite or NaN value.
     #[must_use]
     pub fn from_dollars(dollars: f64) -> Option<Self> {
         (dollars.is_finite() && dollars >= 0.0).then(|| Self(billionths(dollars)))
     }
 
-    /// Takes nano-dollars; negative ones become zero.
+    /// Wraps an amount in nano-dollars. Negative amounts become zero.
     #[must_use]
     pub fn from_nano(nano: i64) -> Self {
         Self(nano.max(0))
@@ -70,10 +70,10 @@ impl fmt::Debug for NanoDollars {
 pub struct Probability(u32);
 
 impl Probability {
-    /// Never.
+    /// A probability of zero.
     pub const ZERO: Self = Self(0);
 
-    /// Takes a number in [0, 1], rounding half up to one billionth; `None` for anything else.
+    /// Converts a number in [0, 1], rounding half up to one billionth. Returns `None` for any other value.
     #[must_use]
     pub fn new(value: f64) -> Option<Self> {
         (0.0..=1.0).contains(&value).then(|| Self(u32::try_from(billionths(value)).unwrap_or(1_000_000_000)))
@@ -92,20 +92,20 @@ impl Probability {
     }
 }
 
-/// What a machine costs one workload an hour: its price plus the expected cost of being interrupted.
+/// The hourly cost of a machine for one workload: its price plus the expected cost of an interruption.
 ///
 /// Orders finite costs before infinite ones; infinite ones order by price.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EffectiveCost {
-    /// A pinned workload on a machine that may be interrupted.
+    /// Whether the cost is infinite: the workload is pinned and the machine may be interrupted.
     pub infinite: bool,
-    /// Half nano-dollars: every bucket bound is a multiple of half a dollar, so this is exact.
+    /// The cost in half nano-dollars. Every bucket bound is a multiple of half a dollar, so this is exact.
     pub half_nano: u128,
 }
 
 impl EffectiveCost {
-    /// `price + probability x penalty`, with the bucket's upper bound. A pinned workload costs the price alone on a
-    /// machine that is never interrupted, else it is infinite.
+    /// Computes `price + probability x penalty`, using the bucket's upper bound. For a pinned workload, the
+    /// cost is the price if the probability is zero, and infinite otherwise.
     #[must_use]
     pub fn new(price: NanoDollars, probability: Probability, penalty: PenaltyBucket) -> Self {
         let twice_price = u128::from(price.nano().unsigned_abs()) * 2;
@@ -119,12 +119,12 @@ impl EffectiveCost {
     }
 }
 
-/// A penalty as it is stamped on a machine: nano-dollars, or infinite for a pinned workload.
+/// A penalty as stored in a machine's attribution: nano-dollars, or infinite for a pinned workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StampedPenalty {
-    /// So many dollars.
+    /// A finite amount.
     Finite(NanoDollars),
-    /// Pinned.
+    /// The workload is pinned.
     Infinite,
 }
 

@@ -8,16 +8,16 @@ use crate::{ClusterId, Fingerprint, Group, PenaltyBucket, Profile, Resources, Un
 /// One row of a cluster's demand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Need {
-    /// Where its pods may run and how much they matter.
+    /// The pods' node requirements, topology spread, priority and penalties.
     pub profile: Arc<Profile>,
     /// The sum of the pods' requests.
     pub aggregate: Resources,
-    /// The largest request per dimension: what every newly acquired machine must offer.
+    /// The largest pod request for each resource. Every newly acquired machine must offer at least this.
     pub min_unit: Resources,
-    /// Keeps rows of one profile apart.
+    /// Separates rows that have the same profile.
     pub group: Group,
-    /// When the row was first seen. `None`: unknown, whoever keeps the demand fills in its own first sight; an
-    /// unknown arrival orders as 0.
+    /// When the row was first seen. `None` means unknown and sorts as 0; the component that stores the demand
+    /// then fills in the time at which it first saw the row.
     pub arrival: Option<UnixNanos>,
 }
 
@@ -32,7 +32,7 @@ impl Need {
         }
     }
 
-    /// Who goes first: see [`Precedence`].
+    /// The key that orders Needs by importance; see [`Precedence`].
     #[must_use]
     pub fn precedence(&self) -> Precedence {
         let profile = &self.profile;
@@ -44,13 +44,13 @@ impl Need {
 /// smaller value ever overrides another Need.
 pub type Precedence = (Reverse<i32>, Reverse<PenaltyBucket>, Reverse<PenaltyBucket>);
 
-/// What identifies a Need across the fleet.
+/// Identifies a Need across the fleet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NeedKey {
-    /// Who wants it.
+    /// The cluster that has the demand.
     pub cluster: ClusterId,
-    /// What profile.
+    /// The fingerprint of the profile.
     pub fingerprint: Fingerprint,
-    /// Which group of that profile.
+    /// The group within that profile.
     pub group: Group,
 }

@@ -1,4 +1,5 @@
-//! Penalty buckets: what an interruption or the loss of a machine costs a workload, in powers of two dollars.
+//! Penalty buckets: the cost to a workload of an interruption or a lost machine, rounded up to a power of two
+//! in dollars.
 
 use std::fmt;
 
@@ -9,18 +10,18 @@ use crate::quantity::{NANO, Quantity};
 #[error("{0} is not a penalty bucket; known are 0 to 27")]
 pub struct UnknownBucket(pub i32);
 
-/// One of 27 buckets: 1 is $0, 2 is $0.50, 3+k is 2^k dollars (k = 0..23), 27 is pinned, which no sum of money
-/// outweighs. The bounds are inclusive at the top; a workload is priced at its bucket's upper bound.
+/// One of 27 buckets: 1 is $0, 2 is $0.50, 3+k is 2^k dollars (k = 0..23), and 27 is pinned (infinite). Upper
+/// bounds are inclusive, and a workload is priced at its bucket's upper bound.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PenaltyBucket(u8);
 
 impl PenaltyBucket {
     /// No penalty.
     pub const ZERO: Self = Self(1);
-    /// More than any sum of money.
+    /// An infinite penalty.
     pub const PINNED: Self = Self(27);
 
-    /// Takes the number that the wire carries. 0 (the field left out) means no penalty.
+    /// Converts a wire number. 0 (the field is unset) means no penalty.
     ///
     /// # Errors
     /// The number is outside 0..=27.
@@ -32,7 +33,7 @@ impl PenaltyBucket {
         }
     }
 
-    /// The smallest bucket whose bound is at least these dollars; negative amounts cost nothing.
+    /// Returns the smallest bucket whose bound is at least `dollars`. Negative amounts mean no penalty.
     #[must_use]
     pub fn from_dollars(dollars: Quantity) -> Self {
         let nano = dollars.nano();

@@ -1,14 +1,14 @@
 //! Demand in whole pods, and what a cluster reports about its nodes.
 //!
-//! Exactly one side counts the room on each machine: the engine until the machine appears in its cluster's
-//! [`NodeReport`], the cluster's operator afterwards.
+//! Exactly one side counts each machine's free capacity: the engine until the machine appears in its
+//! cluster's [`NodeReport`], and the cluster's operator afterwards.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::{MachineId, NanoDollars, PenaltyBucket, Resources};
 
-/// The most units that one row may have.
+/// The maximum number of units in one row.
 pub const MAX_UNITS: usize = 64;
 
 /// Pods of one shape that need another machine.
@@ -17,9 +17,9 @@ pub const MAX_UNITS: usize = 64;
 pub struct Unit {
     /// The requests of one pod. A pod takes one `pods` slot unless this names `pods`.
     pub resources: Resources,
-    /// How many pods; at least 1.
+    /// The number of pods; at least 1.
     pub count: u64,
-    /// How many of them may share a machine; 0 for no limit.
+    /// The maximum number of these pods on one machine; 0 for no limit.
     pub max_per_machine: u32,
 }
 
@@ -31,16 +31,17 @@ impl Unit {
     }
 }
 
-/// The extension of a [`crate::Need`] that acquires machines for its units only, never for its aggregate.
+/// Extends a [`crate::Need`] with whole pods. Such a Need acquires machines only for its units, never for its
+/// aggregate.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct UnitDemand {
     /// At most [`MAX_UNITS`]; two may have the same resources. Empty when every pod has a node.
     pub units: Vec<Unit>,
-    /// What DaemonSets request on every new machine.
+    /// The resources that DaemonSets request on every new machine.
     pub overhead: Resources,
-    /// Per hour. Marks a replacement row: it accepts only machines up to this effective cost, is served last, never
-    /// preempts and is never a shortfall.
+    /// If set, this is a replacement row: it accepts only machines up to this effective cost per hour, is
+    /// served last, never preempts and is never a shortfall.
     pub max_effective_cost: Option<NanoDollars>,
 }
 
@@ -74,7 +75,7 @@ impl NodeUse {
     }
 }
 
-/// What an operator reports about one machine.
+/// An operator's report on one machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct NodeUsage {
@@ -89,7 +90,7 @@ pub struct NodeUsage {
 }
 
 impl NodeUsage {
-    /// A node without pods; set the other fields for one that has some.
+    /// Creates the report for a node without pods. Set the other fields if it has pods.
     #[must_use]
     pub fn new(node_use: NodeUse) -> Self {
         Self {
@@ -101,24 +102,24 @@ impl NodeUsage {
     }
 }
 
-/// What a node of one instance type really offers in one cluster.
+/// The actual capacity of a node of one instance type in one cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct TypeAllocatable {
     /// The Node's `status.allocatable`.
     pub allocatable: Resources,
-    /// What DaemonSets request on this type, in addition to [`UnitDemand::overhead`].
+    /// The resources that DaemonSets request on this type, in addition to [`UnitDemand::overhead`].
     pub overhead: Resources,
-    /// By how much `allocatable` is below what the provider declares.
+    /// The amount by which `allocatable` is below the capacity that the provider declares.
     pub reserved: Resources,
 }
 
-/// All that a cluster reports about its machines.
+/// A cluster's report on all its machines.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct NodeReport {
     /// Every machine that has finished joining.
     pub nodes: BTreeMap<MachineId, NodeUsage>,
-    /// By instance type.
+    /// The actual node capacity, by instance type.
     pub types: BTreeMap<Arc<str>, TypeAllocatable>,
 }

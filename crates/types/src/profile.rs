@@ -6,21 +6,23 @@ use sha2::{Digest, Sha256};
 
 use crate::{Fingerprint, PenaltyBucket};
 
-/// Label keys with a meaning of their own.
+/// Label keys with special meaning.
 pub mod keys {
-    /// The machine's type; the first-class field of a machine answers it.
+    /// The instance type. A machine's `instance_type` field takes precedence over the label.
     pub const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type";
     /// Older name of [`INSTANCE_TYPE`].
     pub const INSTANCE_TYPE_BETA: &str = "beta.kubernetes.io/instance-type";
-    /// The machine's zone; the first-class field of a machine answers it.
+    /// The zone. A machine's `zone` field takes precedence over the label.
     pub const ZONE: &str = "topology.kubernetes.io/zone";
     /// Older name of [`ZONE`].
     pub const ZONE_BETA: &str = "failure-domain.beta.kubernetes.io/zone";
     /// The machine's region.
     pub const REGION: &str = "topology.kubernetes.io/region";
-    /// The node's name; a machine without the label is a domain of its own, named by its id.
+    /// The node's name. For a machine without this label it is the machine's id, so each machine is its own
+    /// domain.
     pub const HOSTNAME: &str = "kubernetes.io/hostname";
-    /// `bare-metal`, `reserved`, `on-demand` or `spot`; the first-class field of a machine answers it.
+    /// `bare-metal`, `reserved`, `on-demand` or `spot`. A machine's `capacity_type` field takes precedence
+    /// over the label.
     pub const CAPACITY_TYPE: &str = "bigfleet.lucy.sh/capacity-type";
     /// The machine's id, as a node label.
     pub const MACHINE_ID: &str = "bigfleet.lucy.sh/machine-id";
@@ -49,7 +51,7 @@ impl Operator {
         self as u8
     }
 
-    /// The operator of a wire number; `None` for 0 (unspecified) and unknown ones.
+    /// Converts a wire number. Returns `None` for 0 (unspecified) and unknown numbers.
     #[must_use]
     pub fn from_number(number: i32) -> Option<Self> {
         Some(match number {
@@ -68,26 +70,26 @@ impl Operator {
 pub struct Requirement {
     /// The label's key.
     pub key: Arc<str>,
-    /// The test.
+    /// The operator that tests the label.
     pub operator: Operator,
-    /// The values of the test; canonical in a [`Profile`]: sorted, without duplicates.
+    /// The operator's values. In a [`Profile`] they are sorted and have no duplicates.
     pub values: Vec<Arc<str>>,
 }
 
-/// What happens when a spread cannot be kept.
+/// The policy for a spread constraint that cannot be satisfied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum WhenUnsatisfiable {
-    /// Not said; not enforced.
+    /// Unspecified; the spread is not enforced.
     Unspecified = 0,
-    /// The machine is not taken.
+    /// The spread is enforced: a machine that would violate it is not acquired.
     DoNotSchedule = 1,
-    /// The spread is a wish; not enforced.
+    /// The spread is a preference and is not enforced.
     ScheduleAnyway = 2,
 }
 
 impl WhenUnsatisfiable {
-    /// The value of a wire number; `None` for unknown ones.
+    /// Converts a wire number. Returns `None` for unknown numbers.
     #[must_use]
     pub fn from_number(number: i32) -> Option<Self> {
         Some(match number {
@@ -110,7 +112,8 @@ pub struct SpreadTerm {
     pub when_unsatisfiable: WhenUnsatisfiable,
 }
 
-/// What pods must have in common to be one Need: where they may run and how much they matter. Not how large they are.
+/// The properties that all pods of a Need share: node requirements, topology spread, priority and penalties.
+/// Resource requests are not part of it.
 ///
 /// Always canonical: equal profiles have equal fields and equal fingerprints.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -146,13 +149,13 @@ impl Profile {
         Self { requirements, spread, priority, interruption, reclamation, fingerprint }
     }
 
-    /// The requirements, canonical.
+    /// The requirements, in canonical order.
     #[must_use]
     pub fn requirements(&self) -> &[Requirement] {
         &self.requirements
     }
 
-    /// The spread terms, canonical.
+    /// The spread terms, in canonical order.
     #[must_use]
     pub fn spread(&self) -> &[SpreadTerm] {
         &self.spread
@@ -164,13 +167,13 @@ impl Profile {
         self.priority
     }
 
-    /// What an interruption costs.
+    /// The interruption penalty: the cost of losing a pod.
     #[must_use]
     pub fn interruption(&self) -> PenaltyBucket {
         self.interruption
     }
 
-    /// What losing the machine costs.
+    /// The reclamation penalty: the cost of giving up the pod's machine.
     #[must_use]
     pub fn reclamation(&self) -> PenaltyBucket {
         self.reclamation
@@ -182,15 +185,15 @@ impl Profile {
         self.fingerprint
     }
 
-    /// The key of the `Same` requirement, if the profile has one.
+    /// The `Same` requirement, if the profile has one.
     #[must_use]
     pub fn same(&self) -> Option<&Requirement> {
         self.requirements.iter().find(|r| r.operator == Operator::Same)
     }
 }
 
-/// The canonical encoding, version 1: strings with a u32 length in front, integers big-endian. Its bytes decide
-/// ties between Needs, so they never change.
+/// Hashes the canonical encoding, version 1: strings have a u32 length prefix, and integers are big-endian.
+/// The fingerprint breaks ties between Needs, so the encoding must never change.
 fn fingerprint(
     requirements: &[Requirement],
     spread: &[SpreadTerm],

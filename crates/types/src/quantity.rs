@@ -1,8 +1,8 @@
 //! Kubernetes resource quantities, parsed exactly.
 //!
-//! Grammar: an optional sign, digits with at most one point, then nothing, a decimal suffix (`n u m k M G T P E`),
-//! a binary suffix (`Ki` to `Ei`) or an exponent (`e`/`E` and a signed integer). What is finer than one nano is
-//! rounded away from zero to one nano; magnitudes above 2^63-1 become 2^63-1, as in Kubernetes.
+//! Grammar: an optional sign, digits with at most one point, then nothing, a decimal suffix
+//! (`n u m k M G T P E`), a binary suffix (`Ki` to `Ei`) or an exponent (`e`/`E` and a signed integer). As in
+//! Kubernetes, fractions of a nano are rounded away from zero, and magnitudes are capped at 2^63-1.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use std::fmt;
 pub(crate) const NANO: i128 = 1_000_000_000;
 const MAX_NANO: i128 = i64::MAX as i128 * NANO;
 
-/// The notation that a quantity was written in and prints in again.
+/// The notation in which a quantity was written, and in which it is printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Family {
     /// `n u m k M G T P E`, or no suffix.
@@ -23,23 +23,23 @@ pub enum Family {
 
 /// An exact amount between -(2^63-1) and 2^63-1, to one nano.
 ///
-/// Equality and order go by amount, whatever the notation: `1024Mi == 1Gi`.
+/// Equality and ordering compare amounts and ignore the notation: `1024Mi == 1Gi`.
 #[derive(Clone, Copy)]
 pub struct Quantity {
     nano: i128,
     family: Family,
 }
 
-/// Why a text is not a quantity.
+/// The reason why a string is not a quantity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum QuantityError {
-    /// There is no text.
+    /// The text is empty.
     #[error("is empty; write a number such as 500m, 2 or 16Gi")]
     Empty,
     /// The text does not begin with a number.
     #[error("is not a number with an optional sign and at most one point")]
     Number,
-    /// What follows the number is no suffix.
+    /// The suffix is unknown.
     #[error(
         "ends in an unknown suffix; known are n u m k M G T P E, Ki Mi Gi Ti Pi Ei and an exponent such as e3"
     )]
@@ -53,7 +53,7 @@ impl Quantity {
     /// Zero, decimal.
     pub const ZERO: Self = Self { nano: 0, family: Family::Decimal };
 
-    /// An amount in nano-units, clamped to what a quantity can hold.
+    /// Creates a quantity from nano-units, clamped to the valid range.
     #[must_use]
     pub fn from_nano(nano: i128, family: Family) -> Self {
         Self { nano: nano.clamp(-MAX_NANO, MAX_NANO), family }
@@ -71,10 +71,10 @@ impl Quantity {
         self.nano < 0
     }
 
-    /// Reads a quantity; see the module for the grammar.
+    /// Parses a quantity; see the module for the grammar.
     ///
     /// # Errors
-    /// Says what is wrong with the text. Blanks are never accepted.
+    /// The text does not follow the grammar. Whitespace is never accepted.
     pub fn parse(text: &str) -> Result<Self, QuantityError> {
         if text.is_empty() {
             return Err(QuantityError::Empty);
@@ -91,7 +91,7 @@ impl Quantity {
     }
 }
 
-/// The digits of a number and where its point stands: `point` digits lie before it.
+/// The digits of a number before and after its decimal point.
 struct Number<'a> {
     whole: &'a [u8],
     fraction: &'a [u8],
@@ -166,8 +166,8 @@ impl Number<'_> {
     }
 
     fn times_power_of_ten(&self, power: i64) -> i128 {
-        // The digits before this position make up the nano-units; one more digit than a capped amount has is
-        // enough to know that it is capped.
+        // The digits before `position` form the amount in nano-units. Any non-zero digit after it rounds the
+        // amount up.
         let whole = i64::try_from(self.whole.len()).unwrap_or(i64::MAX);
         let position = whole.saturating_add(power).saturating_add(9);
         let mut nano: i128 = 0;
@@ -193,7 +193,7 @@ impl Number<'_> {
         let factor = 1u128 << power;
         let cap = i128::from(i64::MAX);
         let whole = self.whole.iter().fold(0i128, |sum, d| (sum * 10 + i128::from(d - b'0')).min(cap));
-        // Multiply the decimal fraction by the factor digit by digit; what overflows the point is whole.
+        // Multiply the fraction by the factor, digit by digit. The final carry belongs to the integer part.
         let mut fraction: Vec<u8> = self.fraction.iter().map(|d| d - b'0').collect();
         let mut carry: u128 = 0;
         for digit in fraction.iter_mut().rev() {
@@ -238,7 +238,7 @@ impl fmt::Display for Quantity {
     }
 }
 
-/// An integer that prints at half the cost when it has 64 bits.
+/// An integer that is stored as `i64` when possible, which formats twice as fast as `i128`.
 enum Mantissa {
     Usual(i64),
     Long(i128),
@@ -253,7 +253,8 @@ impl fmt::Display for Mantissa {
     }
 }
 
-/// Divides by `factor` while nothing remains, at most so many times; gives how often. Not for 0.
+/// Divides `mantissa` by `factor` while it is divisible, at most `most` times. Returns the quotient and the
+/// number of divisions. `mantissa` must not be 0.
 fn without_factors(mut mantissa: i128, factor: i64, most: usize) -> (Mantissa, usize) {
     let mut times = 0;
     while times < most {

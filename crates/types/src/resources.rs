@@ -42,7 +42,7 @@ impl std::borrow::Borrow<str> for ResourceName {
     }
 }
 
-/// Which way an amount finer than the internal unit goes: demand up, capacity down.
+/// How to round an amount finer than the internal unit. Demand is rounded up, and capacity down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rounding {
     /// Towards the larger amount.
@@ -82,7 +82,8 @@ impl Resources {
     /// The empty vector.
     pub const EMPTY: Self = Self(None);
 
-    /// Takes amounts in internal units. Amounts of one name add up; those not above zero are dropped.
+    /// Builds a vector from amounts in internal units. Amounts with the same name are summed, and
+    /// non-positive ones are dropped.
     #[must_use]
     pub fn from_amounts(amounts: impl IntoIterator<Item = (ResourceName, i64)>) -> Self {
         let mut sums: Vec<(ResourceName, i64)> =
@@ -100,7 +101,7 @@ impl Resources {
         Self::sorted(sums)
     }
 
-    /// Takes positive amounts that are sorted by name, each name once.
+    /// Wraps amounts that are positive, sorted by name and unique.
     fn sorted(amounts: Vec<(ResourceName, i64)>) -> Self {
         Self((!amounts.is_empty()).then(|| amounts.into()))
     }
@@ -109,7 +110,7 @@ impl Resources {
         self.0.as_deref().unwrap_or_default()
     }
 
-    /// Whether both are clones of one vector, so that nobody has to compare them.
+    /// Whether both are clones of the same vector. This is a fast path for equality checks.
     #[must_use]
     pub fn is_shared_with(&self, other: &Self) -> bool {
         match (&self.0, &other.0) {
@@ -118,8 +119,8 @@ impl Resources {
         }
     }
 
-    /// Parses quantity strings, each rounded on its own. Negative amounts are dropped: callers at the boundary
-    /// refuse them first.
+    /// Parses quantity strings and rounds each separately. Negative amounts are dropped, so callers must
+    /// reject them in external input first.
     ///
     /// # Errors
     /// The first name whose text is not a quantity, with the reason.
@@ -135,7 +136,7 @@ impl Resources {
         Ok(Self::from_amounts(amounts))
     }
 
-    /// A quantity of the named resource in internal units, saturating at the range of `i64`.
+    /// Converts a quantity of the named resource to internal units, saturating at the range of `i64`.
     #[must_use]
     pub fn amount(name: &str, quantity: Quantity, rounding: Rounding) -> i64 {
         let unit = nano_per_unit(name);
@@ -169,7 +170,7 @@ impl Resources {
         self.0.is_none()
     }
 
-    /// Whether every amount of `want` is met; what this vector has beyond does not matter.
+    /// Whether this vector has at least the amount in `want` of every resource.
     #[must_use]
     pub fn covers(&self, want: &Self) -> bool {
         want.iter().all(|(name, amount)| self.get(name.as_str()) >= amount)
@@ -187,7 +188,7 @@ impl Resources {
         self.merged(other, i64::max)
     }
 
-    /// What is left of this vector, never below zero.
+    /// The difference, per resource, saturating at zero.
     #[must_use]
     pub fn saturating_sub(&self, other: &Self) -> Self {
         let rest = self.iter().map(|(name, amount)| (name, amount.saturating_sub(other.get(name.as_str()))));
@@ -196,7 +197,7 @@ impl Resources {
         )
     }
 
-    /// This vector `n` times; empty for `n <= 0`.
+    /// Multiplies every amount by `n`. The result is empty for `n <= 0`.
     #[must_use]
     pub fn scale(&self, n: i64) -> Self {
         if n <= 0 {
@@ -229,7 +230,8 @@ impl Resources {
         }
     }
 
-    /// An amount in internal units as its canonical quantity. The suffix family goes by the resource's name.
+    /// Converts an amount in internal units to its canonical quantity. The resource's name determines the
+    /// suffix family.
     #[must_use]
     pub fn quantity(name: &str, amount: i64) -> Quantity {
         Quantity::from_nano(i128::from(amount) * nano_per_unit(name), family(name))

@@ -1,16 +1,16 @@
-//! Machine states and the one place that knows which edges between them are legal.
+//! Machine states and the legal transitions between them.
 
 use std::fmt;
 
-/// What a machine is doing. The numbers are those of the wire.
+/// The lifecycle state of a machine. The discriminants are the wire numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum MachineState {
-    /// A quota slot: nothing exists yet.
+    /// A quota slot with no host yet.
     Speculative = 1,
-    /// The provider is making the host.
+    /// The provider is creating the host.
     Creating = 2,
-    /// A real host that serves nobody.
+    /// A host that belongs to no cluster.
     Idle = 3,
     /// Joining a cluster.
     Configuring = 4,
@@ -18,32 +18,32 @@ pub enum MachineState {
     Configured = 5,
     /// Leaving its cluster.
     Draining = 6,
-    /// The host is being given back.
+    /// The provider is deleting the host.
     Deleting = 7,
-    /// Broken, until the provider reports something else.
+    /// The machine has failed, and stays so until the provider reports another state.
     Failed = 8,
 }
 
-/// An edge that no command may take.
+/// A commanded transition is not allowed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a machine cannot go from {from} to {to}")]
 pub struct IllegalTransition {
-    /// Where the machine is.
+    /// The machine's current state.
     pub from: MachineState,
-    /// Where it was told to go.
+    /// The requested state.
     pub to: MachineState,
 }
 
-/// What an observed change means.
+/// The classification of a state change that the provider reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Observed {
     /// The state did not change.
     Unchanged,
-    /// A transition under way came to its end, good or bad.
+    /// A transition in progress completed or failed.
     Expected,
-    /// A transition under way fell back to where it began.
+    /// A transition in progress returned to its starting state.
     Regression,
-    /// Anything else: adopted, logged and counted.
+    /// Any other change. It is accepted, logged and counted.
     Unexpected,
 }
 
@@ -60,7 +60,7 @@ impl Observed {
     }
 }
 
-/// Proof that the provider did not take an operation, which makes a step back legal.
+/// A marker that the provider did not accept an operation, which makes a rollback legal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rollback;
 
@@ -77,7 +77,7 @@ impl MachineState {
         Self::Failed,
     ];
 
-    /// The state of a wire number; `None` for 0 (unspecified) and unknown ones.
+    /// Converts a wire number. Returns `None` for 0 (unspecified) and unknown numbers.
     #[must_use]
     pub fn from_number(number: i32) -> Option<Self> {
         Self::ALL.into_iter().find(|state| i32::from(state.number()) == number)
@@ -104,20 +104,20 @@ impl MachineState {
         }
     }
 
-    /// Whether a provider is at work on the machine.
+    /// Whether a provider operation is in progress on the machine.
     #[must_use]
     pub fn is_transitional(self) -> bool {
         matches!(self, Self::Creating | Self::Configuring | Self::Draining | Self::Deleting)
     }
 
-    /// Whether the machine belongs to a cluster: Configuring, Configured or Draining. A Failed machine may carry a
-    /// cluster, but serves it no more.
+    /// Whether the machine belongs to a cluster: Configuring, Configured or Draining. A Failed machine may
+    /// still name a cluster, but no longer serves it.
     #[must_use]
     pub fn is_bound(self) -> bool {
         matches!(self, Self::Configuring | Self::Configured | Self::Draining)
     }
 
-    /// Where a transition under way began; `None` for the other states.
+    /// The state from which a transitional state is entered; `None` for other states.
     #[must_use]
     pub fn origin(self) -> Option<Self> {
         match self {
@@ -128,7 +128,7 @@ impl MachineState {
         }
     }
 
-    /// Where a transition under way ends when all goes well; `None` for the other states.
+    /// The state in which a transitional state ends on success; `None` for other states.
     #[must_use]
     pub fn target(self) -> Option<Self> {
         match self {
@@ -139,11 +139,11 @@ impl MachineState {
         }
     }
 
-    /// Takes a commanded edge: starting a transition from a stable state, or ending one under way. 13 edges are
-    /// legal, among them Configuring back to Idle.
+    /// Validates a commanded transition, which starts an operation from a stable state or ends one in
+    /// progress. 13 transitions are legal, including Configuring back to Idle.
     ///
     /// # Errors
-    /// Any other edge, naming both ends.
+    /// The transition is not legal. The error names both states.
     pub fn command(self, to: Self) -> Result<Self, IllegalTransition> {
         let starts = to.origin() == Some(self);
         let ends = self.target() == Some(to) || (self.is_transitional() && to == Self::Failed);
@@ -151,15 +151,15 @@ impl MachineState {
         if starts || ends || unbinds { Ok(to) } else { Err(IllegalTransition { from: self, to }) }
     }
 
-    /// Steps back from a transition that the provider is known not to have accepted.
+    /// Rolls back a transition that the provider is known not to have accepted.
     ///
     /// # Errors
-    /// The machine is in no transition.
+    /// The state is not transitional.
     pub fn roll_back(self, _proof: Rollback) -> Result<Self, IllegalTransition> {
         self.origin().ok_or(IllegalTransition { from: self, to: self })
     }
 
-    /// Classifies what the provider reports. Every report is adopted; this says how loudly.
+    /// Classifies the state that the provider reports. It never fails, because every report is accepted.
     #[must_use]
     pub fn observe(self, reported: Self) -> Observed {
         if self == reported {

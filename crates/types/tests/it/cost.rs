@@ -109,8 +109,8 @@ fn stamped_penalties_are_the_upper_bounds() {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// A bucket's bound is the smallest that is no less than the amount, a fraction of a cent counts, and more
-    /// dollars never make a lower bucket.
+    /// An amount gets the smallest bucket whose bound covers it, even by a fraction of a cent, and a larger
+    /// amount never gets a lower bucket.
     #[test]
     fn a_bucket_is_the_least_bound(a in any_dollars(), b in any_dollars()) {
         let amount = |nano: u64| Quantity::parse(&format!("{nano}n")).unwrap();
@@ -125,7 +125,7 @@ proptest! {
     }
 }
 
-/// Nano-dollars up to $20 million, often at a bound or beside it.
+/// Nano-dollars up to $20 million, often at or next to a bucket bound.
 fn any_dollars() -> impl Strategy<Value = u64> {
     let bounds = (0..24u32, -1..=1i64).prop_map(|(k, off)| (500_000_000u64 << k).saturating_add_signed(off));
     prop_oneof![bounds, 0..20_000_000_000_000_000u64, 0..3_000_000_000u64, Just(0)]

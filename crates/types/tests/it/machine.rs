@@ -1,4 +1,4 @@
-//! What a machine is, as against where it is.
+//! Which fields `Machine::is_same_kind` compares.
 
 use bigfleet_types::{
     CapacityType, ClusterId, Machine, MachineId, MachineState, NanoDollars, Probability, ResourceName,

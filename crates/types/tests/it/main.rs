@@ -1,4 +1,4 @@
-//! Tests of the vocabulary, by table and by property.
+//! Table-driven and property tests of the domain types.
 #![allow(clippy::unwrap_used, reason = "helpers of tests, too, may fail a test")]
 
 mod cost;

@@ -1,4 +1,4 @@
-//! Quantities: the vectors that every Kubernetes implementation agrees on.
+//! Quantities: the test vectors that all Kubernetes implementations agree on.
 
 use bigfleet_types::{Quantity, QuantityError, Resources, Rounding};
 use proptest::prelude::*;
@@ -142,7 +142,7 @@ proptest! {
         let _ = Quantity::parse(&text);
     }
 
-    /// An independent way to the same amount: exact integers over a common denominator.
+    /// Computes the amount independently, with exact integers over a common denominator.
     #[test]
     fn decimal_amounts_agree_with_integer_arithmetic(whole in 0u64..1_000_000_000, fraction in 0u64..1_000_000_000_000, power in 0u32..7) {
         let suffix = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"][usize::try_from(power).unwrap()];

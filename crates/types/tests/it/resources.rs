@@ -1,4 +1,4 @@
-//! Vectors: printing, and the arithmetic that every phase relies on.
+//! Resource vectors: formatting, and the arithmetic that every engine phase relies on.
 
 use bigfleet_types::{ResourceName, Resources, Rounding, is_extended};
 use proptest::prelude::*;
