@@ -1,4 +1,4 @@
-//! The cost answers of one or more shards as lines of a report.
+//! Combines the cost responses of one or more shards into the lines of a report.
 
 use std::collections::BTreeMap;
 
@@ -24,10 +24,10 @@ pub enum Dimension {
 }
 
 impl Dimension {
-    /// All of them.
+    /// Every dimension.
     pub const ALL: [Self; 5] = [Self::Cluster, Self::Type, Self::Zone, Self::Capacity, Self::State];
 
-    /// The name that people type.
+    /// The dimension's name as users type it.
     #[must_use]
     pub fn name(self) -> &'static str {
         ["cluster", "type", "zone", "capacity", "state"][self as usize]
@@ -86,7 +86,7 @@ pub fn total(answers: &[&GetCostResponse]) -> Line {
     line
 }
 
-/// A facet's sums by value; `None` stands for the values that it does not list.
+/// Iterates over a facet's sums by value. `None` is the sum of all values that the facet does not list.
 fn sums(facets: &[Facet], by: Dimension) -> impl Iterator<Item = (Option<&str>, &FacetValue)> {
     facets.iter().filter(move |facet| facet.name == by.facet()).flat_map(|facet| {
         let listed = facet.values.iter().map(|sum| (Some(sum.value.as_str()), sum));
@@ -94,14 +94,14 @@ fn sums(facets: &[Facet], by: Dimension) -> impl Iterator<Item = (Option<&str>, 
     })
 }
 
-/// One line for each value, the most expensive first. They add up to [`total`].
+/// Returns one line for each value of the dimension, most expensive first. The lines add up to [`total`].
 #[must_use]
 pub fn lines(answers: &[&GetCostResponse], by: Dimension) -> Vec<Line> {
     let mut lines: BTreeMap<Option<&str>, Line> = BTreeMap::new();
     for answer in answers {
         sums(&answer.billed, by).for_each(|(value, sum)| lines.entry(value).or_default().add_billed(sum));
         for (value, sum) in sums(&answer.waste, by) {
-            // The shorter list of waste may name a value that the list of all machines leaves out.
+            // The waste facet may list a value that the billed facet omits. Count it under "(other)".
             let value = value.filter(|value| lines.contains_key(&Some(*value)));
             lines.entry(value).or_default().add_waste(sum);
         }

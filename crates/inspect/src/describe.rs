@@ -1,11 +1,11 @@
-//! Needs in words.
+//! Formats Needs, and the reasons why they are unmet, for users.
 
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::{MatchingSupply, NeedStatus, NeedView, NodeSelectorRequirement, UnmetReason};
 
 pub use crate::amounts::vector;
 
-/// One requirement in words.
+/// Formats one requirement, such as `zone in [a,b]`.
 #[must_use]
 pub fn requirement(r: &NodeSelectorRequirement) -> String {
     let values = r.values.join(",");
@@ -19,7 +19,7 @@ pub fn requirement(r: &NodeSelectorRequirement) -> String {
     }
 }
 
-/// What a Need asks of its machines, on one line.
+/// Formats a Need's node requirements and topology spread on one line.
 #[must_use]
 pub fn requirements(view: &NeedView) -> String {
     let need = view.need.clone().unwrap_or_default();
@@ -29,7 +29,8 @@ pub fn requirements(view: &NeedView) -> String {
     terms.chain(spread).collect::<Vec<_>>().join("; ")
 }
 
-/// Why a Need has no machine, or why the machines chosen for it are not coming, for people; empty when all is well.
+/// Explains why a Need has no machine, or why its chosen machines are not coming. Returns an empty string if
+/// there is no problem.
 #[must_use]
 pub fn explain(view: &NeedView) -> String {
     let mut problems = crate::units::problems(view);
@@ -50,7 +51,7 @@ pub fn explain(view: &NeedView) -> String {
     format!("{}{also}", unmet(view))
 }
 
-/// Why a Need is in its status. `explanation` is that of [`explain`].
+/// Describes why a Need has this status. `explanation` is the result of [`explain`].
 #[must_use]
 pub fn cause(status: NeedStatus, explanation: &str) -> &str {
     match status {
@@ -62,7 +63,8 @@ pub fn cause(status: NeedStatus, explanation: &str) -> &str {
     }
 }
 
-/// The engine calls a Need starved also when nobody else has a machine that would fit.
+/// Whether the Need has claimed every matching machine. The engine reports it as starved in that case too,
+/// although no other Need is ahead of it.
 pub(crate) fn holds_all_supply(view: &NeedView) -> bool {
     let claimed = view.claimed_machine_count;
     let is_all = |supply: MatchingSupply| {

@@ -1,5 +1,5 @@
-//! What `bigfleet ctl` and the dashboard share, so that both say the same: a shard's answers in words, the cost report,
-//! and CSV that is safe to open in a spreadsheet.
+//! Formatting shared by `bigfleet ctl` and the dashboard, so that both show the same text: descriptions of
+//! shard responses, the cost report, and CSV that is safe to open in a spreadsheet.
 
 mod amounts;
 pub mod cost;

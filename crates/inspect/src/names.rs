@@ -1,14 +1,14 @@
-//! The names of wire enums that people read and type.
+//! User-facing names of protocol enums, for output and filters.
 
 use bigfleet_proto::v1alpha1::{Disposition, NeedStatus};
 
-/// `DISPOSITION_COOLING_DOWN` as `cooling-down`.
+/// Converts a protobuf enum name to its user-facing form: `DISPOSITION_COOLING_DOWN` becomes `cooling-down`.
 #[must_use]
 pub fn of_enum(name: &str, prefix: &str) -> String {
     name.trim_start_matches(prefix).to_ascii_lowercase().replace('_', "-")
 }
 
-/// Why a machine is kept, as `ctl machines` shows it.
+/// The name of a disposition (the reason why a machine is kept), as `ctl machines` shows it.
 #[must_use]
 pub fn disposition(disposition: Disposition) -> String {
     match disposition {
@@ -23,7 +23,7 @@ pub fn need_status(status: NeedStatus) -> String {
     of_enum(status.as_str_name(), "NEED_STATUS_")
 }
 
-/// The values of a comma-separated list, in any case, each once.
+/// Parses a comma-separated list of names, ignoring case and duplicates.
 ///
 /// # Errors
 /// A word is unknown. The message lists the valid ones.

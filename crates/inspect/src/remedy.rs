@@ -1,4 +1,4 @@
-//! What to do about a Need that lacks machines.
+//! Suggests remedies for a Need that lacks machines.
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{NeedRow, NeedStatus, UnmetReason};
@@ -16,7 +16,7 @@ const BLOCKED: &str = "remove what blocks the pods in the cluster; see `kubectl 
 const HELD_UP: &str =
     "see the open breakers with `bigfleet ctl status`, and the errors with `bigfleet ctl actions`";
 
-/// One remedy for each cause; empty when there is nothing to do.
+/// Returns one remedy for each cause, or none if no action is needed.
 #[must_use]
 pub fn for_need(row: &NeedRow) -> Vec<&'static str> {
     let Some(view) = &row.view else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! CSV in which other programs' text stays text.
+//! Writes CSV whose text cells a spreadsheet will not evaluate as formulas.
 
 use std::io;
 
@@ -6,9 +6,9 @@ use std::io;
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Cell {
-    /// Gets a leading apostrophe if a spreadsheet would evaluate it.
+    /// Text, prefixed with an apostrophe if a spreadsheet would evaluate it.
     Text(String),
-    /// Written as it is.
+    /// A number, written unchanged.
     Number(f64),
 }
 
@@ -22,13 +22,14 @@ impl Cell {
     }
 }
 
-/// Some spreadsheets skip leading white space, and some take the full-width signs too.
+/// Some spreadsheets skip leading whitespace, and some also accept full-width signs.
 fn is_formula(text: &str) -> bool {
     text.starts_with(['\t', '\r'])
         || text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
 }
 
-/// A whole file. Text is always quoted, so that a semicolon or tab in it starts no new cell in any locale.
+/// Formats a CSV file. Text is always quoted, so that a semicolon or tab in it cannot start a new cell in any
+/// locale.
 ///
 /// # Errors
 /// The rows differ in length.

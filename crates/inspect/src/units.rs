@@ -1,11 +1,11 @@
-//! The pods of a Need in words: their shapes, and why some get no machine.
+//! Formats the pod sizes of a Need, and the reasons why some pods get no machine.
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{CapacityNeed, NeedView, Unit, UnitVerdict};
 
 use crate::amounts::vector;
 
-/// What a Need requests: its units (`3 x cpu 5`), or else its largest pod.
+/// Formats a Need's requests: its units (`3 x cpu 5`), or its largest pod if it has no units.
 #[must_use]
 pub fn shape(need: &CapacityNeed) -> String {
     if need.units.is_empty() {
@@ -29,7 +29,7 @@ pub fn is_replacement(view: &NeedView) -> bool {
     view.need.as_ref().is_some_and(|need| need.max_effective_cost.is_some())
 }
 
-/// One sentence for each shape that gets no machine, and one for pods that no machine can help.
+/// Returns one sentence for each unit with unserved pods, and one for pods that no machine can help.
 pub(crate) fn problems(view: &NeedView) -> Vec<String> {
     let unserved = view.unit_verdicts.iter().filter(|verdict| verdict.unserved > 0);
     let unserved = unserved.map(|verdict| {
@@ -47,7 +47,7 @@ pub(crate) fn problems(view: &NeedView) -> Vec<String> {
     unserved.chain(blocked).collect()
 }
 
-/// Why some pods of a unit get no machine; empty when all do.
+/// Explains why some pods of a unit get no machine. Returns an empty string if all are served.
 #[must_use]
 pub fn reason(verdict: &UnitVerdict) -> String {
     match verdict.reason() {
