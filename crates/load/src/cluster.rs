@@ -15,7 +15,7 @@ pub struct InstanceType {
     /// Its name.
     pub name: &'static str,
     resource: &'static str,
-    /// How much of `resource` a machine has. No two types have the same.
+    /// The amount of `resource` on one machine. It differs between all types, so it identifies the type.
     amount: u32,
 }
 
@@ -59,7 +59,7 @@ struct Node {
     drained: bool,
 }
 
-/// What an operator knows of its cluster.
+/// An operator's view of its cluster.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     id: String,

@@ -13,12 +13,12 @@ mod shard;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// What is measured.
+/// The executable under test and its timeouts.
 #[derive(Debug, Clone)]
 pub struct Setup {
     /// The `bigfleet` executable.
     pub exe: PathBuf,
-    /// The replicas' `--election-timeout`, which is their longest.
+    /// The replicas' `--election-timeout`: the upper bound of the randomized timeout.
     pub election_timeout: Duration,
     /// How long a start, a call or a recovery may take before it counts as stuck.
     pub limit: Duration,

@@ -1,4 +1,4 @@
-//! What a page of rows costs, and what viewers cost the shard.
+//! Measures the CPU cost of a dashboard page, and the load that viewers put on the shard.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::process::Server;
 
 /// The lists whose pages are measured.
 pub const LISTS: [&str; 3] = ["needs/query", "machines", "sessions"];
-/// What a viewer reads who has Home, Needs, Machines and Cost open at once.
+/// The API paths that a viewer requests with Home, Needs, Machines and Cost open at once.
 const VIEW: [&str; 8] = [
     "shards",
     "overview",
@@ -35,7 +35,7 @@ pub struct Watched {
 }
 
 impl Watched {
-    /// Starts them, with four fifths of the machines bound.
+    /// Starts a fleet with 80% of its machines bound, and a dashboard for it.
     ///
     /// # Errors
     /// When a process or session does not start within the limit.
@@ -53,8 +53,9 @@ impl Watched {
         Ok(body)
     }
 
-    /// The mean CPU time of shard and dashboard for a page of one of [`LISTS`]. Each of the `pages` has another size, from 100
-    /// rows up, so none comes from the cache.
+    /// Returns the mean CPU time of shard and dashboard for a page of one of [`LISTS`].
+    ///
+    /// Each of the `pages` has a different size, from 100 rows up, so none comes from the cache.
     ///
     /// # Errors
     /// When a page is refused or lacks rows.
@@ -71,7 +72,8 @@ impl Watched {
         Ok((cpu()? - before) / pages)
     }
 
-    /// The shard's CPU time while so many viewers refresh so many times. Their refreshes are spread evenly.
+    /// Returns the shard's CPU time while `viewers` viewers each refresh `refreshes` times, evenly spread in
+    /// time.
     ///
     /// # Errors
     /// When a request is refused.
@@ -89,8 +91,11 @@ impl Watched {
         Ok(self.fleet.shard.cpu()? - before)
     }
 
-    /// The 99th percentile of the shard's cycle time during `window`, as the upper bound of a histogram bucket. Meanwhile
-    /// each of the `clients` asks without a pause for pages of different sizes, which defeats the cache.
+    /// Returns the 99th percentile of the shard's cycle time during `window`, as the upper bound of a
+    /// histogram bucket.
+    ///
+    /// Meanwhile each of the `clients` continuously requests pages of different sizes, which defeats the
+    /// cache.
     ///
     /// # Errors
     /// When a request is refused, or no cycle ran.
@@ -114,12 +119,12 @@ impl Watched {
     /// The dashboard's peak resident memory, in bytes.
     ///
     /// # Errors
-    /// When it has ended.
+    /// When the dashboard has exited.
     pub fn peak_rss(&self) -> Result<f64> {
         self.dashboard.peak_rss()
     }
 
-    /// Kills the processes and waits for their end.
+    /// Kills the processes and waits for them to exit.
     pub async fn stop(self) {
         self.dashboard.stop().await;
         self.fleet.stop().await;

@@ -21,7 +21,7 @@ use crate::process::Server;
 
 /// Sessions that connect at once; more would overflow the listener's backlog.
 const CONNECT_BATCH: usize = 100;
-/// Over how many Needs a cluster's initial machines are divided.
+/// The number of Needs among which a cluster's initial machines are divided.
 const INITIAL_NEEDS: u32 = 5;
 
 /// The size of a fleet.
@@ -56,7 +56,7 @@ pub(crate) fn thousands(number: u32) -> String {
     }
 }
 
-/// What is measured, and how patiently.
+/// The executable under test, its options and the timeouts.
 #[derive(Debug, Clone)]
 pub struct Setup {
     /// The `bigfleet` executable.
@@ -87,7 +87,7 @@ pub struct Fleet {
     _folder: TempDir,
 }
 
-/// Issues certificates on demand; none in plaintext.
+/// Issues certificates on demand, or none if TLS is off.
 #[derive(Debug)]
 struct Certificates(Option<(Authority, PathBuf)>);
 
@@ -220,7 +220,7 @@ impl Fleet {
     /// `withdrawn` machines, and that no decision audit found a difference.
     ///
     /// # Errors
-    /// Names the first thing that is wrong.
+    /// Describes the first check that failed.
     pub async fn check(&self, withdrawn: u32) -> Result<()> {
         self.check_machines().await?;
         let reclaims = self.status()?.reclaims;
@@ -271,7 +271,7 @@ impl Fleet {
         Ok(bound)
     }
 
-    /// Ends the processes and waits for them.
+    /// Kills the processes and waits for them to exit.
     pub async fn stop(self) {
         self.shard.stop().await;
         self.provider.stop().await;

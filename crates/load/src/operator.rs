@@ -44,7 +44,7 @@ impl Default for Options {
     }
 }
 
-/// What an operator has seen so far.
+/// An operator's session state and counters.
 #[derive(Debug, Clone, Default)]
 pub struct Status {
     /// The cluster has exactly the machines that it asks for, and the shard has acknowledged its last change.
@@ -111,7 +111,7 @@ impl Operator {
         self.needs.send_replace(needs);
     }
 
-    /// What the operator has seen so far.
+    /// Returns the current session state and counters.
     #[must_use]
     pub fn status(&self) -> Status {
         lock(&self.status).clone()
@@ -199,7 +199,8 @@ impl Session {
             Payload::NodeStateUpdate(update) => {
                 if self.cluster.observe(update).map_err(|reason| anyhow!(reason))? && self.resynced {
                     lock(&self.status).binds += 1;
-                    // Without this, a short ramp would end before the shard has paid for the report of its nodes.
+                    // Without this, a short ramp would end before the shard has processed the node report,
+                    // and miss that cost.
                     if self.options.reports && self.cluster.is_satisfied() {
                         self.send_change();
                     }

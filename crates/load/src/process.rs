@@ -1,4 +1,4 @@
-//! Child processes, and what the kernel and their metrics say about them.
+//! Child processes and their CPU time, memory and metrics.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -18,8 +18,8 @@ use tokio::signal::unix::{SignalKind, signal};
 /// The unit of the times in `/proc/PID/stat`, which Linux fixes at 100 Hz.
 const TICK: Duration = Duration::from_millis(10);
 
-/// Raises this process's limit of open files as far as it may: a session is a socket. Children inherit the limit, which an
-/// older shard does not raise itself.
+/// Raises this process's open-file limit to the hard limit, because each session needs a socket. Children
+/// inherit the limit, which an older shard does not raise itself.
 ///
 /// # Errors
 /// When the kernel refuses.
@@ -29,7 +29,7 @@ pub fn raise_open_file_limit() -> Result<()> {
         .context("cannot raise the open-file limit")
 }
 
-/// The `bigfleet` that cargo has put beside this program.
+/// Returns the path of the `bigfleet` executable in this program's directory.
 ///
 /// # Errors
 /// When this program's path is unknown.
@@ -112,7 +112,7 @@ impl Server {
         Ok(self.child.wait().await?)
     }
 
-    /// Kills the process and waits for its end, so that its memory is free for the next one.
+    /// Kills the process and waits for it to exit, so that its memory is free for the next one.
     pub async fn stop(mut self) {
         // An error means that it has ended already.
         drop(self.child.kill().await);
@@ -190,7 +190,7 @@ impl Metrics {
     /// The sum of all series with this name.
     ///
     /// # Errors
-    /// When there is none: a renamed metric must not pass for zero.
+    /// When there is no such series, so that a renamed metric is not mistaken for zero.
     pub fn sum(&self, name: &str) -> Result<f64> {
         let series = self.0.lines().filter_map(|line| line.strip_prefix(name));
         let values = series.filter(|rest| rest.starts_with([' ', '{']));
@@ -198,8 +198,8 @@ impl Metrics {
         values.reduce(|sum, value| sum + value).with_context(|| format!("there is no metric {name}"))
     }
 
-    /// The upper bound of the bucket with the 99th percentile of what the histogram `name` has observed since `before`. The
-    /// histogram must have no labels.
+    /// Returns the upper bound of the bucket that holds the 99th percentile of the observations since
+    /// `before`. The histogram `name` must have no labels.
     pub(crate) fn p99_since(&self, before: &Self, name: &str) -> Result<f64> {
         let prefix = format!("{name}_bucket{{le=\"");
         let buckets = |metrics: &Self| -> Vec<(f64, f64)> {

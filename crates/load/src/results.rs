@@ -39,9 +39,9 @@ pub enum Outcome {
 /// One line of a results file.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Measurement {
-    /// What was measured.
+    /// The executable and operator variant.
     pub variant: Variant,
-    /// What it cost.
+    /// The workload and its result.
     #[serde(flatten)]
     pub outcome: Outcome,
 }

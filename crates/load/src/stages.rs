@@ -33,7 +33,7 @@ pub struct Ramp {
     pub binds: u32,
 }
 
-/// What a ramp cost.
+/// The measurements of a ramp.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct RampResult {
     /// Whether it ended within the time limit.
@@ -100,7 +100,7 @@ impl Ramp {
     }
 }
 
-/// What a fleet costs while nothing changes.
+/// The resource usage of a fleet whose demand does not change.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct SteadyResult {
     /// The length of the window, in seconds.
@@ -122,7 +122,7 @@ pub struct SteadyResult {
 }
 
 impl SteadyResult {
-    /// The cycles that the shard's own timer does not explain.
+    /// Returns the number of cycles beyond those that the shard's timer would start.
     #[must_use]
     pub fn extra_cycles(&self) -> f64 {
         (self.cycles - (self.seconds / CYCLE_INTERVAL.as_secs_f64()).ceil()).max(0.0)
@@ -190,8 +190,8 @@ pub struct SoakResult {
     pub last_rss: f64,
 }
 
-/// Runs a fleet that is 80 % bound for `length`. Once in every `period`, each cluster asks for one machine of another type
-/// in place of the one that it asked for before; the clusters take turns evenly.
+/// Runs a fleet that is 80 % bound for `length`. Once per `period`, each cluster replaces its previously
+/// requested machine with one of another type. The changes are spread evenly in time.
 ///
 /// # Errors
 /// When the fleet fails, or does not end with the right machines within the time limit.

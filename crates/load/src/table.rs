@@ -23,7 +23,7 @@ enum Target {
 #[derive(Debug, Clone, Copy)]
 struct Cell {
     value: f64,
-    /// False when the value comes from a ramp that the time limit ended.
+    /// False if the value comes from a ramp that timed out.
     complete: bool,
 }
 
@@ -116,7 +116,7 @@ impl Newest<'_> {
 pub struct Table(Vec<Row>);
 
 impl Table {
-    /// The table for these measurements. Of two measurements of one workload the later counts.
+    /// Builds the table. If a workload was measured more than once, the latest measurement counts.
     #[must_use]
     pub fn new(measurements: &[Measurement]) -> Self {
         let (newest, mut table) = (Newest(measurements), Self(Vec::new()));

@@ -1,4 +1,4 @@
-//! Kills the leader again and again while clients write.
+//! Repeatedly kills the leader while clients write.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const WRITERS: u32 = 4;
 /// The pause between a client's writes. It keeps a long run below the limit of 500,000 domains.
 const WRITE_PAUSE: Duration = Duration::from_millis(15);
 
-/// What happened.
+/// The results of a fail-over run.
 #[derive(Debug, Default)]
 pub struct Failover {
     /// For each kill, in ascending order: the time from SIGKILL until a survivor acknowledged a write.

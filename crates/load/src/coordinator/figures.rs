@@ -1,4 +1,4 @@
-//! The results beside their targets.
+//! Coordinator benchmark results and their targets.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::scale::Usage;
 /// One result.
 #[derive(Debug, Clone)]
 pub struct Figure {
-    /// What it is, with its unit.
+    /// The figure's name, including its unit.
     pub name: String,
     value: f64,
     decimals: usize,

@@ -20,7 +20,7 @@ use crate::process::Server;
 pub(super) const REPLICAS: usize = 3;
 /// The topology key of every domain.
 pub(super) const RACK: &str = "topology.kubernetes.io/rack";
-/// The pause between two looks at a condition.
+/// The polling interval.
 pub(super) const POLL: Duration = Duration::from_millis(10);
 
 pub(super) fn admin(channel: Channel) -> CoordinatorAdminClient<Channel> {
@@ -43,11 +43,12 @@ impl Port {
 }
 
 pub(super) struct Group {
-    /// By ordinal. Before `dir`, so that the processes end before their files go.
+    /// Indexed by replica ordinal. Declared before `dir`, so that the processes are killed before their files
+    /// are deleted.
     servers: Vec<Option<Server>>,
-    /// By ordinal: gRPC and Raft.
+    /// The gRPC and Raft ports, indexed by replica ordinal.
     ports: Vec<(Port, Port)>,
-    /// By ordinal.
+    /// Indexed by replica ordinal.
     pub(super) channels: Vec<Channel>,
     setup: Setup,
     flags: Vec<String>,
@@ -55,7 +56,7 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Returns once all three are ready. Each also gets `flags`.
+    /// Starts three replicas with the extra `flags` and waits until all are ready.
     pub(super) async fn start(setup: &Setup, flags: Vec<String>) -> Result<Self> {
         let ports = (0..REPLICAS).map(|_| Ok((Port::reserve()?, Port::reserve()?)));
         let ports: Vec<_> = ports.collect::<Result<_>>()?;
@@ -90,7 +91,7 @@ impl Group {
         timeout(self.setup.limit, started).await.with_context(|| format!("{id} did not become ready"))?
     }
 
-    /// A client of its own, as each shard has.
+    /// Creates a separate client, like the one each shard has.
     pub(super) fn client(&self) -> Result<Client> {
         Ok(Client::new(&self.addresses())?)
     }

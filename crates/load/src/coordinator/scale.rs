@@ -19,7 +19,7 @@ use crate::process::Server;
 /// The domains of each shard.
 pub const DOMAINS_PER_SHARD: u32 = 500;
 
-/// A fleet and its pace.
+/// The size of the simulated fleet and how often it reports.
 #[derive(Debug, Clone, Copy)]
 pub struct Workload {
     /// Shards, each with [`DOMAINS_PER_SHARD`] domains and 100 clusters.
@@ -30,7 +30,7 @@ pub struct Workload {
     pub intervals: u32,
 }
 
-/// What the three replicas used.
+/// The resource usage of the three replicas.
 #[derive(Debug, Clone, Copy)]
 pub struct Usage {
     /// CPU time of all three for registering the shards and assigning their domains.
@@ -53,7 +53,7 @@ struct Reporter {
 }
 
 impl Reporter {
-    /// Reports until the coordinator has nothing more to say.
+    /// Sends reports until the coordinator's answer needs no follow-up report.
     async fn report(&mut self) -> Result<()> {
         let deadline = Instant::now() + self.limit;
         loop {
@@ -98,7 +98,7 @@ fn cpu(group: &Group) -> Result<Duration> {
     group.servers().map(Server::cpu).sum()
 }
 
-/// The two calls that need the most memory. Checks that the state is complete.
+/// Makes the two calls that need the most memory, and checks that the state is complete.
 async fn back_up_and_list(group: &Group, limit: Duration, shards: u32) -> Result<()> {
     let client = group.client()?;
     let save = |channel| async {

@@ -13,7 +13,7 @@ const MACHINES: i32 = 500_000;
 const CLUSTERS: u32 = 100;
 const INSTANCE_TYPES: i32 = 40;
 const ZONES: [&str; 3] = ["us-east-1a", "us-east-1b", "us-east-1c"];
-/// Assignment sets, transfers and quotas.
+/// Capability bits: assignment sets, transfers and quotas.
 const CAPABILITIES: u32 = 0b111;
 
 pub(super) fn id(number: u32) -> String {
@@ -105,8 +105,8 @@ impl Shard {
         &self.report
     }
 
-    /// Takes an answer, and returns whether to report again at once. It declines to lend, as a donor that finds no
-    /// machine does.
+    /// Applies the coordinator's answer and returns whether to report again immediately. Rejects every
+    /// instruction to lend machines, like a donor that finds no match.
     pub(super) fn answer(&mut self, ack: ReportAck) -> bool {
         let report = &mut self.report;
         report.coordinator_term = ack.coordinator_term;
