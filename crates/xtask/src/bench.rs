@@ -168,7 +168,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
     workspace::run(&mut command)
 }
 
-/// Builds the program that is measured. It then stands beside the one that measures.
+/// Builds the executable under test, into the same directory as the benchmark.
 fn build_executable() -> Result<()> {
     workspace::run(&mut cargo([
         "build",
@@ -191,6 +191,6 @@ fn load(program: &str, flags: &[String]) -> Result<()> {
     }
     let mut command =
         cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-load", "--bin", program, "--"]);
-    // Paths in the flags are relative to where the user is.
+    // Paths in the flags are relative to the user's working directory.
     workspace::run(command.args(flags).current_dir(std::env::current_dir()?))
 }

@@ -1,5 +1,8 @@
-//! `cargo xtask certify`: the whole conformance suite on every provider of ours, each with all that it claims, in
-//! plaintext or under mutual TLS. The test command certifies them with less: see `docs/conformance.md`.
+//! `cargo xtask certify`: runs the full conformance suite on each bundled provider, in plaintext or with
+//! mutual TLS.
+//!
+//! Each provider is tested for all profiles that it claims. `cargo xtask test` checks less; see
+//! `docs/conformance.md`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,7 +22,8 @@ pub(crate) struct Options {
     providers: Vec<String>,
 }
 
-/// A provider, its command line (`{bigfleet}`, `{template}` and `{folder}` stand for what a run makes), and what it claims.
+/// Each provider's name, command line and claimed profiles. `{bigfleet}`, `{template}` and `{folder}` are
+/// replaced with paths at run time.
 const CLAIMS: [(&str, &str, &str); 6] = [
     ("fakecloud", "'{bigfleet}' provider fakecloud", "core,cloud,spot,durable,scale"),
     ("fault", "'{bigfleet}' provider fault", "fault"),
@@ -37,7 +41,7 @@ const CLAIMS: [(&str, &str, &str); 6] = [
     ("template", "'{template}'", "core,cloud,spot,durable,scale"),
 ];
 
-/// Certifies them one after the other; every one is tried, and any without a certificate fails the command.
+/// Certifies the providers in turn. Tries all of them, then fails if any was not certified.
 pub(crate) fn run(options: &Options) -> Result<()> {
     for name in &options.providers {
         if CLAIMS.iter().all(|(known, ..)| known != name) {
@@ -82,15 +86,15 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     if without.is_empty() { Ok(()) } else { bail!("without a certificate:\n{}", without.join("\n")) }
 }
 
-/// A new provider, built as it was written.
+/// Generates a provider with `bigfleet provider new`, builds it unmodified and returns the executable's path.
 fn build_template(bigfleet: &Path, target: &Path, folder: &Path) -> Result<PathBuf> {
     let made = folder.join("template");
     let mut new = Command::new(bigfleet);
     new.args(["provider", "new", "certified"]).arg(&made).arg("--kit").arg(workspace::root());
     workspace::run(&mut new)?;
-    // The versions that were tested, without asking a registry.
+    // Reuse the tested dependency versions, without contacting a registry.
     std::fs::copy(workspace::root().join("Cargo.lock"), made.join("Cargo.lock"))?;
-    // With the workspace's profile, so that what both need is built once.
+    // Use the workspace's profile, so that shared dependencies are built only once.
     let profile = ["profile.dev.debug='line-tables-only'", "profile.dev.package.'*'.debug=false"];
     let mut build = cargo(["build", "--offline", "--config", profile[0], "--config", profile[1]]);
     workspace::run(build.current_dir(&made).env("CARGO_TARGET_DIR", target))?;

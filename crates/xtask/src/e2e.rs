@@ -1,8 +1,8 @@
-//! `cargo xtask e2e`: BigFleet on a real Kubernetes, on loopback.
+//! `cargo xtask e2e`: tests BigFleet against a real Kubernetes control plane on loopback.
 //!
-//! Builds the Kubernetes programs once (`e2e/kubebox`), starts a control plane with fresh ports and certificates in a
-//! folder of its own, runs our programs beside it with exactly the rights that `deploy/rbac` gives, and takes them
-//! through [`suite`]. Every log stays in the folder; on failure their ends are printed.
+//! Builds the Kubernetes programs once (`e2e/kubebox`) and starts a control plane with new ports and
+//! certificates in its own folder. Then runs BigFleet with exactly the permissions in `deploy/rbac` through
+//! the steps of [`suite`]. All logs are written to that folder; after a failure their last lines are printed.
 
 pub(crate) mod boot;
 pub(crate) mod cases;
@@ -35,7 +35,7 @@ use world::World;
 
 /// Lines of each log that are printed after a failure.
 const TAIL: usize = 30;
-/// Characters of each of them.
+/// Printed log lines are truncated to this many characters.
 const WIDTH: usize = 600;
 
 /// What to run.
@@ -71,7 +71,7 @@ pub(crate) struct Options {
     list: bool,
 }
 
-/// Builds, starts, runs the steps, stops.
+/// Builds and starts everything, runs the steps, and shuts down.
 ///
 /// # Errors
 /// A part cannot be built or started, or a step fails.
@@ -139,7 +139,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Keeps the steps that were asked for. In CI that is all of them.
+/// Keeps only the selected steps. In CI, leaving out steps is an error.
 fn select(options: &Options, steps: &mut Vec<Step>, ci: bool) -> Result<()> {
     if ci && (options.until.is_some() || options.only.is_some() || options.build_only) {
         bail!(
@@ -177,7 +177,7 @@ fn take(step: &Step, world: &mut World) -> Result<()> {
     Ok(())
 }
 
-/// `bigfleet` and `scripted-shard`: those that were named, the rest built.
+/// Returns the paths of `bigfleet` and `scripted-shard`, building them unless the options name both.
 fn programs(options: &Options) -> Result<[PathBuf; 2]> {
     if options.bigfleet.is_none() || options.scripted_shard.is_none() {
         build()?;
@@ -192,8 +192,10 @@ fn programs(options: &Options) -> Result<[PathBuf; 2]> {
     ])
 }
 
-/// Builds both programs just as the test command does, so that nothing is compiled twice: it takes the whole workspace,
-/// and naming a test makes cargo take the features that only tests ask for as well.
+/// Builds both programs with the same features as `cargo xtask test`, so that nothing is compiled twice.
+///
+/// That command builds the whole workspace. Naming a test makes cargo enable the features of dev-dependencies
+/// too.
 pub(crate) fn build() -> Result<()> {
     let what = ["--bin", "bigfleet", "--bin", "scripted-shard", "--test", "scripted-shard-speaks"];
     let how = ["build", "--quiet", "--workspace", "--locked"];
@@ -214,30 +216,30 @@ pub(crate) fn built(name: &str) -> Result<PathBuf> {
     Ok(program)
 }
 
-/// Copies a program into the folder of the run, where a build beside the run does not reach it.
+/// Copies a program into the run's folder, so that a concurrent build cannot replace it.
 fn take_along(program: &Path, folder: &Path, name: &str) -> Result<PathBuf> {
     let own = folder.join(name);
     std::fs::copy(program, &own).with_context(|| format!("cannot copy {}", program.display()))?;
     Ok(own)
 }
 
-/// A new folder that only we can read: it holds keys.
+/// Creates a folder that only the current user can read, because it holds keys.
 fn working_folder() -> Result<PathBuf> {
     let folder = tempfile::Builder::new().prefix("bigfleet-e2e-").tempdir()?.keep();
     std::fs::set_permissions(&folder, std::fs::Permissions::from_mode(0o700))?;
     Ok(folder)
 }
 
-/// The ends of all logs.
+/// Prints the last lines of every log.
 fn print_logs(folder: &Path) -> Result<()> {
     let mut logs: Vec<PathBuf> = std::fs::read_dir(folder)?
         .map(|entry| entry.map(|entry| entry.path()))
         .collect::<std::io::Result<_>>()?;
-    // The API server's log of requests is long and told by the step that reads it.
+    // Skip the API server's audit log: it is long, and the step that reads it reports its findings.
     logs.retain(|path| {
         path.extension().is_some_and(|e| e == "log" || e == "jsonl") && !path.ends_with("api-audit.log")
     });
-    // Ours last: what is wrong is most often there.
+    // Print BigFleet's logs last, because they most often show the cause.
     let ours = |path: &PathBuf| {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         !(name.starts_with("kube-") || name.starts_with("etcd") || name.starts_with("kwok"))

@@ -1,5 +1,7 @@
-//! `cargo xtask fuzz`: lets libFuzzer drive a fuzz target. The compiler that builds everything else will do: the coverage
-//! that libFuzzer steers by is a pass of LLVM, and no sanitizer is asked for, as there is next to no unsafe code.
+//! `cargo xtask fuzz`: runs a fuzz target under libFuzzer.
+//!
+//! No nightly compiler is needed: coverage instrumentation is an LLVM pass, and no sanitizer is used because
+//! there is almost no unsafe code.
 
 use std::path::Path;
 
@@ -7,7 +9,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::workspace::{self, cargo};
 
-/// What libFuzzer needs to see of a run, and checks that release builds leave out.
+/// Compiler flags for libFuzzer's coverage instrumentation, and for the checks that release builds omit.
 const FLAGS: [&str; 8] = [
     "--cfg=fuzzing",
     "-Cdebug-assertions",
@@ -19,7 +21,7 @@ const FLAGS: [&str; 8] = [
     "-Cllvm-args=-sanitizer-coverage-trace-compares",
 ];
 
-/// Where committed inputs are.
+/// The directory of the committed corpus.
 const CORPUS: &str = "crates/decide/tests/corpus";
 
 /// What to run, and for how long.
@@ -32,8 +34,8 @@ pub(crate) struct Options {
     seconds: u32,
 }
 
-/// Builds the target and lets it run. Inputs that reach something new are kept below `target/fuzz`; an input that fails
-/// ends the run, and is named.
+/// Builds and runs the fuzz target. Inputs that add coverage are kept in `target/fuzz`. A failing input ends
+/// the run, and its path is printed.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = workspace::root();
     let (target, committed) = (&options.target, root.join(CORPUS).join(&options.target));
@@ -43,7 +45,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let (folder, host) = (root.join("target/fuzz"), host()?);
     let found = folder.join("corpus").join(target);
     std::fs::create_dir_all(&found).with_context(|| format!("cannot make {}", found.display()))?;
-    // With a target named, build scripts and macros stay as they are.
+    // With an explicit `--target`, the flags do not apply to build scripts and procedural macros.
     let mut build = cargo(["build", "--release", "--target", &host, "--bin", target]);
     build.arg("--manifest-path").arg(root.join("fuzz/Cargo.toml")).arg("--target-dir").arg(&folder);
     build.env_remove("RUSTFLAGS").env("CARGO_ENCODED_RUSTFLAGS", FLAGS.join("\u{1f}"));
@@ -54,12 +56,12 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     workspace::run(&mut fuzz)
 }
 
-/// How the files begin into which libFuzzer writes inputs that fail.
+/// The path prefix of the files in which libFuzzer saves failing inputs.
 fn prefix(folder: &Path, target: &str) -> String {
     folder.join(format!("{target}-")).display().to_string()
 }
 
-/// The platform that the compiler builds for unless told otherwise.
+/// Returns the compiler's host target triple.
 fn host() -> Result<String> {
     let mut rustc = std::process::Command::new(std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
     let told = rustc.arg("-vV").output().context("cannot start rustc")?;

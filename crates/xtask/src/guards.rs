@@ -1,6 +1,6 @@
-//! `cargo xtask guards`: properties of the repository that no compiler checks.
+//! `cargo xtask guards`: checks properties of the repository that the compiler does not.
 //!
-//! Each guard gives back what it found wrong, a line each. Each has a test that shows that it can fail.
+//! Each guard returns one line per violation, and has a test that shows that it can fail.
 
 mod cores;
 mod cycles;
@@ -12,7 +12,7 @@ mod purity;
 
 use anyhow::{Result, bail};
 
-/// What a guard looks for, and how.
+/// A guard's description and check function.
 type Guard = (&'static str, fn() -> Result<Vec<String>>);
 
 const GUARDS: &[Guard] = &[
@@ -25,7 +25,7 @@ const GUARDS: &[Guard] = &[
     ("links between documents lead somewhere", links::check),
 ];
 
-/// Runs every guard and prints what each found.
+/// Runs every guard and prints its violations.
 pub(crate) fn run() -> Result<()> {
     let mut failed = 0;
     for (name, check) in GUARDS {

@@ -1,11 +1,11 @@
-//! `cargo xtask kill9`: the kill -9 test of the executable at many points.
+//! `cargo xtask kill9`: runs the executable's SIGKILL recovery test with many kill points.
 
 use anyhow::Result;
 
 use crate::workspace::{self, cargo};
 
-/// Runs the test of the fleet, or that of a provider alone, at so many points; `seed` repeats the choices of an earlier
-/// run.
+/// Runs the fleet test, or the provider-only test, with `points` kill points. `seed` repeats the random
+/// choices of an earlier run.
 pub(crate) fn run(points: u32, seed: Option<u64>, provider: bool) -> Result<()> {
     let name = if provider { "provider_kill9::" } else { "the_fleet_survives_kills" };
     let mut test = cargo(["test", "--workspace", "--locked", "--test", "it", name, "--", "--nocapture"]);

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 
 use crate::workspace;
 
-/// How to get the tool.
+/// The command that installs cargo-deny.
 pub(crate) const INSTALL: &str = "cargo install --locked cargo-deny --version 0.20.2";
 
 /// Whether cargo-deny is on the path.
@@ -15,7 +15,7 @@ pub(crate) fn available() -> bool {
     find(std::env::var_os("PATH").unwrap_or_default()).is_some()
 }
 
-/// Checks licences, bans and sources. Advisories need a database from elsewhere and are not checked.
+/// Checks licences, bans and sources. Advisories need an external database and are not checked.
 pub(crate) fn run() -> Result<()> {
     let tool = require(std::env::var_os("PATH").unwrap_or_default())?;
     let mut command = Command::new(tool);

@@ -1,4 +1,4 @@
-//! `cargo xtask`: what this repository needs beyond cargo itself. One file a command.
+//! `cargo xtask`: the repository's development commands, one module per command.
 
 mod bench;
 mod book;

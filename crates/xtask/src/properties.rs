@@ -1,10 +1,10 @@
-//! `cargo xtask properties`: the property tests of the invariants, on many more cases than the test command takes.
+//! `cargo xtask properties`: runs the property tests with many more cases than `cargo xtask test` does.
 
 use anyhow::Result;
 
 use crate::workspace::{self, cargo};
 
-/// What the tests of invariants are called.
+/// Name filters that select the property tests.
 pub(crate) const TESTS: [&str; 6] = [
     "invariants::",
     "incremental::",
@@ -14,17 +14,19 @@ pub(crate) const TESTS: [&str; 6] = [
     "a_bucket_is_the_least_bound",
 ];
 
-/// The crates that have such tests, the quick ones first. To link the tests of all others takes longer than to run these.
+/// The crates with property tests, fastest first. Linking the other crates' tests would take longer than
+/// running these.
 const CRATES: [&str; 5] =
     ["bigfleet-types", "bigfleet-engine", "bigfleet-oracle", "bigfleet-operator", "bigfleet-shard"];
 
-/// Runs every property so many times; of the named crates only, if any are named.
+/// Runs every property with `cases` cases, in the crates named by `only`, or in all if it is empty.
 pub(crate) fn run(cases: u32, only: &[String]) -> Result<()> {
     let all: Vec<String> = CRATES.iter().map(ToString::to_string).collect();
     for name in if only.is_empty() { &all } else { only } {
         let mut test = cargo(["test", "--package", name, "--locked", "--release", "--test", "it", "--"]);
         test.args(TESTS).env("PROPTEST_CASES", cases.to_string());
-        // Some worlds are drawn until they have what their property is about. How often, goes with the cases.
+        // Some strategies reject inputs that lack what the property is about, so the limit must scale with
+        // `cases`.
         test.env("PROPTEST_MAX_LOCAL_REJECTS", cases.saturating_mul(16).max(65_536).to_string());
         workspace::run(&mut test)?;
     }
@@ -35,7 +37,7 @@ pub(crate) fn run(cases: u32, only: &[String]) -> Result<()> {
 mod tests {
     use super::*;
 
-    /// The list names every crate with a test of one of these names, and no other.
+    /// `CRATES` lists exactly the crates that have a property test matching `TESTS`.
     #[test]
     fn no_crate_is_forgotten() {
         let mut found: Vec<String> = Vec::new();

@@ -1,7 +1,7 @@
-//! `cargo xtask schema`: the wire against what was committed.
+//! `cargo xtask schema`: compares the wire schema with the committed one.
 //!
-//! The work is done by a program of the proto crate. xtask depends on nothing that it checks: it must build, and its
-//! guards must run, while another crate does not.
+//! A binary of the proto crate does the work. xtask does not depend on the crates that it checks, so that it
+//! builds and its guards run even when they do not compile.
 
 use anyhow::Result;
 

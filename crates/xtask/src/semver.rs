@@ -29,7 +29,7 @@ pub(crate) fn run() -> Result<()> {
     let folder =
         metadata.context("cargo metadata failed")?.target_directory.into_std_path_buf().join("semver");
     let release = check_out(&folder.join(RELEASE))?;
-    // Separate target folders, because cargo cannot tell two checkouts of one workspace apart.
+    // Separate target folders, because cargo cannot distinguish two checkouts of one workspace.
     let old = document(&release, &release.join("target"))?;
     let new = document(&workspace::root(), &folder.join("current"))?;
 

@@ -1,5 +1,7 @@
-//! `cargo xtask sim`: the generated worlds and the soak of the closed loop, on far more seeds and cycles than the test
-//! command takes. `cargo xtask sim pods`: the same for the closed loop with simulated Kubernetes clusters.
+//! `cargo xtask sim`: runs the closed-loop simulations with far more seeds and cycles than `cargo xtask test`
+//! does.
+//!
+//! Without a subcommand it runs the generated fleets and the soak. `pods` uses simulated Kubernetes clusters,
 //! `fleet` adds several shards and the coordinator, and `rebalance` runs the rebalancer alone on 200 shards.
 
 use std::process::Command;

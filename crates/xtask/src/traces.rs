@@ -1,10 +1,10 @@
-//! `cargo xtask traces`: writes the golden traces anew. What changed in them is for a person to judge.
+//! `cargo xtask traces`: regenerates the golden traces. Review the changes with `git diff`.
 
 use anyhow::Result;
 
 use crate::workspace::{self, cargo};
 
-/// The tests that compare traces with files, and rewrite the files when they are told to.
+/// The tests that compare traces with files. They rewrite the files when `BIGFLEET_UPDATE_TRACES` is set.
 const TESTS: [&str; 5] = [
     "scenario_traces::",
     "core_traces::",

@@ -1,4 +1,4 @@
-//! Where the repository is, and how its tools are called.
+//! Locates the repository and runs external tools in it.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ pub(crate) fn root() -> PathBuf {
     here.ancestors().nth(2).unwrap_or(here).to_path_buf()
 }
 
-/// The cargo that runs us, to be run in the root.
+/// Builds a command for the cargo that started xtask, with the repository root as its working directory.
 pub(crate) fn cargo<S: AsRef<OsStr>>(args: impl IntoIterator<Item = S>) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(args).current_dir(root());
@@ -60,7 +60,7 @@ pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
         bail!("the file name {name} is not UTF-8; rename the file");
     }
     let mut files: Vec<PathBuf> = names.split_terminator('\0').map(PathBuf::from).collect();
-    // What was deleted but not committed yet is still listed.
+    // Git still lists files whose deletion is not committed.
     files.retain(|file| root.join(file).is_file());
     files.sort();
     files.dedup();

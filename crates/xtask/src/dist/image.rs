@@ -50,7 +50,7 @@ pub(super) fn archive(executable: &[u8], architecture: &str, tag: &str) -> Resul
     tar_of(&files, 0o644)
 }
 
-/// The files belong to root and have no time, so that the archive is reproducible.
+/// Builds a tar archive. Files belong to root and have mtime 0, so that the archive is reproducible.
 fn tar_of(files: &[(String, Vec<u8>)], mode: u32) -> Result<Vec<u8>> {
     let mut archive = tar::Builder::new(Vec::new());
     for (path, bytes) in files {

@@ -17,22 +17,22 @@ use super::kubectl::Kubectl;
 use super::plane::{KWOK, OFF};
 use super::watch::condition;
 
-/// How long a host tries to do one thing.
+/// How long a host retries one operation.
 const TIMEOUT: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(300);
-/// How long a Node stays without a kubelet, unless the operator says before that it has registered.
+/// How long a new Node stays without a kubelet, unless the operator reports it as Registered earlier.
 const UNSEEN: Duration = Duration::from_secs(10);
-/// From a Ready Node to the end of the boot.
+/// The delay between the Node becoming Ready and the boot command exiting.
 const SETTLE: Duration = Duration::from_secs(2);
-/// What hosts tell about themselves, a JSON object a line.
+/// The file in which hosts log their events, one JSON object per line.
 pub(super) const JOURNAL: &str = "hosts.jsonl";
 /// The catalogue of machines.
 pub(super) const CATALOGUE: &str = "machines.json";
 
-/// Does what `BIGFLEET_OPERATION` says, with the files in `folder`.
+/// Runs the operation named by `BIGFLEET_OPERATION`, using the files in `folder`.
 ///
 /// # Errors
-/// The host does not become a Ready node, or its Node cannot be taken away.
+/// The host does not become a Ready node, or its Node cannot be deleted.
 pub(crate) fn run(folder: &Path) -> Result<()> {
     let variable = |name: &str| std::env::var(name).with_context(|| format!("{name} is not set"));
     let host = Host {
@@ -91,14 +91,14 @@ impl Host {
         });
         let node = node.to_string();
         insist(|| match kubectl.call(&["create", "--validate=false", "-f", "-"], &node) {
-            // An answer that was lost.
+            // An earlier attempt succeeded, but its response was lost.
             Err(error) if error.to_string().contains("AlreadyExists") => Ok(()),
             result => result.map(drop),
         })?;
         self.note("created")?;
         let created = Instant::now();
         let upcoming = format!("un-{}", self.machine);
-        // An operator that is away must not keep a host from joining.
+        // An operator that is down must not keep a host from joining.
         while created.elapsed() < UNSEEN {
             let said = kubectl.get(&["upcomingnodes", &upcoming]);
             if said.is_ok_and(|said| said["status"]["phase"] == "Registered") {
@@ -131,7 +131,7 @@ impl Host {
             }
             std::thread::sleep(PAUSE);
         }
-        // It may be gone: an interrupted Drain runs again.
+        // The Node may already be gone, because an interrupted Drain is run again.
         insist(|| kubectl.run(&["delete", "node", &name, "--ignore-not-found"]))?;
         self.note("left")
     }
@@ -152,7 +152,7 @@ impl Host {
     }
 }
 
-/// Tries until it works, as a kubelet does: an API server that restarts is no reason to give up.
+/// Retries until success or `TIMEOUT`. Like a kubelet, a host must survive an API server restart.
 fn insist<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let start = Instant::now();
     loop {
@@ -166,7 +166,7 @@ fn insist<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     }
 }
 
-/// Whether a pod holds up the end of its host.
+/// Whether a pod delays the shutdown of its host.
 pub(super) fn stays(pod: &Value) -> bool {
     let ended = ["Succeeded", "Failed"].iter().any(|phase| pod["status"]["phase"] == *phase);
     let owners = pod["metadata"]["ownerReferences"].as_array();
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ended_and_daemon_pods_hold_nothing_up() {
+    fn finished_and_daemon_set_pods_do_not_delay_shutdown() {
         let owned = |kind: &str| json!({"metadata": {"ownerReferences": [{"kind": kind}]}});
         assert!(stays(&json!({"status": {"phase": "Running"}})) && stays(&owned("ReplicaSet")));
         assert!(!stays(&json!({"status": {"phase": "Succeeded"}})) && !stays(&owned("DaemonSet")));

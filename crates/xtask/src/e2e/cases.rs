@@ -28,7 +28,7 @@ use file::Case;
 use scenarios::Scenario;
 use setup::Setup;
 
-/// What runs when nothing is named, and so in CI: one case of each kind whose outcome is the same on a slow machine.
+/// The default selection, which CI runs: one case of each kind whose outcome is the same on a slow machine.
 /// The longest come first.
 const SELECTION: [&str; 9] = [
     "two-clusters",
@@ -90,7 +90,7 @@ impl Job {
     }
 }
 
-/// Plays the chosen cases and scenarios.
+/// Runs the selected cases and scenarios.
 ///
 /// # Errors
 /// A name or a file is wrong, a part cannot be built, or a run fails.

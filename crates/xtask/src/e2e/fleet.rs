@@ -12,16 +12,16 @@ use super::program::{Launcher, Program, stop, wait_ready};
 
 /// The cluster's id.
 pub(super) const CLUSTER: &str = "e2e";
-/// Where the ServiceAccounts live.
+/// The namespace of the ServiceAccounts.
 pub(super) const NAMESPACE: &str = "bigfleet-system";
 /// The ServiceAccount of the operator.
 pub(super) const OPERATOR: &str = "bigfleet-operator";
 /// The ServiceAccount of the pod controller.
 pub(super) const CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
-/// The story tests plain roll-ups. The cases test the default mode.
+/// Operator flags for aggregate roll-ups, which this suite tests. `e2e-cases` tests the default mode.
 const AGGREGATE: [&str; 2] = ["--rollup-mode=aggregate", "--daemonset-overhead=auto"];
 
-/// What machines need to join: a Node of their own, and a look at their pods and at what is said of them.
+/// The permissions that hosts need: to manage their Node, and to read pods and UpcomingNodes.
 const JOIN: &str = "
 apiVersion: v1
 kind: ServiceAccount
@@ -42,14 +42,14 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: e2e-host
 subjects: [{kind: ServiceAccount, name: host, namespace: bigfleet-system}]
 ";
 
-/// Our programs. A program that does not run is `None`.
+/// BigFleet's programs. A program that is not running is `None`.
 #[derive(Debug)]
 pub(super) struct Fleet {
     folder: PathBuf,
     launcher: Launcher,
     provider_addr: String,
     shard_addr: String,
-    /// Metrics: provider, shard, pod controller.
+    /// The metrics addresses of the provider, the shard and the pod controller.
     metrics: [String; 3],
     operator_config: PathBuf,
     controller_config: PathBuf,
@@ -60,7 +60,7 @@ pub(super) struct Fleet {
     started: u32,
 }
 
-/// The machines: seven that idle, of which three are special, and a slot for one more with devices.
+/// The machine catalogue: ten Idle machines (seven general, two SSD, one GPU) and two slots for GPU machines.
 fn catalogue() -> Value {
     let class = |name: &str, count: u32, idle: bool, zones: Value, resources: Value, labels: Value| {
         json!({
@@ -81,7 +81,7 @@ fn catalogue() -> Value {
 }
 
 impl Fleet {
-    /// Writes what the programs need into `folder` and makes their identities. Starts nothing.
+    /// Writes the programs' files into `folder` and creates their credentials. Starts nothing.
     ///
     /// # Errors
     /// The API server refuses, or a file cannot be written.
@@ -108,7 +108,7 @@ impl Fleet {
         })
     }
 
-    /// Starts what does not run: provider, shard, pod controller and one operator.
+    /// Starts the provider, the shard, the pod controller and one operator, unless they are already running.
     pub(super) fn start(&mut self) -> Result<()> {
         if self.provider.is_none() {
             self.start_provider()?;
@@ -134,7 +134,8 @@ impl Fleet {
         let state = self.folder.join("provider-state");
         let catalogue = self.folder.join(CATALOGUE);
         let addr = self.provider_addr.clone();
-        // A host boots faster here than an operator writes; with nothing to wait for, no order could be told.
+        // Without this delay a host boots before the operator writes its status, and the order cannot be
+        // checked.
         let slow = ["--configure-latency", "500ms"];
         let args = ["provider", "fakecloud", "--addr", &addr, "--boot-command", &boot, slow[0], slow[1]];
         let paths = [("--state", state), ("--archetypes", catalogue)];
@@ -144,7 +145,8 @@ impl Fleet {
 
     fn start_shard(&mut self) -> Result<()> {
         let (listen, provider) = (self.shard_addr.clone(), self.provider_addr.clone());
-        // Every rail at its default but the wait before a reclaim, which would only cost time here.
+        // All safety limits keep their defaults, except the delay before a reclaim, which would only slow the
+        // test.
         let args = ["shard", "--listen", &listen, "--provider-addr", &provider, "--reclaim-after", "3s"];
         let paths = [
             ("--data-dir", self.folder.join("shard-data")),
@@ -163,8 +165,8 @@ impl Fleet {
         Ok(())
     }
 
-    /// Starts one more operator that dials `shard`. With `ready` it waits until the operator is; a second one is not,
-    /// or not before the first is gone, depending on what its readiness means.
+    /// Starts another operator that connects to `shard`, and waits until it is ready if `ready` is set. A
+    /// second replica may not become ready while the first is running.
     pub(super) fn start_operator(&mut self, shard: &str, ready: bool) -> Result<()> {
         let mut program = self.operator(shard, &AGGREGATE)?;
         if ready {
@@ -174,7 +176,8 @@ impl Fleet {
         Ok(())
     }
 
-    /// Starts an operator without election, which outlives any absence of the API server; it must be the only one.
+    /// Starts an operator without leader election, so that it survives any API server outage. No other
+    /// operator may be running.
     pub(super) fn start_lone_operator(&mut self) -> Result<()> {
         let shard = self.shard_addr();
         let mut program = self.operator(&shard, &[&AGGREGATE[..], &["--leader-elect=false"]].concat())?;
@@ -203,24 +206,24 @@ impl Fleet {
         self.launcher.spawn(&format!("operator-{}", self.started), &args, &paths, format!("127.0.0.1:{port}"))
     }
 
-    /// Stops the operators and the pod controller in order; each must end well.
+    /// Stops the operators and the pod controller gracefully. Each must exit with status 0.
     pub(super) fn stop_cluster_side(&mut self) -> Result<()> {
         std::mem::take(&mut self.operators).into_iter().chain(self.controller.take()).try_for_each(stop)
     }
 
-    /// Where operators dial.
+    /// The address that operators connect to.
     pub(super) fn shard_addr(&self) -> String {
         self.shard_addr.clone()
     }
 
-    /// Kills every program of ours at once, without a word.
+    /// Kills all of BigFleet's programs with SIGKILL.
     pub(super) fn kill(&mut self) -> Result<()> {
         let operators = std::mem::take(&mut self.operators);
         let rest = [self.controller.take(), self.shard.take(), self.provider.take()];
         operators.into_iter().chain(rest.into_iter().flatten()).try_for_each(|p| p.process.kill())
     }
 
-    /// Stops every program of ours in order; each must end well.
+    /// Stops all of BigFleet's programs gracefully. Each must exit with status 0.
     pub(super) fn stop(&mut self) -> Result<()> {
         let operators = std::mem::take(&mut self.operators);
         let rest = [self.controller.take(), self.shard.take(), self.provider.take()];
@@ -230,21 +233,21 @@ impl Fleet {
         Ok(())
     }
 
-    /// Fails when a program has ended that nobody stopped.
+    /// Fails if a program has exited unexpectedly.
     pub(super) fn check(&mut self) -> Result<()> {
         let rest = [&mut self.controller, &mut self.shard, &mut self.provider];
         let mut all = self.operators.iter_mut().chain(rest.into_iter().flatten());
         all.try_for_each(|program| program.process.check())
     }
 
-    /// Lets every program live on.
+    /// Detaches the programs so that they keep running, and returns their process ids.
     pub(super) fn let_go(&mut self) -> Vec<u32> {
         let operators = std::mem::take(&mut self.operators);
         let rest = [self.controller.take(), self.shard.take(), self.provider.take()];
         operators.into_iter().chain(rest.into_iter().flatten()).map(|p| p.process.let_go()).collect()
     }
 
-    /// What `bigfleet ctl` answers.
+    /// Runs `bigfleet ctl` and parses its JSON output.
     pub(super) fn ctl(&self, args: &[&str]) -> Result<Vec<Value>> {
         let args = [&["--output", "json"], args].concat();
         Ok(serde_json::from_str(&self.launcher.ctl(&self.shard_addr, &self.provider_addr, &args)?)?)

@@ -25,7 +25,7 @@ use charts::Helm;
 use pods::Pods;
 
 const NAMESPACE: &str = "bigfleet-system";
-/// How long one condition is waited for.
+/// The timeout for one condition.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// What to install.
@@ -84,7 +84,7 @@ fn unpack(archive: &Path, folder: &Path) -> Result<()> {
     )
 }
 
-/// What the steps work with.
+/// The state that the steps share.
 struct Installation {
     folder: PathBuf,
     reaper: Reaper,

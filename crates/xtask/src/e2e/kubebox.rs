@@ -11,9 +11,9 @@ use sha2::{Digest as _, Sha256};
 
 use crate::workspace;
 
-/// What decides the result, beside the Go toolchain and the flags.
+/// The source files that are hashed into the cache key, along with the Go version and the flags.
 const INPUTS: [&str; 4] = ["go.mod", "go.sum", "main.go", "podresources.go"];
-/// The names that the program answers to.
+/// The names under which the multi-call executable can be run.
 const NAMES: [&str; 8] = [
     "etcd",
     "kube-apiserver",
@@ -24,7 +24,7 @@ const NAMES: [&str; 8] = [
     "helm",
     "podresources",
 ];
-/// How kwok plays kubelets: files of its own module.
+/// The kwok stages that simulate kubelets. They are files in kwok's Go module.
 const STAGES: [&str; 5] = [
     "node/fast/node-initialize",
     "node/heartbeat-with-lease/node-heartbeat-with-lease",
@@ -40,7 +40,7 @@ pub(super) struct Kubebox {
 }
 
 impl Kubebox {
-    /// Finds the programs, or builds them: some ten minutes on two cores, the first time on a machine.
+    /// Finds the cached programs or builds them. The first build takes about ten minutes on two cores.
     ///
     /// # Errors
     /// Go is missing, or the build fails.
@@ -54,7 +54,7 @@ impl Kubebox {
         Ok(Self { folder })
     }
 
-    /// One of the programs.
+    /// Returns the path of the program `name`.
     pub(super) fn program(&self, name: &str) -> PathBuf {
         self.folder.join(name)
     }
@@ -86,7 +86,7 @@ fn go_version() -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// Kubernetes learns its own version from the linker.
+/// Returns the linker flags. Kubernetes gets its version string from them.
 fn link_flags(source: &Path) -> Result<String> {
     let text = std::fs::read_to_string(source.join("go.mod")).context("cannot read e2e/kubebox/go.mod")?;
     let version = text
@@ -117,7 +117,7 @@ fn key(source: &Path, go_version: &str, flags: &str) -> Result<String> {
 fn build(source: &Path, flags: &str, folder: &Path) -> Result<()> {
     println!("building Kubernetes, once on this machine: minutes to ten of them, 3.3 GiB of memory");
     let start = Instant::now();
-    // Beside the place it goes to, so that the last step is one rename: nobody ever finds half a folder.
+    // Build in a sibling folder and rename it at the end, so that other runs never see a partial build.
     let partial = folder.with_extension(format!("partial.{}", std::process::id()));
     std::fs::create_dir_all(&partial).with_context(|| format!("cannot make {}", partial.display()))?;
     let result = build_into(source, flags, &partial).and_then(|()| {
@@ -135,7 +135,8 @@ fn build(source: &Path, flags: &str, folder: &Path) -> Result<()> {
 }
 
 fn build_into(source: &Path, flags: &str, folder: &Path) -> Result<()> {
-    // GOGC: compiler and linker collect garbage less often. Without DWARF there is a sixth less to do.
+    // GOGC makes the compiler and linker collect garbage less often. Omitting DWARF saves a sixth of the
+    // work.
     let mut build = go(["build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags", flags, "-o"]);
     build.arg(folder.join("kubebox")).arg(".").current_dir(source).env("GOGC", "400");
     workspace::run(&mut build)?;
@@ -161,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_key_knows_every_input() {
+    fn the_cache_key_depends_on_every_input() {
         let source = workspace::root().join("e2e/kubebox");
         let copy = tempfile::tempdir().unwrap();
         for name in INPUTS {
@@ -179,7 +180,7 @@ mod tests {
             std::fs::write(&file, text).unwrap();
         }
         assert!(key(Path::new("/nowhere"), "go1", "-s").is_err());
-        // What is compiled is what is hashed.
+        // Every compiled file must be hashed.
         let mut compiled: Vec<String> = std::fs::read_dir(&source)
             .unwrap()
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn kubernetes_is_told_its_version() {
+    fn link_flags_set_the_kubernetes_version() {
         let flags = link_flags(&workspace::root().join("e2e/kubebox")).unwrap();
         assert!(flags.contains("gitVersion=v1.") && flags.contains("gitMajor=1 "), "{flags}");
     }

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
 
-/// How many of us create many objects.
+/// The number of kubectl processes that `Kubectl::create` runs in parallel.
 const LANES: usize = 4;
 
 /// kubectl for one identity.
@@ -18,7 +18,7 @@ pub(super) struct Kubectl {
 }
 
 impl Kubectl {
-    /// The program, called with a kubeconfig.
+    /// Creates a wrapper that runs `program` with `kubeconfig`.
     pub(super) fn new(program: PathBuf, kubeconfig: &Path) -> Self {
         Self { program, kubeconfig: kubeconfig.to_owned() }
     }
@@ -33,21 +33,21 @@ impl Kubectl {
         &self.kubeconfig
     }
 
-    /// A call that is yet to be made.
+    /// Builds a kubectl command without running it.
     pub(super) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.args(args).env("KUBECONFIG", &self.kubeconfig).env_remove("KUBERC");
         // A call is short and mostly start-up. On one thread and without garbage collection it takes a quarter less CPU.
         command.env("GOMAXPROCS", "1").env("GOGC", "off").env("GOMEMLIMIT", "512MiB");
-        // Discovery is cached beside the kubeconfig, not in anybody's home.
+        // Cache discovery data next to the kubeconfig instead of in the user's home directory.
         command.env("KUBECACHEDIR", self.kubeconfig.with_extension("cache"));
         command
     }
 
-    /// Calls it with `input`; gives what it printed.
+    /// Runs kubectl with `input` on stdin and returns its stdout.
     ///
     /// # Errors
-    /// It fails; the error holds what it said.
+    /// kubectl fails. The error contains its stderr.
     pub(super) fn call(&self, args: &[&str], input: &str) -> Result<String> {
         let shown = args.join(" ");
         let mut command = self.command(args);
@@ -55,11 +55,11 @@ impl Kubectl {
         let mut child =
             command.spawn().with_context(|| format!("cannot start {}", self.program.display()))?;
         let mut pipe = child.stdin.take().context("no standard input")?;
-        // Writes beside reading: a long input and a long answer must not wait for each other.
+        // Write and read concurrently, so that a long input and a long output cannot deadlock.
         let output = std::thread::scope(|scope| {
             let feed = scope.spawn(move || pipe.write_all(input.as_bytes()));
             let output = child.wait_with_output();
-            // One that fails early reads no input; its status tells.
+            // If kubectl fails early, the write fails too. The exit status reports the cause.
             let _ = feed.join();
             output
         })?;
@@ -69,7 +69,7 @@ impl Kubectl {
         String::from_utf8(output.stdout).context("kubectl printed what is not UTF-8")
     }
 
-    /// Calls it without input.
+    /// Runs kubectl without input.
     pub(super) fn run(&self, args: &[&str]) -> Result<String> {
         self.call(args, "")
     }
@@ -88,12 +88,13 @@ impl Kubectl {
         }
     }
 
-    /// Creates objects, or makes them so.
+    /// Creates or updates objects with server-side apply.
     pub(super) fn apply(&self, objects: &str) -> Result<String> {
         self.call(&["apply", "--server-side", "--force-conflicts", "--validate=strict", "-f", "-"], objects)
     }
 
-    /// Creates many objects. One kubectl holds itself back to fifty requests a second, so several share them.
+    /// Creates many objects. kubectl limits itself to 50 requests a second, so several processes share the
+    /// work.
     pub(super) fn create(&self, objects: &[Value]) -> Result<()> {
         let share = objects.len().div_ceil(LANES).max(1);
         std::thread::scope(|scope| {
@@ -107,7 +108,7 @@ impl Kubectl {
         })
     }
 
-    /// Expects a refusal that says `because`.
+    /// Runs a command that must fail with an error that contains `because`.
     pub(super) fn refused(&self, args: &[&str], input: &str, because: &str) -> Result<()> {
         match self.call(args, input) {
             Ok(_) => bail!("`kubectl {}` was not refused; expected {because:?}", args.join(" ")),
@@ -117,7 +118,7 @@ impl Kubectl {
     }
 }
 
-/// Objects as one.
+/// Wraps the objects in a Kubernetes `List`.
 pub(super) fn list(items: &[Value]) -> String {
     json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string()
 }

@@ -18,16 +18,16 @@ use super::kubectl::Kubectl;
 use super::process::{Process, Reaper};
 use super::{certs, http};
 
-/// The annotation of Nodes whose kubelet kwok plays. Others never become Ready.
+/// The annotation of Nodes whose kubelet kwok simulates. Other Nodes never become Ready.
 pub(super) const KWOK: (&str, &str) = ("kwok.x-k8s.io/node", "fake");
-/// The annotation of Nodes that kwok does not make Ready yet.
+/// The annotation that keeps kwok from making a Node Ready.
 pub(super) const OFF: &str = "bigfleet-e2e/kubelet-off";
-/// How the stage begins that makes Nodes Ready; another condition fits behind it.
+/// The start of the kwok stage that makes Nodes Ready. Another match expression can be appended to it.
 const INITIALIZE: &str = "  name: node-initialize\nspec:\n  resourceRef:\n    apiGroup: v1\n    kind: Node\n  selector:\n    matchExpressions:\n";
-/// How long the whole plane may take to come up. On an idle machine it takes six seconds.
+/// The timeout for each start-up condition. On an idle machine the whole control plane starts in six seconds.
 const UP_WITHIN: Duration = Duration::from_secs(180);
 
-/// What our programs ask of the API server is written down, to be compared with what they may.
+/// The audit policy. It logs the requests of BigFleet's programs, for comparison with their RBAC rules.
 const AUDIT: &str = "apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
@@ -37,7 +37,7 @@ rules:
   - level: None
 ";
 
-/// How a control plane treats time.
+/// The timer settings of a control plane.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Timing {
     /// Kubernetes' default timers. kwok removes a deleted pod at once.
@@ -55,7 +55,7 @@ pub(super) struct Plane {
     reaper: Reaper,
     ports: Ports,
     timing: Timing,
-    /// In the order of their start.
+    /// In start order.
     running: Vec<(&'static str, Process)>,
     admin: Kubectl,
 }
@@ -74,7 +74,7 @@ impl Plane {
     /// Starts everything in `folder` and waits until pods can be created.
     ///
     /// # Errors
-    /// A part does not start, or not in time.
+    /// A component fails to start or times out.
     pub(super) fn start(kubebox: &Kubebox, folder: &Path, reaper: &Reaper, timing: Timing) -> Result<Self> {
         certs::make(folder)?;
         let [api, etcd, peer, scheduler, controllers, kwok] = free_ports()?;
@@ -107,7 +107,7 @@ impl Plane {
         plane.start_controllers()?;
         plane.start_scheduler()?;
         plane.start_kwok()?;
-        // Pods are refused before it exists.
+        // The API server rejects pods until the default ServiceAccount exists.
         plane.until("the default ServiceAccount", |plane| plane.admin.run(&["get", "sa", "default"]))?;
         for port in [plane.ports.scheduler, plane.ports.controllers, plane.ports.kwok] {
             plane.until("every part to listen", |_| {
@@ -122,17 +122,17 @@ impl Plane {
         &self.admin
     }
 
-    /// Where the API server is reached.
+    /// The API server's URL.
     pub(super) fn server(&self) -> String {
         format!("https://127.0.0.1:{}", self.ports.api)
     }
 
-    /// The audit log of what our programs asked.
+    /// The path of the audit log of BigFleet's requests.
     pub(super) fn audit_log(&self) -> PathBuf {
         self.folder.join("api-audit.log")
     }
 
-    /// A kubeconfig for a token, as JSON, which is YAML.
+    /// Returns a kubeconfig for a token. It is JSON, which is also valid YAML.
     pub(super) fn kubeconfig_of(&self, user: &str, token: &str, namespace: &str) -> Result<String> {
         let ca = std::fs::read(self.folder.join("ca.crt"))?;
         let config = json!({
@@ -162,12 +162,12 @@ impl Plane {
         self.kubeconfig(name, token.trim(), namespace)
     }
 
-    /// Fails when a part has ended.
+    /// Fails if a component has exited.
     pub(super) fn check(&mut self) -> Result<()> {
         self.running.iter_mut().try_for_each(|(_, process)| process.check())
     }
 
-    /// Makes etcd forget every revision before the present one.
+    /// Compacts etcd, which discards every revision before the current one.
     pub(super) fn compact(&self) -> Result<()> {
         let address = format!("127.0.0.1:{}", self.ports.etcd);
         let answer = http::post(&address, "/v3/kv/range", r#"{"key":"AA==","limit":"1"}"#)?;
@@ -177,15 +177,15 @@ impl Plane {
         Ok(())
     }
 
-    /// Takes the API server away.
+    /// Kills the API server.
     pub(super) fn stop_api_server(&mut self) -> Result<()> {
         let at = self.running.iter().position(|(name, _)| *name == "kube-apiserver");
         let (_, process) = self.running.remove(at.context("the API server does not run")?);
-        // It would wait a minute for watches to end.
+        // After SIGTERM it would wait a minute for watches to end.
         process.kill()
     }
 
-    /// Starts it, and waits until it is ready.
+    /// Starts the API server and waits until it is ready.
     pub(super) fn start_api_server(&mut self) -> Result<()> {
         let mut api = Command::new(self.kubebox.program("kube-apiserver"));
         let ports = self.ports;
@@ -207,9 +207,9 @@ impl Plane {
             .args(["--proxy-client-cert-file", "front-proxy.crt"])
             .args(["--proxy-client-key-file", "front-proxy.key"])
             .args(["--audit-policy-file", "audit-policy.yaml", "--audit-log-path", "api-audit.log"])
-            // In one piece: steps count in it.
+            // Avoid log rotation, because steps count requests in this file.
             .args(["--audit-log-maxsize", "100000"])
-            // Only what we compact is compacted.
+            // Disable automatic compaction. The test compacts explicitly.
             .args(["--etcd-compaction-interval", "0"]);
         self.run("kube-apiserver", api)?;
         self.until("the API server", |plane| plane.admin.run(&["get", "--raw", "/readyz"]))
@@ -246,7 +246,7 @@ impl Plane {
     }
 
     fn start_scheduler(&mut self) -> Result<()> {
-        // With the default limits it would be the scheduler's client that is measured.
+        // With the default rate limits the scheduler's client would be the bottleneck.
         let mut config = json!({
             "apiVersion": "kubescheduler.config.k8s.io/v1",
             "kind": "KubeSchedulerConfiguration",
@@ -287,7 +287,7 @@ impl Plane {
     }
 
     fn run(&mut self, name: &'static str, mut command: Command) -> Result<()> {
-        // Fewer garbage collections while the parts start: memory is cheaper here than CPU.
+        // Collect garbage less often during start-up: CPU is scarcer here than memory.
         command.current_dir(&self.folder).env("GOGC", "200");
         let process = Process::start(name, command, &self.folder, &self.reaper)?;
         self.running.push((name, process));
@@ -302,7 +302,7 @@ impl Plane {
             if start.elapsed() > UP_WITHIN {
                 bail!("waited {} s for {what}: {error:#}", UP_WITHIN.as_secs());
             }
-            // Most looks start a kubectl, which takes CPU from the part that is starting.
+            // Most checks start a kubectl, which takes CPU from the component that is starting.
             std::thread::sleep(Duration::from_millis(400));
         }
     }
@@ -310,22 +310,22 @@ impl Plane {
     /// Stops everything, last started first.
     pub(super) fn stop(mut self) -> Result<()> {
         while let Some((name, process)) = self.running.pop() {
-            // Nothing of it is kept; waiting for its minute of grace would be for nothing.
+            // Kill the API server: its state is discarded, and a graceful stop takes a minute.
             if name == "kube-apiserver" { process.kill()? } else { process.stop().map(|_| ())? }
         }
         Ok(())
     }
 
-    /// Lets everything live on.
+    /// Detaches the components so that they keep running, and returns their process ids.
     pub(super) fn let_go(self) -> Vec<u32> {
         self.running.into_iter().map(|(_, process)| process.let_go()).collect()
     }
 }
 
-/// Ports on loopback that are free, below the range from which the system hands out ports: the API server comes back
-/// to its own after a restart.
+/// Returns free loopback ports below the ephemeral range, so that a restarted API server can bind its port
+/// again.
 pub(super) fn free_ports<const N: usize>() -> Result<[u16; N]> {
-    // A port is free until its program listens, so runs in other threads must not be given it again.
+    // A port looks free until its program listens, so remember it to keep other threads from choosing it.
     static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
     let (low, high) = (10_000u16, 32_000u16);

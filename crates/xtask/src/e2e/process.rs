@@ -14,7 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 /// How long a program may take to end after SIGTERM.
 const STOP_WITHIN: Duration = Duration::from_secs(15);
 
-/// Lives as long as we do, or a little longer: when our end of its pipe closes, it stops what we left behind.
+/// The reaper's script. It tracks process ids, and kills the remaining processes when its stdin closes.
 const SHELL: &str = r#"
 trap '' INT TERM HUP
 pids=
@@ -29,12 +29,12 @@ done
 kill -CONT $pids; kill $pids; sleep 3; kill -KILL $pids
 "#;
 
-/// Stops every process that was started with it when this process is gone, however it went.
+/// Stops all registered processes when this process exits, even if it is killed.
 #[derive(Debug, Clone)]
 pub(super) struct Reaper(Arc<Mutex<Option<ChildStdin>>>);
 
 impl Reaper {
-    /// Starts it.
+    /// Starts the reaper's shell.
     pub(super) fn start() -> Result<Self> {
         let mut shell = Command::new("sh");
         shell.args(["-c", SHELL]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -45,23 +45,23 @@ impl Reaper {
     fn tell(&self, line: std::fmt::Arguments<'_>) -> Result<()> {
         let mut pipe = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let pipe = pipe.as_mut().context("the processes were let go already")?;
-        // One write a line: two halves would be two commands.
+        // Write each line in one call, so that a command is never split.
         pipe.write_all(format!("{line}\n").as_bytes()).context("the reaper is gone")
     }
 
-    /// Lets every process live on without us.
+    /// Stops the reaper without killing anything, so that the processes outlive this one.
     pub(super) fn let_go(&self) -> Result<()> {
         self.tell(format_args!("keep"))
     }
 }
 
-/// A running program. Dropping it kills it, unless it was let go.
+/// A running program. Dropping it kills the process, unless `let_go` has detached it.
 #[derive(Debug)]
 pub(super) struct Process {
     name: String,
     child: Child,
     log: PathBuf,
-    /// Where this start's part of the log begins.
+    /// The log offset at which this process's output begins.
     begin: usize,
     reaper: Reaper,
     ended: Option<ExitStatus>,
@@ -69,7 +69,7 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Starts `command`; what it prints is appended to `<folder>/<name>.log`.
+    /// Starts `command` and appends its output to `<folder>/<name>.log`.
     ///
     /// # Errors
     /// It cannot be started.
@@ -78,25 +78,26 @@ impl Process {
         let file = File::options().create(true).append(true).open(&log)?;
         let begin = usize::try_from(file.metadata()?.len())?;
         command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
-        // Not in our process group: Ctrl-C is for us, and we end it in order.
+        // Use a separate process group, so that Ctrl-C reaches only xtask and the child is stopped in an
+        // orderly way.
         let child = command.process_group(0).spawn().with_context(|| format!("cannot start {name}"))?;
         reaper.tell(format_args!("add {}", child.id()))?;
         let reaper = reaper.clone();
         Ok(Self { name: name.to_owned(), child, log, begin, reaper, ended: None, let_go: false })
     }
 
-    /// Its id.
+    /// The process id.
     pub(super) fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// What it has printed since this start.
+    /// Returns the output of this process, without that of earlier ones with the same log.
     pub(super) fn printed(&self) -> Result<String> {
         let bytes = std::fs::read(&self.log)?;
         Ok(String::from_utf8_lossy(bytes.get(self.begin..).unwrap_or_default()).into_owned())
     }
 
-    /// Its exit status, once it has ended.
+    /// Returns the exit status if the process has exited.
     pub(super) fn ended(&mut self) -> Result<Option<ExitStatus>> {
         if self.ended.is_none()
             && let Some(status) = self.child.try_wait()?
@@ -107,7 +108,7 @@ impl Process {
         Ok(self.ended)
     }
 
-    /// Fails when it has ended.
+    /// Fails if the process has exited.
     pub(super) fn check(&mut self) -> Result<()> {
         if let Some(status) = self.ended()? {
             let (name, last) = (&self.name, self.printed()?);
@@ -116,12 +117,12 @@ impl Process {
         Ok(())
     }
 
-    /// Waits for its line `ready NAME ADDRESS` and gives the address.
+    /// Waits for the output line `ready NAME ADDRESS` and returns the address.
     pub(super) fn ready(&mut self, name: &str, within: Duration) -> Result<String> {
         self.line_after(&format!("ready {name} "), within)
     }
 
-    /// Waits for a line that starts with `begins` and gives the rest of it.
+    /// Waits for an output line that starts with `begins` and returns the rest of it.
     pub(super) fn line_after(&mut self, begins: &str, within: Duration) -> Result<String> {
         let start = Instant::now();
         loop {
@@ -143,7 +144,7 @@ impl Process {
         kill_process(id, signal).with_context(|| format!("cannot signal {}", self.name))
     }
 
-    /// SIGKILL, and waits for the end.
+    /// Sends SIGKILL and waits for the process to exit.
     pub(super) fn kill(mut self) -> Result<()> {
         if self.ended()?.is_none() {
             self.child.kill()?;
@@ -153,7 +154,7 @@ impl Process {
         Ok(())
     }
 
-    /// SIGTERM, and SIGKILL when that is not enough. Gives the exit status.
+    /// Sends SIGTERM and returns the exit status. After `STOP_WITHIN`, sends SIGKILL and fails.
     pub(super) fn stop(mut self) -> Result<ExitStatus> {
         let start = Instant::now();
         if self.ended()?.is_none() {
@@ -172,7 +173,7 @@ impl Process {
         }
     }
 
-    /// Lets it live on.
+    /// Detaches the process so that it keeps running, and returns its id.
     pub(super) fn let_go(mut self) -> u32 {
         self.let_go = true;
         self.child.id()
@@ -182,7 +183,7 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         if !self.let_go && self.ended.is_none() {
-            // One that has ended already is no failure; the reaper would get the rest.
+            // Errors are ignored: the process may have exited already, and otherwise the reaper stops it.
             let _ = self.child.kill();
             let _ = self.child.wait();
             let _ = self.reaper.tell(format_args!("drop {}", self.child.id()));
@@ -207,13 +208,13 @@ mod tests {
     }
 
     fn lives(id: u32) -> bool {
-        // A zombie has ended; its parent has only not asked yet.
+        // A zombie has exited, although its parent has not reaped it yet.
         let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).unwrap_or_default();
         stat.rsplit(')').next().is_some_and(|rest| !rest.trim().is_empty() && !rest.trim().starts_with('Z'))
     }
 
     #[test]
-    fn what_is_left_behind_is_stopped_and_what_was_let_go_is_not() {
+    fn the_reaper_stops_remaining_processes_unless_it_is_released() {
         let folder = tempfile::tempdir().unwrap();
         for keep in [false, true] {
             let reaper = Reaper::start().unwrap();
@@ -235,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_that_nobody_asked_for_is_told_with_the_last_words() {
+    fn an_unexpected_exit_is_reported_with_the_last_output() {
         let folder = tempfile::tempdir().unwrap();
         let reaper = Reaper::start().unwrap();
         let mut command = Command::new("sh");

@@ -12,7 +12,7 @@ use crate::workspace;
 
 const READY_WITHIN: Duration = Duration::from_secs(120);
 
-/// One of our programs, and where its metrics are.
+/// A running BigFleet program and its metrics address.
 #[derive(Debug)]
 pub(super) struct Program {
     pub(super) process: Process,
@@ -92,7 +92,7 @@ impl Launcher {
     }
 }
 
-/// Ends a program with SIGTERM; it must end with status 0.
+/// Stops a program with SIGTERM. It must exit with status 0.
 pub(super) fn stop(program: Program) -> Result<()> {
     let id = program.process.id();
     let status = program.process.stop()?;

@@ -22,16 +22,16 @@ pub(super) use pods::deployment;
 /// One step.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Step {
-    /// What it shows.
+    /// A description of what the step verifies.
     pub(super) name: &'static str,
-    /// When it gives up. Generous: it decides nothing on a slow machine.
+    /// The step's timeout. Generous, so that a slow machine does not fail the step.
     pub(super) within: Duration,
-    /// Whether it only runs when asked for.
+    /// Whether the step runs only with `--long`.
     pub(super) long: bool,
     pub(super) run: fn(&mut World) -> Result<()>,
 }
 
-/// All steps. A step may use what those before it left.
+/// Returns all steps. A step may depend on the state that earlier steps left.
 pub(super) fn steps() -> Vec<Step> {
     let minutes = |minutes: u64| Duration::from_secs(60 * minutes);
     let step = |name, within, run| Step { name, within, long: false, run };

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::kubectl::Kubectl;
 
-/// What is watched: a short name, and where.
+/// The watched kinds: a short name and the API path.
 const KINDS: [(&str, &str); 4] = [
     ("node", "/api/v1/nodes"),
     ("pod", "/api/v1/pods"),
@@ -21,15 +21,15 @@ const KINDS: [(&str, &str); 4] = [
 /// One change.
 #[derive(Debug, Clone)]
 pub(super) struct Change {
-    /// Of which kind, by its short name.
+    /// The kind's short name.
     pub(super) kind: &'static str,
     /// `ADDED`, `MODIFIED` or `DELETED`.
     pub(super) what: String,
-    /// The store's revision: one order for all kinds.
+    /// The etcd revision, which orders changes across all kinds.
     pub(super) revision: u64,
-    /// When we saw it.
+    /// When the change was received.
     pub(super) seen: SystemTime,
-    /// The object after it.
+    /// The object after the change.
     pub(super) object: Value,
 }
 
@@ -40,7 +40,7 @@ impl Change {
     }
 }
 
-/// Writes changes down until it is dropped.
+/// Records changes until it is dropped.
 #[derive(Debug, Clone)]
 pub(super) struct Recorder(Arc<Mutex<Vec<Change>>>);
 
@@ -55,7 +55,8 @@ impl Recorder {
             let weak = Arc::downgrade(&changes);
             std::thread::spawn(move || {
                 while let Some(changes) = weak.upgrade() {
-                    // A watch ends when the API server does; the next one goes on where it was, or starts over.
+                    // A watch ends when the API server stops. The next one resumes from `revision`, or starts
+                    // over.
                     if let Err(error) = follow(&kubectl, kind, path, &mut revision, &changes) {
                         eprintln!("e2e: the watch of {path} ended: {error:#}");
                     }
@@ -67,7 +68,7 @@ impl Recorder {
         Ok(Self(changes))
     }
 
-    /// How many changes there are so far: a place to look from.
+    /// Returns the number of changes so far, for use as a mark in `since`.
     pub(super) fn mark(&self) -> usize {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).len()
     }
@@ -95,7 +96,7 @@ fn follow(
         let mut event: Value = serde_json::from_str(&line)?;
         let what = event["type"].as_str().unwrap_or_default().to_owned();
         if what == "ERROR" {
-            // Too old: what happened in between is lost, what is there comes as additions.
+            // The revision is too old. Changes in between are lost; existing objects arrive as ADDED.
             "0".clone_into(revision);
             return Ok(());
         }
@@ -106,7 +107,7 @@ fn follow(
         changes.lock().unwrap_or_else(PoisonError::into_inner).push(change);
         Ok(())
     });
-    // It may have ended by itself.
+    // The process may have exited already.
     let _ = child.kill();
     child.wait()?;
     result

@@ -13,47 +13,47 @@ use super::plane::Plane;
 use super::process::Reaper;
 use super::watch::Recorder;
 
-/// What is up, and where.
+/// The running components and their paths.
 #[derive(Debug)]
 pub(super) struct World {
-    /// Everything of this run.
+    /// The folder with all files of this run.
     pub(super) folder: PathBuf,
-    /// `bigfleet`.
+    /// The path of `bigfleet`.
     pub(super) executable: PathBuf,
-    /// A shard that says what a step wants it to say.
+    /// The path of `scripted-shard`, which sends the messages that a step scripts.
     pub(super) scripted_shard: PathBuf,
     pub(super) kubebox: Kubebox,
     pub(super) reaper: Reaper,
     pub(super) plane: Plane,
     pub(super) kubectl: Kubectl,
-    /// From the step on that prepares it.
+    /// `None` until the first RBAC step has prepared it.
     pub(super) fleet: Option<Fleet>,
-    /// From the step on that makes the custom resources.
+    /// `None` until the first step has installed the CRDs.
     pub(super) recorder: Option<Recorder>,
-    /// How long our programs stay away in the step on static stability.
+    /// How long BigFleet stays down in the static stability step.
     pub(super) silence: Duration,
-    /// When the present step gives up.
+    /// The deadline of the current step.
     pub(super) deadline: Instant,
 }
 
 impl World {
-    /// Our programs.
+    /// Returns BigFleet's programs. Fails if they have not been prepared.
     pub(super) fn fleet(&mut self) -> Result<&mut Fleet> {
         self.fleet.as_mut().ok_or_else(|| anyhow::anyhow!("this step needs the steps before it"))
     }
 
-    /// What was recorded.
+    /// Returns the change recorder. Fails if it has not been started.
     pub(super) fn recorder(&self) -> Result<&Recorder> {
         self.recorder.as_ref().ok_or_else(|| anyhow::anyhow!("this step needs the steps before it"))
     }
 
-    /// Fails when a program has ended that nobody stopped.
+    /// Fails if a program has exited unexpectedly.
     pub(super) fn check(&mut self) -> Result<()> {
         self.plane.check()?;
         self.fleet.as_mut().map_or(Ok(()), Fleet::check)
     }
 
-    /// Looks until there is nothing left to wait for. `look` gives `Err` with what is missing; only the last is told.
+    /// Retries `look` until it succeeds. At the step's deadline, fails with the last error of `look`.
     pub(super) fn until<T>(&mut self, what: &str, mut look: impl FnMut(&mut Self) -> Result<T>) -> Result<T> {
         let start = Instant::now();
         loop {
@@ -69,7 +69,7 @@ impl World {
         }
     }
 
-    /// Lets `time` pass while everything that should run runs.
+    /// Sleeps for `time`, and fails if a program exits meanwhile.
     pub(super) fn pass(&mut self, time: Duration) -> Result<()> {
         let end = Instant::now() + time;
         while Instant::now() < end {
@@ -84,7 +84,7 @@ impl World {
         self.kubectl.list(&["pods", "-n", namespace])
     }
 
-    /// Waits until a namespace has exactly so many pods and all run.
+    /// Waits until a namespace has exactly `count` pods and all are Running.
     pub(super) fn until_running(&mut self, namespace: &str, count: usize) -> Result<Vec<Value>> {
         self.until(&format!("{count} pods of {namespace} to run"), |world| {
             let pods = world.pods(namespace)?;
@@ -103,7 +103,7 @@ pub(super) fn name(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
-/// Fails with `what` unless it holds.
+/// Fails with the message from `what` unless `holds` is true.
 pub(super) fn ensure(holds: bool, what: impl FnOnce() -> String) -> Result<()> {
     if holds { Ok(()) } else { bail!("{}", what()) }
 }

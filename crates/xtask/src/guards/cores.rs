@@ -1,7 +1,7 @@
-//! The pure cores inside crates that otherwise talk: their text must not name what they must not reach.
+//! Checks that the pure cores of crates that do I/O mention no clock, I/O or randomness API.
 //!
-//! Clippy's lists hold for whole crates; a core is a part of one. Comments and the tests at the end of a file do not
-//! count.
+//! Clippy's disallow lists apply to whole crates, and a core is only part of one, so this guard scans the
+//! source text. It ignores comments and the tests at the end of a file.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 
 use crate::workspace;
 
-/// Where the cores live: a module's file and everything in its folder.
+/// The core modules. Each includes its file and everything in its folder.
 const CORES: &[&str] = &[
     "crates/shard/src/control",
     "crates/shard/src/step",
@@ -20,7 +20,7 @@ const CORES: &[&str] = &[
     "crates/coordinator/src/leader",
 ];
 
-/// What decides nothing by itself but makes a decision depend on more than its inputs.
+/// Names that would make a decision depend on more than its inputs.
 const FORBIDDEN: &[&str] = &[
     "Instant::now",
     "SystemTime::now",
@@ -67,7 +67,7 @@ fn belongs(file: &Path, core: &str) -> bool {
     rust && (file.starts_with(core) || file.with_extension("") == Path::new(core))
 }
 
-/// Line and name of each forbidden thing.
+/// Returns the line number and name of each forbidden use.
 fn impure(text: &str) -> impl Iterator<Item = (usize, &'static str)> {
     let code = text.lines().take_while(|line| line.trim() != "#[cfg(test)]");
     (1..).zip(code).flat_map(|(number, line)| {

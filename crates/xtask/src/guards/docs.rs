@@ -12,7 +12,7 @@ use crate::workspace;
 
 const MANIFEST: &str = "docs/commands.txt";
 
-/// What exercises a command.
+/// How a command is tested.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum How {
     /// `.ci/run` runs it.
@@ -64,7 +64,7 @@ fn commands(text: &str) -> Vec<(usize, String)> {
                 command.push_str(rest);
             }
             (Some(command), ..) => found.push((number, command.trim().to_owned())),
-            // Output.
+            // A line of the command's output.
             (None, ..) => continue,
         }
         continues = !ended;
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cover_that_is_not_there_is_found() {
+    fn a_missing_test_or_ci_step_is_found() {
         let document = "```console\n$ x\n```";
         assert_eq!(found(document, "test a.rs::covered | x"), Vec::<String>::new());
         assert!(found(document, "test a.rs::renamed | x")[0].contains("not there"));

@@ -1,4 +1,4 @@
-//! Every file of the repository: length, name, and no trace of the machine it was written on.
+//! Checks every file of the repository for its length, its name and machine-specific paths.
 
 use std::path::{Path, PathBuf};
 
@@ -6,11 +6,11 @@ use anyhow::{Context, Result};
 
 use crate::workspace;
 
-/// Lines of one Rust file.
+/// The maximum number of lines in a Rust file.
 const LINES: usize = 500;
-/// Where what is there stays small enough to be read in one go, and of how many lines all of it is at most.
+/// A directory that must stay small enough to read in one sitting, and its maximum total number of lines.
 const SMALL: (&str, usize) = ("crates/oracle/src", 1500);
-/// Names that say nothing about what is inside.
+/// File names that do not describe their content.
 const VAGUE: &[&str] = &["mod.rs", "utils.rs", "util.rs", "helpers.rs", "misc.rs"];
 
 pub(super) fn check() -> Result<Vec<String>> {
@@ -23,7 +23,7 @@ fn check_files(root: &Path, files: &[PathBuf]) -> Result<Vec<String>> {
     for file in files {
         let bytes =
             std::fs::read(root.join(file)).with_context(|| format!("cannot read {}", file.display()))?;
-        // What is not text has neither lines nor paths to read.
+        // Skip binary files.
         let Ok(text) = String::from_utf8(bytes) else { continue };
         found.extend(check_text(file, &text));
         small += if file.starts_with(SMALL.0) { text.lines().count() } else { 0 };
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_to_stay_small_is_counted_together() {
+    fn the_directory_line_limit_applies_to_the_sum_of_its_files() {
         let dir = tempfile::tempdir().unwrap();
         let files = ["a.rs", "b.rs", "c.rs", "d.rs"].map(|name| Path::new(SMALL.0).join(name));
         std::fs::create_dir_all(dir.path().join(SMALL.0)).unwrap();

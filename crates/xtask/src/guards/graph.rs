@@ -1,4 +1,4 @@
-//! Arrows between crates: who may depend on whom, and what must never be reached.
+//! Checks the dependency graph: the layering of workspace crates, and forbidden transitive dependencies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use cargo_metadata::{DependencyKind, MetadataCommand};
 
 use crate::workspace;
 
-/// Our crates by level. A crate may depend on lower levels; its tests may also use its own level.
+/// The workspace crates by level. A crate may depend on lower levels; its tests may also use its own level.
 const LEVELS: &[&[&str]] = &[
     &["bigfleet-types"],
     &["bigfleet-proto", "bigfleet-input", "bigfleet-engine"],
@@ -22,13 +22,15 @@ const LEVELS: &[&[&str]] = &[
     &["xtask", "bigfleet-scripted-shard"],
 ];
 
-/// Tests that look up on purpose: the engine is compared with the oracle, which speaks its words of input and output.
+/// Allowed dev-dependencies on a higher level. The engine's tests compare it with the oracle, which uses the
+/// engine's input and output types.
 const REFEREES: &[(&str, &str)] = &[("bigfleet-engine", "bigfleet-oracle")];
 
 /// Crates that decide without I/O.
 const PURE: &[&str] = &["bigfleet-types", "bigfleet-engine"];
 
-/// What a pure crate must not reach, however indirectly: runtimes, sockets, files, clocks and chance.
+/// Crates that a pure crate must not depend on, even transitively: runtimes, sockets, files, clocks and
+/// randomness.
 const IO: &[&str] = &[
     "async-std",
     "axum",
@@ -58,17 +60,17 @@ const IO: &[&str] = &[
     "tracing-subscriber",
 ];
 
-/// What the shard must not reach, not even in tests: it has to work while there is no coordinator.
+/// Crates that the shard must not depend on, even in tests, because it has to work without a coordinator.
 const COORDINATION: &[&str] =
     &["bigfleet-coordinator", "bigfleet-coordinator-client", "bigfleet-consensus", "openraft", "redb"];
 
-/// Who depends on whom. A name with several versions is one node: an arrow of any version counts.
+/// The crate dependency graph. All versions of a crate share one node, with the dependencies of all of them.
 #[derive(Debug, Clone, Default)]
 struct Graph {
     members: BTreeSet<String>,
-    /// By crate: what it links.
+    /// The normal dependencies of each crate.
     normal: BTreeMap<String, BTreeSet<String>>,
-    /// By member: what its tests and its build script use beside that.
+    /// The dev-dependencies and build dependencies of each crate.
     dev: BTreeMap<String, BTreeSet<String>>,
 }
 
@@ -102,8 +104,8 @@ impl Graph {
         Ok(graph)
     }
 
-    /// The way from `from` to the nearest of `targets`, over what is linked; with `dev`, also over what the tests
-    /// of `from` itself use.
+    /// Returns the shortest dependency path from `from` to any of `targets`. Follows normal dependencies and,
+    /// if `dev` is set, the dev-dependencies of `from` itself.
     fn path_to(&self, from: &str, targets: &[&str], dev: bool) -> Option<Vec<String>> {
         let mut came: BTreeMap<String, String> = BTreeMap::new();
         let mut queue = std::collections::VecDeque::from([from.to_owned()]);
@@ -179,7 +181,7 @@ fn violations(graph: &Graph) -> Vec<String> {
 mod tests {
     use super::*;
 
-    /// The real graph with arrows added, and what is found wrong with it.
+    /// Returns the violations of the real graph with extra edges added.
     fn with(normal: &[(&str, &str)], dev: &[(&str, &str)]) -> Vec<String> {
         let mut graph = Graph::load().unwrap();
         for (side, arrows) in [(&mut graph.normal, normal), (&mut graph.dev, dev)] {
@@ -202,12 +204,12 @@ mod tests {
         let graph = Graph::load().unwrap();
         assert!(graph.normal["bigfleet-engine"].contains("bigfleet-types"));
         assert!(graph.dev["bigfleet-shard"].contains("bigfleet-provider-kit"));
-        // The search finds what is there.
+        // The search finds a path that exists.
         assert_eq!(graph.path_to("bigfleet-net", IO, false).unwrap()[0], "bigfleet-net");
     }
 
     #[test]
-    fn an_arrow_upwards_or_sideways_is_found() {
+    fn a_dependency_on_the_same_or_a_higher_level_is_found() {
         let found = with(&[("bigfleet-types", "bigfleet-proto"), ("bigfleet-engine", "bigfleet-proto")], &[]);
         one(&found, &["bigfleet-types depends on bigfleet-proto"]);
         one(&found, &["bigfleet-engine depends on bigfleet-proto"]);

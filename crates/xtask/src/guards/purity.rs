@@ -1,4 +1,4 @@
-//! The clippy lists of the pure crates, tried on a crate that breaks every rule.
+//! Tests the pure crates' clippy disallow lists against a fixture crate that breaks every rule.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::workspace;
 
-/// Lists that must hold the same text.
+/// The clippy configurations, which must be identical.
 const LISTS: [&str; 2] = ["crates/types/clippy.toml", "crates/engine/clippy.toml"];
 const IMPURE: &str = "crates/xtask/fixtures/impure";
 const MARK: &str = "// refused";
@@ -23,7 +23,7 @@ pub(super) fn check() -> Result<Vec<String>> {
     Ok(found)
 }
 
-/// The lists differ, or lack a key of the file at the root, which they replace.
+/// Reports if the lists differ, or lack a setting of the root `clippy.toml`, which they replace.
 fn unlike(list: &str, other: &str, base: &str) -> Vec<String> {
     let mut found = Vec::new();
     if list != other {
@@ -34,7 +34,7 @@ fn unlike(list: &str, other: &str, base: &str) -> Vec<String> {
     found
 }
 
-/// Runs clippy with `list` on a crate of `source`: the lines it refuses must be the marked ones.
+/// Runs clippy with `list` on a crate made from `source`. It must reject exactly the marked lines.
 fn try_list(list: &str, source: &str) -> Result<Vec<String>> {
     let dir = tempfile::tempdir().context("cannot make a folder for the impure crate")?;
     let crate_dir = dir.path().join("impure");
@@ -54,7 +54,7 @@ fn try_list(list: &str, source: &str) -> Result<Vec<String>> {
     Ok(missed.chain(extra).collect())
 }
 
-/// The lines of `src/lib.rs` that clippy refuses.
+/// Returns the numbers of the lines of `src/lib.rs` that clippy rejects.
 fn clippy(crate_dir: &Path, target: &Path) -> Result<BTreeSet<usize>> {
     let mut command = Command::new(workspace::cargo([""; 0]).get_program());
     command

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_change_that_makes_no_difference_has_a_reason() {
+    fn every_equivalent_mutant_has_a_reason() {
         let known = Known::read().unwrap();
         for name in &known.0 {
             let (file, _) = name.split_once(": ").unwrap();

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 
 use super::list::{Mutant, Position};
 
-/// The function that tells the mutated crate which mutant is selected.
+/// Source code that is added to the mutated crate to read the number of the selected mutant.
 pub(super) const SWITCH: &str = r#"
 mod mutant {
     /// The number of the selected mutant; 0 for none.
@@ -32,7 +32,7 @@ pub(super) fn weave(text: &str, changes: &[(usize, &Mutant)]) -> Result<String> 
     for ((start, end), changes) in functions {
         let body = start + body(&text[start..end]).context("a function has no body")?;
         let signature = &text[start..body];
-        // The bodies of such a function have different types.
+        // Each body of such a function has its own type, so convert them to a common one.
         let is_opaque = signature.contains("-> impl Iterator");
         let choice = |body: &str| match is_opaque {
             true => format!("{{ {body}.collect::<Vec<_>>().into_iter() }}"),
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_outside_of_functions_takes_the_place_of_what_was_there() {
+    fn a_mutant_outside_a_function_replaces_the_original_text() {
         let text = "const A: u32 = 1 << 4;\nconst B: u32 = 1 << 5;\n";
         let change = Mutant { span: (2, 18)..(2, 20), replacement: ">>".to_owned(), ..Mutant::default() };
         assert_eq!(alter(text, &change).unwrap(), "const A: u32 = 1 << 4;\nconst B: u32 = 1 >> 5;\n");

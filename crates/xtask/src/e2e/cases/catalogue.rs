@@ -1,4 +1,4 @@
-//! Machine classes: what the provider declares, and what only the kubelets know.
+//! Machine classes: the properties that the provider declares, and those that only the kubelets know.
 
 use anyhow::{Context, Result};
 use bigfleet_types::Quantity;
@@ -11,7 +11,7 @@ pub(super) struct Class {
     pub(super) declared: Value,
     /// The taints that its kubelets register with.
     pub(super) taints: Vec<Value>,
-    /// The declared resources, less what its kubelets reserve.
+    /// The declared resources minus the kubelet's reservations.
     pub(super) allocatable: Value,
 }
 

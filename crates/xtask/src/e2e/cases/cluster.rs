@@ -1,4 +1,5 @@
-//! One control plane with BigFleet's definitions and rights installed, and the last view of its pods and nodes.
+//! One control plane with BigFleet's CRDs and RBAC rules installed, and the latest snapshot of its pods and
+//! nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -32,7 +33,7 @@ impl Api {
         list["items"].as_array_mut().map(std::mem::take).with_context(|| format!("{path} is not a list"))
     }
 
-    /// Returns whether the object exists.
+    /// Sends a request and returns whether the object exists.
     pub(super) fn send(&self, method: &str, path: &str, body: &Value) -> Result<bool> {
         Ok(http::send(&self.address, method, path, &body.to_string())?.is_some())
     }
@@ -59,7 +60,8 @@ impl Cluster {
         launcher: &Launcher,
         operator_rights: &str,
     ) -> Result<Self> {
-        // A start keeps more than one core busy. One at a time, the runs that are under way keep their share.
+        // Starting a control plane uses more than one core. Start one at a time, so that running cases are
+        // not starved.
         static STARTING: Mutex<()> = Mutex::new(());
         let _turn = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
         let folder = setup.folder.join(id);
@@ -149,7 +151,7 @@ impl Cluster {
             .count())
     }
 
-    /// The verb and resource of each request of BigFleet's that its rights did not allow.
+    /// The verb and resource of each request from BigFleet that RBAC denied.
     pub(super) fn forbidden(&self) -> Result<BTreeSet<(String, String)>> {
         let requests = audited(&self.plane.audit_log(), r#""authorization.k8s.io/decision":"forbid""#)?;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();

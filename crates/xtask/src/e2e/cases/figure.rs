@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use anyhow::{Context, Error, Result};
 
-/// The state of one cluster, and what has happened to it.
+/// The current state and cumulative counters of one cluster.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Figure {
     /// Pods that run on a Ready node and are not terminating.
@@ -56,7 +56,7 @@ impl fmt::Display for Figure {
 #[derive(Debug, Clone)]
 pub(super) struct Expectation {
     text: String,
-    /// Into [`Figure::values`].
+    /// Index into [`Figure::values`].
     index: usize,
     min: usize,
     max: usize,
@@ -67,7 +67,7 @@ impl Expectation {
         (self.min..=self.max).contains(&figure.values()[self.index].1)
     }
 
-    /// Whether no further waiting can make it hold.
+    /// Whether a counter has passed its upper bound, so that the expectation can never hold.
     pub(super) fn is_exceeded(&self, figure: &Figure) -> bool {
         let (name, value) = figure.values()[self.index];
         COUNTERS.contains(&name) && value > self.max

@@ -88,7 +88,7 @@ impl Case {
                     self.expect.push(test.parse()?);
                 }
             }
-            // Prose.
+            // Other keys are ordinary comment text.
             _ => {}
         }
         Ok(())

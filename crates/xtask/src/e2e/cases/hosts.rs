@@ -1,8 +1,9 @@
-//! The hosts of one cluster and their kubelets, as unhelpful as real ones.
+//! Simulates the hosts of one cluster and their kubelets, including the awkward behaviour of real ones.
 //!
-//! The provider reports CONFIGURED before the Node exists. The kubelet adds labels, taints and reservations that the
-//! provider does not declare. A deleted pod uses its whole grace period, and never ends on a dead node. A drained host
-//! leaves its Node behind, and takes it over unchanged when it returns. kwok renews the leases and starts the pods.
+//! The provider reports CONFIGURED before the Node exists. The kubelet adds labels, taints and reservations
+//! that the provider does not declare. A deleted pod uses its whole grace period, and never terminates on a
+//! dead node. A drained host leaves its Node behind, and reuses it unchanged when it rejoins. kwok renews the
+//! leases and starts the pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -36,7 +37,7 @@ pub(super) const TEMPLATE: &str = concat!(
     r#"{"key": {{ quote $t.Key }}, "value": {{ quote $t.Value }}, "effect": {{ quote $t.Effect }} }{{ end }}]}"#,
 );
 
-/// From CONFIGURED to the registration of the Node, and again from there to Ready. Divided by the speed.
+/// The delay from CONFIGURED to the Node's registration, and again from there to Ready. Divided by the speed.
 const BOOT_STAGE: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -96,7 +97,7 @@ impl Hosts {
             .is_some_and(|machine| !self.hosts.contains_key(machine))
     }
 
-    /// Does what is due, judging by the cluster's last refresh.
+    /// Performs the host and pod transitions that are due, based on the cluster's last refresh.
     pub(super) fn advance(&mut self, cluster: &Cluster) -> Result<()> {
         let now = Instant::now();
         for (machine, host) in std::mem::take(&mut self.hosts) {
@@ -127,7 +128,7 @@ impl Hosts {
             self.hosts.insert(machine, next);
         }
         self.end_pods(cluster, now)?;
-        // Last, so that a Drain is judged by a view of the pods that is newer than the call.
+        // Read the journal last, so that a Drain is checked against a pod list that is newer than the call.
         self.read_journal(cluster, now)
     }
 
@@ -211,7 +212,7 @@ fn has_kubelet(node: &Value) -> bool {
     annotations[KWOK.0] == KWOK.1 && annotations[OFF].is_null()
 }
 
-/// A kubelet that finds its Node leaves the taints and the cordon as they are.
+/// Creates the Node unless it exists. Like a kubelet, keeps an existing Node's taints and cordon.
 fn register(cluster: &Cluster, node: &str, object: &Value) -> Result<()> {
     if cluster.node(node).is_none() {
         cluster.api.send("POST", "/api/v1/nodes", object)?;

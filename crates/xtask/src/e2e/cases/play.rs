@@ -1,4 +1,4 @@
-//! Plays the steps of a case file and judges the outcome.
+//! Runs the steps of a case file and checks the outcome.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::file::{Case, Step};
 use super::setup::Setup;
 use super::testbed::{OPERATOR_RIGHTS, Testbed};
 
-/// Returns the figure when the case has its right outcome.
+/// Runs the case, and returns its final figures if all expectations hold.
 pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
     Testbed::new(setup, &["e2e"], &case.fleet, OPERATOR_RIGHTS)?.run(|bed| {
         for step in &case.steps {
@@ -45,8 +45,10 @@ fn take(step: &Step, case: &Case, bed: &mut Testbed) -> Result<()> {
     }
 }
 
-/// A slow machine may need longer than the steps allow, so this waits until the expectations hold in a cluster that is
-/// as quiet as the last step required. A counter that is too high fails at once.
+/// Waits until the expectations hold and the cluster has been unchanged for as long as the last step
+/// required.
+///
+/// A slow machine may need longer than the steps allow. A counter above its bound fails immediately.
 fn judge(case: &Case, bed: &mut Testbed) -> Result<Figure> {
     let quiet = if let Some(Step::Settle(time)) = case.steps.last() { *time } else { Duration::ZERO };
     let mut figure = Figure::default();

@@ -1,4 +1,5 @@
-//! Runs that a case file cannot describe: two clusters on one shard, and an operator that lacks rights.
+//! Scenarios that a case file cannot describe: two clusters on one shard, and an operator that lacks
+//! permissions.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use super::testbed::{OPERATOR_RIGHTS, Testbed};
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scenario {
     pub(super) name: &'static str,
-    /// Returns what it has shown.
+    /// Returns a summary of what it verified.
     pub(super) run: fn(&Setup<'_>) -> Result<String>,
 }
 
@@ -40,7 +41,8 @@ fn two_clusters(setup: &Setup<'_>) -> Result<String> {
     })
 }
 
-/// Two slots are still for sale when cluster b needs a machine. Returns the node's name.
+/// Checks that cluster b reuses the machine that cluster a freed, although two slots could still be bought.
+/// Returns the node's name.
 fn freed_machine_serves_the_other_cluster(bed: &mut Testbed) -> Result<String> {
     let node = deploy(bed, A, "first", "7", 0)?;
     let bought = hosts(bed)?;
@@ -56,8 +58,10 @@ fn freed_machine_serves_the_other_cluster(bed: &mut Testbed) -> Result<String> {
     Ok(node)
 }
 
-/// Cluster b holds the whole fleet. Two of its machines were bought for priority 0, but the first of them also runs a
-/// pod of priority 500, which only the node report tells the shard. Returns the preempted node's name.
+/// Checks that preemption takes the node whose pods have the lowest priority, and returns its name.
+///
+/// Cluster b holds the whole fleet. Two of its machines were bought for priority 0, but the first also runs a
+/// pod of priority 500, which the shard learns only from the node report.
 fn least_harmful_node_is_preempted(bed: &mut Testbed) -> Result<String> {
     deploy(bed, B, "guest", "1", 500)?;
     let victim = deploy(bed, B, "low", "7", 0)?;
@@ -84,7 +88,7 @@ fn least_harmful_node_is_preempted(bed: &mut Testbed) -> Result<String> {
     Ok(victim)
 }
 
-/// The machine finds the Node that it left behind in cluster b.
+/// Checks that the machine can reuse the Node that it left behind in cluster b.
 fn returning_machine_is_schedulable(bed: &mut Testbed, node: &str) -> Result<()> {
     ensure(bed.clusters[B].node(node).is_some(), || format!("{node} was not left behind"))?;
     bed.clusters[A].kubectl().run(&["delete", "deployment", "urgent"])?;
@@ -117,7 +121,7 @@ fn old_rights(setup: &Setup<'_>) -> Result<String> {
 /// Creates a Deployment of one pod, and returns the name of its node once it runs.
 fn deploy(bed: &mut Testbed, at: usize, app: &str, cpu: &str, priority: i32) -> Result<String> {
     bed.log(&format!("deploy {app} in {}", bed.clusters[at].id))?;
-    // In cluster b, where priorities meet, the scheduler must not move pods by preempting them itself.
+    // Cluster b has pods of several priorities. The scheduler must not move them by its own preemption.
     let policy = if at == B { "Never" } else { "PreemptLowerPriority" };
     let class = json!({
         "apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": app}, "value": priority,

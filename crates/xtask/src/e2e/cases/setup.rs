@@ -13,6 +13,6 @@ pub(super) struct Setup<'a> {
     pub(super) reaper: &'a Reaper,
     /// Empty, and for this run only.
     pub(super) folder: &'a Path,
-    /// By how much timers and waits are divided.
+    /// The factor by which timers and waits are shortened.
     pub(super) speed: u32,
 }

@@ -1,4 +1,4 @@
-//! Clusters, their hosts and BigFleet's programs, and waiting for them.
+//! A testbed of clusters, their hosts and BigFleet's programs, with functions that wait for conditions.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -16,15 +16,15 @@ use super::figure::Figure;
 use super::hosts::{BOOT_SCRIPT, Hosts, TEMPLATE};
 use super::setup::Setup;
 
-/// The operator's rights as shipped.
+/// The operator's RBAC manifest as shipped.
 pub(super) const OPERATOR_RIGHTS: &str = "deploy/rbac/operator.yaml";
-/// The pause between two looks at the clusters.
+/// The polling interval.
 const TICK: Duration = Duration::from_millis(500);
-/// How long a condition may take. Generous, so that it decides nothing on a slow machine.
+/// The timeout for one condition. Generous, so that a slow machine does not fail a case.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The timers that the speed divides: program, flag, default and minimum in seconds. Those that give up on Kubernetes
-/// have a high minimum, because Kubernetes does not get faster.
+/// The timers that are divided by the speed: program, flag, default and minimum in seconds. Timeouts on
+/// Kubernetes have a high minimum, because Kubernetes itself is not sped up.
 const TIMERS: [(&str, &str, u32, u32); 8] = [
     ("shard", "--cycle-interval", 10, 1),
     ("shard", "--reclaim-after", 60, 1),
@@ -44,10 +44,10 @@ struct Launched {
     args: Vec<String>,
 }
 
-/// Everything of one run. Dropping it kills its processes.
+/// The clusters and processes of one run. Dropping it kills the processes.
 #[derive(Debug)]
 pub(super) struct Testbed {
-    /// In the order of their start. They are dropped first, so that their logs do not end in connection errors.
+    /// In start order. Dropped first, so that their logs do not end in connection errors.
     programs: Vec<Launched>,
     pub(super) clusters: Vec<Cluster>,
     /// One for each cluster.
@@ -58,7 +58,8 @@ pub(super) struct Testbed {
     shard: String,
     transcript: File,
     began: Instant,
-    /// Time as the waits count it. It stands still while the API servers are slow to answer.
+    /// The clock that waits use. A tick adds at most 1.5 times `TICK`, so slow API servers do not use up
+    /// timeouts.
     clock: Duration,
     /// The clusters' summaries, and the clock when they last changed.
     summaries: Vec<String>,
@@ -170,7 +171,7 @@ impl Testbed {
         Ok(writeln!(&self.transcript, "{:5.1}s {}", self.began.elapsed().as_secs_f64(), text.trim_end())?)
     }
 
-    /// Lets a moment pass, looks at every cluster, and lets the hosts act.
+    /// Sleeps for one tick, refreshes every cluster, and advances the hosts.
     fn tick(&mut self) -> Result<()> {
         let start = Instant::now();
         std::thread::sleep(TICK);
@@ -247,7 +248,7 @@ impl Testbed {
         })
     }
 
-    /// Fails when BigFleet asked an API server for something that its rights do not allow.
+    /// Fails if RBAC denied any of BigFleet's requests.
     pub(super) fn check_rights(&self) -> Result<()> {
         self.clusters.iter().try_for_each(|cluster| {
             let forbidden = cluster.forbidden()?;

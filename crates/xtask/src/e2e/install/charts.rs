@@ -14,7 +14,7 @@ pub(super) const OPERATOR: &str = "bigfleet-operator";
 pub(super) const POD_CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
 pub(super) const DASHBOARD: &str = "bigfleet-dashboard";
 
-/// A chart, wrong values, and what the error must say.
+/// A chart, invalid values, and text that the error must contain.
 const WRONG_VALUES: &[(&str, &str, &str)] = &[
     (SERVERS, "shard.replicas=1", "shard.provider.addr is empty"),
     (SERVERS, "fakecloud.enabled=true,coordinator.replicas=2", "use 1, 3, 5 or 7"),

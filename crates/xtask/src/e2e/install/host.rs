@@ -68,7 +68,7 @@ fn join_configuration(it: &Installation, script: &Path) -> Result<Value> {
     Ok(serde_json::from_str(&it.kubectl.call(&to_json, &yaml)?)?)
 }
 
-/// Leaves `kubelet.key` and `kubelet.crt` in the run's folder. Nobody approves the request by hand.
+/// Obtains `kubelet.key` and `kubelet.crt` in the run's folder. The request must be approved automatically.
 fn request_certificate(it: &mut Installation, bootstrapper: &Kubectl) -> Result<()> {
     let pem = certs::kubelet_request(&it.folder, NODE)?;
     let request = json!({

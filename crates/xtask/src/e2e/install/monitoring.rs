@@ -14,7 +14,7 @@ use super::Installation;
 use super::charts::{self, OPERATOR, SERVERS};
 use crate::workspace;
 
-/// Not Prometheus' default port, which `fakecloud` has.
+/// Not Prometheus' default port, which `fakecloud` uses.
 const ADDRESS: &str = "127.0.0.1:9099";
 
 fn rules(chart: &str) -> std::path::PathBuf {

@@ -16,7 +16,8 @@ use super::super::process::{Process, Reaper};
 use super::super::world::name;
 use super::NAMESPACE;
 
-/// Where `fakecloud`'s boot command leaves the bootstrap data; in the run's folder and in its pod.
+/// The directory in which `fakecloud`'s boot command writes the bootstrap data. It has this name both in the
+/// run's folder and in the pod.
 pub(super) const BOOTED: &str = "booted";
 
 /// A pod's process.
@@ -57,7 +58,7 @@ impl Pods {
         self.running.retain(|uid, _| pods.iter().any(|pod| pod["metadata"]["uid"] == **uid));
         for pod in pods {
             let uid = text(&pod["metadata"]["uid"]).to_owned();
-            // The pod that it replaces has the same ports.
+            // A replacement pod uses the same ports, so wait until the old one has released them.
             let is_port_free = std::net::TcpStream::connect(metrics_address(&pod)).is_err();
             if !self.running.contains_key(&uid) && is_port_free {
                 let process = Process::start(name(&pod), self.command(&pod)?, &self.folder, &self.reaper)?;
@@ -143,7 +144,7 @@ impl Pods {
         Ok(command)
     }
 
-    /// The names that the cluster's DNS would have.
+    /// Writes an `/etc/hosts` file with the names that the cluster's DNS would serve.
     fn hosts_file(&self, pod: &Value) -> Result<PathBuf> {
         let mut names = vec!["localhost".to_owned()];
         for service in self.kubectl.list(&["services", "-n", NAMESPACE])? {

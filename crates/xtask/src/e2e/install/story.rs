@@ -101,7 +101,7 @@ fn install(it: &mut Installation) -> Result<()> {
         it.helm.run(&["install", chart, chart, "--values", &file.to_string_lossy()])?;
     }
     it.until("all pods to be ready", |it| it.pods.ready(PODS))?;
-    // The chart's copies of the definitions must be those of the executable.
+    // The chart's CRDs must match those of the executable.
     let definitions = it.bigfleet("crds print")?;
     it.kubectl.call(&["diff", "--server-side", "--force-conflicts", "-f", "-"], &definitions)?;
 

@@ -32,7 +32,7 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     })?;
     let mut chance = Seeded::new(20_000);
     let pods: Vec<Value> = (0..PODS).map(|n| pod(n, &mut chance)).collect();
-    // Half of them are there when the controller starts, half come later.
+    // Create half of the pods before the controller starts and half afterwards.
     let (first, later) = pods.split_at(pods.len() / 2);
     world.kubectl.create(first)?;
     world.fleet()?.start_controller()?;
@@ -105,7 +105,7 @@ fn pod(n: u64, chance: &mut Seeded) -> Value {
         before.push(container);
     }
     let mut spec = json!({
-        // Nobody places them: they only have to be counted.
+        // No scheduler has this name: the pods only need to be counted.
         "schedulerName": "nobody",
         "containers": containers,
         "initContainers": before,
@@ -114,7 +114,7 @@ fn pod(n: u64, chance: &mut Seeded) -> Value {
         spec["runtimeClassName"] = json!(class);
     }
     if chance.below(8) == 0 {
-        // At least what the containers sum up to: the API server insists.
+        // The API server requires pod-level requests to be at least the sum of the containers' requests.
         let whole = json!({"cpu": "64", "memory": "64Gi"});
         let some = if chance.below(2) == 0 { json!({"cpu": "65"}) } else { whole };
         spec["resources"] = json!({"requests": some});
@@ -130,7 +130,7 @@ fn container(name: &str, chance: &mut Seeded) -> Value {
     };
     let amounts = [("cpu", pick(&CPU)), ("memory", pick(&MEMORY)), ("ephemeral-storage", pick(&STORAGE))];
     for (resource, amount) in amounts {
-        // Nothing; a request; a limit that becomes the request; zero.
+        // A request, a limit (which becomes the request), a zero request, or nothing.
         match chance.below(6) {
             0..=2 => drop(requests.insert(resource.to_owned(), amount)),
             3 => drop(limits.insert(resource.to_owned(), amount)),

@@ -9,15 +9,15 @@ use super::super::fleet::NAMESPACE;
 use super::super::world::{World, ensure, name};
 use super::pods::{self, COUNT};
 
-/// How things stood, to be compared later.
+/// A snapshot for `undisturbed` to compare with.
 pub(super) struct Before {
-    /// What has been recorded so far.
+    /// The recorder's position.
     mark: usize,
-    /// The pods of the fifty.
+    /// The UIDs of the pods that `pods::fifty` created.
     pods: BTreeSet<String>,
 }
 
-/// How things stand.
+/// Takes a snapshot of the current state.
 pub(super) fn before(world: &World) -> Result<Before> {
     Ok(Before { mark: world.recorder()?.mark(), pods: uids(&world.pods(pods::NAMESPACE)?) })
 }
@@ -38,7 +38,7 @@ pub(super) fn second_replica(world: &mut World) -> Result<()> {
     let before = before(world)?;
     let shard = world.fleet()?.shard_addr();
     world.fleet()?.start_operator(&shard, false)?;
-    // Long enough for an operator that does not wait its turn to take the session.
+    // Long enough for an operator that ignores the Lease to take over the session.
     world.pass(std::time::Duration::from_secs(5))?;
     ensure(holder(world)? == first, || "the second operator took the lease from a living one".to_owned())?;
     let up = |world: &mut World, at: usize| {
@@ -51,7 +51,7 @@ pub(super) fn second_replica(world: &mut World) -> Result<()> {
         ensure(now != first, || format!("{now} still holds the lease"))?;
         ensure(up(world, 0)? == 1.0, || "it has no session".to_owned())
     })?;
-    // It serves: a new pod gets through.
+    // Check that the new leader works: a new pod gets to run.
     let spec =
         json!({"containers": [{"name": "c", "image": "x:1", "resources": {"requests": {"cpu": "7"}}}]});
     pods::namespace(world, "second")?;
@@ -62,9 +62,10 @@ pub(super) fn second_replica(world: &mut World) -> Result<()> {
     Ok(())
 }
 
-/// None of the fifty pods was deleted, and no node in use cordoned, since `before`.
+/// Checks that since `before` none of the fifty pods was deleted and none of their nodes was cordoned or
+/// deleted.
 pub(super) fn undisturbed(world: &World, before: &Before) -> Result<()> {
-    // Whatever a watch may have missed: these are the same pods.
+    // Compare UIDs too, in case the watch missed an event.
     let now = uids(&world.pods(pods::NAMESPACE)?);
     ensure(now == before.pods && now.len() == COUNT, || {
         format!(
@@ -96,12 +97,12 @@ pub(super) fn silence(world: &mut World) -> Result<()> {
     let load =
         json!({"containers": [{"name": "c", "image": "x:1", "resources": {"requests": {"cpu": "3"}}}]});
     pods::namespace(world, "load")?;
-    // Demand moves while nobody listens: some of it finds room, some waits.
+    // Change demand while BigFleet is down. Some pods fit on existing nodes and others stay Pending.
     let before = before(world)?;
     world.kubectl.apply(&pods::deployment("load", "waiting", 2, &load).to_string())?;
     world.fleet()?.kill()?;
-    // A call that was under way may still arrive, and a drain that was may have left its cordon, or its host may take the
-    // Node along. Whatever is there and not cordoned after that nobody is to touch.
+    // An in-flight call may still arrive, and an in-flight drain may have cordoned its Node or may still
+    // delete it. Nodes that exist and are not cordoned after this pause must stay untouched.
     world.pass(std::time::Duration::from_secs(3))?;
     let free = |node: &&Value| node["spec"]["unschedulable"] != true;
     let steady: BTreeSet<String> =
@@ -123,7 +124,7 @@ pub(super) fn silence(world: &mut World) -> Result<()> {
         let up = world.fleet()?.operators[0].metric("bigfleet_operator_session_up", &[])?;
         ensure(up == 1.0, || "it is down".to_owned())
     })?;
-    // Several roll-ups and cycles, more than it takes to call anything excess.
+    // Wait for several roll-ups and cycles, which is longer than the shard needs to start a reclaim.
     world.pass(std::time::Duration::from_secs(25))?;
     undisturbed(world, &before)?;
     let nodes = world.kubectl.list(&["nodes", "-l", "bigfleet.lucy.sh/machine-id"])?;

@@ -18,7 +18,7 @@ use super::pods;
 use super::rights::FOREIGN;
 
 const NAMESPACE: &str = "budget";
-/// Longer than a lease lives, so that the second operator comes in time to see the end.
+/// Longer than the Lease duration, so that the second operator takes over before the deadline.
 const GRACE_SECONDS: u64 = 45;
 const DEADLINE: &str = "bigfleet.lucy.sh/drain-deadline";
 
@@ -37,7 +37,7 @@ impl Shard {
         self.say(&json!({"machine": {"id": id, "state": state, "cluster": CLUSTER}}))
     }
 
-    /// What operators have sent, one of these fields each.
+    /// Returns the value of `field` from each operator message that has it.
     fn heard(&mut self, field: &str) -> Result<Vec<Value>> {
         self.process.check()?;
         let printed = self.process.printed()?;
@@ -47,7 +47,7 @@ impl Shard {
 }
 
 pub(super) fn run(world: &mut World) -> Result<()> {
-    // Whatever is BigFleet's rests; the pod controller goes on.
+    // Stop the operators, but keep the pod controller running.
     let fleet = world.fleet()?;
     for operator in std::mem::take(&mut fleet.operators) {
         stop(operator)?;
@@ -65,7 +65,7 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     let mut shard = Shard { process, script };
     shard.process.ready("shard", Duration::from_secs(60))?;
     let result = story(world, &mut shard, &address);
-    // The programs that the steps after this one need.
+    // Stop the operators that are connected to the scripted shard, so that later steps can start their own.
     let operators = std::mem::take(&mut world.fleet()?.operators);
     operators.into_iter().try_for_each(stop)?;
     result?;
@@ -100,7 +100,7 @@ fn story(world: &mut World, shard: &mut Shard, address: &str) -> Result<()> {
     for machine in ["s1", "s2"] {
         shard.machine(machine, "DRAINING")?;
     }
-    // What no budget holds leaves; what one holds stays.
+    // Pods without a budget are evicted. Pods that the budget protects stay.
     phase(world, "s2", "Drained")?;
     world.until("evictions that the budget refuses", |world| {
         let refused = world.fleet()?.operators[0].metric("bigfleet_operator_eviction_total", &["refused"])?;
@@ -139,7 +139,7 @@ fn story(world: &mut World, shard: &mut Shard, address: &str) -> Result<()> {
         (SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs(), begun.duration_since(UNIX_EPOCH)?);
     ensure(now >= end.as_secs() + GRACE_SECONDS, || "the clock ran backwards".to_owned())?;
 
-    // The machines are free: nothing is left of them in the cluster.
+    // Release the machines. Their UpcomingNodes must disappear.
     for machine in ["s1", "s2"] {
         shard.machine(machine, "IDLE")?;
         shard.say(&json!({"forget": machine}))?;
@@ -150,7 +150,8 @@ fn story(world: &mut World, shard: &mut Shard, address: &str) -> Result<()> {
     })
 }
 
-/// Two nodes of ours with two pods each, and a DaemonSet; a budget holds the pods of the first.
+/// Creates two managed nodes with two pods each, a DaemonSet, and a budget that protects the first node's
+/// pods.
 fn prepare(world: &mut World) -> Result<()> {
     for machine in ["s1", "s2"] {
         let name = format!("node-{machine}");
@@ -188,7 +189,7 @@ fn prepare(world: &mut World) -> Result<()> {
         "spec": {"minAvailable": 2, "selector": {"matchLabels": {"app": "held"}}},
     });
     world.kubectl.apply(&budget.to_string())?;
-    // Two of each, and one of the DaemonSet on each node.
+    // Two pods per Deployment, and one DaemonSet pod per node.
     world.until_running(NAMESPACE, 6)?;
     world.until("the budget to count its pods, and the nodes to be Ready", |world| {
         let budget = world.kubectl.get(&["pdb", "held", "-n", NAMESPACE])?;

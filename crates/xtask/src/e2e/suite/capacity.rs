@@ -17,7 +17,7 @@ pub(super) fn freed(world: &mut World) -> Result<()> {
     let before = demand(world)?;
     pods::namespace(world, "jobs")?;
     let container = |cpu: &str| json!({"name": "c", "image": "x:1", "resources": {"requests": {"cpu": cpu}}});
-    // Too much for what is left on the machines that serve already.
+    // These pods do not fit in the free capacity of the existing machines.
     let job = json!({
         "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "short", "namespace": "jobs"},
         "spec": {"completions": 2, "parallelism": 2, "template": {"spec": {
@@ -33,7 +33,7 @@ pub(super) fn freed(world: &mut World) -> Result<()> {
         let job = world.kubectl.get(&["job", "short", "-n", "jobs"])?;
         ensure(job["status"]["succeeded"] == 2, || format!("its status is {}", job["status"]))
     })?;
-    // Its pods are still there; they only want nothing any more.
+    // The Job's pods still exist, but have finished and need no capacity.
     world.until("one CapacityRequest, that of the pod that runs", |world| {
         let left = world.kubectl.list(&["capacityrequests", "-n", "jobs"])?;
         ensure(world.pods("jobs")?.len() == 3, || "the Job's pods are gone".to_owned())?;
@@ -55,7 +55,7 @@ pub(super) fn freed(world: &mut World) -> Result<()> {
 
 pub(super) fn back_to_idle(world: &mut World) -> Result<()> {
     world.kubectl.run(&["delete", "deployments", "--all", "-n", pods::NAMESPACE])?;
-    // One machine in ten seconds: the rail against losing many at once is at its default.
+    // The reclaim rate limit is at its default, so this releases one machine every ten seconds.
     world.until("every machine Idle, or a slot", |world| {
         let machines = world.fleet()?.ctl(&["machines"])?;
         let busy: Vec<(&Value, &Value)> = machines

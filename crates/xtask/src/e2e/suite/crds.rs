@@ -25,7 +25,7 @@ pub(super) fn run(world: &mut World) -> Result<()> {
         let faulty = condition(&crd, "NonStructuralSchema") == Some("True");
         ensure(!faulty, || format!("{name} has no structural schema: {}", crd["status"]))?;
     }
-    // Discovery lags behind a definition by a moment.
+    // API discovery lags briefly behind a new CRD.
     world.until("`kubectl get fleet` to know all three kinds", |world| {
         world.kubectl.run(&["get", "fleet", "-A"])
     })?;
@@ -84,7 +84,7 @@ fn defaults_and_columns(world: &World) -> Result<()> {
     ensure(cells[..3.min(cells.len())] == ["good", "Pending", "0"], || {
         format!("expected the columns name, phase, priority and age: {shown}")
     })?;
-    // Status is written through its own subresource and not beside it.
+    // Status can be written only through the status subresource.
     let patch = r#"{"status":{"phase":"Acknowledged","acknowledgedAt":"2026-04-30T12:00:00Z"}}"#;
     let target = ["capacityrequest", "good", "-n", "default", "--type=merge"];
     let beside: Vec<&str> = ["patch"].into_iter().chain(target).chain(["-p", patch]).collect();

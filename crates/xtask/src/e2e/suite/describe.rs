@@ -1,4 +1,4 @@
-//! An operator with default flags answers where users look: in the Events of their pods.
+//! With default flags, the operator reports its results as Events on the pods.
 
 use anyhow::{Context, Result};
 use serde_json::json;
@@ -29,12 +29,12 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     })?;
     until_described(world, "fits", &["Normal", &machine])?;
     until_described(world, "typo", &["Warning", "cpu", "500"])?;
-    // The step on rights expects this write.
+    // The RBAC step expects this write.
     world.until("the operator to save what it learned of the instance type", |world| {
         world.kubectl.get(&["configmap", "bigfleet-operator-state", "-n", fleet::NAMESPACE])
     })?;
     world.kubectl.run(&["delete", "namespace", NAMESPACE, "--wait=false"])?;
-    // A node with room would keep the pod of the next steps from getting a machine.
+    // A node with free capacity would keep the pod of a later step from getting a new machine.
     world.until("the machine's Node to go", |world| {
         let nodes = world.kubectl.list(&["nodes", "-l", "bigfleet.lucy.sh/machine-id"])?;
         ensure(nodes.is_empty(), || format!("{} are left", nodes.len()))

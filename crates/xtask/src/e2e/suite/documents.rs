@@ -10,17 +10,17 @@ use crate::workspace;
 
 const DOCUMENT: &str = "docs/on-your-cluster.md";
 
-/// Runs every command of the document, in order and in one shell, with the cluster as its only one. Nothing of BigFleet
-/// is left in the cluster then.
+/// Runs every command of the document in order, in one shell, against the test cluster. Afterwards nothing of
+/// BigFleet may be left in the cluster.
 pub(super) fn on_your_cluster(world: &mut World) -> Result<()> {
     world.fleet()?.stop()?;
-    // The document does without the option that the operators had so far.
+    // The document does not use the DaemonSet overhead option that earlier steps enabled.
     let more = workspace::root().join("deploy/rbac/operator-daemonset-overhead.yaml").display().to_string();
     world.kubectl.run(&["delete", "-f", &more])?;
     let text = std::fs::read_to_string(workspace::root().join(DOCUMENT))?;
     let commands = commands(&text);
     ensure(commands.len() >= 8, || format!("{DOCUMENT} has only {} commands", commands.len()))?;
-    // Each command is shown before it runs, and the first that fails ends it all.
+    // Print each command before it runs, and stop at the first failure.
     let script = format!("set -ex\n{}\nwait\n", commands.join("\n"));
     let programs = world.folder.join("bin");
     std::fs::create_dir_all(&programs)?;
@@ -49,7 +49,7 @@ pub(super) fn on_your_cluster(world: &mut World) -> Result<()> {
     ensure(left.is_empty(), || format!("{left:?} are left after {DOCUMENT}"))
 }
 
-/// The commands of its `console` blocks. None of them spans lines.
+/// Returns the commands in the `console` blocks of `text`. Multi-line commands are not supported.
 fn commands(text: &str) -> Vec<&str> {
     let mut inside = false;
     let mut found = Vec::new();

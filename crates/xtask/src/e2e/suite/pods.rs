@@ -12,9 +12,9 @@ use super::super::watch::condition;
 use super::super::world::{World, ensure, name};
 use super::rights;
 
-/// Where the fifty pods live.
+/// The namespace of the fifty pods.
 pub(super) const NAMESPACE: &str = "shapes";
-/// How many there are.
+/// The number of pods in that namespace.
 pub(super) const COUNT: usize = 50;
 
 /// Creates a namespace and waits until pods can be created in it.
@@ -26,7 +26,7 @@ pub(super) fn namespace(world: &mut World, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// A Deployment: its controller brings pods back that are evicted.
+/// Builds a Deployment, so that evicted pods are recreated.
 pub(in crate::e2e) fn deployment(namespace: &str, name: &str, replicas: usize, spec: &Value) -> Value {
     json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "namespace": namespace},
@@ -48,7 +48,8 @@ pub(super) fn fifty(world: &mut World) -> Result<()> {
         {"matchExpressions": [{"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["zone-b"]}]}]}}});
     let gpu = json!({"name": "c", "image": "x:1", "resources": {
         "requests": {"cpu": "1", "memory": "64Mi"}, "limits": {"nvidia.com/gpu": "1"}}});
-    // First those that fit few machines: the scheduler puts the others anywhere, also in their place.
+    // Start with the pods that fit few machines. Otherwise the scheduler could fill those machines with other
+    // pods.
     let shape = |name: &str, replicas, spec: Value| deployment(NAMESPACE, name, replicas, &spec);
     let picky = [
         shape("selector", 8, json!({"nodeSelector": {"disk": "ssd"}, "containers": [container("c", "1")]})),
@@ -85,7 +86,7 @@ pub(super) fn fifty(world: &mut World) -> Result<()> {
     })
 }
 
-/// Every pod is on a node that is BigFleet's, put there by the scheduler and by nobody else.
+/// Checks that the default scheduler bound every pod to a node that BigFleet manages.
 fn placed_by_the_scheduler(world: &mut World, pods: &[Value]) -> Result<()> {
     let nodes = world.kubectl.list(&["nodes", "-l", "bigfleet.lucy.sh/machine-id"])?;
     for pod in pods {
@@ -94,7 +95,7 @@ fn placed_by_the_scheduler(world: &mut World, pods: &[Value]) -> Result<()> {
             format!("{} is on {node:?}, no node of BigFleet's", name(pod))
         })?;
     }
-    // The scheduler writes its events on the side, and the last of them late.
+    // The scheduler writes its Events asynchronously, so the last ones arrive late.
     world.until("the scheduler's word for every pod", |world| {
         let events = world.kubectl.list(&["events.events.k8s.io", "-n", NAMESPACE])?;
         let scheduled: Vec<&Value> = events.iter().filter(|event| event["reason"] == "Scheduled").collect();
@@ -108,7 +109,7 @@ fn placed_by_the_scheduler(world: &mut World, pods: &[Value]) -> Result<()> {
     })
 }
 
-/// What hosts told, by machine: when its boot ended, which is the earliest that a provider can call it Configured.
+/// Returns when each machine's boot ended, in Unix seconds. The provider cannot report it Configured earlier.
 fn hosts_done(world: &World) -> Result<BTreeMap<String, f64>> {
     let text = std::fs::read_to_string(world.folder.join(JOURNAL))?;
     let mut done = BTreeMap::new();
@@ -122,10 +123,10 @@ fn hosts_done(world: &World) -> Result<BTreeMap<String, f64>> {
     Ok(done)
 }
 
-/// For every machine: its UpcomingNode says Registered before its Node is Ready; the provider takes it for Configured
-/// when its boot has ended, a while after that; and only then its UpcomingNode says Ready.
+/// Checks the order for every machine: UpcomingNode Registered, Node Ready, end of boot (after which the
+/// provider reports Configured), and only then UpcomingNode Ready.
 pub(super) fn order(world: &mut World) -> Result<()> {
-    // The pods run as soon as their Nodes are Ready; the word that the machines are Configured takes its way.
+    // Pods run as soon as their Nodes are Ready, but the Configured state reaches the operator later.
     let upcoming = world.until("every UpcomingNode to be Ready", |world| {
         let upcoming = world.kubectl.list(&["upcomingnodes"])?;
         let waiting: Vec<&str> =
@@ -177,12 +178,12 @@ fn one_order(world: &mut World, object: &str, machine: &str, node: &str) -> Resu
             "{machine}: its UpcomingNode was Ready at {ready_at}, before it can have been Configured at {done}"
         )
     })?;
-    // The provider says so only after the boot has ended well.
+    // The provider reports Configured only after a successful boot.
     let machines = world.fleet()?.ctl(&["machines", "--state", "Configured"])?;
     ensure(machines.iter().any(|m| m["id"] == machine), || format!("{machine} is not Configured"))
 }
 
-/// Every request is acknowledged, by exactly one write.
+/// Checks that every CapacityRequest is acknowledged by exactly one write.
 pub(super) fn acknowledged_once(world: &mut World) -> Result<()> {
     world.until("every CapacityRequest to be acknowledged", |world| {
         let requests = world.kubectl.list(&["capacityrequests", "-n", NAMESPACE])?;

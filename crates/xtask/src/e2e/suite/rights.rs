@@ -10,7 +10,7 @@ use super::super::plane::KWOK;
 use super::super::world::World;
 use crate::workspace;
 
-/// A manifest and the ServiceAccount that it gives rights to.
+/// Each RBAC manifest and the ServiceAccount that it grants permissions to.
 const ACCOUNTS: [(&str, &str); 3] = [
     ("deploy/rbac/operator.yaml", "bigfleet-operator"),
     // The operators here run with --daemonset-overhead=auto.
@@ -19,19 +19,19 @@ const ACCOUNTS: [(&str, &str); 3] = [
 ];
 /// A Node that is not BigFleet's.
 pub(super) const FOREIGN: &str = "foreign";
-/// Rights that this run gives no cause to use, each with the reason.
+/// Permissions that this suite does not exercise, each with the reason.
 const IDLE: [(&str, &str, &str); 7] = [
     // Only for the Node of a released machine on which pods are stuck.
     ("bigfleet-operator", "nodes", "delete"),
-    // Only after a quarter of an hour without news of a hint.
+    // Only when a capacity hint has not been refreshed for 15 minutes.
     ("bigfleet-operator", "availablecapacities", "delete"),
-    // Only when the same Event comes again.
+    // Only when an Event repeats.
     ("bigfleet-operator", "events", "patch"),
     ("bigfleet-unschedulable-pod-controller", "events", "patch"),
-    // A lease is made once and then updated; whether by update or by patch is up to the election.
+    // A Lease is created once and then renewed. The election code may use either update or patch.
     ("bigfleet-operator", "leases", "patch"),
     ("bigfleet-unschedulable-pod-controller", "leases", "patch"),
-    // The default of the definition says Pending already; the patch is for API servers that do not.
+    // The CRD defaults the phase to Pending. The patch is for API servers that do not apply the default.
     ("bigfleet-unschedulable-pod-controller", "capacityrequests/status", "patch"),
 ];
 
@@ -50,14 +50,14 @@ pub(super) fn ship(world: &mut World) -> Result<()> {
         ("bigfleet-unschedulable-pod-controller", "create", "pods/eviction"),
     ] {
         let identity = format!("--as=system:serviceaccount:{NAMESPACE}:{account}");
-        // It answers "no" with status 1.
+        // `kubectl auth can-i` exits with status 1 when the answer is "no".
         let ask = ["auth", "can-i", verb, resource, "-A", &identity];
         let answer = world.kubectl.command(&ask).output()?;
         if String::from_utf8_lossy(&answer.stdout).trim() != "no" {
             bail!("{account} may {verb} {resource}; expected that it may not");
         }
     }
-    // Nothing of ours, with a pod on it that BigFleet is told to leave alone.
+    // A Node that BigFleet does not manage, with a pod that is annotated to be ignored.
     let node = json!({
         "apiVersion": "v1", "kind": "Node",
         "metadata": {"name": FOREIGN, "annotations": {KWOK.0: KWOK.1}, "labels": {"kubernetes.io/hostname": FOREIGN}},
@@ -88,8 +88,8 @@ pub(super) fn used(world: &mut World) -> Result<()> {
         for (file, _) in ACCOUNTS.iter().filter(|(_, its)| *its == account) {
             of_account.extend(self::granted(world, file)?);
         }
-        // An API server that has just started refuses what it has not read the roles for yet; that is not for want of
-        // rights.
+        // A freshly started API server denies requests until it has loaded the roles. So a denial counts only
+        // if the manifests do not grant the permission.
         let missing = its.iter().find(|r| {
             r["annotations"]["authorization.k8s.io/decision"] == "forbid"
                 && !of_account.contains(&verb_and_resource(r))
@@ -97,13 +97,13 @@ pub(super) fn used(world: &mut World) -> Result<()> {
         if let Some(refused) = missing {
             bail!("deploy/rbac does not give a right that {account} asks for: {refused}");
         }
-        // A server-side apply that makes an object is a patch on the wire and needs the right to create.
+        // A server-side apply that creates an object is logged as a patch, but needs the create permission.
         let made = its.iter().filter(|r| r["verb"] == "patch" && r["responseStatus"]["code"] == 201);
         let made = made.map(|r| (verb_and_resource(r).0, "create".to_owned()));
         let used: BTreeSet<(String, String)> = its.iter().map(|r| verb_and_resource(r)).chain(made).collect();
         for (resource, verb) in granted {
             let reads = ["get", "list", "watch"];
-            // Reading is one right: who may list may get.
+            // Any use of get, list or watch counts for all three.
             let is_used = used.iter().any(|(r, v)| {
                 *r == resource
                     && (*v == verb || reads.contains(&verb.as_str()) && reads.contains(&v.as_str()))
@@ -133,7 +133,7 @@ pub(super) fn used(world: &mut World) -> Result<()> {
     Ok(())
 }
 
-/// What the API server wrote down of our programs' requests.
+/// Returns the audit log's entries for the requests of BigFleet's programs.
 pub(super) fn requests(world: &World) -> Result<Vec<Value>> {
     let text = std::fs::read_to_string(world.plane.audit_log())?;
     // The last line may be half written.
@@ -141,7 +141,7 @@ pub(super) fn requests(world: &World) -> Result<Vec<Value>> {
     whole.lines().map(|line| serde_json::from_str(line).context("the API server's audit log")).collect()
 }
 
-/// Those of one of our service accounts.
+/// Returns the requests of one of BigFleet's ServiceAccounts.
 pub(super) fn asked_by<'a>(requests: &'a [Value], account: &str) -> impl Iterator<Item = &'a Value> {
     let user = format!("system:serviceaccount:{NAMESPACE}:{account}");
     requests.iter().filter(move |r| r["user"]["username"] == user.as_str())
@@ -157,7 +157,7 @@ fn verb_and_resource(request: &Value) -> (String, String) {
     (resource, text(&request["verb"]))
 }
 
-/// The rights that a manifest gives, one resource and verb each.
+/// Returns the permissions that a manifest grants, as pairs of resource and verb.
 fn granted(world: &World, file: &str) -> Result<BTreeSet<(String, String)>> {
     let manifest = std::fs::read_to_string(workspace::root().join(file))?;
     let read = world.kubectl.call(&["create", "--dry-run=client", "-o", "json", "-f", "-"], &manifest)?;

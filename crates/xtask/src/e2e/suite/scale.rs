@@ -9,14 +9,15 @@ use super::super::world::{World, ensure};
 use super::rights;
 
 const COUNT: usize = 25_000;
-/// How many requests come one by one when all the others are there.
+/// The number of requests that are added one by one after the bulk creation.
 const MORE: usize = 200;
 const NAMESPACE: &str = "scale";
-/// What one operator may hold, in MiB.
+/// The limit on the operator's resident memory, in MiB.
 const MEMORY_MIB: u64 = 150;
-/// What a turn that builds a roll-up may take on average, in milliseconds.
+/// The limit on the mean time to build a roll-up, in milliseconds.
 const TURN_MILLIS: f64 = 10.0;
-/// Calls that have nothing to do with how much there is: the lease, and watches that the API server ended.
+/// The allowance for API calls that do not scale with the number of requests, such as restarted watches.
+/// Lease calls are not counted.
 const BESIDE: usize = 20;
 
 pub(super) fn run(world: &mut World) -> Result<()> {
@@ -24,7 +25,7 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     world.fleet()?.start()?;
     let before = Measured::now(world)?;
     let start = Instant::now();
-    // In parts: kubectl reads all that it is given before it begins.
+    // Create in batches, because kubectl reads all its input before it starts.
     for some in (0..COUNT).map(request).collect::<Vec<_>>().chunks(5000) {
         world.kubectl.create(some)?;
     }
@@ -35,7 +36,7 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     full.tell(&before, "while they came")?;
     full.judge(&before, COUNT)?;
 
-    // One after the other, each to be told of while all the others stay as they are.
+    // Add requests one by one, to measure roll-ups in which little has changed.
     let start = Instant::now();
     for n in COUNT..COUNT + MORE {
         world.kubectl.create(&[request(n)])?;
@@ -69,19 +70,20 @@ fn acknowledged(world: &mut World, before: &Measured, count: usize) -> Result<()
         let count = f64::from(u32::try_from(count)?);
         ensure(done >= count, || format!("{done} of {count} are"))
     })?;
-    // Patches that nobody needs would come now.
+    // Give redundant patches time to appear.
     world.pass(Duration::from_secs(3))
 }
 
-/// Where the operator stands.
+/// A snapshot of the operator's counters and memory.
 struct Measured {
     /// Requests acknowledged since its start.
     acknowledged: f64,
-    /// Roll-ups, and the seconds that their turns took.
+    /// The number of roll-ups and their total duration in seconds.
     rollups: (f64, f64),
-    /// Resident now, and at most so far.
+    /// Current and peak resident memory.
     memory_mib: (u64, u64),
-    /// What the API server was asked for: status patches of CapacityRequests, and all else.
+    /// The number of CapacityRequest status patches. `beside` counts all other API calls except those on
+    /// Leases.
     patches: usize,
     beside: usize,
 }
@@ -124,7 +126,7 @@ impl Measured {
         Ok(())
     }
 
-    /// One status patch for each request that came, hardly anything else, and not too much memory.
+    /// Checks for exactly one status patch per new request, few other calls, and memory within the limit.
     fn judge(&self, before: &Self, came: usize) -> Result<()> {
         let (patches, beside) = (self.patches - before.patches, self.beside - before.beside);
         ensure(patches == came, || {
@@ -138,7 +140,7 @@ impl Measured {
     }
 }
 
-/// Of a thousand shapes; no machine matches, so that nothing is bought.
+/// Builds a request with one of a thousand shapes. No machine matches it, so nothing is bought.
 fn request(n: usize) -> Value {
     json!({
         "apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": "CapacityRequest",
@@ -151,7 +153,7 @@ fn request(n: usize) -> Value {
     })
 }
 
-/// What a process holds in memory, by the line of its status that begins so.
+/// Reads the memory figure, in MiB, from the line of `/proc/PID/status` that starts with `line`.
 fn memory_mib(id: u32, line: &str) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{id}/status"))?;
     let found = status.lines().find_map(|l| l.strip_prefix(line)).with_context(|| format!("no {line}"))?;

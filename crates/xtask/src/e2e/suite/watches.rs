@@ -8,11 +8,13 @@ use super::super::fleet::CLUSTER;
 use super::super::world::{World, ensure};
 use super::{away, pods, rights};
 
-/// The operator sleeps; meanwhile requests come and go, the store forgets the past and the API server restarts. Awake,
-/// the operator must see that it missed something, and read everything anew without a dip in demand.
+/// Checks that the operator relists, without a dip in demand, when its watch cannot resume.
+///
+/// While the operator is suspended, requests are created and deleted, the API server restarts and etcd is
+/// compacted.
 pub(super) fn compaction(world: &mut World) -> Result<()> {
-    // On a busy machine the API server is away for longer than a lease lives, and who loses his lease must end. This is
-    // about those who live on.
+    // On a busy machine the API server can be down for longer than the Lease duration, and a program that
+    // loses its Lease exits. The operator must survive here, so it runs without leader election.
     world.fleet()?.stop_cluster_side()?;
     world.fleet()?.start_lone_operator()?;
     story(world)?;
@@ -39,7 +41,7 @@ fn story(world: &mut World) -> Result<()> {
         let comes = world.kubectl.get(&["cr", "comes", "-n", "default"])?;
         ensure(comes["status"]["phase"] == "Acknowledged", || format!("it is {}", comes["status"]))
     })?;
-    // It cannot go on where it was, and notices.
+    // The operator must notice that its watch cannot resume.
     world.until("the operator to read the requests anew", |world| {
         ensure(self::lists(world)? > lists, || "it has not listed them since".to_owned())
     })?;
@@ -52,22 +54,23 @@ fn story(world: &mut World) -> Result<()> {
 }
 
 fn miss(world: &mut World, request: &impl Fn(&str, &str) -> serde_json::Value) -> Result<()> {
-    // Its watches end first. What waits in a sleeper's socket is not missed, and from the last write of all it could go on.
+    // Break the watches first. Otherwise the events would be buffered in the suspended operator's socket, and
+    // it could resume from the last one.
     world.plane.stop_api_server()?;
     world.plane.start_api_server()?;
     world.kubectl.run(&["delete", "cr", "goes", "-n", "default"])?;
     world.kubectl.apply(&request("comes", "2").to_string())?;
-    // The API server comes back without its memory of recent changes, and the store has none of older ones.
+    // The restart clears the API server's watch cache, and the compaction removes the history from etcd.
     world.plane.stop_api_server()?;
     world.plane.start_api_server()?;
     world.kubectl.run(&["annotate", "cr", "comes", "-n", "default", "touched=yes"])?;
     world.plane.compact().context("compaction")?;
-    // The pods must be as they were before anything is judged.
+    // Wait until the pods are back in their earlier state before checking anything.
     world.until_running(pods::NAMESPACE, pods::COUNT)?;
     Ok(())
 }
 
-/// Needs of the priority that only this step uses.
+/// Counts the Needs with the priority that only this step uses.
 fn cpu_rows(world: &mut World) -> Result<usize> {
     let needs = world.fleet()?.ctl(&["needs", "--cluster", CLUSTER])?;
     Ok(needs.iter().filter(|need| need["priority"] == 7).count())

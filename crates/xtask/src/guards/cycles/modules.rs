@@ -120,7 +120,8 @@ impl Tree {
         Some(Target::Module(at))
     }
 
-    /// A module and a function may share a name. `is_prefix` says that more segments follow, so the module is meant.
+    /// Looks up `name` in module `at`. A module and a function may share a name; `is_prefix` means that more
+    /// segments follow, so the module is chosen.
     fn look_up(&self, at: usize, name: &str, is_prefix: bool, depth: usize) -> Option<Target> {
         let (module, depth) = (&self.0[at], depth.checked_sub(1)?);
         let child = module.children.get(name).map(|child| Target::Module(*child));
