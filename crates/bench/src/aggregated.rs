@@ -17,10 +17,10 @@ use crate::sizing::{CardinalityError, Tally};
 
 const MACHINES: u64 = 500_000;
 const CLUSTERS: u64 = 50;
-/// Requests of a cluster, each as large as a machine.
+/// The number of requests per cluster. Each fills one machine.
 const REQUESTS: u64 = 1_000;
 
-/// Types with cores, GiB and devices.
+/// Instance types: name, cores, GiB and GPUs.
 const TYPES: [(&str, i64, i64, i64); 5] = [
     ("a3-highgpu-8g", 208, 1872, 8),
     ("m6i.large", 2, 8, 0),
@@ -29,7 +29,7 @@ const TYPES: [(&str, i64, i64, i64); 5] = [
     ("r6i.xlarge", 4, 32, 0),
 ];
 
-/// The workload, in one of two moments.
+/// The workload, either before or after its ramp.
 #[derive(Debug)]
 pub(crate) struct Aggregated {
     name: &'static str,
@@ -47,12 +47,13 @@ struct Cluster {
 }
 
 impl Aggregated {
-    /// After the ramp, when the published number was taken: 50,000 machines are bound, the others Idle.
+    /// The state after the ramp, in which the published figure was measured: 50,000 machines are bound and
+    /// the rest Idle.
     pub(crate) fn at_rest() -> Self {
         Self::new("aggregated", true)
     }
 
-    /// Before it: all machines are Idle, and the first decision binds 50,000.
+    /// The state before the ramp: all machines are Idle, and the first decision binds 50,000.
     pub(crate) fn all_idle() -> Self {
         Self::new("aggregated-ramp", false)
     }
@@ -113,7 +114,7 @@ impl Workload for Aggregated {
             let kind = usize::try_from(number).unwrap_or(0) % TYPES.len();
             let zone = usize::try_from(number).unwrap_or(0) % ZONES.len();
             let model = &self.models[zone * TYPES.len() + kind];
-            // The first machines of a kind serve its clusters, 1,000 each.
+            // The first machines of each type are bound to the clusters that request it, 1,000 per cluster.
             let nth = of_kind[kind];
             of_kind[kind] += 1;
             let owners = self.clusters.iter().filter(|cluster| cluster.kind == kind);
@@ -140,7 +141,7 @@ impl Workload for Aggregated {
     }
 
     fn churn(&self, round: u64, emit: Emit<'_>) -> Changed {
-        // 4 of 50 rows change: 2 lose a pod, 2 get theirs back.
+        // 4 of 50 rows change: 2 lose a pod and 2 regain one.
         let lost = |number: u64, round: u64| round > 0 && number % 25 == round % 25;
         self.demand(|number| i64::from(lost(number, round)), emit);
         let changed = (0..CLUSTERS).filter(|n| lost(*n, round) != lost(*n, round.saturating_sub(1)));

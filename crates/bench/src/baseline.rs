@@ -1,7 +1,7 @@
-//! Ingest and decisions beside those of another build, in one run.
+//! Compares the ingest and decision times of this build with those of another build, in one run.
 //!
-//! The executables take turns, so that all meet the same load. Each reports elapsed times, which are scaled by the share of
-//! a CPU that its process got.
+//! The executables alternate, so that both see the same background load. Each reports elapsed times, which
+//! are scaled by the share of a CPU that its process got.
 
 use std::path::Path;
 use std::time::Instant;
@@ -14,7 +14,8 @@ use crate::cpu;
 use crate::extended::PREFIX;
 use crate::figures::{Figures, json_of, median};
 
-/// How many times as slow as the baseline this build may be, on plain roll-ups and with units and node reports.
+/// The maximum slowdown against the baseline with plain roll-ups. `PLACEMENT_LIMIT` applies with units and
+/// node reports.
 const PLAIN_LIMIT: f64 = 1.2;
 const PLACEMENT_LIMIT: f64 = 2.0;
 
@@ -27,7 +28,7 @@ struct Case {
     in_baseline: bool,
     /// Whether it has a variant with units and node reports.
     has_placement: bool,
-    /// Names, each with JSON pointers to times in milliseconds.
+    /// Each sum's name, and JSON pointers to the times in milliseconds that it adds up.
     sums: &'static [(&'static str, &'static [&'static str])],
 }
 
@@ -96,7 +97,7 @@ pub fn compare(baseline: &Path, this: &Path, runs: u32) -> Result<Figures> {
 }
 
 impl Case {
-    /// Its sums in one process, in milliseconds of CPU time.
+    /// Runs the workload in one process and returns its sums in milliseconds of CPU time.
     fn run(&self, program: &Path, workload: &str) -> Result<Vec<f64>> {
         let mut args = vec!["engine", "--json", "--workload", workload];
         args.extend(self.least.then_some("--least"));

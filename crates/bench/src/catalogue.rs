@@ -1,26 +1,26 @@
-//! The realistic catalogue: kinds of workloads as they run in large fleets, by how often each occurs.
+//! The realistic catalogue: the kinds of workload that run in large fleets, weighted by frequency.
 
 use bigfleet_types::{Family, PenaltyBucket, Quantity};
 
 /// Resources of one pod.
 #[derive(Debug, Clone, Copy)]
 pub struct Size {
-    /// Thousandths of a core.
+    /// CPU in millicores.
     pub cpu: i64,
-    /// MiB.
+    /// Memory in MiB.
     pub memory: i64,
-    /// Devices.
+    /// The number of GPUs.
     pub gpus: i64,
-    /// How many of a hundred pods have this size.
+    /// The percentage of pods that have this size.
     pub percent: u64,
 }
 
 /// A kind of workload.
 #[derive(Debug, Clone, Copy)]
 pub struct Archetype {
-    /// Its name.
+    /// The archetype's name.
     pub name: &'static str,
-    /// How often its objects occur, relative to the others.
+    /// The relative frequency of its workload objects.
     pub weight: u64,
     /// Pods that one machine holds.
     pub pods_per_node: u64,
@@ -34,7 +34,7 @@ pub struct Archetype {
     pub interruption: i64,
     /// Reclamation penalty in dollars.
     pub reclamation: i64,
-    /// How many of a hundred pods must spread over zones. Spread that is only wished for never reaches the shard.
+    /// The percentage of pods with required zone spread. Preferred spread never reaches the shard.
     pub hard_spread: u64,
     /// Smallest and largest gang, if its pods come in gangs that share a rack.
     pub gang: Option<(u64, u64)>,
@@ -62,8 +62,8 @@ const PLAIN: Archetype = Archetype {
     spot: false,
 };
 
-/// All kinds that run at any time. One more comes only in bursts, gangs of 64 to 256 whole machines in a zone, and has
-/// no share in the steady state.
+/// All kinds that run in the steady state. Zone-wide gangs of 64 to 256 whole machines occur only in bursts
+/// and are left out.
 pub const CATALOGUE: [Archetype; 9] = [
     Archetype {
         name: "tiny-stateless",
@@ -165,7 +165,7 @@ pub const CATALOGUE: [Archetype; 9] = [
     },
 ];
 
-/// Zones of every kind.
+/// The zones, which are the same for all kinds.
 pub const ZONES: [&str; 3] = ["zone-a", "zone-b", "zone-c"];
 
 /// Machines in one rack.
@@ -174,7 +174,7 @@ pub const RACK: u64 = 50;
 /// The label that names a machine's rack.
 pub const RACK_KEY: &str = "topology.bigfleet/rack";
 
-/// The device of those kinds that want one.
+/// The resource name of a GPU.
 pub const GPU: &str = "nvidia.com/gpu";
 
 /// The on-demand price of a type, in millionths of a dollar an hour.
@@ -196,8 +196,8 @@ pub fn price(instance_type: &str) -> i64 {
 }
 
 impl Archetype {
-    /// Eighths of the average number of pods of an object: 21.375, the mean over the size bands of deployments, or
-    /// the mean gang.
+    /// The mean number of pods per workload object, times eight. The mean is 21.375 over the size bands of
+    /// Deployments, or the mean gang size.
     #[must_use]
     pub fn eighths_of_replicas(&self) -> u64 {
         self.gang.map_or(171, |(least, most)| 4 * (least + most))

@@ -1,4 +1,4 @@
-//! Numbers that others recorded, and targets, beside what was measured; and where it was measured.
+//! Compares measurements with recorded figures and targets, and describes the machine that measured them.
 
 use std::fs;
 use std::process::Command;
@@ -6,16 +6,16 @@ use std::process::Command;
 use bigfleet_engine::Phase;
 use serde::Serialize;
 
-/// What of a measurement is set beside a recorded number.
+/// The part of a measurement that is compared with a recorded figure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Timed {
-    /// All of it: the first decision, or every part.
+    /// The total: the first decision, or the sum of all parts.
     Cold,
     /// The mean of later decisions.
     Warm,
-    /// The slowest of a hundred later decisions.
+    /// The 99th percentile of later decisions.
     WarmP99,
-    /// Taking all events, and what of the indexes is left to the first decision.
+    /// The time to apply all events, plus the indexing that is deferred to the first decision.
     Indexes,
     /// A phase of the first decision.
     Phase(Phase),
@@ -23,37 +23,37 @@ pub enum Timed {
     Part(&'static str),
 }
 
-/// A number that was recorded for a workload, and what ours should be.
+/// A previously recorded figure for a workload, and this implementation's target.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Recorded {
-    /// What it is about.
+    /// The part of the measurement that the figure refers to.
     pub timed: Timed,
-    /// The number with its conditions, for people; `none` if there is none.
+    /// A human-readable description of the figure and its conditions; `none` if there is no figure.
     pub number: &'static str,
     /// The number, in milliseconds; `None` if it cannot be compared.
     pub ms: Option<f64>,
-    /// What ours should be at most, in milliseconds.
+    /// The target, as an upper bound in milliseconds.
     pub target_ms: Option<f64>,
 }
 
 impl Recorded {
-    /// A number to compare with.
+    /// A comparable figure of `ms` milliseconds, described by `number`.
     pub(crate) const fn ms(timed: Timed, ms: f64, number: &'static str) -> Self {
         Self { timed, number, ms: Some(ms), target_ms: None }
     }
 
-    /// Nothing to compare with, and why.
+    /// No comparable figure. `number` may explain why.
     pub(crate) const fn none(timed: Timed, number: &'static str) -> Self {
         Self { timed, number, ms: None, target_ms: None }
     }
 
-    /// What ours should be at most.
+    /// Sets the target in milliseconds.
     pub(crate) const fn target(mut self, ms: f64) -> Self {
         self.target_ms = Some(ms);
         self
     }
 
-    /// Sets what was measured beside it.
+    /// Pairs the recorded figure with a measurement.
     pub(crate) fn beside(self, timed: String, timed_ms: f64) -> Comparison {
         let ratio = self.ms.filter(|_| timed_ms > 0.0).map(|ms| ms / timed_ms);
         let (recorded, recorded_ms, target_ms) = (self.number, self.ms, self.target_ms);
@@ -61,25 +61,25 @@ impl Recorded {
     }
 }
 
-/// Ours beside theirs.
+/// A measurement paired with a recorded figure.
 #[derive(Debug, Clone, Serialize)]
 pub struct Comparison {
-    /// What is compared.
+    /// The name of the part that is compared.
     pub timed: String,
-    /// Ours, in milliseconds.
+    /// The measured time in milliseconds.
     pub timed_ms: f64,
-    /// Theirs, with its conditions.
+    /// A description of the recorded figure and its conditions.
     pub recorded: &'static str,
-    /// Theirs, in milliseconds, if it can be compared.
+    /// The recorded time in milliseconds, if it is comparable.
     pub recorded_ms: Option<f64>,
     /// `recorded_ms` divided by `timed_ms`. Not a speed-up: the two come from different hardware, and often differ in scope.
     pub ratio: Option<f64>,
-    /// What ours should be at most, in milliseconds.
+    /// The target, as an upper bound in milliseconds.
     pub target_ms: Option<f64>,
 }
 
 impl Comparison {
-    /// The lines of a table, names and values.
+    /// Returns name and value pairs for printing.
     pub(crate) fn lines(&self) -> Vec<(String, String)> {
         let mut lines = vec![
             (self.timed.clone(), format!("{:.3} ms", self.timed_ms)),
@@ -92,7 +92,7 @@ impl Comparison {
     }
 }
 
-/// About three digits of a number that is not negative.
+/// Formats a non-negative number with about three significant digits.
 pub(crate) fn digits(number: f64) -> String {
     match number {
         100.0.. => format!("{number:.0}"),
@@ -102,23 +102,23 @@ pub(crate) fn digits(number: f64) -> String {
     }
 }
 
-/// Where, of what, and beside what else was measured.
+/// The environment of a measurement: hardware, commit and background load.
 #[derive(Debug, Clone, Serialize)]
 pub struct Place {
     /// The processor's name.
     pub cpu: String,
-    /// How many of them this process may use.
+    /// The number of cores that this process may use.
     pub cores: usize,
     /// The kernel's release.
     pub kernel: String,
     /// The commit of the working directory, with `-dirty` when files differ from it.
     pub commit: String,
-    /// The load average of the minute before: how busy the machine was with other things.
+    /// The one-minute load average, which shows how busy the machine was.
     pub load: Option<f64>,
 }
 
 impl Place {
-    /// This machine, now.
+    /// Reads the current environment.
     pub(crate) fn here() -> Self {
         let text = |path| fs::read_to_string(path).unwrap_or_default();
         let kernel = text("/proc/sys/kernel/osrelease").trim().to_owned();
@@ -132,7 +132,7 @@ impl Place {
     }
 }
 
-/// The processor's name, as the system tells it.
+/// Reads the processor's name from `/proc/cpuinfo`.
 fn cpu() -> String {
     let text = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let line = text.lines().find(|line| line.starts_with("model name"));

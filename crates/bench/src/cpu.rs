@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-/// Runs `work`, and gives the CPU time that this thread spent on it.
+/// Runs `work`, and returns its result and the CPU time that this thread spent on it.
 pub(crate) fn timed<T>(work: impl FnOnce() -> T) -> Result<(T, Duration)> {
     let before = of_thread()?;
     let result = work();

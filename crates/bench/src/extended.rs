@@ -13,7 +13,7 @@ use crate::extensions::Extensions;
 use crate::generator::{Changed, Emit, Workload};
 use crate::sizing::{CardinalityError, Tally};
 
-/// Before a workload's name, selects its variant with extensions.
+/// The name prefix that selects a workload's variant with units and node reports.
 pub(crate) const PREFIX: &str = "placement-";
 
 /// A workload with extensions.
@@ -28,7 +28,7 @@ impl Extended {
         let mut busy = NodeUsage::new(NodeUse::Busy);
         (busy.priority, busy.interruption, busy.reclamation) = (1000, penalty(1024), penalty(8192));
         let mut reports: BTreeMap<ClusterId, NodeReport> = BTreeMap::new();
-        // A generator's error shows when the workload is filled for the measurement.
+        // A generator error is reported later, when the workload is filled for the measurement.
         let _ = plain.fill(&mut |event| {
             let Event::Machine { machine, .. } = event else { return };
             let Some(cluster) = &machine.cluster else { return };

@@ -1,5 +1,7 @@
-//! A workload's roll-ups as operators with placement send them: every row is by units, some rows have units, and every
-//! roll-up carries a complete node report that differs from the one before.
+//! Adds units and node reports to a workload's roll-ups, as an operator with placement does.
+//!
+//! Every row is marked `by_units`, some rows have units, and every roll-up carries a complete node report
+//! that differs from the previous one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,15 +10,16 @@ use bigfleet_proto::v1alpha1::{self as wire, ClusterCapacityNeeds, node_usage::U
 use bigfleet_types::placement::{NodeReport, NodeUse, Unit, UnitDemand};
 use bigfleet_types::{ClusterId, Need};
 
-/// One row in so many has units.
+/// One in this many rows has units.
 const ROWS_PER_PENDING: usize = 25;
-/// The pending pods of such a row, unless it is a gang, which is pending whole.
+/// The maximum number of pending pods in a row with units. A smaller row, such as a gang, is pending as a
+/// whole.
 const PENDING_PODS: u64 = 20;
 
 /// The units and node reports of a workload.
 #[derive(Debug)]
 pub struct Extensions {
-    /// By cluster, with every bound machine busy.
+    /// The node report of each cluster, with every bound machine busy.
     reports: BTreeMap<ClusterId, NodeReport>,
     no_units: Arc<UnitDemand>,
 }
@@ -36,7 +39,7 @@ impl Extensions {
         Arc::new(demand)
     }
 
-    /// In each round another node is movable.
+    /// Returns a cluster's node report. A different node is movable in each round.
     pub(crate) fn report(&self, cluster: &ClusterId, round: u64) -> NodeReport {
         let mut report = self.reports.get(cluster).cloned().unwrap_or_default();
         let at = usize::try_from(round).unwrap_or(0) % report.nodes.len().max(1);
@@ -46,7 +49,7 @@ impl Extensions {
         report
     }
 
-    /// Adds them to the message of `rows`.
+    /// Adds units and a node report to `message`, the roll-up of `rows`.
     pub(crate) fn extend(
         &self,
         message: &mut ClusterCapacityNeeds,

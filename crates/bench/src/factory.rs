@@ -1,4 +1,4 @@
-//! Makes machine records: texts are shared as far as a provider's records would share them, ids never.
+//! Builds machine records. Strings are shared as they would be in a provider's records; ids are never shared.
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use bigfleet_types::{
 
 use crate::generator::START;
 
-/// A cluster by number.
+/// Returns the id of the cluster with this number.
 pub(crate) fn cluster(number: impl std::fmt::Display) -> ClusterId {
     ClusterId::trusted(format!("cluster-{number:0>5}"))
 }
 
-/// What machines of one kind and place have in common.
+/// The properties shared by machines of one type and location.
 #[derive(Debug, Clone)]
 pub(crate) struct Model {
     pub(crate) instance_type: Arc<str>,
@@ -27,7 +27,7 @@ pub(crate) struct Model {
     pub(crate) labels: Labels,
 }
 
-/// Makes records and counts them.
+/// Builds records with unique ids.
 #[derive(Debug)]
 pub(crate) struct Factory {
     made: u64,
@@ -39,7 +39,8 @@ impl Factory {
         Self { made: 0, provider: "cloud".into() }
     }
 
-    /// The next machine. Ids are those of a cloud: of one length and in no order that means anything.
+    /// Builds the event for the next machine. Like a cloud's, the ids have a fixed length and no meaningful
+    /// order.
     pub(crate) fn make(
         &mut self,
         model: &Model,
@@ -48,7 +49,7 @@ impl Factory {
     ) -> Event {
         let number = self.made;
         self.made += 1;
-        // An odd factor makes no two numbers equal below 2^40.
+        // Multiplying by an odd number is a bijection modulo 2^40, so ids are unique.
         let scrambled = number.wrapping_mul(0x9E37_79B9_7F4A_7C15) & 0xFF_FFFF_FFFF;
         let mut machine = Machine::new(MachineId::trusted(format!("i-{scrambled:010x}")), state);
         machine.instance_type = model.instance_type.clone();

@@ -51,7 +51,8 @@ impl fmt::Display for Figures {
     }
 }
 
-/// The middle value, or the upper of the two middle ones. NaN, which misses every limit, without any.
+/// Returns the median, or the upper of the two middle values. An empty input gives NaN, which fails every
+/// limit.
 pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> f64 {
     let mut values: Vec<f64> = values.into_iter().collect();
     values.sort_by(f64::total_cmp);

@@ -9,21 +9,21 @@ use crate::compare::Recorded;
 use crate::extensions::Extensions;
 use crate::sizing::{CardinalityError, Tally};
 
-/// When every workload begins.
+/// The start time of every workload.
 pub const START: UnixNanos = UnixNanos(1_700_000_000_000_000_000);
 
 /// Time from one roll-up of a cluster to the next.
 pub const ROLLUP: Duration = Duration::from_secs(10);
 
-/// Takes events one by one.
+/// A callback that receives the generated events.
 pub type Emit<'a> = &'a mut dyn FnMut(Event);
 
-/// Rows of demand in a round of roll-ups.
+/// The row counts of one round of roll-ups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Changed {
-    /// All that were sent.
+    /// The number of rows sent.
     pub rows: u64,
-    /// Those that differ from the round before.
+    /// The number of rows that differ from the previous round.
     pub changed: u64,
 }
 
@@ -35,22 +35,23 @@ pub trait Workload {
     /// Emits the whole fleet and then the demand.
     ///
     /// # Errors
-    /// What was made is not what the workload says that it is.
+    /// The generated counts differ from the expected ones.
     fn fill(&self, emit: Emit<'_>) -> Result<Tally, CardinalityError>;
 
-    /// Emits the roll-ups of every cluster in round `round`, 1 and up; the demand of round 0 is that of
+    /// Emits every cluster's roll-up for `round`, which starts at 1. Round 0 is the demand from
     /// [`Self::fill`].
     fn churn(&self, round: u64, emit: Emit<'_>) -> Changed;
 
-    /// How many actions a first decision may take, by machines: a fleet at rest takes few. `None`: no matter.
+    /// The maximum number of actions in the first decision on `records` machines, or `None` for no limit. A
+    /// fleet in a steady state needs few.
     fn most_actions(&self, records: u64) -> Option<u64>;
 
-    /// What was published for it, if anything.
+    /// The recorded figure and target for this workload, if any.
     fn recorded(&self) -> Option<Recorded> {
         None
     }
 
-    /// Whether decisions after the first build on the one before.
+    /// Whether later decisions are incremental. If not, the engine's cached state is invalidated before each.
     fn remembers(&self) -> bool {
         false
     }
@@ -60,7 +61,8 @@ pub trait Workload {
         None
     }
 
-    /// Holds and delays of the engine: one that keeps what is Idle, since the workload's Idle tier is constant.
+    /// The engine's policy. Idle holds are long, because the workload's number of Idle machines must stay
+    /// constant.
     fn policy(&self) -> Policy {
         let hold = Duration::from_secs(24 * 3600);
         Policy {

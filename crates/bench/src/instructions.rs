@@ -1,6 +1,7 @@
-//! Instruction counts: they do not depend on how busy the machine is, so a change that makes code slower shows at once.
+//! Instruction counts. They do not depend on the machine's load, so they reveal slowdowns reliably.
 //!
-//! A bench runs twice under callgrind, once only its preparation and once everything; what counts is the difference.
+//! Each benchmark runs twice under callgrind, once with only its preparation and once in full. The result is
+//! the difference.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -16,10 +17,10 @@ use crate::sizing::PROFILES;
 use crate::timing::rollup;
 use crate::workload::{START, Workload};
 
-/// The benches.
+/// The names of the benchmarks.
 pub const NAMES: [&str; 4] = ["apply-5k", "cold-5k", "warm-5k", "aggregate-25k"];
 
-/// By how much a count may grow, in thousandths.
+/// The allowed growth of a count, in thousandths.
 const TOLERANCE: u64 = 30;
 
 /// Rounds of roll-ups in `warm-5k`.
@@ -66,12 +67,13 @@ pub fn run(name: &str, only_prepare: bool) -> Result<()> {
         }
         _ => bail!("there is no bench {name:?}; known are {}", NAMES.join(", ")),
     }
-    // What freeing takes depends on how the heap lies, and is no part of any bench.
+    // Do not measure deallocation: its cost depends on the heap layout.
     std::mem::forget(black_box(engine));
     Ok(())
 }
 
-/// Counts all benches and compares them with `file`; with `update`, writes them there instead. Gives what to print.
+/// Counts all benchmarks and compares them with `file`, or overwrites it if `update` is set. Returns the text
+/// to print.
 ///
 /// # Errors
 /// valgrind is missing, a bench has no committed number, or a number grew by more than 3 %.
@@ -95,10 +97,10 @@ pub fn check(file: &Path, update: bool) -> Result<String> {
     compare(&parse(&text)?, &counts)
 }
 
-/// The committed numbers.
+/// Parses the committed counts.
 ///
 /// # Errors
-/// A line that is neither a comment nor a name and a number.
+/// A line is neither a comment nor a name followed by a number.
 pub fn parse(text: &str) -> Result<Vec<(String, u64)>> {
     let lines = text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
     lines
@@ -110,10 +112,10 @@ pub fn parse(text: &str) -> Result<Vec<(String, u64)>> {
         .collect()
 }
 
-/// Compares numbers with the committed ones.
+/// Compares counts with the committed ones and returns a table of the changes.
 ///
 /// # Errors
-/// Names what grew by more than 3 % and what has no committed number.
+/// A count grew by more than 3 % or has no committed number. The error names each such benchmark.
 pub fn compare(committed: &[(String, u64)], counted: &[(String, u64)]) -> Result<String> {
     let (mut table, mut wrong) = (String::new(), Vec::new());
     for (name, count) in counted {
@@ -139,7 +141,7 @@ pub fn compare(committed: &[(String, u64)], counted: &[(String, u64)]) -> Result
     )
 }
 
-/// Instructions of one run of this program.
+/// Runs this program under callgrind and returns its instruction count.
 fn count(name: &str, only_prepare: bool) -> Result<u64> {
     let this = std::env::current_exe().context("cannot find this program")?;
     let mut command = Command::new("valgrind");

@@ -1,9 +1,8 @@
-//! Measures the decision engine, and providers: generators of realistic fleets, the loops that time them, and their
-//! reports.
+//! Benchmarks of the decision engine and of providers: fleet generators, timing loops and reports.
 //!
-//! Generators use index arithmetic and no chance, so that a workload is the same on every machine, and stream what
-//! they make, so that nothing of a fleet of millions lives outside the engine. Each checks what it made against the
-//! numbers that it must have; a wrong generator fails instead of flattering.
+//! Generators use index arithmetic instead of randomness, so a workload is the same on every machine. They
+//! stream their output, so a fleet of millions is held only by the engine. Each checks its output against the
+//! expected counts, so that a faulty generator fails instead of producing a misleading result.
 
 pub mod baseline;
 pub mod catalogue;
@@ -34,31 +33,31 @@ mod published;
 
 use anyhow::{Result, bail};
 
-/// What was measured of a workload.
+/// The result of measuring a workload.
 #[derive(Debug, Clone, serde::Serialize)]
 #[serde(untagged)]
 pub enum Measured {
     /// Decisions on a fleet.
     Fleet(Box<report::Report>),
-    /// Something else.
+    /// Any other measurement.
     Other(Box<timing::Timing>),
 }
 
-/// The workloads that run when nothing is chosen, in order. The fleet of 5m is left out: it takes minutes.
+/// The default workloads, in order. `5m` is left out because it takes minutes.
 pub fn usual() -> impl Iterator<Item = &'static str> {
     FLEETS.into_iter().chain(INCREMENTAL).chain(published::NAMES).chain(timing::names())
 }
 
-/// The workload that only runs by its own name.
+/// The largest workload, which runs only on request.
 pub const LARGEST: &str = "5m";
 
-/// What the names of rows about a second of churn in a fleet begin with; the rest is the fleet's name.
+/// The name prefix of churn results. The fleet's name follows it.
 pub const CHURN: &str = "churn-";
 
 /// Whole fleets.
 const FLEETS: [&str; 5] = ["5k", "50k", "500k", "aggregated", "aggregated-ramp"];
 
-/// Fleets of which so many rows change from round to round.
+/// Fleets in which the number of rows at the end of the name changes in each round.
 const INCREMENTAL: [&str; 11] = [
     "incremental-5k-0",
     "incremental-5k-10",
@@ -76,7 +75,7 @@ const INCREMENTAL: [&str; 11] = [
 /// Measures one workload by name.
 ///
 /// # Errors
-/// There is no such workload, its generator is wrong, or what it decided makes no sense.
+/// There is no such workload, its generator is wrong, or its decisions fail a sanity check.
 pub fn measured(name: &str, how: measure::Effortful) -> Result<Measured> {
     if let Some(timing) = timing::by_name(name, how) {
         return Ok(Measured::Other(Box::new(timing?)));

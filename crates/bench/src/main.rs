@@ -1,5 +1,5 @@
-//! `bigfleet-bench`: counts instructions, and measures one workload after the other, each in a process of its own, so that none finds memory or
-//! caches as another left them.
+//! `bigfleet-bench`: counts instructions and measures workloads. Each workload runs in its own process, so
+//! that it does not inherit another's memory or caches.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -209,7 +209,7 @@ fn print_figures(figures: Figures) -> Result<()> {
     figures.check()
 }
 
-/// Measures seconds in the life of a fleet.
+/// Measures a fleet under simulated churn.
 fn incremental(profile: &str, seconds: bool, json: bool, least: bool) -> Result<()> {
     let how = if least { Effortful::LEAST } else { Effortful::FULL };
     let mut lines = Vec::new();
@@ -251,7 +251,7 @@ fn one(name: &str, json: bool, least: bool) -> Result<()> {
     Ok(())
 }
 
-/// Measures a workload in a process of its own. Gives what it printed.
+/// Measures a workload in a child process and returns its output.
 fn alone(name: &str, json: bool, least: bool) -> Result<String> {
     let mut command = Command::new(this()?);
     command.arg("engine").stderr(Stdio::inherit());
@@ -267,7 +267,7 @@ fn alone(name: &str, json: bool, least: bool) -> Result<String> {
     String::from_utf8(output.stdout).with_context(|| format!("{name} printed something that is no text"))
 }
 
-/// Measures a provider, one workload after the other: each starts a server of its own.
+/// Runs the provider workloads in turn. Each starts its own server.
 fn measure_provider(options: &Provider) -> Result<()> {
     let program = options.program.clone().map_or_else(provider::program_beside, Ok)?;
     fs::create_dir_all(&options.folder)
@@ -296,7 +296,8 @@ fn measure_provider(options: &Provider) -> Result<()> {
     Ok(())
 }
 
-/// Measures one row after the other. One that fails keeps its last numbers, and the others are still measured.
+/// Measures the workloads in turn. One that fails keeps its previous result, and the others are still
+/// measured.
 fn measure_all(all: &All) -> Result<()> {
     let mut names: Vec<String> = all.workload.clone();
     if names.is_empty() {
@@ -312,7 +313,8 @@ fn measure_all(all: &All) -> Result<()> {
         eprintln!("{number} of {}: {name}", names.len());
         let row = alone(name, true, all.least).and_then(|line| {
             let mut row: serde_json::Value = serde_json::from_str(&line)?;
-            // A fleet has a row of its own for its churn.
+            // Store a fleet's churn result under its own name, so that it does not replace the fleet's
+            // result.
             row["workload"] = name.as_str().into();
             Ok(row)
         });

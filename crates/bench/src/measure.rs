@@ -18,19 +18,19 @@ use crate::workload::{Changed, ROLLUP, START, Workload};
 /// How long to measure.
 #[derive(Debug, Clone, Copy)]
 pub struct Effortful {
-    /// First decisions at most, each on an engine filled afresh.
+    /// The maximum number of cold runs, each a first decision on a newly filled engine.
     pub cold: usize,
-    /// Rounds of changes at most.
+    /// The maximum number of warm rounds, each a change of demand followed by a decision.
     pub warm: u64,
-    /// After this long, no further cold run begins if their number is odd, nor, apart from that, a further round, once there
-    /// is one of each.
+    /// The time budget, applied separately to cold runs and warm rounds. On a fleet, cold runs continue until
+    /// their number is odd, and warm rounds until there are ten.
     pub budget: Duration,
 }
 
 impl Effortful {
-    /// For numbers that are published.
+    /// The effort for published figures.
     pub const FULL: Self = Self { cold: 11, warm: 200, budget: Duration::from_secs(20) };
-    /// For tests of the benchmark.
+    /// The minimal effort, for tests of the benchmarks.
     pub const LEAST: Self = Self { cold: 1, warm: 2, budget: Duration::from_secs(20) };
 }
 
@@ -60,7 +60,7 @@ pub fn measure(workload: &dyn Workload, how: Effortful) -> Result<Report> {
         );
     }
     let recorded = workload.recorded();
-    // What is about later decisions needs one first decision.
+    // One cold run is enough if the recorded figure is about warm decisions.
     let later = |recorded: Recorded| matches!(recorded.timed, Timed::Warm | Timed::WarmP99);
     let most_cold = if recorded.is_some_and(later) { 1 } else { how.cold };
     let mut report = Report::new(workload.name(), &made);
@@ -76,7 +76,7 @@ pub fn measure(workload: &dyn Workload, how: Effortful) -> Result<Report> {
     let mut cold = vec![(first.took, first.phases)];
     drop(first.decisions);
     let start = Instant::now();
-    // An odd number, so that the median is not the slower one of two.
+    // Aim for an odd number of runs, so that the median is not the slower of the two middle ones.
     while cold.len() < most_cold && (start.elapsed() < how.budget || cold.len().is_multiple_of(2)) {
         let (mut engine, _, _) = filled(workload)?;
         let pass = decide(&mut engine, START);
@@ -96,8 +96,8 @@ pub fn measure(workload: &dyn Workload, how: Effortful) -> Result<Report> {
     Ok(report)
 }
 
-/// Rounds of changed demand, each followed by a decision. What is decided is not carried out: rows that lack something
-/// lack it again.
+/// Runs rounds of changed demand, each followed by a decision. Actions are not executed, so an unmet row
+/// stays unmet.
 fn warm(workload: &dyn Workload, engine: &mut Engine, how: Effortful, report: &mut Report) {
     let (mut times, mut applies) = (Vec::new(), Vec::new());
     let mut phases: BTreeMap<Phase, Duration> = BTreeMap::new();
@@ -139,7 +139,7 @@ fn warm(workload: &dyn Workload, engine: &mut Engine, how: Effortful, report: &m
     report.rows_changed = to_f64(changed.changed) / to_f64(changed.rows.max(1));
 }
 
-/// An engine that holds the workload, what was made and how long the engine took to take it.
+/// Returns an engine filled with the workload, the generated counts, and the time spent applying the events.
 pub(crate) fn filled(workload: &dyn Workload) -> Result<(Engine, Tally, Duration)> {
     const BATCH: usize = 4096;
     let mut engine = Engine::new(workload.policy());
@@ -181,12 +181,12 @@ fn named(phases: &BTreeMap<Phase, Duration>) -> BTreeMap<&'static str, f64> {
         .collect()
 }
 
-/// Bytes of this process that are in memory.
+/// The resident memory of this process, in bytes.
 pub(crate) fn rss() -> Result<u64> {
     memory("VmRSS:")
 }
 
-/// Bytes of this process that were in memory when it had most.
+/// The peak resident memory of this process, in bytes.
 pub(crate) fn peak_rss() -> Result<u64> {
     memory("VmHWM:")
 }

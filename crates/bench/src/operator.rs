@@ -1,5 +1,7 @@
-//! How the operator's memory and CPU time grow with its cluster: the core with placement, and the conversion of Kubernetes
-//! objects. The HTTP client, JSON decoding and the pod controller are not measured.
+//! Measures how the operator's memory and CPU time grow with the size of its cluster.
+//!
+//! This covers the core with placement and the conversion of Kubernetes objects. The HTTP client, JSON
+//! decoding and the pod controller are not measured.
 
 mod cluster;
 pub(crate) mod driver;
@@ -20,15 +22,15 @@ use crate::figures::{Figures, json_of, median};
 use crate::measure::{peak_rss, rss};
 use crate::numbers::{millis, to_f64};
 
-/// The larger cluster has so many times the pods of the smaller.
+/// The ratio of pods between the larger and the smaller cluster.
 const FACTOR: u32 = 10;
 const MINUTE: Duration = Duration::from_secs(60);
-/// How long idling and the arrival of pods with room are each measured, in virtual minutes.
+/// How many virtual minutes are measured while idle, and again while pods arrive that fit on existing nodes.
 const MINUTES: u32 = 5;
 /// Pods that need a machine; one arrives every three seconds.
 const LARGE_PODS: u32 = 20;
 
-/// What the operator used in one cluster. Times are CPU time.
+/// The operator's resource usage in one cluster. Times are milliseconds of CPU time.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Usage {
@@ -60,7 +62,7 @@ pub fn compare(program: &Path, pods: u32, runs: u32) -> Result<Figures> {
     figures.heading(format!("The operator's growth from {} to {} pods", sizes[0], sizes[1]));
     let mut row = |name: &str, unit: &str, limit: Option<f64>, of: fn(&Usage) -> f64| {
         let [small, large] = usages.each_ref().map(|usages| median(usages.iter().map(of)));
-        // Noise can make a difference of two times negative, which must not pass as no growth.
+        // The figures are differences, which noise can make negative. That must not count as no growth.
         let growth = if small > 0.0 && large > 0.0 { large / small } else { f64::NAN };
         let detail = format!("{} to {} {unit}", digits(small), digits(large));
         match limit {
@@ -80,7 +82,7 @@ pub fn compare(program: &Path, pods: u32, runs: u32) -> Result<Figures> {
 /// Measures one cluster in this process.
 ///
 /// # Errors
-/// The cluster is too small, or the operator does not do what is being measured.
+/// The cluster is too small, or the operator does not behave as the benchmark expects.
 pub fn measure(pods: u32) -> Result<Usage> {
     let least = 2 * BLOCK * PODS_PER_NODE;
     ensure!(pods >= least, "a cluster of {pods} pods is too small; give at least {least}");
@@ -88,11 +90,11 @@ pub fn measure(pods: u32) -> Result<Usage> {
     let mut run = Run { driver: Driver::new(), cluster: Cluster::new()?, nodes };
     let start = run.start()?;
     let memory = peak_rss()?.saturating_sub(rss_before);
-    // Until the timers that begin at start-up have run out.
+    // Let the timers that begin at start-up expire.
     run.driver.pass(2 * MINUTE)?;
     run.expect_rest()?;
 
-    // Minutes of both kinds alternate, so that both meet the same load.
+    // Alternate idle and busy minutes, so that both see the same background load.
     let (mut idle, mut busy) = (Duration::ZERO, Duration::ZERO);
     for minute in 0..MINUTES {
         idle += timed(|| run.driver.pass(MINUTE))?;
@@ -121,7 +123,8 @@ struct Run {
 }
 
 impl Run {
-    /// Objects are made in batches, untimed, and freed after each, like the pages of a list.
+    /// Returns the CPU time of start-up. Objects are built untimed in batches, and freed after each like list
+    /// pages.
     fn start(&mut self) -> Result<Duration> {
         let (mut objects, mut took) = (self.cluster.daemon_sets()?, Duration::ZERO);
         for first in (0..self.nodes).step_by(BLOCK as usize) {
@@ -139,7 +142,7 @@ impl Run {
         let mut pods = Vec::new();
         for number in first..first + 60 {
             let (block, slot) = (number * 7 % (self.nodes / BLOCK), 1 + number % (DEPLOYMENTS_PER_BLOCK - 1));
-            // Outside the block, whose nodes all have a replica already.
+            // Choose a node outside the block, because all nodes in it already have a replica.
             let node = ((block + 1) * BLOCK + slot) % self.nodes;
             pods.push(self.cluster.new_pod(&cluster::deployment(block, slot)?, node)?);
         }

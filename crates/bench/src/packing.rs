@@ -1,6 +1,7 @@
-//! What the machines for whole pods cost, beside first-fit decreasing on the best single instance type.
+//! Compares the cost of the engine's pod packing with first-fit decreasing on the best single instance type.
 //!
-//! Every figure is a count or a ratio of prices, so it is the same on every machine and in every build profile.
+//! Every figure is a count or a ratio of prices, so it is the same on every machine and in every build
+//! profile.
 
 mod catalogue;
 mod plan;
@@ -135,7 +136,7 @@ fn schedule(
             .request("memory", &format!("{}Mi", shape.mebibytes))
     };
     let workloads: Vec<_> = pods.iter().enumerate().map(workload).collect();
-    // No type runs out: there is a machine of each for every pod.
+    // Offer one machine of each type per pod, so that no type runs out.
     let machines = pods.iter().map(|one| one.replicas).sum();
     schedule_workloads(&catalogue.classes(machines, reservations), &workloads, seed)
 }

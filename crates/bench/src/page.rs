@@ -1,5 +1,7 @@
-//! The tables of the detailed report, written from the rows that were measured. Everything else on the page is left as
-//! it is: a table stands between a line `<!-- bench: NAME -->` and the next line `<!-- bench: end -->`.
+//! Fills in the tables of the detailed report from measured results.
+//!
+//! Each table is between a line `<!-- bench: NAME -->` and the next line `<!-- bench: end -->`. The rest of
+//! the page is left unchanged.
 
 mod churn;
 mod provider;
@@ -19,10 +21,11 @@ pub const TEMPLATE: &str = include_str!("../report.md");
 const BEGIN: &str = "<!-- bench: ";
 const END: &str = "<!-- bench: end -->";
 
-/// Where nothing was measured.
+/// The placeholder for a value that was not measured.
 const DASH: &str = "-";
 
-/// What a page needs of a row. Rows of decisions have the `warm` numbers, the others have `what`.
+/// The fields of a result that the tables use. Decision results have the `warm` fields; the others have
+/// `what`.
 #[derive(Debug, Deserialize)]
 struct Row {
     workload: String,
@@ -84,7 +87,7 @@ impl Row {
         }
     }
 
-    /// What is compared, against a target: met, or how far it is.
+    /// Formats the target, and whether it is met or by what factor it is missed.
     fn target(&self) -> String {
         let (Some(target), Some(ours)) = (self.target_ms, self.timed_ms) else { return DASH.to_owned() };
         let limit = time(target);
@@ -107,7 +110,7 @@ impl Row {
         Some(text)
     }
 
-    /// Bytes a record and what they may be.
+    /// Formats the bytes per record and their limit.
     fn memory(&self) -> String {
         let Some(bytes) = self.rss_bytes_per_record else { return DASH.to_owned() };
         let most = match self.workload.as_str() {
@@ -119,7 +122,7 @@ impl Row {
     }
 
     fn phases(&self) -> String {
-        // In the order of what they took.
+        // Slowest first.
         let mut phases: Vec<_> = self.phase_ms.iter().filter(|(_, ms)| **ms >= 0.0005).collect();
         phases.sort_by(|a, b| b.1.total_cmp(a.1));
         let phase = |(name, ms): &(&String, &f64)| format!("{name} {}", digits(**ms));
@@ -127,10 +130,10 @@ impl Row {
     }
 }
 
-/// The page with its tables written anew.
+/// Returns the page with its tables regenerated.
 ///
 /// # Errors
-/// A row lacks something, or the page lacks a table, has one twice, or has one that is not known.
+/// A result lacks a field, or a table of the page is missing, duplicated or unknown.
 pub fn rewritten(page: &str, results: &Results) -> Result<String> {
     let row = |row: &serde_json::Value| {
         Row::deserialize(row).with_context(|| format!("the row of {} cannot be used", row["workload"]))
@@ -167,7 +170,7 @@ pub fn rewritten(page: &str, results: &Results) -> Result<String> {
     Ok(text)
 }
 
-/// Where the rows were measured.
+/// Describes the machines and commits on which the results were measured.
 fn machine(rows: &[Row]) -> String {
     let distinct = |text: &dyn Fn(&Row) -> String| {
         let all: BTreeSet<_> = rows.iter().map(text).collect();
@@ -191,7 +194,7 @@ fn machine(rows: &[Row]) -> String {
     loads.sort_by(f64::total_cmp);
     if let (Some(least), Some(most)) = (loads.first(), loads.last()) {
         let _ = writeln!(text, "Load average of the minute before each row: {least:.1} to {most:.1}.");
-        // One row after the other makes a load of one.
+        // The benchmark alone causes a load of one.
         if *most > 1.5 {
             text.push_str("Other work ran beside it: times are upper bounds.\n");
         }
@@ -281,7 +284,7 @@ fn table<'r>(
     text
 }
 
-/// Milliseconds, or seconds from ten of them on.
+/// Formats a time in milliseconds, or in seconds from 10 s up.
 fn time(ms: f64) -> String {
     if ms >= 10_000.0 { format!("{} s", digits(ms / 1000.0)) } else { format!("{} ms", digits(ms)) }
 }
@@ -294,7 +297,7 @@ fn mega(bytes: u64) -> f64 {
     crate::numbers::to_f64(bytes) / 1e6
 }
 
-/// A count with a comma before every three digits.
+/// Formats a count with thousands separators.
 fn grouped(count: u64) -> String {
     let digits = count.to_string();
     let mut text = String::new();

@@ -1,6 +1,6 @@
-//! A provider as its callers meet it: the program `bigfleet provider fakecloud` with a durable store, over real gRPC on
-//! loopback. The callers run in this process and share the processors with the server, whose own time is read from the
-//! system.
+//! Benchmarks `bigfleet provider fakecloud` with a durable store, over real gRPC on loopback.
+//!
+//! The callers run in this process and share the CPUs with the server, whose CPU time is read from `/proc`.
 
 mod calls;
 mod lists;
@@ -17,20 +17,20 @@ use crate::compare::Place;
 /// How large a run is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Size {
-    /// For numbers that are published.
+    /// The full size, for published figures.
     Full,
-    /// For tests of the benchmark.
+    /// A reduced size, for tests of the benchmarks.
     Least,
 }
 
-/// What a run needs beside its workload.
+/// The settings that all workloads share.
 #[derive(Debug, Clone)]
 pub struct Setting {
     /// The executable `bigfleet`.
     pub program: PathBuf,
     /// A folder on the disk that is to be measured.
     pub folder: PathBuf,
-    /// How large.
+    /// The size of the run.
     pub size: Size,
 }
 
@@ -51,7 +51,7 @@ struct Spec {
     run: fn(&Setting) -> Result<Numbers>,
 }
 
-/// All of them, in the order in which they run.
+/// All workloads, in the order in which they run.
 const SPECS: [Spec; 7] = [
     Spec {
         name: "provider-mutations",
@@ -79,66 +79,66 @@ const SPECS: [Spec; 7] = [
     },
 ];
 
-/// Their names, in the order in which they run.
+/// Returns the workloads' names in the order in which they run.
 pub fn names() -> impl Iterator<Item = &'static str> {
     SPECS.iter().map(|spec| spec.name)
 }
 
-/// What was measured. Only what a workload is about is set.
+/// The measurements of one workload. Fields that do not apply to it keep their defaults.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Numbers {
     /// Machines that the provider has.
     pub machines: u64,
-    /// Callers at one time.
+    /// The number of concurrent callers.
     pub callers: u64,
-    /// Calls, all of them answered well.
+    /// The number of calls, all of which succeeded.
     pub calls: u64,
-    /// How long all of them took together, in seconds.
+    /// The total elapsed time in seconds.
     pub seconds: f64,
-    /// Calls a second.
+    /// Calls per second.
     pub per_second: f64,
-    /// Time of the server's processors for one call, in microseconds.
+    /// The server's CPU time per call, in microseconds.
     pub cpu_us_per_call: f64,
-    /// A call as its caller sees it: the median, in milliseconds.
+    /// The median latency that a caller sees, in milliseconds.
     pub p50_ms: f64,
-    /// Exceeded by one in a hundred.
+    /// The 99th percentile of that latency, in milliseconds.
     pub p99_ms: f64,
-    /// What one small write with its wait takes on this disk with nothing else to do: the median, in milliseconds.
+    /// The median time of a small write and its sync on the otherwise idle disk, in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fsync_ms: Option<f64>,
-    /// Bytes of one answer.
+    /// The size of one response in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
-    /// From the request to the first byte of the answer, median, in milliseconds.
+    /// The median time from the request to the first byte of the response, in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_byte_ms: Option<f64>,
     /// Bytes of the store's log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_bytes: Option<u64>,
-    /// What the time should be at most, in milliseconds.
+    /// The target, as an upper bound in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_ms: Option<f64>,
-    /// Memory of the server when it had most.
+    /// The server's peak resident memory in bytes.
     pub peak_rss_bytes: u64,
 }
 
-/// The numbers of one workload and where they were taken.
+/// The measurements of one workload and their environment.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
-    /// Which.
+    /// The workload's name.
     pub workload: &'static str,
-    /// What is measured.
+    /// A description of the workload.
     pub what: &'static str,
-    /// What was measured.
+    /// The measurements.
     #[serde(flatten)]
     pub numbers: Numbers,
-    /// Where.
+    /// The environment in which they were taken.
     #[serde(flatten)]
     pub place: Place,
 }
 
 impl Report {
-    /// The lines of a table, names and values.
+    /// Returns name and value pairs for printing.
     ///
     /// # Errors
     /// Never in practice: the numbers are a flat record.
@@ -158,7 +158,7 @@ impl Report {
 /// Measures one workload by name.
 ///
 /// # Errors
-/// There is no such workload, the program cannot be started, or it answered a call otherwise than it should.
+/// There is no such workload, the program cannot be started, or a call returns an unexpected response.
 pub fn measured(name: &str, setting: &Setting) -> Result<Report> {
     let Some(spec) = SPECS.iter().find(|spec| spec.name == name) else {
         let known: Vec<_> = names().collect();
@@ -169,10 +169,11 @@ pub fn measured(name: &str, setting: &Setting) -> Result<Report> {
     Ok(Report { workload: spec.name, what: spec.what, numbers, place })
 }
 
-/// The executable beside this one, where `cargo xtask bench provider` builds both.
+/// Returns the path of `bigfleet` in this program's directory, where `cargo xtask bench provider` builds
+/// both.
 ///
 /// # Errors
-/// It is not there.
+/// The file does not exist.
 pub fn program_beside() -> Result<PathBuf> {
     let this = std::env::current_exe().context("cannot find this program")?;
     let program = this.parent().unwrap_or(Path::new(".")).join("bigfleet");

@@ -10,7 +10,7 @@ use bigfleet_engine::Phase;
 use crate::compare::{Recorded, Timed};
 use crate::synthetic::Synthetic;
 
-/// The names of all of them, in the order in which they run.
+/// The names of the published benchmarks, in the order in which they run.
 pub(crate) const NAMES: [&str; 22] = [
     "cycle-steady-1k",
     "cycle-steady-10k",
@@ -36,7 +36,7 @@ pub(crate) const NAMES: [&str; 22] = [
     "gang-choice-10000",
 ];
 
-/// The benchmark of a name.
+/// Returns the benchmark with this name.
 pub(crate) fn by_name(name: &str) -> Option<Synthetic> {
     Some(match name {
         "cycle-steady-1k" => cycle::steady(name, 1_000, Recorded::none(Timed::Cold, "none")),
@@ -80,12 +80,12 @@ pub(crate) fn by_name(name: &str) -> Option<Synthetic> {
     })
 }
 
-/// Of one full cycle.
+/// A recorded figure for one full cycle.
 fn laptop(ms: f64, number: &'static str) -> Recorded {
     Recorded::ms(Timed::Cold, ms, number)
 }
 
-/// Of the choice alone, with nothing of an engine around it.
+/// A recorded lower bound: the choice of a gang's domain alone, without the rest of an engine.
 fn floor(ms: f64, number: &'static str) -> Recorded {
     Recorded::ms(Timed::Phase(Phase::Phase1), ms, number)
 }

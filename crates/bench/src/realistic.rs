@@ -1,7 +1,8 @@
-//! The realistic fleet: the catalogue, sized, bound, racked and put into motion.
+//! The realistic fleet: machines and changing demand generated from the catalogue.
 //!
-//! Machines come first, cluster by cluster: as many for each row as its share of the kind's machines, stamped with the
-//! row, so that the fleet is nearly at rest. Some rows lack a machine and some have one too many, as in any real fleet.
+//! Machines are emitted first, cluster by cluster. Each row gets its share of its kind's machines, attributed
+//! to it, so the fleet is close to a steady state. As in a real fleet, some rows lack a machine and some have
+//! one too many.
 
 mod demand;
 mod machines;
@@ -24,7 +25,7 @@ use tables::Tables;
 pub struct Realistic {
     name: String,
     profile: Profile,
-    /// How many rows change from round to round; `None`: as many as in a real fleet.
+    /// How many rows change in each round. `None` selects a realistic rate.
     changes: Option<u64>,
     sizing: Sizing,
     tables: Tables,
@@ -38,7 +39,8 @@ impl Realistic {
         Self { name: profile.name.to_owned(), profile, changes: None, sizing, tables }
     }
 
-    /// The fleet of a profile in which so many rows change from round to round, those of the first clusters.
+    /// The fleet of a profile in which `rows` rows change in each round, starting with those of the first
+    /// cluster.
     #[must_use]
     pub fn changing(profile: Profile, name: &str, rows: u64) -> Self {
         Self { name: name.to_owned(), changes: Some(rows), ..Self::new(profile) }
@@ -49,7 +51,7 @@ impl Realistic {
         self.profile.clusters
     }
 
-    /// All that the cluster of a number wants in a round, with its deploys.
+    /// Returns the id and all Needs of cluster `number` in a round, including the pods of its deploys.
     pub(crate) fn rollup(&self, number: u64, round: u64) -> (ClusterId, Vec<Need>) {
         (cluster(number), self.plan(number).deploying(number, round).needs(&self.tables, number, round))
     }
@@ -131,12 +133,13 @@ impl Workload for Realistic {
     }
 
     fn most_actions(&self, records: u64) -> Option<u64> {
-        // Rest is a demand of at most one machine in fifty that is not covered. Fleets of a few machines are mostly floors.
+        // A steady state allows actions on 2% of the machines. `dev-50` is exempt: its size is mostly
+        // per-kind minimums.
         (self.profile.name != "dev-50").then_some(records / 50)
     }
 }
 
-/// A vector of milli-cores, MiB and devices.
+/// Builds resources from millicores, MiB and GPUs.
 pub(crate) fn amounts(cpu: i64, memory: i64, devices: i64) -> Resources {
     Resources::from_amounts([
         (ResourceName::new("cpu"), cpu),
@@ -145,8 +148,8 @@ pub(crate) fn amounts(cpu: i64, memory: i64, devices: i64) -> Resources {
     ])
 }
 
-/// What the part `number` of `parts` gets of a whole: all parts together get all of it, none more than one more than
-/// another.
+/// Returns part `number` of `whole` divided into `parts`. The parts add up to `whole` and differ by at most
+/// one.
 fn portion(whole: u64, parts: u64, number: u64) -> u64 {
     whole * (number + 1) / parts - whole * number / parts
 }

@@ -1,4 +1,4 @@
-//! What is reported of a workload.
+//! The report of a fleet workload.
 
 use std::collections::BTreeMap;
 
@@ -9,65 +9,66 @@ use crate::compare::{Comparison, Place, Recorded, Timed};
 use crate::numbers::to_f64;
 use crate::sizing::Tally;
 
-/// What is decoded where all is in memory.
+/// The value of `decoded` for workloads whose input is already in memory.
 pub const NOTHING: &str = "nothing";
 
 /// The measurements of one fleet. Times in milliseconds, sizes in bytes.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
-    /// Which.
+    /// The workload's name.
     pub workload: String,
     /// Machines of all tiers.
     pub records: u64,
     /// Rows of demand before folding.
     pub needs: u64,
-    /// The part of them that are gangs, 0 to 1.
+    /// The fraction of rows that are gangs, from 0 to 1.
     pub gang_share: f64,
-    /// The first decision after the engine was filled: everything from the call to the answer, indexes and order of
-    /// all that was applied included. Taking the events and freeing the answer are not. The median of `cold_runs`.
+    /// The median time of the first decision after the engine was filled, over `cold_runs` runs.
+    ///
+    /// It includes deferred indexing and sorting. It excludes applying the events and freeing the result.
     pub cold_full_ms: f64,
     /// The fastest cold run.
     pub cold_full_min_ms: f64,
     /// The slowest cold run.
     pub cold_full_max_ms: f64,
-    /// Cold runs, each on an engine filled afresh.
+    /// The number of cold runs, each on a newly filled engine.
     pub cold_runs: u64,
-    /// What the engine took to take all events, decoded ones.
+    /// The time to apply all events, which are already decoded.
     pub apply_ms: f64,
-    /// A decision after a round of roll-ups: the median.
+    /// The median time of a decision after a round of roll-ups.
     pub warm_full_p50_ms: f64,
-    /// The same, exceeded by one in a hundred; the slowest with fewer than 100 passes.
+    /// The 99th percentile of that time; the maximum if there are fewer than 100 passes.
     pub warm_full_p99_ms: f64,
-    /// Rounds.
+    /// The number of warm rounds.
     pub warm_passes: u64,
-    /// What the engine took to take a round of roll-ups: the median.
+    /// The median time to apply a round of roll-ups.
     pub warm_apply_p50_ms: f64,
-    /// The part of the rows that changed from round to round.
+    /// The fraction of rows that changed from round to round.
     pub rows_changed: f64,
     /// Needs that went through the phases in the last warm pass.
     pub needs_evaluated: u64,
-    /// Times that a phase looked at a single machine in it.
+    /// How often a phase examined a single machine in the last warm pass.
     pub machines_touched: u64,
-    /// The same for the cold pass.
+    /// Needs that went through the phases in the cold pass.
     pub cold_needs_evaluated: u64,
-    /// The same for the cold pass.
+    /// How often a phase examined a single machine in the cold pass.
     pub cold_machines_touched: u64,
-    /// Where the median cold run spent its time; adds up to it.
+    /// The time per phase of the median cold run. The sum is `cold_full_ms`.
     pub phase_ms: BTreeMap<&'static str, f64>,
-    /// Where the warm passes spent theirs: the mean.
+    /// The mean time per phase of the warm passes.
     pub warm_phase_ms: BTreeMap<&'static str, f64>,
-    /// Memory of the process that came with the engine, its demand and the answer, by machines.
+    /// The growth of resident memory per machine, from filling the engine and making the first decision.
     pub rss_bytes_per_record: Option<u64>,
     /// Actions of the cold decision.
     pub actions: u64,
-    /// Actions of the last warm one.
+    /// Actions of the last warm decision.
     pub warm_actions: u64,
-    /// What of it was decoded from bytes in the times: nothing.
+    /// The input whose decoding is included in the times. Always `nothing` for these workloads.
     pub decoded: &'static str,
-    /// A recorded number and a target beside ours.
+    /// The comparison with a recorded figure and a target.
     #[serde(flatten)]
     pub comparison: Option<Comparison>,
-    /// Where it was measured.
+    /// The environment of the measurement.
     #[serde(flatten)]
     pub place: Place,
 }
@@ -104,7 +105,7 @@ impl Report {
         }
     }
 
-    /// Puts what is measured beside a published number.
+    /// Sets `comparison` from the measurement that corresponds to the recorded figure.
     pub(crate) fn compare(&mut self, recorded: Recorded) {
         let (timed, ms) = match recorded.timed {
             Timed::Cold => ("first decision", Some(self.cold_full_ms)),
@@ -120,7 +121,7 @@ impl Report {
         self.comparison = ms.map(|ms| recorded.beside(timed.to_owned(), ms));
     }
 
-    /// The lines of a table, names and values.
+    /// Returns name and value pairs for printing.
     #[must_use]
     pub fn lines(&self) -> Vec<(String, String)> {
         let ms = |value: f64| format!("{value:.3} ms");

@@ -1,4 +1,4 @@
-//! The rows that were measured last, one JSON object a line, so that the page can be written anew at any time.
+//! The latest results, stored as JSON Lines so that the report can be regenerated at any time.
 
 use std::fs;
 use std::path::Path;
@@ -13,10 +13,10 @@ use crate::{LARGEST, provider, usual};
 pub struct Results(Vec<(String, Value)>);
 
 impl Results {
-    /// Reads a file. One that does not exist holds no rows.
+    /// Reads a results file. A missing file counts as empty.
     ///
     /// # Errors
-    /// The file cannot be read, or a line is no row.
+    /// The file cannot be read, or a line is not a valid row.
     pub fn read(file: &Path) -> Result<Self> {
         match fs::read_to_string(file) {
             Ok(text) => Self::parse(&text).with_context(|| format!("{} is damaged", file.display())),
@@ -25,10 +25,10 @@ impl Results {
         }
     }
 
-    /// Reads rows, one a line.
+    /// Parses one row per line.
     ///
     /// # Errors
-    /// A line is no JSON object with a `workload`.
+    /// A line is not a JSON object with a `workload`.
     pub fn parse(text: &str) -> Result<Self> {
         let mut results = Self::default();
         for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
@@ -38,10 +38,10 @@ impl Results {
         Ok(results)
     }
 
-    /// Puts a row in, in place of an older one of its workload.
+    /// Inserts a row, replacing any earlier row of the same workload.
     ///
     /// # Errors
-    /// It has no `workload`.
+    /// The row has no `workload`.
     pub fn put(&mut self, row: Value) -> Result<()> {
         let name = row["workload"].as_str().context("a row has no \"workload\"")?.to_owned();
         match self.0.iter_mut().find(|(known, _)| *known == name) {
@@ -59,7 +59,7 @@ impl Results {
         self.0.iter().map(|(_, row)| row)
     }
 
-    /// The file's text.
+    /// Serializes the rows as JSON Lines.
     #[must_use]
     pub fn text(&self) -> String {
         self.rows().map(|row| format!("{row}\n")).collect()

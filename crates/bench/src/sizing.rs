@@ -1,4 +1,5 @@
-//! How many machines, pods and gangs a profile has, and the published numbers that a generator must hit.
+//! The numbers of machines, pods and gangs in a profile, and the published counts that a generator must
+//! match.
 
 use crate::catalogue::{CATALOGUE, ZONES};
 
@@ -24,8 +25,8 @@ pub const PROFILES: [Profile; 5] = [
     Profile { name: "5m", pods: 500_000_000, clusters: 20_000 },
 ];
 
-/// What the slowest of a hundred decisions on a fleet at rest may take, in milliseconds, when few rows changed; `None` for a
-/// profile without such a target.
+/// Returns the target for the p99 of incremental decisions when few rows change, in milliseconds, or `None`
+/// if the profile has none.
 #[must_use]
 pub fn churn_target(profile: &str) -> Option<f64> {
     match profile {
@@ -40,7 +41,7 @@ pub fn churn_target(profile: &str) -> Option<f64> {
 /// Numbers by kind of workload, in the order of the catalogue.
 pub type ByKind = [u64; KINDS];
 
-/// What follows from a profile.
+/// The counts that are derived from a profile.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sizing {
     /// Pods.
@@ -69,7 +70,7 @@ impl Sizing {
             machines[at] = (profile.pods * share[at]).div_ceil(whole * kind.pods_per_node);
             if let Some((least, most)) = kind.gang {
                 floors[at] = most * ZONES.len() as u64;
-                // The nearest to pods / mean gang.
+                // Pods divided by the mean gang size, rounded to the nearest integer.
                 let (above, below) = (profile.pods * share[at] * 2, whole * (least + most));
                 gangs[at] = (above + below / 2) / below;
             }
@@ -86,7 +87,7 @@ impl Sizing {
     }
 }
 
-/// Divides a number of machines by share, largest remainder first, and gives each kind its floor at least.
+/// Divides `total` machines by share with the largest remainder method, then raises each kind to its floor.
 fn split(total: u64, shares: &ByKind, floors: &ByKind) -> ByKind {
     let whole: u64 = shares.iter().sum();
     let mut parts = shares.map(|share| total * share / whole);
@@ -102,14 +103,14 @@ fn split(total: u64, shares: &ByKind, floors: &ByKind) -> ByKind {
     parts
 }
 
-/// What a generator made.
+/// The counts of a generator's output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Tally {
     /// Machines serving a cluster.
     pub configured: u64,
-    /// Machines serving nobody.
+    /// Idle machines.
     pub idle: u64,
-    /// Quota slots.
+    /// Speculative machines.
     pub speculative: u64,
     /// Rows of demand.
     pub needs: u64,
@@ -133,7 +134,7 @@ impl Tally {
     }
 }
 
-/// A generator made something else than it must.
+/// A generator's output does not have the expected count.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the generator of {profile} is wrong: it made {found} {what}, not {wanted}; nothing was measured, correct it first"
@@ -141,16 +142,18 @@ impl Tally {
 pub struct CardinalityError {
     /// The profile.
     pub profile: &'static str,
-    /// What was counted.
+    /// The name of the count.
     pub what: &'static str,
-    /// How many there must be.
+    /// The expected count.
     pub wanted: u64,
-    /// How many there are.
+    /// The actual count.
     pub found: u64,
 }
 
-/// The published numbers of a profile: configured, idle, speculative and all machines; gangs of caches, databases,
-/// small and medium trainings. `slack` is how many in a thousand the gangs may be off where only rounded numbers are
+/// The published counts of a profile.
+///
+/// `machines` holds Configured, Idle, Speculative and total. `gangs` holds caches, databases, and small and
+/// medium training jobs. `slack` is the tolerance for gangs in thousandths, where only rounded counts are
 /// published.
 struct Published {
     machines: [u64; 4],
@@ -169,11 +172,11 @@ fn published(profile: &str) -> Option<Published> {
     Some(Published { machines, gangs, slack })
 }
 
-/// Compares what was made with what the profile must have: the published numbers where there are any, else those of
-/// [`Sizing`].
+/// Checks a generator's counts against those of [`Sizing`], and against the published ones if the profile has
+/// any.
 ///
 /// # Errors
-/// The first number that differs.
+/// Describes the first count that differs.
 pub fn check(profile: Profile, made: &Tally) -> Result<(), CardinalityError> {
     let name = profile.name;
     let same = |what, wanted: u64, found: u64, slack: u64| {

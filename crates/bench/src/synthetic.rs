@@ -1,4 +1,4 @@
-//! Workloads that are a table of machines and a table of rows: the published benchmarks.
+//! Workloads defined by a fixed list of machines and rows, as the published benchmarks are.
 
 use std::sync::Arc;
 
@@ -14,20 +14,20 @@ use crate::factory::{Factory, Model};
 use crate::generator::{Changed, Emit, START, Workload};
 use crate::sizing::{CardinalityError, Tally};
 
-/// Puts machines into an engine.
+/// Generates a benchmark's machines.
 type Fleet = Box<dyn Fn(&mut Yard<'_>)>;
 
 /// A published benchmark.
 pub(crate) struct Synthetic {
     pub(crate) name: String,
     pub(crate) recorded: Recorded,
-    /// How many machines it must have.
+    /// The expected number of machines.
     pub(crate) records: u64,
     pub(crate) fleet: Fleet,
     pub(crate) demand: Vec<(ClusterId, Vec<Need>)>,
 }
 
-/// Where machines go.
+/// Emits machines and counts them.
 pub(crate) struct Yard<'e> {
     factory: Factory,
     emit: Emit<'e>,
@@ -77,7 +77,7 @@ impl Workload for Synthetic {
     }
 
     fn churn(&self, round: u64, emit: Emit<'_>) -> Changed {
-        // One row in 28 lacks a pod, the same number get theirs back: 7 in 100 change.
+        // One row in 28 loses a pod and as many regain one, so 7% of the rows change.
         const PERIOD: u64 = 28;
         let lost = |row: u64, round: u64| round > 0 && row % PERIOD == round % PERIOD;
         let mut changed = Changed::default();
@@ -91,7 +91,7 @@ impl Workload for Synthetic {
                 if now {
                     row.aggregate = row.aggregate.saturating_sub(&row.min_unit);
                 }
-                // A row of nothing is not sent.
+                // Empty rows are not sent.
                 if !row.aggregate.is_empty() {
                     sent.push(row);
                 }
@@ -113,7 +113,7 @@ impl Workload for Synthetic {
 /// The zones of published benchmarks.
 pub(crate) const ZONES: [&str; 3] = ["a", "b", "c"];
 
-/// An owned machine of a type; its rack, if it stands in one.
+/// Builds the model of a bare-metal machine, optionally with a rack label.
 pub(crate) fn model(instance_type: &str, zone: &str, rack: Option<&str>, capacity: Resources) -> Model {
     let labels = rack.map(|rack| (Arc::from(RACK_KEY), Arc::from(rack)));
     Model {
@@ -127,14 +127,15 @@ pub(crate) fn model(instance_type: &str, zone: &str, rack: Option<&str>, capacit
     }
 }
 
-/// The same with a price in dollars, on demand.
+/// Makes a model on-demand, at `dollars` an hour.
 pub(crate) fn priced(mut model: Model, dollars: i64) -> Model {
     model.capacity_type = CapacityType::OnDemand;
     model.price = NanoDollars::from_nano(dollars * 1_000_000_000);
     model
 }
 
-/// A profile for one type, perhaps for gangs that share a rack, with both penalties alike.
+/// Builds a profile for one instance type, with both penalties set to `dollars`. `same_rack` makes it a
+/// gang's.
 pub(crate) fn profile(instance_type: &str, same_rack: bool, priority: i32, dollars: i64) -> Arc<Profile> {
     let mut requirements = vec![Requirement {
         key: keys::INSTANCE_TYPE.into(),
@@ -148,7 +149,7 @@ pub(crate) fn profile(instance_type: &str, same_rack: bool, priority: i32, dolla
     Arc::new(Profile::new(requirements, Vec::new(), priority, penalty, penalty))
 }
 
-/// A row of so many pods.
+/// Builds a row of `pods` pods that each request `unit`.
 pub(crate) fn row(profile: &Arc<Profile>, unit: &Resources, pods: i64, group: &str) -> Need {
     Need {
         profile: profile.clone(),

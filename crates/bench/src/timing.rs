@@ -1,5 +1,5 @@
-//! Measurements that are not about one decision: the operator's aggregation, a table's refresh, a closed loop, and a
-//! shard's core fed from bytes.
+//! Measurements other than a single decision: the operator's aggregation, a refresh of the demand table, a
+//! closed loop, and a shard's core with encoded input.
 
 mod audit;
 mod core;
@@ -28,9 +28,9 @@ use crate::report::NOTHING;
 /// One measurement by name.
 struct Spec {
     name: &'static str,
-    /// What is measured.
+    /// A description of the measurement.
     what: &'static str,
-    /// What of it is decoded from bytes.
+    /// The input whose decoding is included in the times.
     decoded: &'static str,
     recorded: Recorded,
     run: fn() -> Result<Run>,
@@ -50,8 +50,8 @@ const fn spec(
     Spec { name, what, decoded, recorded, run }
 }
 
-/// All of them, in the order in which they run. A new one is a file with a `run`, and a line here; the commands, the page and
-/// its tables follow.
+/// All measurements, in the order in which they run. To add one, write a module with a `run` function and
+/// list it here. The commands and the report pick it up.
 const SPECS: [Spec; 23] = [
     spec("needs-replace", replace::WHAT, NOTHING, replace::RECORDED, replace::run),
     spec("rollup-25k", rollup::WHAT, NOTHING, rollup::RECORDED, rollup::run),
@@ -80,59 +80,59 @@ const SPECS: [Spec; 23] = [
     spec("placement-pending-pods-100000", units::WHAT, NOTHING, pending::NONE, || units::run(100_000)),
 ];
 
-/// Their names, in the order in which they run.
+/// Returns the measurements' names in the order in which they run.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     SPECS.iter().map(|spec| spec.name)
 }
 
-/// What was measured. Times in milliseconds.
+/// The result of a measurement. Times are in milliseconds.
 #[derive(Debug, Clone, Serialize)]
 pub struct Timing {
-    /// Which.
+    /// The workload's name.
     pub workload: String,
-    /// What is measured.
+    /// A description of the measurement.
     pub what: &'static str,
     /// Machines.
     pub records: u64,
     /// Rows of demand.
     pub needs: u64,
-    /// The part of them that are gangs, 0 to 1.
+    /// The fraction of rows that are gangs, from 0 to 1.
     pub gang_share: f64,
     /// Requests, where the workload has them.
     pub pods: Option<u64>,
     /// Bytes that were decoded, where the workload has them.
     pub bytes: Option<u64>,
-    /// All of it, nothing done before: the median.
+    /// The median total time of a cold run.
     pub cold_full_ms: f64,
     /// The fastest run.
     pub cold_full_min_ms: f64,
     /// The slowest run.
     pub cold_full_max_ms: f64,
-    /// Runs.
+    /// The number of runs.
     pub cold_runs: u64,
-    /// Where the median run spent its time; adds up to it.
+    /// The time per part of the median run. The sum is `cold_full_ms`.
     pub phase_ms: BTreeMap<&'static str, f64>,
     /// Actions decided.
     pub actions: u64,
-    /// Memory of the process when it had most, the generator's and the bytes included.
+    /// The peak resident memory of the process, including the generator and the encoded input.
     pub peak_rss_bytes: u64,
-    /// What of it was decoded from bytes in the times.
+    /// The input whose decoding is included in the times.
     pub decoded: &'static str,
-    /// A recorded number and a target beside ours.
+    /// The comparison with a recorded figure and a target.
     #[serde(flatten)]
     pub comparison: Comparison,
-    /// Where it was measured.
+    /// The environment of the measurement.
     #[serde(flatten)]
     pub place: Place,
 }
 
-/// One run: how long each part took, and what came out.
+/// The duration of each part of one run, and its counts.
 pub(crate) struct Run {
     pub(crate) parts: Vec<(&'static str, Duration)>,
     pub(crate) made: Made,
 }
 
-/// What a run was about. The same in every run.
+/// The input and output counts of a run. They must be the same in every run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Made {
     pub(crate) records: u64,
@@ -143,7 +143,7 @@ pub(crate) struct Made {
     pub(crate) actions: u64,
 }
 
-/// A clock that is read where one part ends and the next begins.
+/// A stopwatch for timing consecutive parts.
 pub(crate) struct Laps(Instant);
 
 impl Laps {

@@ -7,7 +7,7 @@ use crate::published;
 use crate::realistic::Realistic;
 use crate::sizing::PROFILES;
 
-/// The workload of a name; `None` if there is none.
+/// Returns the workload with this name, if there is one.
 #[must_use]
 pub fn by_name(name: &str) -> Option<Box<dyn Workload>> {
     if let Some(plain) = name.strip_prefix(extended::PREFIX) {
@@ -16,7 +16,7 @@ pub fn by_name(name: &str) -> Option<Box<dyn Workload>> {
     if let Some(profile) = PROFILES.iter().find(|profile| profile.name == name) {
         return Some(Box::new(Realistic::new(*profile)));
     }
-    // `incremental-PROFILE-ROWS`: so many rows change from round to round.
+    // `incremental-PROFILE-ROWS`: ROWS rows change in each round.
     if let Some((profile, rows)) = name.strip_prefix("incremental-").and_then(|rest| rest.split_once('-')) {
         let profile = PROFILES.iter().find(|known| known.name == profile)?;
         return Some(Box::new(Realistic::changing(*profile, name, rows.parse().ok()?)));

@@ -25,7 +25,7 @@ pub(super) const BLOCK: u32 = 30;
 pub(super) const DEPLOYMENTS_PER_BLOCK: u32 = 23;
 const NAMESPACES: u32 = 20;
 
-/// An object of a watch.
+/// An object as a watch delivers it.
 pub(super) enum Object {
     Pod(Box<Pod>),
     Request(Box<crd::CapacityRequest>),
@@ -49,7 +49,7 @@ impl Object {
     }
 }
 
-/// Makes the objects.
+/// Builds the cluster's objects.
 pub(super) struct Cluster {
     daemon_sets: [Template; 2],
     pods: u64,
@@ -153,7 +153,7 @@ pub(super) fn large_deployment(number: u32) -> Result<Template> {
     Template::new("team-0", &name, ("ReplicaSet", &name), &amounts(14_000, 1024, 0).to_strings(), json!({}))
 }
 
-/// What the shard says of a node's machine.
+/// The shard's state update for a node's machine.
 pub(super) fn machine(number: u32) -> NodeStateUpdate {
     NodeStateUpdate {
         machine_id: machine_id(number),

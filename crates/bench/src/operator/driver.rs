@@ -114,7 +114,7 @@ impl Driver {
         }
     }
 
-    /// As a shard that serves every pending pod and has no cheaper machine for a replacement.
+    /// Answers like a shard that serves every pending pod and has no cheaper machine for a replacement.
     fn answer(&mut self, mut rollup: ClusterCapacityNeeds) -> Result<()> {
         let bytes = std::hint::black_box(rollup.encode_to_vec());
         self.rollups.iter_mut().for_each(|all| all.push(bytes.clone()));
@@ -137,7 +137,7 @@ impl Driver {
         rollup.needs.retain(|row| !row.units.is_empty());
         let pending = rollup.needs.iter().filter(|row| row.max_effective_cost.is_none());
         self.listed_pods = pending.flat_map(|row| &row.units).map(|unit| unit.count.unsigned_abs()).sum();
-        // A caller that keeps the roll-ups decides on them itself.
+        // A caller that keeps the roll-ups runs the engine on them itself.
         if self.rollups.is_none() {
             update.rows = verdicts(rollup)?;
         }

@@ -15,7 +15,8 @@ const CPUS: [u32; 5] = [2, 4, 8, 16, 32];
 /// The kubelet's default limit.
 const MAX_PODS: u64 = 110;
 
-/// What kubelets reserve: so many hundredths of a percent of each further amount, in millicores or MiB.
+/// Kubelet reservations in tiers: the tier's size in millicores or MiB, and the reserved share in basis
+/// points.
 const RESERVED_CPU: [(i64, i64); 4] = [(1000, 600), (1000, 100), (2000, 50), (i64::MAX, 25)];
 const RESERVED_MEMORY: [(i64, i64); 5] =
     [(4096, 2500), (4096, 2000), (8192, 1000), (114_688, 600), (i64::MAX, 200)];
@@ -43,7 +44,7 @@ impl fmt::Display for Shape {
     }
 }
 
-/// What is free on one machine.
+/// The free capacity of one machine.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Room {
     free: Shape,
@@ -55,7 +56,7 @@ impl Room {
         Self { free, pods: MAX_PODS }
     }
 
-    /// Places up to `most` pods; gives how many fit.
+    /// Places up to `most` pods and returns how many fit.
     pub(crate) fn take(&mut self, pod: Shape, most: u64) -> u64 {
         let fit = (self.free.millicores / pod.millicores).min(self.free.mebibytes / pod.mebibytes);
         let taken = u64::try_from(fit).unwrap_or(0).min(self.pods).min(most);
@@ -120,7 +121,7 @@ impl Catalogue {
         prices.min().context("no instance type holds every pod of the benchmark")
     }
 
-    /// For the simulated provider: `count` machines of each type.
+    /// Returns machine classes for the simulated provider, with `count` machines of each type.
     pub(super) fn classes(&self, count: u32, reservations: Reservations) -> Vec<MachineClass> {
         let class = |one: &InstanceType| {
             let declared =

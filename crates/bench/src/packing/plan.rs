@@ -23,7 +23,7 @@ const MACHINES: u32 = 400;
 pub(super) struct Plan {
     /// Millionths of a dollar an hour.
     pub(super) price: u64,
-    /// Pods that they hold.
+    /// The number of pods that fit on them.
     pub(super) fit: u64,
 }
 
@@ -56,7 +56,7 @@ impl<'a> Planner<'a> {
         Self { engine, types }
     }
 
-    /// For one row with a unit for each shape, as the operator lists pods of one priority.
+    /// Plans for one row with a unit for each shape, which is how the operator lists pods of one priority.
     pub(super) fn by_units(&mut self, pods: &[Deployment]) -> Result<Plan> {
         let mut counts: BTreeMap<Shape, u64> = BTreeMap::new();
         pods.iter().for_each(|one| *counts.entry(one.shape).or_default() += u64::from(one.replicas));
@@ -66,7 +66,7 @@ impl<'a> Planner<'a> {
         Ok(Plan { price, fit: fit_as_planned(self.engine.packings(), &mut rooms) })
     }
 
-    /// For a plain row.
+    /// Plans for a plain row without units.
     pub(super) fn by_aggregate(&mut self, pods: Deployment) -> Result<Plan> {
         let (price, mut rooms) = self.decide(&[pods], None)?;
         let replicas = u64::from(pods.replicas);

@@ -1,4 +1,4 @@
-//! The tables of seconds in the life of a fleet.
+//! The report's tables for the churn benchmark.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use crate::CHURN;
 use crate::compare::digits;
 use crate::sizing::churn_target;
 
-/// What the tables need of a row.
+/// The fields of a result that the tables use.
 #[derive(Debug, Deserialize)]
 struct Row {
     workload: String,

@@ -1,4 +1,4 @@
-//! The tables of the provider.
+//! The report's tables for the provider benchmarks.
 
 use anyhow::{Context, Result};
 use serde::Deserialize;
@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{DASH, grouped, mega, optional, time};
 use crate::compare::digits;
 
-/// What the tables need of a row.
+/// The fields of a result that the tables use.
 #[derive(Debug, Deserialize)]
 struct Row {
     workload: String,

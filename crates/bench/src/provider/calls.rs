@@ -1,4 +1,4 @@
-//! Many callers, one call after the other each.
+//! Concurrent callers, each of which makes its calls sequentially.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -15,12 +15,12 @@ use super::{Numbers, Setting};
 use crate::numbers::{millis, quantile, to_f64};
 
 const CALLERS: u64 = 64;
-/// Connections that they share: a shard has one, a few shards a few.
+/// The number of connections that the callers share. Each shard uses one, so this models a few shards.
 const CONNECTIONS: u64 = 4;
 /// A bootstrap blob of a usual size, in bytes.
 const BLOB: usize = 4096;
 
-/// The four calls that move machines, in the order of a machine's life.
+/// The four calls that change a machine's state, in lifecycle order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Create,
@@ -31,14 +31,14 @@ enum Kind {
 
 const LIFE: [Kind; 4] = [Kind::Create, Kind::Configure, Kind::Drain, Kind::Delete];
 
-/// One caller: its client, and the machines that are its own.
+/// One caller, with its client and its own machines.
 struct Caller {
     client: CapacityProviderClient<Channel>,
     machines: Vec<String>,
     sequence: Arc<AtomicI64>,
 }
 
-/// Tokens of one shard: each attempt has a higher number.
+/// The shard id in all fencing tokens. Each attempt has a higher sequence number.
 const SHARD: &str = "shard-0";
 
 impl Caller {
@@ -46,7 +46,7 @@ impl Caller {
         self.sequence.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// One call that moves a machine.
+    /// Makes one call that changes a machine's state.
     async fn call(&mut self, kind: Kind, at: usize) -> Result<(), Status> {
         let (machine_id, sequence_number) = (self.machines[at].clone(), self.next());
         let (shard_id, shard_epoch) = (SHARD.to_owned(), 1);
@@ -87,7 +87,8 @@ impl Caller {
         }
     }
 
-    /// As [`Caller::call`], timed. Where the machine was not at rest yet, it is waited for first, off the clock.
+    /// Times [`Caller::call`]. If the machine is still in transition, waits without timing and repeats the
+    /// call.
     async fn timed(&mut self, kind: Kind, at: usize) -> Result<Duration> {
         let mut begun = Instant::now();
         let mut answer = self.call(kind, at).await;
@@ -105,7 +106,7 @@ impl Caller {
         Ok(self.client.get(request).await.context("Get failed")?.into_inner())
     }
 
-    /// Waits until a machine has come to rest.
+    /// Waits until a machine is in a stable state.
     async fn settled(&mut self, at: usize) -> Result<()> {
         let resting = [pb::MachineState::Speculative, pb::MachineState::Idle, pb::MachineState::Configured]
             .map(i32::from);
@@ -121,7 +122,7 @@ impl Caller {
     }
 }
 
-/// A server with slots, and callers who share them.
+/// Starts a server with Speculative machines and divides them among the callers.
 fn callers(setting: &Setting, slots_each: u64) -> Result<(Server, Vec<Caller>)> {
     let machines = CALLERS * slots_each;
     let server = Server::start(setting, &[format!("--seed-speculative={machines}")])?;
@@ -136,7 +137,7 @@ fn callers(setting: &Setting, slots_each: u64) -> Result<(Server, Vec<Caller>)> 
     Ok((server, callers))
 }
 
-/// Lets every caller make its calls, all at the same time; `steps` says what a caller does with its `n`th call.
+/// Runs all callers concurrently. `step` makes a caller's `n`th call and returns its latency.
 fn measure<F>(setting: &Setting, slots_each: u64, calls_each: u64, step: F) -> Result<Numbers>
 where
     F: AsyncFn(&mut Caller, u64) -> Result<Duration> + Copy + 'static,
@@ -184,7 +185,7 @@ where
     })
 }
 
-/// Whole lives: each caller takes all its machines one step further, then the next step.
+/// Measures full lifecycles. Each caller takes all its machines through one step before it starts the next.
 pub(super) fn mutations(setting: &Setting) -> Result<Numbers> {
     const SLOTS: u64 = 50;
     let lives = setting.sized(1000).div_ceil(100);
@@ -194,7 +195,7 @@ pub(super) fn mutations(setting: &Setting) -> Result<Numbers> {
     })
 }
 
-/// Slots that become machines, each once.
+/// Measures Create, called once for each Speculative machine.
 pub(super) fn creates(setting: &Setting) -> Result<Numbers> {
     let each = setting.sized(1000);
     measure(setting, each, each, async |caller, n| {
@@ -202,7 +203,7 @@ pub(super) fn creates(setting: &Setting) -> Result<Numbers> {
     })
 }
 
-/// Looks at single machines.
+/// Measures Get.
 pub(super) fn gets(setting: &Setting) -> Result<Numbers> {
     const SLOTS: u64 = 50;
     let mut numbers = measure(setting, SLOTS, setting.sized(2000), async |caller, n| {

@@ -1,4 +1,5 @@
-//! Whole lists, taken from the connection byte by byte: what a caller then makes of them is not the provider's time.
+//! Measures full List calls. Responses are read as raw bytes, because decoding is the caller's cost and not
+//! the provider's.
 
 use std::time::{Duration, Instant};
 
@@ -20,27 +21,27 @@ pub(super) const WHAT: &str =
 
 /// Machines of one cluster.
 const PER_CLUSTER: u64 = 1000;
-/// Field number of the machines in an answer.
+/// The protobuf field number of the machines in a response.
 const MACHINES: u32 = 1;
-/// At least so long, so that the processor's time, which the system counts in steps of 10 ms, means something.
+/// The minimum duration of a run, because CPU time is counted in steps of 10 ms.
 const LEAST: Duration = Duration::from_secs(2);
 
-/// How to begin with so many machines that serve clusters.
+/// Returns the flags that seed `machines` Configured machines.
 pub(super) fn seeds(machines: u64) -> [String; 3] {
     let each = PER_CLUSTER.min(machines);
     [
         format!("--seed-configured-per-cluster={each}"),
         format!("--seed-cluster-total={}", machines.div_ceil(each)),
-        // So that they say what pods can use, too.
+        // Makes the records include allocatable resources too.
         "--seed-density-multiplier=2".to_owned(),
     ]
 }
 
-/// One answer.
+/// One response, with the times to its first and last byte.
 struct Answer {
     first: Duration,
     last: Duration,
-    /// The message, without what gRPC puts before it.
+    /// The message without its gRPC frame header.
     message: Vec<u8>,
 }
 
@@ -81,7 +82,8 @@ pub(super) fn whole(setting: &Setting, machines: u64) -> Result<Numbers> {
     })
 }
 
-/// One List as a call of gRPC by hand: five bytes before each message, the status at the end.
+/// Calls List with manual gRPC framing: a five-byte header before each message, and the status in the
+/// trailers.
 async fn ask(channel: &mut Channel) -> Result<Answer> {
     let mut request = vec![0; 5];
     pb::ListFilter::default().encode(&mut request).context("cannot encode the request")?;
@@ -119,7 +121,7 @@ async fn ask(channel: &mut Channel) -> Result<Answer> {
     Ok(Answer { first, last, message })
 }
 
-/// The machines in an answer, without decoding them.
+/// Counts the machines in a response without decoding them.
 fn count(mut message: &[u8]) -> Result<u64> {
     let mut machines = 0;
     while !message.is_empty() {

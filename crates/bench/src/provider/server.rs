@@ -1,4 +1,4 @@
-//! The provider as a child process, and what the system says about it.
+//! Runs the provider as a child process and reads its CPU time and memory.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -15,21 +15,21 @@ use tonic::transport::Channel;
 
 use super::Setting;
 
-/// Clock ticks a second in `/proc`, the same on every Linux.
+/// Clock ticks per second in `/proc`, the same on every Linux.
 const TICKS: u64 = 100;
 
-/// A fake cloud that takes no time for its work and keeps its state on the disk.
+/// A `fakecloud` process with zero latencies and its state on disk.
 pub(super) struct Server {
     child: Child,
     addr: SocketAddr,
-    /// From the start of the program to its line `ready`.
+    /// The time from the program's start to its `ready` line.
     pub(super) ready: Duration,
     state: PathBuf,
     _folder: Option<tempfile::TempDir>,
 }
 
 impl Server {
-    /// Starts one with an empty store.
+    /// Starts a server with an empty store.
     pub(super) fn start(setting: &Setting, seeds: &[String]) -> Result<Self> {
         let folder = tempfile::tempdir_in(&setting.folder)
             .with_context(|| format!("cannot make a folder in {}", setting.folder.display()))?;
@@ -39,7 +39,7 @@ impl Server {
         Ok(server)
     }
 
-    /// Starts one on the store in `state`.
+    /// Starts a server on the store in `state`.
     pub(super) fn start_in(program: &Path, state: &Path, seeds: &[String]) -> Result<Self> {
         let mut command = Command::new(program);
         command.args([
@@ -70,7 +70,7 @@ impl Server {
         Ok(Self { child, addr, ready, state: state.to_owned(), _folder: None })
     }
 
-    /// A connection of one's own.
+    /// Creates a new connection to the server.
     pub(super) fn channel(&self) -> Result<Channel> {
         Ok(channel::connect_lazy(&self.addr.to_string(), &channel::Options::default())?)
     }
@@ -81,17 +81,17 @@ impl Server {
         Ok(client.max_decoding_message_size(limits::LIST_BYTES))
     }
 
-    /// What its processors have spent on it so far, in steps of 10 ms.
+    /// The server's CPU time so far, in steps of 10 ms.
     pub(super) fn cpu(&self) -> Result<Duration> {
         let text = self.proc("stat")?;
-        // The name in brackets may hold blanks; times are the 12th and 13th word after it.
+        // The name in brackets may contain spaces; `utime` and `stime` are the 12th and 13th word after it.
         let after = text.rsplit_once(')').map_or("", |(_, after)| after);
         let ticks = |at| after.split_whitespace().nth(at).and_then(|word| word.parse::<u64>().ok());
         let ticks = ticks(11).zip(ticks(12)).context("/proc/PID/stat has no times")?;
         Ok(Duration::from_millis((ticks.0 + ticks.1) * 1000 / TICKS))
     }
 
-    /// Its memory when it had most, in bytes.
+    /// The server's peak resident memory in bytes.
     pub(super) fn peak_rss(&self) -> Result<u64> {
         let text = self.proc("status")?;
         let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -99,7 +99,7 @@ impl Server {
         Ok(kilobytes.context("/proc/PID/status has no VmHWM")? * 1024)
     }
 
-    /// Bytes of its log.
+    /// The size of the store's log in bytes.
     pub(super) fn log_bytes(&self) -> Result<u64> {
         let log = self.state.join("machines.log");
         Ok(fs::metadata(&log).with_context(|| format!("cannot look at {}", log.display()))?.len())
@@ -113,13 +113,13 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // One that has ended already needs no end.
+        // Errors are ignored, because the process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// What a small write with its wait takes on the disk of `folder`: the median of many, in milliseconds.
+/// Returns the median time of a small write and its sync on the disk of `folder`, in milliseconds.
 pub(super) fn fsync_ms(folder: &Path) -> Result<f64> {
     use std::io::Write as _;
     const WRITES: usize = 101;

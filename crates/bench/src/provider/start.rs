@@ -1,4 +1,4 @@
-//! How long a provider that knows many machines takes to start.
+//! Measures the start-up time of a provider with many stored machines.
 
 use anyhow::{Context, Result};
 
@@ -6,9 +6,9 @@ use super::server::Server;
 use super::{Numbers, Setting, lists};
 use crate::numbers::{millis, quantile, to_f64};
 
-/// Starts that are measured.
+/// The number of measured starts.
 const STARTS: usize = 5;
-/// What a start may take, in milliseconds.
+/// The target for a start, in milliseconds.
 const TARGET: f64 = 2000.0;
 
 pub(super) fn run(setting: &Setting, machines: u64) -> Result<Numbers> {
@@ -22,7 +22,7 @@ pub(super) fn run(setting: &Setting, machines: u64) -> Result<Numbers> {
     };
     let (mut times, mut cpu, mut peak) = (Vec::new(), 0.0, 0);
     for _ in 0..STARTS {
-        // Without seeds: what it has, it has from its store.
+        // No seeds, so all machines are loaded from the store.
         let server = Server::start_in(&setting.program, &state, &[])?;
         cpu += server.cpu()?.as_secs_f64();
         times.push(server.ready);

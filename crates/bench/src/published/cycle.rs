@@ -46,7 +46,7 @@ pub(super) fn steady(name: &str, machines: usize, recorded: Recorded) -> Synthet
     }
 }
 
-/// The same at 500,000 machines, cycle after cycle.
+/// `steady` with 500,000 machines, compared on repeated cycles.
 pub(super) fn phase_dump(name: &str) -> Synthetic {
     let number = "116 ms mean on a laptop, with incremental reconcile, after all fixes";
     steady(name, 500_000, Recorded::ms(Timed::Warm, 116.0, number))
@@ -79,7 +79,7 @@ pub(super) fn inversions(name: &str) -> Synthetic {
     }
 }
 
-/// 500,000 machines that are all wanted, by three rows a cluster.
+/// 500,000 bound machines, with three rows per cluster whose demand is for nearly all of them.
 pub(super) fn high_demand(name: &str) -> Synthetic {
     let unit = amounts(1000, 0, 0);
     let need = move |priority| row(&profile("m", false, priority, 1), &unit, 3333, "");
@@ -97,7 +97,7 @@ pub(super) fn high_demand(name: &str) -> Synthetic {
     }
 }
 
-/// 450,000 machines, fewer than are wanted.
+/// 450,000 bound machines, fewer than the demand asks for.
 pub(super) fn all_kept(name: &str) -> Synthetic {
     let need = row(&profile("m", false, 100, 1), &amounts(1000, 0, 0), 10_000, "");
     let stamps = Attribution::of(&need);
@@ -113,8 +113,8 @@ pub(super) fn all_kept(name: &str) -> Synthetic {
     }
 }
 
-/// 60,000 machines of six types; the reference copied them for every cycle, ours keeps indexes, most of it when events are
-/// taken.
+/// 60,000 machines of six types. The recorded figure is for copying them in every cycle; this engine
+/// maintains indexes instead, mostly while it applies events.
 pub(super) fn snapshot(name: &str) -> Synthetic {
     let types = ["t0", "t1", "t2", "t3", "t4", "t5"];
     let rows = |c: usize| {

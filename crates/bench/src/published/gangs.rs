@@ -1,4 +1,5 @@
-//! Gangs: that share machines, that are one machine each, and that need several of one rack.
+//! Gang workloads: gangs that share machines, gangs of one machine each, and gangs of several machines in one
+//! rack.
 
 use bigfleet_engine::Phase;
 use bigfleet_types::{Attribution, MachineState};
@@ -99,7 +100,7 @@ pub(super) fn one_pool(name: &str) -> Synthetic {
     eight_racks(name, 100_000, Recorded::ms(Timed::Phase(Phase::Phase1), 188_200.0, number), demand)
 }
 
-/// 50,000 gangs of one machine each, of which a fifth can have one.
+/// 50,000 gangs of one machine each, with enough machines for a fifth of them.
 pub(super) fn repeat(name: &str) -> Synthetic {
     let profile = profile("r6i.2xlarge", true, 1000, 8192);
     let gang = |i: usize| row(&profile, &amounts(4000, 32 * GI, 0), 1, &format!("gang-{i}"));
@@ -108,7 +109,7 @@ pub(super) fn repeat(name: &str) -> Synthetic {
     eight_racks(name, 10_000, Recorded::ms(Timed::Phase(Phase::Phase1), 50.0, number), demand)
 }
 
-/// One gang that looks at 12,000 machines over 30 racks.
+/// One gang with 12,000 candidate machines in 30 racks.
 pub(super) fn domain_totals(name: &str) -> Synthetic {
     let gang = row(&profile("m", true, 1000, 8192), &amounts(4000, 32 * GI, 0), 10, "gang");
     Synthetic {

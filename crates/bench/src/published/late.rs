@@ -1,4 +1,4 @@
-//! A small fleet late in its ramp, with its demand aggregated and with one row a pod.
+//! A small fleet late in its ramp, with aggregated demand or with one row per pod.
 
 use bigfleet_engine::Phase;
 use bigfleet_types::{Attribution, MachineState, Need};
@@ -8,7 +8,7 @@ use crate::compare::{Recorded, Timed};
 use crate::factory::cluster;
 use crate::synthetic::{Synthetic, Yard, priced};
 
-/// 8 rows a cluster.
+/// 8 rows per cluster.
 pub(super) fn aggregated(name: &str) -> Synthetic {
     let rows = |c: usize| {
         let need = |i: usize| KINDS[kind_of(i * 13)].need(i, false, 3125, &format!("row-{i}"));
@@ -17,7 +17,7 @@ pub(super) fn aggregated(name: &str) -> Synthetic {
     synthetic(name, Recorded::ms(Timed::Phase(Phase::Phase1), 0.121, "0.121 ms on a laptop"), rows)
 }
 
-/// 12,500 rows a cluster.
+/// 12,500 rows per cluster.
 pub(super) fn unaggregated(name: &str) -> Synthetic {
     let rows = |c: usize| {
         let need = |i: usize| KINDS[kind_of(c * 12_500 + i)].need(i, false, 1, &format!("need-{i}"));
@@ -40,10 +40,10 @@ fn synthetic(
     }
 }
 
-/// 250 Configured machines a cluster, 1,000 Idle and 12,000 Speculative ones, of six kinds by weight.
+/// 250 Configured machines per cluster, 1,000 Idle and 12,000 Speculative ones, of six kinds by weight.
 fn fleet(yard: &mut Yard<'_>) {
     let models: Vec<_> = KINDS.iter().map(super::six::Kind::models).collect();
-    // Every kind's share, spread evenly.
+    // The stride interleaves the kinds while keeping their shares.
     let pick = |i: usize| kind_of(i * 37);
     for c in 0..20 {
         for i in 0..250 {

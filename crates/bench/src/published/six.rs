@@ -1,4 +1,4 @@
-//! Six kinds of workloads as the published Phase 1 benchmarks have them.
+//! The six kinds of workload in the published Phase 1 benchmarks.
 
 use bigfleet_engine::Phase;
 use bigfleet_types::{MachineState, Need, Resources};
@@ -77,7 +77,8 @@ pub(super) const KINDS: [Kind; 6] = [
     },
 ];
 
-/// After so many machines of a kind all begins again: a multiple of every number of types, zones, sizes and racks.
+/// The period after which a kind's machines repeat: a common multiple of the numbers of types, zones, sizes
+/// and racks.
 const CYCLE: usize = 24;
 
 fn nth<T: Copy>(list: &[T], i: usize) -> T {
@@ -90,7 +91,7 @@ impl Kind {
         amounts(cores * 1000, memory * 1024, devices)
     }
 
-    /// The machines of the kind, over and over.
+    /// Returns one period of the kind's machine models.
     pub(super) fn models(&self) -> Vec<Model> {
         let one = |i: usize| {
             let rack = format!("rack-{}-{}", self.name, i % 8);
@@ -105,7 +106,7 @@ impl Kind {
     }
 }
 
-/// The number of the kind that owns this percent.
+/// Maps `number` modulo 100 to the index of a kind, in proportion to the kinds' percentages.
 pub(super) fn kind_of(number: usize) -> usize {
     let mut below = 0;
     let owns = |kind: &Kind| {

@@ -1,4 +1,4 @@
-//! What each cluster wants, and how that moves from roll-up to roll-up.
+//! Each cluster's demand, and how it changes from one roll-up to the next.
 
 use bigfleet_types::{Group, Need};
 
@@ -7,13 +7,14 @@ use super::tables::Tables;
 use crate::catalogue::CATALOGUE;
 use crate::sizing::Sizing;
 
-/// One gang in so many lacks a pod in each round, so that with those that get theirs back and the plain rows, which
-/// all move, 7 of 100 rows change.
+/// In each round one in this many gangs loses a pod. Together with the gangs that regain one and the plain
+/// rows, which all change, 7% of the rows change.
 const GANG_PERIOD: u64 = 111;
 
-/// A cluster deploys once in so many rounds of 10 s: with its 25,000 pods, that is one deploy a second for 10 million.
+/// The number of 10 s rounds between a cluster's deploys. At 25,000 pods per cluster, that is one deploy a
+/// second per 10 million pods.
 const DEPLOY_PERIOD: u64 = 40;
-/// In so many rounds the pods of a deploy come. After as many more, the old ones go.
+/// The number of rounds over which a deploy's pods arrive. The old pods leave after as many rounds again.
 const DEPLOY_ROUNDS: u64 = 3;
 
 /// The demand of one cluster.
@@ -29,7 +30,7 @@ pub(super) struct Plain {
     pub(super) kind: usize,
     pub(super) at: usize,
     pub(super) spread: bool,
-    /// By size.
+    /// The number of pods of each size.
     pub(super) pods: Vec<u64>,
 }
 
@@ -38,13 +39,13 @@ pub(super) struct Plain {
 pub(super) struct Gang {
     pub(super) kind: usize,
     pub(super) at: usize,
-    /// Among all gangs of its kind.
+    /// The gang's index among all gangs of its kind.
     pub(super) number: u64,
     pub(super) pods: u64,
 }
 
 impl Plan {
-    /// Cuts the share of one cluster out of the fleet's pods and gangs.
+    /// Computes one cluster's share of the fleet's pods and gangs.
     pub(super) fn of(sizing: &Sizing, clusters: u64, cluster: u64) -> Self {
         let mut plan = Self { plain: Vec::new(), gangs: Vec::new() };
         for (kind, spec) in CATALOGUE.iter().enumerate() {
@@ -81,9 +82,11 @@ impl Plan {
         plan
     }
 
-    /// Adds to one plain row what has come, by a round, of the 50 to 500 pods of the cluster's latest deploy.
+    /// Adds the pods of the cluster's latest deploy that have arrived by `round` to one plain row. A deploy
+    /// has 50 to 500 pods.
     pub(super) fn deploying(mut self, cluster: u64, round: u64) -> Self {
-        // Clusters that send in the same second do not deploy in the same round, and some of the first twenty deploy soon.
+        // Stagger the deploys of clusters that report in the same second, and let some of the first twenty
+        // deploy early.
         let age = (round + 3 * cluster + cluster / DEPLOY_PERIOD) % DEPLOY_PERIOD;
         if age < round.min(2 * DEPLOY_ROUNDS) {
             let deploy = cluster * 7919 + round - age;
@@ -102,7 +105,8 @@ impl Plan {
         self.rows_without(tables, cluster, |row| plain_lost(row, round), |_, gang| gang_lost(gang, round))
     }
 
-    /// The rows of a round in which the first `rows` rows change and no other: each lacks a pod in every other round.
+    /// Returns a round's rows when only the first `rows` of them change. Each of those lacks a pod in odd
+    /// rounds.
     pub(super) fn needs_changing(&self, tables: &Tables, cluster: u64, round: u64, rows: u64) -> Vec<Need> {
         let lost = |row: usize| if (row as u64) < rows { round % 2 } else { 0 };
         self.rows_without(tables, cluster, lost, |row, _| lost(self.plain.len() + row))
@@ -140,19 +144,19 @@ impl Plan {
 }
 
 impl Gang {
-    /// As long as the group of a real gang: a namespace and 32 hex digits.
+    /// Returns a group name as long as a real gang's: a namespace and 32 hex digits.
     pub(super) fn group(&self, cluster: u64) -> Group {
         let scrambled = (self.number + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         Group::new(&format!("apps/{scrambled:016x}{:08x}{cluster:08x}", self.kind))
     }
 }
 
-/// How many pods of a plain row are just being replaced.
+/// How many pods of a plain row are missing in this round because they are being replaced.
 fn plain_lost(row: usize, round: u64) -> u64 {
     if round == 0 { 0 } else { (round + row as u64) % 3 }
 }
 
-/// The same for a gang.
+/// How many pods of a gang are missing in this round: 0 or 1.
 fn gang_lost(gang: &Gang, round: u64) -> u64 {
     u64::from(round > 0 && gang.number % GANG_PERIOD == round % GANG_PERIOD)
 }

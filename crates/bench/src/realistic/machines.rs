@@ -12,7 +12,7 @@ use crate::factory::{Factory, Model, cluster};
 use crate::generator::Emit;
 use crate::sizing::{ByKind, Tally};
 
-/// What one rack holds: machines of one kind, type, size and zone.
+/// The indexes of kind, type, size and zone, which all machines in a rack share.
 type Shelf = (usize, usize, usize, usize);
 
 /// Emits all machines and counts them.
@@ -32,7 +32,7 @@ pub(super) fn emit(fleet: &Realistic, made: &mut Tally, emit: Emit<'_>) {
     }
 }
 
-/// Machines that serve their cluster's rows.
+/// Emits the Configured machines, attributed to their clusters' rows.
 fn configured(fleet: &Realistic, yard: &mut Yard<'_>, made: &mut Tally, emit: Emit<'_>) {
     let clusters = fleet.profile.clusters;
     let mut shares = Shares::new(fleet);
@@ -73,7 +73,7 @@ fn configured(fleet: &Realistic, yard: &mut Yard<'_>, made: &mut Tally, emit: Em
             }
         }
     }
-    // What is left once served a gang that has ended.
+    // Attribute the remaining machines to a gang that no longer exists.
     for (kind, tables) in fleet.tables.kinds() {
         let left = shares.take(kind, u64::MAX);
         let mut stamps = last_gang[kind].take().unwrap_or_else(|| tables.profiles[0][0].stamps.clone());
@@ -87,7 +87,7 @@ fn configured(fleet: &Realistic, yard: &mut Yard<'_>, made: &mut Tally, emit: Em
     }
 }
 
-/// Who gets how many of the Configured machines of each kind.
+/// Divides each kind's Configured machines among its rows.
 struct Shares {
     machines: ByKind,
     pods: ByKind,
@@ -105,14 +105,15 @@ impl Shares {
         Self { machines: fleet.sizing.configured, pods, given: none, pods_so_far: none }
     }
 
-    /// The share of so many pods, rounded so that all pods together get all machines.
+    /// Returns the number of machines for `pods` pods, rounded so that the shares of all pods add up to all
+    /// machines.
     fn of(&mut self, kind: usize, pods: u64) -> u64 {
         self.pods_so_far[kind] += pods;
         let target = self.machines[kind] * self.pods_so_far[kind] / self.pods[kind].max(1);
         target - std::mem::replace(&mut self.given[kind], target)
     }
 
-    /// So many machines, or what is left.
+    /// Takes up to `machines` machines and returns how many were available.
     fn take(&mut self, kind: usize, machines: u64) -> u64 {
         let taken = machines.min(self.machines[kind] - self.given[kind]);
         self.given[kind] += taken;
@@ -128,11 +129,11 @@ fn pods_in_gangs(fleet: &Realistic, kind: usize, spec: &Archetype) -> u64 {
     rounds * span * (least + most) / 2 + (0..rest).map(|number| least + number).sum::<u64>()
 }
 
-/// Machines that serve nobody: blocks of one rack each, over zones, then types, then sizes.
+/// Emits unbound machines in blocks of one rack each, cycling through zones, then types, then sizes.
 fn free(yard: &mut Yard<'_>, kind: usize, tables: &Kind, state: MachineState, number: u64, emit: Emit<'_>) {
     let (types, sizes) = (tables.types.len(), tables.unit.len());
     let shelves = (ZONES.len() * types * sizes) as u64;
-    // Few machines still come in every zone, type and size.
+    // Use smaller blocks in a small fleet, so that it still covers every zone, type and size.
     let block = number.div_ceil(shelves).clamp(1, RACK);
     let mut left = number;
     let mut turn = 0usize;
@@ -148,7 +149,7 @@ fn free(yard: &mut Yard<'_>, kind: usize, tables: &Kind, state: MachineState, nu
     }
 }
 
-/// Where machines stand.
+/// Assigns machines to racks.
 struct Yard<'t> {
     tables: &'t Tables,
     factory: Factory,
@@ -190,13 +191,14 @@ impl<'t> Yard<'t> {
         }
     }
 
-    /// The next machine of this shelf begins a rack.
+    /// Closes the shelf's open rack, so that its next machine starts a new one.
     fn close(&mut self, shelf: Shelf) {
         self.open.remove(&shelf);
     }
 }
 
-/// The machines of a rack: every fourth rack is reserved, of batch machines every second is spot.
+/// Returns the model of a rack's machines. Every fourth rack is reserved, and every second rack of batch
+/// machines is spot.
 fn model(kind: &Kind, (_, at, size, zone): Shelf, rack: u64) -> Model {
     let instance_type = kind.types[at].clone();
     let full = price(&instance_type) * 1000;

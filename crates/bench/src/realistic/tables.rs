@@ -1,4 +1,4 @@
-//! Everything that many rows and machines share, made once.
+//! Precomputed values that many rows and machines share.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,23 +16,23 @@ use crate::catalogue::{Archetype, CATALOGUE, GPU, RACK_KEY, penalty};
 #[derive(Debug)]
 pub(super) struct Tables(Vec<Kind>);
 
-/// What one kind of workload needs.
+/// The precomputed values of one kind of workload.
 #[derive(Debug)]
 pub(super) struct Kind {
     pub(super) spec: &'static Archetype,
     pub(super) types: Vec<Arc<str>>,
-    /// By size: one pod, and a machine of such pods.
+    /// The requests of one pod of each size. `machine` holds the capacity of a machine for such pods.
     pub(super) unit: Vec<Resources>,
     pub(super) machine: Vec<Resources>,
     /// The group of its plain rows.
     pub(super) group: Group,
     /// By type: without spread and with it. For gangs: the gang's profile twice.
     pub(super) profiles: Vec<[Stamped; 2]>,
-    /// By type and gang size: what machines of folded gangs are stamped with.
+    /// The attribution of machines that serve folded gangs, by type and gang size.
     pub(super) folds: BTreeMap<(usize, u64), Attribution>,
 }
 
-/// A profile with the stamps of a machine that serves it, but for the group.
+/// A profile and the attribution of a machine that serves it. For a gang, the group must still be set.
 #[derive(Debug)]
 pub(super) struct Stamped {
     pub(super) profile: Arc<Profile>,
@@ -109,7 +109,7 @@ impl Kind {
         Stamped { profile, stamps }
     }
 
-    /// A row of so many pods of each size.
+    /// Builds a row with `pods[i]` pods of size `i`.
     pub(super) fn need(&self, profile: &Arc<Profile>, pods: &[u64], group: Group) -> Need {
         let mut aggregate = Resources::EMPTY;
         let mut min_unit = Resources::EMPTY;
@@ -120,7 +120,7 @@ impl Kind {
         Need { profile: profile.clone(), aggregate, min_unit, group, arrival: None }
     }
 
-    /// The stamps of a machine that serves one gang.
+    /// Returns the attribution of a machine that serves one gang.
     pub(super) fn gang_stamps(&self, at: usize, group: &Group) -> Attribution {
         let mut stamps = self.profiles[at][0].stamps.clone();
         stamps.group = Some(group.as_str().into());

@@ -1,4 +1,5 @@
-//! An audit of a decision: the copy that the deciding thread makes, and the full pass that another one takes over it.
+//! Measures a decision audit: the snapshot that the deciding thread copies, and the full pass over it that a
+//! shard runs on another thread.
 
 use anyhow::{Context, Result, ensure};
 use bigfleet_engine::Engine;
@@ -11,7 +12,7 @@ use crate::workload::{START, Workload as _};
 
 pub(super) const WHAT: &str = "what one audit of a decision takes: the slices of the copy on the deciding thread, the full pass over it on another";
 pub(super) const COPY: Recorded = Recorded::none(Timed::Part("longest slice"), "none");
-/// As in the shard.
+/// The size of one step of the copy, the same as in the shard.
 const SLICE: usize = 4096;
 
 pub(super) fn run(profile: &str) -> Result<Run> {

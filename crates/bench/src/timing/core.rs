@@ -1,5 +1,5 @@
-//! A shard's control core, fed as its shell feeds it: bytes are decoded and taken through validation, frames for
-//! operators are encoded. Only the network is missing.
+//! Drives a shard's control core as its I/O shell does, but without the network. Input is decoded and
+//! validated, and frames for operators are encoded.
 
 use std::collections::BTreeMap;
 use std::hint::black_box;
@@ -23,23 +23,23 @@ use crate::extensions::Extensions;
 use crate::sizing::Tally;
 use crate::workload::{START, Workload};
 
-/// A fleet and its demand, as they come from the network.
+/// A fleet and its demand in wire format.
 pub(super) struct Wire {
-    /// The answer to a List.
+    /// The encoded List response.
     pub(super) list: Vec<u8>,
-    /// One frame a cluster.
+    /// One roll-up frame per cluster.
     pub(super) rollups: Vec<(ClusterId, Vec<u8>)>,
     pub(super) made: Tally,
 }
 
 impl Wire {
-    /// What a workload begins with.
+    /// Encodes a workload's initial state.
     pub(super) fn of(workload: &dyn Workload) -> Result<Self> {
         let (mut list, mut rollups) = (Vec::new(), Vec::new());
         let mut failed = None;
         let made = workload.fill(&mut |event| match event {
             Event::Machine { machine, .. } => {
-                // The bytes of messages in a row are those of one message with all of their elements.
+                // Concatenated protobuf messages decode as one message with all their repeated elements.
                 let one = MachineList { machines: vec![Machine::from(&*machine)], ..MachineList::default() };
                 if let Err(error) = one.encode(&mut list) {
                     failed = Some(error);
@@ -54,13 +54,13 @@ impl Wire {
         failed.map_or(Ok(Self { list, rollups, made }), |error| Err(error).context("cannot encode a machine"))
     }
 
-    /// All bytes.
+    /// The total size in bytes.
     pub(super) fn bytes(&self) -> u64 {
         (self.list.len() + self.rollups.iter().map(|(_, frame)| frame.len()).sum::<usize>()) as u64
     }
 }
 
-/// A cluster's roll-up of a round, as a frame.
+/// Encodes a cluster's roll-up for a round as a frame.
 pub(super) fn rollup(
     cluster: &ClusterId,
     rows: &[Need],
@@ -79,7 +79,7 @@ pub(super) fn rollup(
     OperatorMessage { payload: Some(Payload::Rollup(needs)) }.encode_to_vec()
 }
 
-/// The bytes of the roll-up in a frame.
+/// Extracts the encoded roll-up from a frame.
 pub(super) fn rollup_in(frame: &[u8]) -> Result<Bytes> {
     match OperatorFrame::decode(frame).context("a frame of the benchmark is none")?.payload {
         Some(frames::Payload::Rollup(rollup)) => Ok(rollup),
@@ -97,19 +97,19 @@ pub(super) struct Answer {
 /// The core of one shard.
 pub(super) struct Core {
     control: Control,
-    /// What the task of each session remembers.
+    /// The ingest state that each session's task keeps.
     ingests: BTreeMap<u64, Ingest>,
-    /// A List that the core waits for.
+    /// The List call whose response the core is waiting for.
     list: Option<(CallId, Box<Known>)>,
     published: Option<Arc<Published>>,
-    /// Why the last roll-up that was refused or held was not accepted.
+    /// The reason for the last roll-up that was rejected or held.
     refusal: Option<String>,
-    /// Frames that went to operators.
+    /// The number of frames sent to operators.
     pub(super) frames: u64,
 }
 
 impl Core {
-    /// One that has just started and asks for its first List.
+    /// Creates a core that has just started and has requested its first List.
     pub(super) fn new(policy: Policy) -> Self {
         let config = Config { policy, ..Config::default() };
         let metrics = Metrics::register(&mut Registry::default());
@@ -121,7 +121,7 @@ impl Core {
         core
     }
 
-    /// Reads the List that the core waits for.
+    /// Parses and validates the response to the pending List call.
     pub(super) fn read_list(&mut self, bytes: &[u8]) -> Result<Answer> {
         let (call, mut known) = self.list.take().context("the core asked for no List")?;
         let listing = Listing::read(&mut known, bytes)?;
@@ -132,14 +132,14 @@ impl Core {
         Ok(Answer { call, known, listing })
     }
 
-    /// Takes a List over.
+    /// Applies a validated List response to the core.
     pub(super) fn list(&mut self, answer: Answer) {
         let Answer { call, known, listing } = answer;
         self.control.handle(START, Input::Listed { call, known, result: Ok(listing) });
         self.carry_out();
     }
 
-    /// Lets time pass until the core asks for its next List; a cycle may run.
+    /// Advances time by one cycle interval, so that the core requests its next List. A cycle may run.
     pub(super) fn wait_for_list(&mut self) -> Result<()> {
         let late = START.after(self.control.config().cycle_interval);
         self.control.poll(late);
@@ -148,20 +148,20 @@ impl Core {
         Ok(())
     }
 
-    /// A cluster's operator says Hello.
+    /// Opens a session for a cluster, as an operator's Hello does.
     pub(super) fn hello(&mut self, session: u64, cluster: &ClusterId) {
         let session = SessionId(session);
         self.control.handle(START, Input::SessionOpened { session, cluster: cluster.clone() });
         self.carry_out();
     }
 
-    /// Takes a cluster's demand through validation, as the task of its session does.
+    /// Validates a cluster's roll-up, as its session's task does.
     pub(super) fn accept(&mut self, session: u64, cluster: &ClusterId, message: &[u8]) -> Result<Change> {
         let ingest = self.ingests.entry(session).or_default();
         ingest.accept(cluster, message).context("validation refuses the benchmark's roll-up")
     }
 
-    /// What of a cluster's demand is not as it was.
+    /// Applies the changed rows of a cluster's roll-up to the core.
     pub(super) fn rollup(&mut self, session: u64, rows: Change) {
         let rows = Ok(rows);
         let session = SessionId(session);
@@ -169,7 +169,7 @@ impl Core {
         self.carry_out();
     }
 
-    /// Takes an encoded roll-up, with its extensions, through validation and into the core.
+    /// Validates an encoded roll-up, including units and node report, and applies it to the core.
     pub(super) fn rollup_bytes(&mut self, now: UnixNanos, session: u64, message: Bytes) {
         let ingest = self.ingests.entry(session).or_default();
         self.control.handle_rollup_bytes(now, SessionId(session), ingest, message);
@@ -187,12 +187,12 @@ impl Core {
         self.published.take().context("no cycle was due")
     }
 
-    /// How many machines and rows the core holds.
+    /// Returns the numbers of machines and rows in the core.
     pub(super) fn holds(&self) -> (u64, u64) {
         (self.control.machines().count() as u64, self.control.metrics().demand_rows.get().unsigned_abs())
     }
 
-    /// What the shell does with the core's outputs, but for the network.
+    /// Handles the core's outputs as the shell does, without sending anything.
     fn carry_out(&mut self) {
         for output in self.control.drain_outputs() {
             match output {

@@ -1,7 +1,7 @@
-//! Decisions that build on the one before: a realistic fleet at rest, and seconds of its life.
+//! Measures incremental decisions on a realistic fleet in a steady state, over simulated seconds of churn.
 //!
-//! In each second a tenth of the clusters send their roll-up, in which 7 of 100 rows differ from the last one, some deploy,
-//! machines fail and come back, and what was decided in the second before has been carried out.
+//! In each second a tenth of the clusters send a roll-up in which 7% of the rows changed, some clusters
+//! deploy, machines fail and recover, and the previous second's actions have been executed.
 
 mod transitions;
 mod worst;
@@ -25,55 +25,56 @@ use crate::workload::{START, Workload};
 pub use transitions::Edge;
 pub use worst::Worst;
 
-/// A second in so many brings a cluster's roll-up.
+/// The interval between a cluster's roll-ups, in seconds.
 const ROLLUP_SECONDS: u64 = 10;
-/// Of so many machines one fails in each second.
+/// One in this many machines fails each second.
 const FAILING: u64 = 25_000;
-/// How often what was decided is carried out before the fleet has to be at rest.
+/// The maximum number of decide-and-execute rounds for the fleet to reach a steady state.
 const SETTLING: i64 = 8;
 
-/// What was measured. Times in milliseconds unless the name says otherwise.
+/// The results of the churn benchmark. Times are in milliseconds unless a field's name gives another unit.
 #[derive(Debug, Clone, Serialize)]
 pub struct Incremental {
-    /// The fleet.
+    /// The name of the fleet's profile.
     pub workload: String,
     /// Machines of all tiers.
     pub records: u64,
     /// Rows of demand before folding.
     pub needs: u64,
-    /// The part of them that are gangs, 0 to 1.
+    /// The fraction of rows that are gangs, from 0 to 1.
     pub gang_share: f64,
-    /// The first decision.
+    /// The time of the first decision.
     pub cold_full_ms: f64,
     /// Seconds of churn.
     pub seconds: u64,
-    /// Rows sent in a second, of which 7 of 100 changed: the mean.
+    /// The mean number of rows sent per second, of which 7% changed.
     pub rows_a_second: f64,
-    /// Machines that changed in a second, those of actions among them: the mean.
+    /// The mean number of machine changes per second, including those caused by actions.
     pub machines_a_second: f64,
-    /// Taking a second of churn: the median.
+    /// The median time to apply one second of churn.
     pub apply_ms: f64,
-    /// Deciding after a second of churn: the median.
+    /// The median time of the decision after one second of churn.
     pub decide_p50_ms: f64,
-    /// The same, exceeded by one in a hundred; the slowest with fewer than 100 seconds.
+    /// The 99th percentile of that time; the maximum if there are fewer than 100 seconds.
     pub decide_p99_ms: f64,
-    /// Where the decisions spent their time: the mean.
+    /// The mean time per phase.
     pub phase_ms: BTreeMap<&'static str, f64>,
-    /// Needs that had a turn in a decision: the mean.
+    /// The mean number of Needs evaluated per decision.
     pub needs_evaluated: u64,
-    /// Times that a phase looked at a single machine in one: the mean.
+    /// The mean number of times per decision that a phase examined a single machine.
     pub machines_touched: u64,
-    /// Actions of one: the mean.
+    /// The mean number of actions per decision.
     pub actions: u64,
-    /// Deciding when nothing changed, in microseconds: the median.
+    /// The median time of a decision when nothing changed, in microseconds.
     pub nothing_changed_us: f64,
-    /// What an unchanged Need costs at most, in nanoseconds: all of the median decision, by the number of Needs.
+    /// An upper bound on the cost of an unchanged Need, in nanoseconds: the median decision time divided by
+    /// the number of Needs.
     pub unchanged_need_ns: f64,
-    /// 10,000 transitions of each kind.
+    /// The cost of 10,000 transitions of each kind.
     pub transitions: Vec<Edge>,
-    /// The worst that may happen: taking it, and the decision after it.
+    /// The cost of applying and deciding on each worst-case change.
     pub worst_ms: BTreeMap<&'static str, Worst>,
-    /// Where.
+    /// The environment of the measurement.
     #[serde(flatten)]
     pub place: Place,
 }
@@ -81,38 +82,38 @@ pub struct Incremental {
 /// A second of churn.
 #[derive(Debug, Clone, Serialize)]
 pub struct Second {
-    /// Its number, from 0 on.
+    /// The second's index, starting at 0.
     pub second: u64,
     /// Rows sent.
     pub rows: u64,
     /// Machines that changed.
     pub machines: u64,
-    /// Taking all of it, in milliseconds.
+    /// The time to apply the changes, in milliseconds.
     pub apply_ms: f64,
-    /// Deciding then.
+    /// The time of the following decision, in milliseconds.
     pub decide_ms: f64,
-    /// Needs that had a turn.
+    /// The number of Needs evaluated.
     pub needs_evaluated: u64,
-    /// Times that a phase looked at a single machine.
+    /// How often a phase examined a single machine.
     pub machines_touched: u64,
     /// Actions decided.
     pub actions: u64,
 }
 
-/// The fleet beside the engine.
+/// The engine and the simulated fleet that it decides on.
 struct World {
     workload: Realistic,
     engine: Engine,
-    /// All machines as they are now, in the order in which they were made.
+    /// The current state of all machines, in generation order.
     machines: Vec<Arc<Machine>>,
     places: HashMap<MachineId, usize>,
     now: UnixNanos,
 }
 
-/// Measures a profile, and shows every second of churn to `observe`.
+/// Measures a profile, and calls `observe` for every second of churn.
 ///
 /// # Errors
-/// There is no such profile, its generator is wrong, or the fleet does not come to rest.
+/// There is no such profile, its generator is wrong, or the fleet does not reach a steady state.
 pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> Result<Incremental> {
     let known = PROFILES.iter().find(|known| known.name == profile);
     let workload = Realistic::new(*known.with_context(|| format!("there is no profile {profile:?}"))?);
@@ -128,7 +129,8 @@ pub fn run(profile: &str, how: Effortful, observe: &mut impl FnMut(&Second)) -> 
     let mut sum = Second::NONE;
     for second in 0..how.warm {
         let (events, rows) = world.second(second, &decisions.actions, &failing);
-        // As a shard does for its readers: a verdict that changes has to be copied.
+        // Hold the previous decision, as a shard does for its readers, so that a changed verdict has to be
+        // copied.
         let _held = decisions;
         let machines = events.iter().filter(|event| matches!(event, Event::Machine { .. })).count() as u64;
         let at = Instant::now();
@@ -196,7 +198,7 @@ impl Second {
         actions: 0,
     };
 
-    /// Adds up what can be counted.
+    /// Adds the counts of `other`, but not its times.
     fn add(&mut self, other: &Self) {
         self.rows += other.rows;
         self.machines += other.machines;
@@ -207,7 +209,7 @@ impl Second {
 }
 
 impl World {
-    /// A fleet and an engine that was told of it.
+    /// Generates the fleet and applies it to a new engine.
     fn new(workload: Realistic) -> Result<(Self, Tally)> {
         let mut engine = Engine::new(workload.policy());
         let (mut machines, mut places) = (Vec::new(), HashMap::new());
@@ -221,7 +223,7 @@ impl World {
         Ok((Self { workload, engine, machines, places, now: START }, made))
     }
 
-    /// Carries out what is decided until nothing is, or next to nothing. Gives what is left to do.
+    /// Executes decisions until no or very few actions remain, and returns the last decision.
     fn settle(&mut self, mut decisions: Decisions) -> Result<Decisions> {
         for _ in 0..SETTLING {
             if decisions.actions.is_empty() {
@@ -238,7 +240,7 @@ impl World {
         Ok(decisions)
     }
 
-    /// What becomes of the machines of actions.
+    /// Moves each action's machine to its final state and returns the resulting events.
     fn carry_out(&mut self, actions: &[Action]) -> Vec<Event> {
         let mut events = Vec::with_capacity(actions.len());
         for action in actions {
@@ -262,7 +264,7 @@ impl World {
         events
     }
 
-    /// Bound machines that take turns to fail.
+    /// Selects the bound machines that fail in rotation.
     fn failing(&self) -> Vec<usize> {
         let most = (self.machines.len() as u64 / FAILING).max(1) * 20;
         let places =
@@ -273,7 +275,8 @@ impl World {
         chosen
     }
 
-    /// What happens in one second, what was decided before first, and how many rows are sent.
+    /// Returns one second's events, starting with the results of the `decided` actions, and the number of
+    /// rows sent.
     fn second(&mut self, second: u64, decided: &[Action], failing: &[usize]) -> (Vec<Event>, u64) {
         self.now = self.now.after(Duration::from_secs(1));
         let (mut rows, mut events) = (0, self.carry_out(decided));

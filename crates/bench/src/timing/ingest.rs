@@ -1,4 +1,5 @@
-//! The roll-ups of 5,000 clusters, of whose rows 7 % changed: what a shard takes in every ten seconds.
+//! Measures the ingest of one ten-second round of roll-ups from 5,000 clusters, in which 7 % of the rows
+//! changed.
 
 use std::time::Duration;
 
@@ -21,8 +22,8 @@ pub(super) const RECORDED: Recorded = Recorded::none(Timed::Cold, "none").target
 const SESSIONS: Profile = Profile { name: "5,000 sessions", pods: 125_000_000, clusters: 5_000 };
 
 pub(super) fn run() -> Result<Run> {
-    // The machines of a fleet that is already there: the sessions' own would be six million. Nothing is decided: what they
-    // ask for is far more than there is.
+    // Use the machines of a smaller fleet, because these sessions' own would number six million. No decision
+    // is made, since the demand far exceeds this supply.
     let fleet = Realistic::new(PROFILES[2]);
     let wire = Wire::of(&fleet)?;
     let mut core = Core::new(fleet.policy());
@@ -46,7 +47,7 @@ pub(super) fn run() -> Result<Run> {
     Ok(Run { parts: vec![("decode", round.decode), ("gate", round.gate), ("ingest", round.ingest)], made })
 }
 
-/// What one round of roll-ups took.
+/// The counts and times of one round of roll-ups.
 #[derive(Default)]
 struct Round {
     changed: Changed,

@@ -1,4 +1,4 @@
-//! A List of half a million machines: read, taken through validation, and compared with what is known.
+//! Measures parsing and validating a List of 500,000 machines, and comparing it with the known records.
 
 use anyhow::{Result, ensure};
 use bigfleet_shard::io::{Known, Listing};

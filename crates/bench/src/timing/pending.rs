@@ -1,5 +1,5 @@
-//! From pending pods to what to buy: CapacityRequests of a mixed kind through the operator's aggregation, validation of
-//! the wire and the engine to actions.
+//! Measures the path from mixed CapacityRequests to actions: the operator's aggregation, wire validation and
+//! the engine.
 
 mod fit;
 pub(super) mod units;

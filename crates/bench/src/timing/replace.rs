@@ -1,4 +1,4 @@
-//! One cluster's 1,000 rows replaced among 50,000, and brought into order again.
+//! Measures replacing one cluster's 1,000 rows among 50,000, and sorting the rows again.
 
 use std::time::{Duration, Instant};
 

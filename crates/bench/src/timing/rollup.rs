@@ -17,12 +17,12 @@ pub(super) const RECORDED: Recorded = Recorded::ms(Timed::Cold, 476.0, "476 ms p
 
 const REQUESTS: u64 = 25_000;
 
-/// All requests.
+/// Builds the 25,000 requests.
 pub(crate) fn requests() -> Vec<CapacityRequest> {
     (0..REQUESTS).map(request).collect()
 }
 
-/// Their aggregate, its rows, and how long each took.
+/// Aggregates the requests and builds the rows. Returns both, and the time that each took.
 pub(crate) fn aggregate(requests: &[CapacityRequest]) -> (Aggregate, Rows, [Duration; 2]) {
     let mut aggregate = Aggregate::default();
     let start = Instant::now();
@@ -45,7 +45,7 @@ pub(super) fn run() -> Result<Run> {
     Ok(Run { parts: vec![("aggregate", applied), ("rows", rolled_up)], made })
 }
 
-/// Every ninth is a member of a gang of 4, the one after it a service, the others tiny.
+/// Of every nine requests, one belongs to a gang of four, one is a service, and the rest are tiny.
 fn request(number: u64) -> CapacityRequest {
     let (kind, cpu, memory, priority, dollars) = match number % 9 {
         0 => ("r6i.xlarge", "4", "32Gi", 1000, ["4096", "16384"]),

@@ -1,4 +1,4 @@
-//! A closed loop of 10,000 cycles: demand comes and goes, every action is carried out at once.
+//! A closed loop of 10,000 cycles with changing demand, in which every action completes immediately.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,12 +78,12 @@ fn below(chance: &mut Seeded, end: u64) -> usize {
 struct World {
     engine: Engine,
     machines: BTreeMap<MachineId, Machine>,
-    /// What the engine has to hear before the next decision.
+    /// Events to apply before the next decision.
     news: Vec<Event>,
 }
 
 impl World {
-    /// 1,000 Idle and 2,000 Speculative machines at $6.00, one in twenty of which is lost in an hour.
+    /// 1,000 Idle and 2,000 Speculative machines at $6.00 an hour, with an interruption probability of 5%.
     fn new() -> Self {
         let mut kind = priced(model("m", "a", None, amounts(1000, 1024, 0)), 6);
         kind.interruption = Probability::new(0.05).unwrap_or(Probability::ZERO);
@@ -98,7 +98,7 @@ impl World {
         Self { engine: Engine::new(bigfleet_engine::Policy::default()), machines, news }
     }
 
-    /// What the action leads to in the end, at once.
+    /// Moves the action's machine directly to its final state.
     fn carry_out(&mut self, action: &Action, now: UnixNanos) -> Result<()> {
         let machine =
             self.machines.get_mut(&action.machine).context("an action on a machine that is none")?;

@@ -1,5 +1,5 @@
-//! A shard that begins: from the bytes of a List and of all roll-ups to its first decision, and what it does while
-//! every operator comes back at once.
+//! Measures a shard's start, from an encoded List and roll-ups to the first decision, and all operators
+//! reconnecting at once.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(super) fn cold(workload: &str) -> Result<Run> {
     Ok(Run { parts, made })
 }
 
-/// The mean of the rounds that follow a start.
+/// Measures the mean time of the roll-up rounds that follow a start.
 pub(super) fn round(workload: &str) -> Result<Run> {
     const ROUNDS: u32 = 5;
     let fleet = &*by_name(workload).context("no such workload")?;
@@ -78,13 +78,13 @@ pub(super) fn herd() -> Result<Run> {
     let mut parts = vec![("list apply", laps.end())];
     let bytes = wire.bytes() - wire.list.len() as u64;
     let made = Made { bytes: Some(bytes), ..ready(&fleet, &wire, &mut core, &mut parts)? };
-    // A Hello's answer, the marker after the replay and the roll-up's answer; and a frame for each bound machine.
+    // Three frames per cluster (Hello ack, end of replay, roll-up ack) and one per bound machine.
     let least = wire.made.configured + 3 * wire.made.clusters;
     ensure!(core.frames >= least, "{} frames went to operators, at least {least} were due", core.frames);
     Ok(Run { parts, made })
 }
 
-/// Operators say Hello and send their roll-ups; the first cycle.
+/// Opens every cluster's session, applies its roll-up, and runs the first cycle.
 fn ready(
     fleet: &dyn Workload,
     wire: &Wire,
@@ -99,7 +99,8 @@ fn ready(
         let message = rollup_in(frame)?;
         decode += laps.end();
         if fleet.extensions().is_some() {
-            // One call checks and applies a roll-up with extensions, so validation has no part of its own.
+            // One call validates and applies a roll-up with extensions, so validation is not timed
+            // separately.
             core.rollup_bytes(START, session, message);
         } else {
             let rows = core.accept(session, cluster, &message)?;

@@ -1,4 +1,4 @@
-//! `engine --incremental`, as short as it gets. No test looks at a time.
+//! Runs `engine --incremental` with minimal effort. No test depends on how long anything takes.
 
 use std::process::Command;
 

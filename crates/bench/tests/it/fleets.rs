@@ -15,7 +15,7 @@ fn profile(name: &str) -> Profile {
     *PROFILES.iter().find(|profile| profile.name == name).unwrap()
 }
 
-/// The 64-bit hash of all that a workload emits, as text.
+/// Hashes the debug text of a workload's initial events and first two rounds.
 fn hash(workload: &dyn Workload) -> u64 {
     struct Text(DefaultHasher);
     impl std::fmt::Write for Text {
@@ -93,9 +93,9 @@ fn a_workload_is_always_the_same() {
     }
 }
 
-/// Racks hold one kind of machine, 50 at most, and a gang of whole machines stands in one of them.
+/// A rack holds at most 50 machines of one kind, and all machines of a gang are in one rack.
 #[test]
-fn racks_are_real() {
+fn racks_are_uniform_and_each_gang_is_in_one_rack() {
     let mut racks: BTreeMap<String, (u64, BTreeSet<String>)> = BTreeMap::new();
     let mut gangs: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
     Realistic::new(profile("5k"))
@@ -138,7 +138,7 @@ fn seven_of_a_hundred_rows_change_from_round_to_round() {
     }
 }
 
-/// `incremental-PROFILE-ROWS` changes exactly so many rows.
+/// `incremental-PROFILE-ROWS` changes exactly ROWS rows.
 #[test]
 fn an_incremental_workload_changes_as_many_rows_as_it_says() {
     for (rows, sent) in [(0, 0), (10, 235), (1000, 1175)] {

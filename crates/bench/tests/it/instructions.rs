@@ -26,7 +26,7 @@ fn every_bench_has_a_committed_number() {
     assert!(parse("a").is_err() && parse("a b").is_err());
 }
 
-/// The benches do what they count.
+/// Each benchmark runs without valgrind.
 #[test]
 fn every_bench_runs() {
     for name in NAMES {

@@ -1,5 +1,5 @@
-//! The benchmarks themselves: what the generators make, that it is always the same, and what is reported. No test looks
-//! at a time.
+//! Tests of the benchmarks: the generators' output, its determinism, and the reports. No test depends on how
+//! long anything takes.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

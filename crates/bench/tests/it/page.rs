@@ -1,4 +1,4 @@
-//! The page and the numbers behind it.
+//! Tests of the report page and the results file.
 
 use std::fs;
 use std::process::Command;
@@ -49,7 +49,7 @@ fn results(rows: &[Value]) -> Results {
 }
 
 #[test]
-fn tables_are_written_and_all_else_is_left() {
+fn tables_are_rewritten_and_other_text_is_kept() {
     let text = rewritten(&page(), &results(&[row("50k")])).unwrap();
     assert!(text.starts_with(
         "# Title\n\nAbout machine.\n\n<!-- bench: machine -->\n\nA processor, 2 cores, Linux 6.1.\n"
@@ -67,7 +67,7 @@ fn tables_are_written_and_all_else_is_left() {
 }
 
 #[test]
-fn each_row_stands_in_its_table() {
+fn each_row_appears_in_the_right_table() {
     let mut timing = row("cold-start-5k");
     timing["what"] = "a shard that starts".into();
     timing["bytes"] = 7_341_925.into();
@@ -96,7 +96,7 @@ fn each_row_stands_in_its_table() {
 }
 
 #[test]
-fn the_page_says_how_busy_the_machine_was_and_of_what_the_numbers_are() {
+fn the_page_reports_the_load_and_the_commits() {
     let mut busy = row("500k");
     busy["load"] = json!(4.5);
     busy["commit"] = "def".into();
@@ -112,7 +112,7 @@ fn the_page_says_how_busy_the_machine_was_and_of_what_the_numbers_are() {
 }
 
 #[test]
-fn a_page_that_does_not_fit_is_an_error_that_says_where() {
+fn a_malformed_page_or_row_is_named_in_the_error() {
     let wrong = |page: &str, rows: &[Value]| format!("{:#}", rewritten(page, &results(rows)).unwrap_err());
     let error = wrong(&page().replace("bench: phases", "bench: stages"), &[]);
     assert!(error.contains("table \"stages\" that is not known"), "{error}");
@@ -186,7 +186,6 @@ fn the_provider_has_tables_of_its_own() {
     }
 }
 
-/// The committed page shows the committed numbers; nobody wrote into its tables by hand.
 #[test]
 fn a_page_that_does_not_exist_begins_as_the_template() {
     let folder = tempfile::tempdir().unwrap();
@@ -238,7 +237,7 @@ fn all_measures_what_is_named_and_writes_it() {
     let names = Results::read(&numbers).unwrap();
     assert_eq!(names.rows().count(), 3);
 
-    // A row that fails takes no other with it.
+    // One failing workload does not affect the others.
     let (good, _, stderr) =
         bench(&["all", "--least", "--workload", "6k", "--workload", "domain-totals", "--write"]);
     assert!(!good && stderr.contains("1 of 2 rows keep their last numbers:\n6k:"), "{stderr}");

@@ -1,4 +1,4 @@
-//! The benchmarks of placement, at small sizes. No test looks at a time.
+//! Runs the placement benchmarks at small sizes. No test depends on how long anything takes.
 
 use bigfleet_bench::{operator, packing};
 
@@ -31,7 +31,7 @@ fn a_fleet_with_extensions_acquires_machines_for_its_units() {
 
 #[test]
 fn the_operator_benchmark_takes_a_small_cluster_through_every_stage() {
-    // Each stage fails unless the operator assigned or listed its pods and came to rest.
+    // Each stage fails unless the operator assigned or listed its pods and reached a steady state.
     operator::measure(1500).unwrap();
     let error = operator::measure(100).unwrap_err().to_string();
     assert_eq!(error, "a cluster of 100 pods is too small; give at least 1500");

@@ -1,4 +1,4 @@
-//! What the program prints.
+//! Tests of the program's output.
 
 use std::process::Command;
 
@@ -42,7 +42,7 @@ fn a_report_has_every_field() {
     for text in ["cpu", "commit"] {
         assert!(report[text].as_str().is_some_and(|text| !text.is_empty()), "{text} in {report}");
     }
-    // What the phases took is what the decision took.
+    // The phase times add up to the decision time.
     let phases = report["phase_ms"].as_object().unwrap();
     for phase in ["settle", "fold", "phase1", "phase2", "verdicts", "phase3", "other"] {
         assert!(phases.contains_key(phase), "{phase} in {report}");
@@ -53,7 +53,7 @@ fn a_report_has_every_field() {
 }
 
 #[test]
-fn a_published_benchmark_stands_beside_its_number() {
+fn a_published_benchmark_is_compared_with_its_recorded_figure() {
     let report = report(&["engine", "--workload", "domain-totals", "--json", "--least"]);
     assert_eq!((&report["records"], &report["needs"]), (&12_000.into(), &1.into()));
     assert_eq!(report["actions"], 10);
@@ -64,7 +64,7 @@ fn a_published_benchmark_stands_beside_its_number() {
     assert_eq!(report["recorded_ms"], 477.0);
     let (ours, ratio) = (report["timed_ms"].as_f64().unwrap(), report["ratio"].as_f64().unwrap());
     assert!((ratio * ours - 477.0).abs() < 1e-6, "{report}");
-    // Most of the indexes are made when events are taken.
+    // Most indexes are built while events are applied.
     assert!(ours >= report["apply_ms"].as_f64().unwrap(), "{report}");
 }
 
@@ -114,7 +114,7 @@ fn the_other_measurements_run() {
 }
 
 #[test]
-fn a_table_says_the_same() {
+fn the_text_report_has_the_main_figures() {
     let (good, stdout, stderr) = bench(&["engine", "--profile", "dev-50", "--least"]);
     assert!(good, "{stderr}");
     for words in ["dev-50 on ", "cold full", "warm full", "bytes a record", "phases, cold"] {

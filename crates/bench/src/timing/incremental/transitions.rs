@@ -1,5 +1,7 @@
-//! Transitions of every kind, 10,000 at once: bound machines all over the fleet drain, and what the engine orders in their stead is
-//! carried out step by step, with a decision after each. In the end the fleet is as it was.
+//! Measures each kind of machine transition in batches of 10,000.
+//!
+//! Bound machines across the fleet are drained, and their replacements are taken through each state with a
+//! decision after every step. The fleet is restored at the end.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -18,21 +20,21 @@ use crate::numbers::{millis, quantile, to_f64};
 
 /// How many machines drain at once, if the fleet has as many.
 const AT_ONCE: usize = 10_000;
-/// How often, each time with others.
+/// The number of runs, each with different machines if there are enough.
 const RUNS: usize = 11;
 
-/// What 10,000 transitions of one kind take: medians, in milliseconds.
+/// The median cost of 10,000 transitions of one kind, in milliseconds.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Edge {
-    /// The kind.
+    /// The kind of transition.
     pub name: &'static str,
-    /// The fewest of them that were taken at once. Times are scaled to 10,000.
+    /// The size of the smallest measured batch. Times are scaled to 10,000.
     pub number: usize,
-    /// Making them of records, which is the caller's part.
+    /// The time to build the transitions from machine records, which the caller does.
     pub make_ms: f64,
-    /// Taking them.
+    /// The time to apply them to the engine.
     pub apply_ms: f64,
-    /// Sorting the machines into rosters and pools, which is part of the next decision.
+    /// The time to update the per-cluster machine lists and pools, which is part of the next decision.
     pub settle_ms: f64,
 }
 
@@ -45,7 +47,7 @@ enum Step {
     Reclaim,
     Drained,
     Unasked,
-    /// Any of the others, by the name of the machine.
+    /// One of the other steps, chosen by a hash of the machine's id.
     Random,
 }
 
@@ -61,7 +63,7 @@ impl Step {
         (Self::Unasked, "Configured, by no action"),
     ];
 
-    /// What a machine is after it.
+    /// Returns the machine's record and facts after this step.
     fn of(self, mover @ Mover { machine, cause, .. }: &Mover<'_>, now: UnixNanos) -> (Machine, Facts) {
         let (mut machine, mut facts) = (Machine::clone(machine), Facts::default());
         let key = cause.and_then(|action| action.need_key.clone());
@@ -99,7 +101,7 @@ impl Step {
     }
 }
 
-/// A machine as it was, and what a shard has at hand beside it.
+/// A machine's original record, with the engine handle and causing action that a shard would have for it.
 #[derive(Clone)]
 struct Mover<'a> {
     machine: Arc<Machine>,
@@ -108,13 +110,13 @@ struct Mover<'a> {
 }
 
 impl Mover<'_> {
-    /// As good as chance, and the same in every run.
+    /// A pseudo-random number that is the same in every run.
     fn lot(&self) -> u64 {
         BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.machine.id)
     }
 }
 
-/// One step of some machines, scaled to [`AT_ONCE`] of them.
+/// The times of one step for a batch of machines, scaled to [`AT_ONCE`] machines.
 struct Sample {
     step: Step,
     number: usize,
@@ -126,11 +128,12 @@ struct Sample {
 /// Measures all kinds.
 ///
 /// # Errors
-/// The fleet has no bound machines, or nothing in their stead.
+/// The fleet has no bound machines, or the engine acquires no replacements.
 pub(super) fn all(world: &mut World) -> Result<Vec<Edge>> {
     let bound: Vec<_> =
         world.machines.iter().filter(|machine| machine.state == MachineState::Configured).collect();
-    // All handles beforehand, so that a large fleet has none of their records in a cache.
+    // Look up all handles first, so that in a large fleet the records are no longer in the CPU cache when
+    // timed.
     let bound = scattered(&bound)
         .take(RUNS * AT_ONCE)
         .map(|machine| world.mover(machine, None))
@@ -153,7 +156,7 @@ pub(super) fn all(world: &mut World) -> Result<Vec<Edge>> {
 
         let mut both = [old, &new].concat();
         both.sort_by_cached_key(Mover::lot);
-        // From a state to which no step leads, so that each is a change.
+        // Start from Failed, which no step leads to, so that every step is a real change.
         for mover in old {
             let failed = Machine { state: MachineState::Failed, ..Machine::clone(&mover.machine) };
             world.engine.apply(event(&Arc::new(failed), world.now));
@@ -185,7 +188,7 @@ fn edge(name: &'static str, samples: &[&Sample]) -> Edge {
     }
 }
 
-/// All of a list by a large prime stride: none twice, and none near the one before.
+/// Visits every element once with a large prime stride, so that consecutive elements are far apart.
 fn scattered<T>(list: &[T]) -> impl Iterator<Item = &T> {
     (0..list.len()).map(|at| &list[at * 2_654_435_761 % list.len()])
 }
@@ -197,16 +200,16 @@ impl World {
         Ok(Mover { machine: machine.clone(), handle, cause })
     }
 
-    /// Some machines are again as they were.
+    /// Restores the machines' original records.
     fn restore(&mut self, movers: &[Mover<'_>]) {
         movers.iter().for_each(|mover| self.engine.apply(event(&mover.machine, self.now)));
         self.engine.decide(self.now);
     }
 
-    /// Some machines take a step. Gives the decision after it.
+    /// Applies one step to the machines, records a sample, and returns the following decision.
     fn step(&mut self, step: Step, movers: &[Mover<'_>], samples: &mut Vec<Sample>) -> Decisions {
         let (mut transitions, mut make) = (Transitions::default(), Duration::ZERO);
-        // Few at a time, for a shard makes each of a record that it has just written.
+        // Use small chunks, because a shard builds each transition from a record that it has just written.
         for movers in movers.chunks(32) {
             let records: Vec<_> = movers.iter().map(|mover| (mover, step.of(mover, self.now))).collect();
             let start = Instant::now();

@@ -1,4 +1,4 @@
-//! The worst that may happen between two decisions, each undone before the next.
+//! Measures worst-case changes between two decisions. Each large change is undone before the next.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,21 +16,21 @@ use super::{World, event};
 use crate::numbers::millis;
 use crate::workload::START;
 
-/// What one of them took, in milliseconds.
+/// The cost of one worst-case change, in milliseconds.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Worst {
-    /// Taking what happened.
+    /// The time to apply the change.
     pub apply_ms: f64,
-    /// Deciding then.
+    /// The time of the following decision.
     pub decide_ms: f64,
-    /// How many machines or rows it is about.
+    /// The number of machines or rows affected.
     pub number: u64,
 }
 
-/// What machines have in common that are bought alike.
+/// A machine class: instance type, zone, capacity type and price.
 type Kind = (Arc<str>, Arc<str>, CapacityType, NanoDollars);
 
-/// Measures all of them.
+/// Measures all worst-case changes.
 ///
 /// # Errors
 /// The fleet has no machines.
@@ -75,7 +75,8 @@ pub(super) fn all(world: &mut World) -> Result<BTreeMap<&'static str, Worst>> {
 }
 
 impl World {
-    /// Tells the engine of all machines of a kind, changed or as they are.
+    /// Applies a copy of each machine that `concerns` selects, modified by `change`. A no-op `change`
+    /// restores them.
     fn change(&mut self, mut concerns: impl FnMut(&Machine) -> bool, change: impl Fn(&mut Machine)) -> Worst {
         let (mut number, mut took) = (0, Duration::ZERO);
         for machine in self.machines.iter().filter(|machine| concerns(machine)) {
@@ -90,12 +91,12 @@ impl World {
         self.after(took, number)
     }
 
-    /// Tells the engine of one machine.
+    /// Applies one machine's record and measures it.
     fn machine(&mut self, machine: Machine) -> Worst {
         self.apply(event(&Arc::new(machine), self.now), 1)
     }
 
-    /// A cluster wants other rows.
+    /// Replaces a cluster's demand and measures it.
     fn demand(&mut self, cluster: &ClusterId, rows: Vec<Need>) -> Worst {
         let number = rows.len() as u64;
         self.apply(Event::Demand { cluster: cluster.clone(), rows, at: START }, number)
@@ -114,7 +115,7 @@ impl World {
     }
 }
 
-/// Says yes to so many in a hundred of some machines, evenly spread.
+/// Returns a filter that selects `percent` percent of the machines that match `of`, evenly spread.
 fn share(percent: u64, of: impl Fn(&Machine) -> bool) -> impl FnMut(&Machine) -> bool {
     let mut numbers = 0..;
     move |machine| of(machine) && numbers.next().is_some_and(|number| number * percent % 100 < percent)
@@ -131,7 +132,7 @@ fn largest_kind(world: &World) -> Option<Kind> {
     kinds.into_iter().max_by_key(|(_, number)| *number).map(|(kind, _)| kind)
 }
 
-/// The cluster with the most rows, and these.
+/// Returns the cluster with the most rows, and its rows.
 fn biggest_cluster(world: &World) -> Option<(ClusterId, Vec<Need>)> {
     let rollups = (0..world.workload.clusters()).rev().map(|number| world.workload.rollup(number, 1));
     rollups.max_by_key(|(_, rows)| rows.len())

@@ -14,7 +14,7 @@ use crate::catalogue::ZONES;
 use crate::extended::PREFIX;
 use crate::packing::{Room, Shape, fit_as_planned};
 
-/// What the machines of one `pending-pods` decision hold, at 110 pods a machine at most.
+/// How many pods fit on the machines of one `pending-pods` decision, with at most 110 pods per machine.
 #[derive(Debug, Clone, Copy, Serialize)]
 #[non_exhaustive]
 pub struct Fit {
@@ -22,12 +22,12 @@ pub struct Fit {
     pub pods_fit: u64,
     /// With units: pods that fit on the machine that the engine planned for them.
     pub pods_fit_as_planned: Option<u64>,
-    /// What the machines cost, in dollars an hour.
+    /// The total price of the machines, in dollars an hour.
     pub machines_cost_per_hour: i64,
 }
 
 impl Fit {
-    /// The lines of a table, names and values.
+    /// Returns name and value pairs for printing.
     #[must_use]
     pub fn lines(&self) -> Vec<(String, String)> {
         let mut lines = vec![
@@ -41,7 +41,8 @@ impl Fit {
     }
 }
 
-/// Decides for a `pending-pods` workload, untimed, and counts. `None` for any other workload.
+/// Runs the decision of a `pending-pods` workload, untimed, and counts the pods that fit. Returns `None` for
+/// any other workload.
 ///
 /// # Errors
 /// As for the timed run.
@@ -85,7 +86,7 @@ type Key = (i64, i64, Option<&'static str>);
 struct FirstFit<'a> {
     machines: &'a [Arc<Machine>],
     rooms: Vec<Room>,
-    /// No machine before its cursor has room for a pod of that kind.
+    /// For each kind of pod, the index of the first machine that may still have room for it.
     cursors: HashMap<Key, usize>,
 }
 
@@ -107,7 +108,7 @@ impl FirstFit<'_> {
         single.sort_unstable_by_key(|pod| Reverse(*pod));
         let (constrained, free): (Vec<Key>, Vec<Key>) = single.into_iter().partition(|pod| pod.2.is_some());
         let mut fit = constrained.into_iter().filter_map(|pod| self.place(pod)).count();
-        // Room only shrinks, so a zone that refused a gang refuses an equal one.
+        // Free capacity only shrinks, so a zone that could not fit a gang cannot fit an equal one later.
         let mut refused = HashSet::new();
         for mut gang in gangs.into_values() {
             gang.sort_unstable_by_key(|pod| Reverse(*pod));
@@ -134,7 +135,7 @@ impl FirstFit<'_> {
         false
     }
 
-    /// Gives the pod's machine and the room that it had before.
+    /// Places a pod, and returns its machine's index and previous free capacity.
     fn place(&mut self, pod: Key) -> Option<(usize, Room)> {
         let (millicores, mebibytes, value) = pod;
         let cursor = self.cursors.entry(pod).or_default();
