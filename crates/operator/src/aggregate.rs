@@ -26,39 +26,40 @@ use spec_cache::SpecCache;
 use split::Split;
 pub(crate) use split::pods_group;
 
-/// What one request changed.
+/// The effect of applying one request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     /// Whether its contribution differs from before.
     pub changed: bool,
-    /// Whether the cluster wants more than before of anything.
+    /// Whether the demand for any resource increased.
     pub grew: bool,
-    /// Whether an amount was cut to the largest that can be stated.
+    /// Whether an amount was capped at the protocol's maximum.
     pub saturated: bool,
-    /// Why it contributes nothing, if so.
+    /// The reason, if the request was skipped.
     pub skip: Option<Skip>,
 }
 
-/// Rows that may go on the wire.
+/// The rows of a roll-up, in wire format.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Rows {
-    /// By priority, highest first, then by content: equal demand gives equal rows in equal order.
+    /// Sorted by descending priority, then by content, so that equal demand gives the same rows in the same
+    /// order.
     pub needs: Vec<CapacityNeed>,
-    /// How many amounts were cut to the largest that can be stated.
+    /// The number of amounts that were capped at the protocol's maximum.
     pub saturated: u64,
 }
 
-/// By how much sums are raised: such percents of what a machine offers are taken before any of these pods runs. Each is
-/// below 100.
+/// The overhead by which sums are raised: the percentage of a machine that is in use before any requested pod
+/// runs. Each value is below 100.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Raise {
-    /// Of its cpu.
+    /// CPU overhead, in percent.
     pub cpu: u8,
-    /// Of its memory.
+    /// Memory overhead, in percent.
     pub memory: u8,
 }
 
-/// The live aggregate.
+/// The sum of all current requests, by row.
 #[derive(Debug, Default)]
 pub struct Aggregate {
     requests: HashMap<Uid, Contribution>,
@@ -84,7 +85,7 @@ struct RowKey {
     group: Group,
 }
 
-/// What orders rows: everything, so that no two rows tie.
+/// The sort key of a row. It includes every field, so that no two rows tie.
 fn order<'a>(profile: &'a Profile, group: &'a Group) -> impl Ord + 'a {
     let buckets = (profile.interruption(), profile.reclamation());
     (Reverse(profile.priority()), profile.requirements(), profile.spread(), buckets, group)
@@ -104,7 +105,7 @@ impl Hash for RowKey {
 }
 
 impl Aggregate {
-    /// Takes a request that appeared or changed; what it contributed before is taken back.
+    /// Adds or updates a request, replacing its previous contribution.
     pub fn apply(&mut self, request: &CapacityRequest) -> Change {
         self.apply_owned(request, false)
     }
@@ -150,7 +151,7 @@ impl Aggregate {
         self.spec_cache.sweep(&self.rows);
     }
 
-    /// Takes over what a request contributes to `before`, if anything.
+    /// Copies a request's contribution from `before`, if it has one there.
     pub fn adopt(&mut self, before: &Self, uid: &str) {
         let Some((uid, known)) = before.requests.get_key_value(uid) else {
             return;
@@ -159,7 +160,7 @@ impl Aggregate {
         self.add(uid.clone(), known.clone());
     }
 
-    /// Takes back what a request contributed; `false` when that was nothing.
+    /// Removes a request's contribution. Returns `false` if it had none.
     pub fn remove(&mut self, uid: &str) -> bool {
         let Some(Contribution { row, shape, owned }) = self.requests.remove(uid) else {
             return false;
@@ -197,7 +198,7 @@ impl Aggregate {
         self.requests.contains_key(uid)
     }
 
-    /// Whether some request contributes here what it did not in `before`.
+    /// Whether any request is new, has changed rows or asks for more than it did in `before`.
     #[must_use]
     pub fn grew_over(&self, before: &Self) -> bool {
         self.requests.iter().any(|(uid, new)| match before.requests.get(uid) {
@@ -206,13 +207,13 @@ impl Aggregate {
         })
     }
 
-    /// The rows of now. Rows of nothing are left out.
+    /// Builds the current rows, omitting those without resources.
     #[must_use]
     pub fn rows(&self) -> Rows {
         self.raised_rows(Raise::default())
     }
 
-    /// The same with the sums of cpu and memory raised; the largest amount of one pod stays what it is.
+    /// Like `rows`, with the CPU and memory sums raised by the overhead. The per-pod maximum is unchanged.
     #[must_use]
     pub fn raised_rows(&self, raise: Raise) -> Rows {
         let mut keys: Vec<_> = self.rows.iter().collect();

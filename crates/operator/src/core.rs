@@ -46,30 +46,30 @@ use writes::Writes;
 use crate::io::{Input, Output, Render, Uid, Write, WriteId};
 pub use crate::node_annotations::Order;
 
-/// How often old objects are looked for.
+/// The interval between sweeps for stale objects.
 const HOUSEKEEPING: Duration = Duration::from_secs(30);
 
-/// How the core behaves; [`Config::new`] has the defaults.
+/// The core's configuration. [`Config::new`] gives the defaults.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The cluster that it speaks for.
+    /// The cluster that this operator serves.
     pub cluster: ClusterId,
-    /// The period of roll-ups.
+    /// The interval between periodic roll-ups.
     pub rollup_interval: Duration,
-    /// Whether growing demand is sent ahead of the period.
+    /// Whether an increase in demand triggers an early roll-up.
     pub rollup_on_increase: bool,
     /// The largest roll-up that is sent, in encoded bytes.
     pub max_rollup_bytes: usize,
-    /// Parallel writes that acknowledge requests.
+    /// The maximum number of concurrent writes that acknowledge requests.
     pub ack_concurrency: usize,
-    /// Whether pods that outlive a drain are deleted.
+    /// Whether pods that remain at a drain's deadline are force-deleted.
     pub force_delete_at_deadline: bool,
-    /// Whether the Node object of a machine that left is deleted.
+    /// Whether a released machine's Node object is deleted.
     pub delete_node_on_release: bool,
-    /// Whether the sums of cpu and memory are raised by what DaemonSets take of the fleet's nodes. Then no roll-up is
-    /// sent before the DaemonSets are known.
+    /// Whether CPU and memory sums are raised by the `DaemonSet` overhead on managed nodes. If so, no roll-up
+    /// is sent until the `DaemonSet`s have been read.
     pub daemonset_overhead: bool,
-    /// How many bootstrap requests are answered.
+    /// The rate limit for bootstrap requests.
     pub bootstrap_limit: bootstrap::Limit,
     /// Seeds the jitter of retries.
     pub seed: u64,
@@ -94,30 +94,30 @@ impl Config {
     }
 }
 
-/// The core.
+/// The operator's state machine.
 pub struct Core {
     config: Config,
     render: Arc<dyn Render>,
     counters: Counters,
     outputs: Outputs,
     chance: Seeded,
-    /// The latest time that came in; time never goes back.
+    /// The latest time passed in. It never decreases.
     now: UnixNanos,
     demand: Demand,
     session: Option<Session>,
-    /// Sessions so far.
+    /// The number of sessions so far.
     sessions: u64,
-    /// How long all sessions before this one lasted.
+    /// The total duration of all previous sessions.
     connected_before: Duration,
     server_version: Option<String>,
     nodes: Nodes,
     overhead: Overhead,
-    /// Whether machines must be looked up again.
+    /// Whether machines must be matched to Nodes again.
     nodes_changed: bool,
     machines: BTreeMap<MachineId, Machine>,
-    /// The machine that a node is.
+    /// The machine of each node, by node name.
     owners: HashMap<String, MachineId>,
-    /// Nodes whose machine left, to be deleted.
+    /// Nodes of released machines that are waiting for deletion.
     leaving: BTreeMap<String, Uid>,
     hints: BTreeMap<String, Hint>,
     writes: Writes,
@@ -125,18 +125,18 @@ pub struct Core {
     drain_writes: HashMap<WriteId, String>,
     pending_acks: Vec<PendingAck>,
     turns: bootstrap::RateLimiter,
-    /// Nodes whose cordon has been taken back and that have not shown it yet.
+    /// Nodes for which an uncordon was requested but is not yet visible in the watch.
     uncordoned: BTreeSet<String>,
-    /// Machines whose drain is off and whose node may still show our cordon.
+    /// Machines whose drain was cancelled and whose node may still have the operator's cordon.
     called_off: BTreeSet<MachineId>,
-    /// The first of two resyncs that ask for a large sweep.
+    /// The time of the first of the two resyncs that a large sweep requires.
     large_sweep: Option<UnixNanos>,
     housekeeping: UnixNanos,
-    /// `None`: roll-ups are plain aggregates.
+    /// `None` if placement is disabled, in which case roll-ups are plain aggregates.
     placement: Option<placement::State>,
 }
 
-/// What is to be done, in order.
+/// The queue of outputs for the I/O layer.
 #[derive(Default)]
 struct Outputs {
     list: Vec<Output>,
@@ -157,7 +157,7 @@ impl Outputs {
 }
 
 impl Core {
-    /// A core that knows nothing yet and is not connected.
+    /// Creates a disconnected core with no state.
     #[must_use]
     pub fn new(config: Config, render: Arc<dyn Render>) -> Self {
         Self {
@@ -192,7 +192,7 @@ impl Core {
         }
     }
 
-    /// Takes one input. What needs no waiting is answered at once, the rest by the next [`Core::poll`].
+    /// Handles one input. Immediate responses are queued now; other work waits for the next [`Core::poll`].
     pub fn handle(&mut self, now: UnixNanos, input: Input) {
         let now = self.advance(now);
         match input {
@@ -217,7 +217,7 @@ impl Core {
             Input::Node(node) => {
                 let name = node.name.clone();
                 if self.nodes.get(&name).is_some_and(|known| known.uid != node.uid) {
-                    // Another one of the same name: what was true of the old one ends with it.
+                    // The Node was recreated under the same name, so discard the state of the old one.
                     self.on_node_gone(&name);
                 }
                 if self.nodes.put(node) {
@@ -255,8 +255,8 @@ impl Core {
         }
     }
 
-    /// Builds a roll-up if one is due; whether one was. [`Core::poll`] does so too: this is for who wants to know how
-    /// long it takes.
+    /// Builds a roll-up if one is due, and returns whether it did. [`Core::poll`] includes this step; call it
+    /// separately to measure its duration.
     pub fn poll_rollup(&mut self, now: UnixNanos) -> bool {
         let now = self.advance(now);
         let before = self.counters.rollups;
@@ -265,7 +265,7 @@ impl Core {
         self.counters.rollups > before
     }
 
-    /// Does what is due.
+    /// Runs all work that is due at `now`.
     pub fn poll(&mut self, now: UnixNanos) {
         let now = self.advance(now);
         self.poll_placement(now);
@@ -297,8 +297,8 @@ impl Core {
         self.counters.drains_active = u64::try_from(active).unwrap_or(u64::MAX);
     }
 
-    /// When [`Core::poll`] has something to do next; `None` when only an input can change that. Not later than `now`
-    /// when something is due.
+    /// When to call [`Core::poll`] next: at most `now` if work is due, and `None` if the core only waits for
+    /// input.
     #[must_use]
     pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
         let mut wakes = [None; 8];
@@ -315,18 +315,19 @@ impl Core {
         wakes.into_iter().flatten().min()
     }
 
-    /// What is to be done, in order.
+    /// Removes and returns the queued outputs, which must be executed in order.
     pub fn drain_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.outputs.list)
     }
 
-    /// What has been counted so far.
+    /// The current counters and gauges.
     #[must_use]
     pub fn counters(&self) -> &Counters {
         &self.counters
     }
 
-    /// A cancelled proposal must be uncordoned even while the shard is away.
+    /// With placement, writes continue without a session, because a cancelled proposal's node must be
+    /// uncordoned.
     fn may_write(&self) -> bool {
         self.session.is_some() || self.placement.is_some()
     }
@@ -343,7 +344,8 @@ impl Core {
         self.housekeeping = now.after(HOUSEKEEPING);
     }
 
-    /// Nothing is started without a session: what waits is dropped, drains under way go on.
+    /// Drops queued work, which must not start without a session. Running drains continue, except for
+    /// proposals.
     fn on_disconnected(&mut self, now: UnixNanos) {
         if self.session.is_some() {
             self.connected_before = self.connected_time(now);
@@ -412,7 +414,7 @@ impl Core {
         self.delete_left_nodes(now);
     }
 
-    /// How long there has been a session, all in all.
+    /// The total duration of all sessions, including the current one.
     fn connected_time(&self, now: UnixNanos) -> Duration {
         let current = self.session.as_ref().map_or(Duration::ZERO, |session| now.since(session.since));
         self.connected_before + current

@@ -9,32 +9,33 @@ use bigfleet_proto::v1alpha1::{BootstrapRequest, ClusterCapacityNeeds, OperatorM
 use bigfleet_types::{MachineId, UnixNanos};
 use bytes::Bytes;
 
-/// Something happened.
+/// An event that the I/O layer passes to the core.
 #[derive(Debug, Clone)]
 pub enum Input {
     /// A CapacityRequest appeared or changed.
     Request(Arc<CapacityRequest>),
-    /// A CapacityRequest is there and cannot be read. What it said before, if anything, stays in force.
+    /// A `CapacityRequest` exists but cannot be parsed. Its previous contribution, if any, is kept.
     RequestUnreadable(Uid),
     /// A CapacityRequest is gone.
     RequestGone(Uid),
-    /// A list of the CapacityRequests begins. The requests that follow, up to [`Input::Synced`], replace all that is
-    /// known; until then the old ones stay in force. Needed for a second list only.
+    /// A list of the `CapacityRequest`s begins. Required only for a relist.
+    ///
+    /// The requests that follow replace all known ones at [`Input::Synced`]. Until then the old ones apply.
     Listing,
     /// Every object has been seen once: from now on the aggregate is the cluster's whole demand.
     Synced,
-    /// The CapacityRequests cannot be read any more (forbidden, no such kind). No roll-up until the next
-    /// [`Input::Synced`]; a watch that is merely interrupted is no reason to say so.
+    /// The `CapacityRequest`s can no longer be read (forbidden, or the CRD is missing). No roll-up is sent
+    /// until the next [`Input::Synced`]. Do not send this for a merely interrupted watch.
     Unsynced,
-    /// An UpcomingNode of ours that the cluster holds, at start and when it changes.
+    /// One of the operator's `UpcomingNode`s, sent at start-up and when it changes.
     UpcomingNode(Box<UpcomingNode>),
     /// An UpcomingNode is gone.
     UpcomingNodeGone(MachineId),
-    /// An AvailableCapacity of ours that the cluster holds, at start.
+    /// One of the operator's `AvailableCapacity` objects, sent at start-up.
     AvailableCapacity(Box<AvailableCapacity>),
     /// The AvailableCapacity of this key is gone.
     AvailableCapacityGone(String),
-    /// Every DaemonSet of the cluster, now and then; only of use with `Config::daemonset_overhead`.
+    /// All `DaemonSet`s of the cluster, sent periodically. Used only with `Config::daemonset_overhead`.
     DaemonSets(Vec<DaemonSet>),
     /// The version of the API server, such as `v1.33.1`.
     ServerVersion(String),
@@ -45,27 +46,26 @@ pub enum Input {
     /// A pod that is bound to a node appeared or changed. Kept only for nodes under [`Output::WatchPods`]; others may
     /// be sent and are ignored.
     Pod(Arc<Pod>),
-    /// Every pod of the node has been sent since [`Output::WatchPods`] asked for them. Before, no drain of the node
-    /// can end.
+    /// All pods of the node have been sent since [`Output::WatchPods`]. A drain cannot complete before this.
     PodsListed(String),
     /// A pod is gone.
     PodGone(Uid),
-    /// The session is up; Hello has been written by the shell.
+    /// The session is up, and the I/O layer has sent Hello.
     Connected,
     /// The session ended.
     Disconnected,
-    /// A frame of the shard.
+    /// A message from the shard.
     Frame(Box<ShardMessage>),
-    /// The roll-up with this timestamp has left for the shard.
+    /// A roll-up was written to the stream.
     RollupWritten {
-        /// The timestamp that it carried.
+        /// The roll-up's timestamp.
         timestamp_unix_nanos: i64,
     },
-    /// A write that the core asked for was answered.
+    /// A write that the core requested has completed.
     Done {
-        /// Which one.
+        /// The write's ID.
         write: WriteId,
-        /// How it went.
+        /// The write's result.
         result: Result<(), WriteError>,
     },
 }
@@ -73,16 +73,16 @@ pub enum Input {
 /// The uid of a Kubernetes object.
 pub type Uid = Arc<str>;
 
-/// One write, numbered from 1.
+/// The ID of a write, counted from 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WriteId(pub u64);
 
-/// One CapacityRequest, as much of it as decides anything.
+/// The fields of a `CapacityRequest` that the operator uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CapacityRequest {
     /// Its uid.
     pub uid: Uid,
-    /// Where it lives.
+    /// Its namespace.
     pub namespace: String,
     /// Its name.
     pub name: String,
@@ -102,16 +102,16 @@ pub struct CapacityRequest {
     pub topology_spread: Vec<(String, i32, String)>,
     /// `spec.coLocation`.
     pub co_location: Option<CoLocation>,
-    /// Whether its status says that it has been acknowledged.
+    /// Whether its status marks it as acknowledged.
     pub acknowledged: bool,
 }
 
 /// Pods that must run within one domain.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CoLocation {
-    /// The label whose value they share.
+    /// The node label whose value the pods must share.
     pub topology_key: String,
-    /// Who belongs together; `None` is no selector at all.
+    /// Selects the pods of the gang. `None` differs from an empty selector.
     pub selector: Option<LabelSelector>,
 }
 
@@ -143,11 +143,11 @@ pub struct Node {
     pub ready: bool,
     /// Its taints: key, value, effect.
     pub taints: Vec<(String, String, String)>,
-    /// What it offers pods.
+    /// Its allocatable CPU and memory.
     pub allocatable: Amounts,
 }
 
-/// Amounts of the two resources that every pod takes, in nano-units: of cores, and of bytes.
+/// Amounts of CPU and memory, in nano-units.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Amounts {
     /// Nano-cores.
@@ -157,36 +157,36 @@ pub struct Amounts {
 }
 
 impl Amounts {
-    /// Adds; stays within the numbers that there are.
+    /// Adds `more`, saturating on overflow.
     pub fn add(&mut self, more: Self) {
         self.cpu = self.cpu.saturating_add(more.cpu);
         self.memory = self.memory.saturating_add(more.memory);
     }
 }
 
-/// A DaemonSet, as much of it as says where its pods run and what they take.
+/// The fields of a `DaemonSet` that determine where its pods run and what they request.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DaemonSet {
-    /// What one pod of it takes.
+    /// The requests of one pod.
     pub requests: Amounts,
-    /// The one node that its pods name, if they do.
+    /// The pod template's `nodeName`, if set.
     pub node: Option<String>,
     /// Labels that a node must have.
     pub selector: BTreeMap<String, String>,
-    /// Required node affinity, of which one term must hold; `None` without any.
+    /// The terms of the required node affinity, of which one must match. `None` if there is no affinity.
     pub terms: Option<Vec<NodeTerm>>,
-    /// What its pods tolerate.
+    /// The pods' tolerations.
     pub tolerations: Vec<Toleration>,
-    /// Whether its pods share the network of their node.
+    /// Whether the pods use `hostNetwork`.
     pub host_network: bool,
 }
 
 /// Conditions on a node that must all hold.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct NodeTerm {
-    /// On its labels.
+    /// Conditions on node labels.
     pub labels: Vec<NodeCondition>,
-    /// On its fields.
+    /// Conditions on node fields.
     pub fields: Vec<NodeCondition>,
 }
 
@@ -197,16 +197,16 @@ pub struct NodeCondition {
     pub key: String,
     /// The operator as text.
     pub operator: String,
-    /// What the operator is about.
+    /// The operator's operands.
     pub values: Vec<String>,
 }
 
-/// A toleration; an empty text stands for what is unset.
+/// A toleration. Unset fields are empty strings.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Toleration {
     /// The taint's key.
     pub key: String,
-    /// `Exists`, else equality.
+    /// `Exists`; any other value means `Equal`.
     pub operator: String,
     /// The taint's value.
     pub value: String,
@@ -219,13 +219,13 @@ pub struct Toleration {
 pub struct Pod {
     /// Its uid.
     pub uid: Uid,
-    /// Where it lives.
+    /// Its namespace.
     pub namespace: String,
     /// Its name.
     pub name: String,
     /// The node that it is bound to.
     pub node: String,
-    /// Whether it has run to its end.
+    /// Whether its phase is Succeeded or Failed.
     pub finished: bool,
     /// Whether it is being deleted.
     pub deleting: bool,
@@ -235,42 +235,42 @@ pub struct Pod {
     pub mirror: bool,
     /// Whether it is this operator itself.
     pub operator_itself: bool,
-    /// Whether nothing makes it again once it is gone: no controller owns it.
+    /// Whether it has no controller, and so will not be recreated.
     pub naked: bool,
-    /// Its own termination grace.
+    /// Its termination grace period.
     pub termination_grace: Duration,
 }
 
 /// How a write failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriteError {
-    /// The object is gone, or is another one of the same name.
+    /// The object was deleted, or replaced by another with the same name.
     Gone,
     /// A disruption budget forbids it for now, or the server is throttling.
     TooMany {
-        /// When to try again, if the server said so.
+        /// The retry delay, if the server specified one.
         retry_after: Option<Duration>,
-        /// What the server said.
+        /// The server's error message.
         message: String,
     },
-    /// Somebody else changed the object.
+    /// The object was modified concurrently.
     Conflict,
-    /// Anything else.
+    /// Any other error, with its message.
     Other(String),
 }
 
-/// Something is to be done.
+/// An action for the I/O layer to execute.
 #[derive(Debug, Clone)]
 pub enum Output {
-    /// Put a roll-up into the session's one slot, replacing one that still waits there.
+    /// Queue a roll-up for the shard, replacing any unsent one.
     Rollup(Box<ClusterCapacityNeeds>),
     /// Queue a frame for the shard.
     Send(Box<OperatorMessage>),
     /// Write to the cluster; answered by [`Input::Done`].
     Write {
-        /// Its number.
+        /// The ID to return with the result.
         id: WriteId,
-        /// What.
+        /// The write to perform.
         write: Write,
     },
     /// Send the pods of a node as [`Input::Pod`] (also those sent before), then [`Input::PodsListed`], then their
@@ -279,14 +279,14 @@ pub enum Output {
         /// The node.
         node: String,
     },
-    /// The node's pods are of no interest any more.
+    /// Stop sending the node's pods.
     UnwatchPods {
         /// The node.
         node: String,
     },
-    /// Tell people (an Event on the object).
+    /// Emit a Kubernetes Event.
     Event {
-        /// What it is about: kind and name.
+        /// The kind and name of the involved object.
         about: (String, String),
         /// `true` for Warning.
         warning: bool,
@@ -295,9 +295,9 @@ pub enum Output {
         /// One sentence.
         message: String,
     },
-    /// The session is dead though its stream is not: end it.
+    /// Close the session: the shard has stopped answering although the stream is open.
     DropSession {
-        /// Why.
+        /// The reason, for the log.
         reason: String,
     },
 }
@@ -307,18 +307,18 @@ pub enum Output {
 pub enum Write {
     /// Mark a CapacityRequest as acknowledged.
     AcknowledgeRequest {
-        /// Which one.
+        /// The request's UID.
         uid: Uid,
-        /// Where it lives.
+        /// Its namespace.
         namespace: String,
         /// Its name.
         name: String,
     },
-    /// Cordon a node and note our drain on it, in one patch.
+    /// Cordon a node and set the drain annotations, in one patch.
     Cordon {
         /// The node.
         node: String,
-        /// Its uid: another node of the name is left alone.
+        /// Its UID, so that a recreated node with the same name is not modified.
         uid: Uid,
         /// Annotations to set.
         annotations: BTreeMap<String, String>,
@@ -327,7 +327,7 @@ pub enum Write {
     Uncordon {
         /// The node.
         node: String,
-        /// Its uid: another node of the name is left alone.
+        /// Its UID, so that a recreated node with the same name is not modified.
         uid: Uid,
         /// Annotations to remove.
         annotations: Vec<String>,
@@ -336,7 +336,7 @@ pub enum Write {
     LabelNode {
         /// The node.
         node: String,
-        /// Its uid: another node of the name is left alone.
+        /// Its UID, so that a recreated node with the same name is not modified.
         uid: Uid,
         /// Labels to set.
         labels: BTreeMap<String, String>,
@@ -345,18 +345,18 @@ pub enum Write {
     Evict {
         /// The pod.
         pod: Uid,
-        /// Where it lives.
+        /// Its namespace.
         namespace: String,
         /// Its name.
         name: String,
-        /// The grace to give it.
+        /// The grace period for the eviction.
         grace: Duration,
     },
-    /// Delete a pod without grace, with its uid as precondition.
+    /// Delete a pod with a grace period of zero, with its UID as precondition.
     DeletePod {
         /// The pod.
         pod: Uid,
-        /// Where it lives.
+        /// Its namespace.
         namespace: String,
         /// Its name.
         name: String,
@@ -379,33 +379,33 @@ pub enum Write {
     PutAvailableCapacity(Box<AvailableCapacity>),
     /// Delete an AvailableCapacity.
     DeleteAvailableCapacity {
-        /// The key that names it.
+        /// The hint's key, from which the object's name is derived.
         key: String,
     },
 }
 
-/// How far a machine is on its way into, or out of, the cluster.
+/// A machine's progress in joining or leaving the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Phase {
-    /// Being made.
+    /// The machine is being created.
     #[default]
     Provisioning,
-    /// Made, not bound.
+    /// The machine exists but is not bound.
     Launched,
-    /// Joining.
+    /// The machine is joining the cluster.
     Registered,
-    /// Joined.
+    /// The machine has joined.
     Ready,
-    /// Leaving.
+    /// The machine is leaving the cluster.
     Draining,
-    /// Emptied.
+    /// The machine's node is empty.
     Drained,
-    /// Broken, or its drain ran out of time.
+    /// The machine failed, or its drain timed out.
     Failed,
 }
 
 impl Phase {
-    /// All of them, in the order of a machine's way.
+    /// All phases, in lifecycle order.
     pub const ALL: [Self; 7] = [
         Self::Provisioning,
         Self::Launched,
@@ -417,22 +417,22 @@ impl Phase {
     ];
 }
 
-/// What the cluster is told of a machine.
+/// The contents of an `UpcomingNode` object, which shows a machine's state in the cluster.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct UpcomingNode {
     /// The machine.
     pub machine: Option<MachineId>,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
-    /// What it offers pods.
+    /// Its allocatable resources, as quantity strings.
     pub resources: BTreeMap<String, String>,
     /// Its taints: key, value, effect.
     pub taints: Vec<(String, String, String)>,
-    /// When the operator first heard of it.
+    /// When the operator first saw the machine.
     pub provisioning_start: Option<UnixNanos>,
     /// Its provider id; empty when unknown.
     pub provider_id: String,
-    /// How far it is.
+    /// Its lifecycle phase.
     pub phase: Phase,
     /// The node, once known.
     pub node: Option<String>,
@@ -440,36 +440,37 @@ pub struct UpcomingNode {
     pub last_error: String,
 }
 
-/// What the cluster is told of supply that it could have.
+/// The contents of an `AvailableCapacity` object: a hint about machines that the cluster could get.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct AvailableCapacity {
-    /// The key that names it.
+    /// The hint's key, from which the object's name is derived.
     pub key: String,
     /// Requirements as text: key, operator, values.
     pub requirements: Vec<(String, String, Vec<String>)>,
-    /// How many machines could come.
+    /// The number of available machines.
     pub count: u32,
     /// `None`, `Low`, `Medium` or `High`.
     pub confidence: &'static str,
-    /// Dollars an hour, as a decimal.
+    /// Dollars per hour, as a decimal.
     pub cost_per_hour: String,
-    /// What one machine offers.
+    /// The resources of one machine, as quantity strings.
     pub resources: BTreeMap<String, String>,
 }
 
-/// Makes what lets a machine join the cluster. Works without I/O: the shard waits.
+/// Renders the bootstrap data with which a machine joins the cluster. It must do no I/O, because the shard is
+/// waiting.
 pub trait Render: Send + Sync {
     /// Renders the data for one machine.
     ///
     /// # Errors
-    /// Why there is none, in one line without secrets.
+    /// Returns a one-line message, which must not contain secrets.
     fn render(&self, request: &BootstrapRequest) -> Result<Rendered, String>;
 }
 
-/// What lets a machine join. A secret: neither printed nor kept.
+/// Bootstrap data. It is a secret and must not be logged or stored.
 pub struct Rendered {
     /// The data.
     pub user_data: Bytes,
-    /// How long it may be used from now on.
+    /// How long the data remains valid.
     pub ttl: Duration,
 }

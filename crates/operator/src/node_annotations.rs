@@ -6,18 +6,18 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 use crate::io::Node;
 
-/// The instruction that the drain follows.
+/// The ID of the instruction that started the drain.
 pub(crate) const INSTRUCTION: &str = "bigfleet.lucy.sh/drain-instruction";
-/// When the drain ends, RFC 3339.
+/// The drain's deadline, in RFC 3339.
 pub(crate) const DEADLINE: &str = "bigfleet.lucy.sh/drain-deadline";
-/// Who cordoned.
+/// The component that cordoned the node.
 pub(crate) const CORDONED_BY: &str = "bigfleet.lucy.sh/cordoned-by";
 const US: &str = "bigfleet-operator";
 
-/// The instruction of a drain that none ordered begins so.
+/// The prefix of the annotation value for a drain without an instruction.
 const UNASKED: &str = "draining/";
 
-/// What stands for the instruction of a machine's drain that none ordered.
+/// The `INSTRUCTION` value for a drain without an instruction.
 pub(crate) fn unasked(machine: &MachineId) -> String {
     format!("{UNASKED}{machine}")
 }
@@ -25,7 +25,7 @@ pub(crate) fn unasked(machine: &MachineId) -> String {
 /// The prefix of an instruction that is a proposal.
 const PROPOSAL: &str = "proposal/";
 
-/// What stands for the instruction of a proposal.
+/// The `INSTRUCTION` value for a proposal.
 pub(crate) fn proposal(instruction: &str) -> String {
     format!("{PROPOSAL}{instruction}")
 }
@@ -35,19 +35,19 @@ pub(crate) fn is_proposal(node: &Node) -> bool {
     node.annotations.get(INSTRUCTION).is_some_and(|instruction| instruction.starts_with(PROPOSAL))
 }
 
-/// What a node's drain follows, by its annotations.
+/// The cause of a node's drain, according to its annotations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order {
     /// The node is not being drained.
     None,
-    /// The shard showed its machine Draining and had sent no instruction.
+    /// The shard reported the machine as Draining without sending an instruction.
     Unasked,
-    /// This instruction.
+    /// The instruction with this ID.
     Instruction(String),
 }
 
 impl Order {
-    /// The order that a node carries.
+    /// Reads the order from a node's annotations.
     #[must_use]
     pub fn of(node: &Node) -> Self {
         match node.annotations.get(INSTRUCTION) {
@@ -58,12 +58,12 @@ impl Order {
     }
 }
 
-/// All of ours.
+/// The keys of all drain annotations.
 pub(crate) fn keys() -> Vec<String> {
     [INSTRUCTION, DEADLINE, CORDONED_BY].map(str::to_owned).to_vec()
 }
 
-/// The annotations of a drain. `cordons` is false when somebody else had cordoned the node before us.
+/// The annotations of a drain. `cordons` is false if someone else had already cordoned the node.
 pub(crate) fn of_drain(instruction: &str, deadline: UnixNanos, cordons: bool) -> BTreeMap<String, String> {
     let mut all = BTreeMap::from([
         (INSTRUCTION.to_owned(), instruction.to_owned()),
@@ -75,25 +75,25 @@ pub(crate) fn of_drain(instruction: &str, deadline: UnixNanos, cordons: bool) ->
     all
 }
 
-/// Whether the node's cordon is ours.
+/// Whether the operator cordoned the node.
 pub(crate) fn is_our_cordon(node: &Node) -> bool {
     node.unschedulable && node.annotations.get(CORDONED_BY).is_some_and(|by| by == US)
 }
 
-/// The instruction and deadline that a node carries; `None` when there are none that can be read.
+/// The instruction and deadline in a node's annotations, or `None` if the deadline is missing or invalid.
 pub(crate) fn drain(node: &Node) -> Option<(&str, UnixNanos)> {
     let deadline = parse_time(node.annotations.get(DEADLINE)?)?;
     let instruction = node.annotations.get(INSTRUCTION).map_or("", String::as_str);
     Some((instruction, deadline))
 }
 
-/// Reads a time in RFC 3339.
+/// Parses an RFC 3339 time.
 pub(crate) fn parse_time(text: &str) -> Option<UnixNanos> {
     let time: jiff::Timestamp = text.parse().ok()?;
     i64::try_from(time.as_nanosecond()).ok().map(UnixNanos)
 }
 
-/// A time in RFC 3339.
+/// Formats a time as RFC 3339.
 pub(crate) fn print_time(at: UnixNanos) -> String {
     jiff::Timestamp::from_nanosecond(i128::from(at.0)).map_or_else(|_| String::new(), |at| at.to_string())
 }

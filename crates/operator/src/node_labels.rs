@@ -2,7 +2,7 @@
 
 use crate::io::Node;
 
-/// Bytes of a DNS-1123 subdomain.
+/// The maximum length of a DNS-1123 subdomain, in bytes.
 const MAX_NAME: usize = 253;
 /// The reserved keys that a kubelet may set, beside those under [`KUBELET_DOMAINS`].
 const KUBELET_KEYS: [&str; 11] = [
@@ -20,7 +20,7 @@ const KUBELET_KEYS: [&str; 11] = [
 ];
 const KUBELET_DOMAINS: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 const RESERVED_DOMAINS: [&str; 2] = ["kubernetes.io", "k8s.io"];
-/// These attract control-plane pods, so a provider's word is not enough for them.
+/// These labels attract control-plane pods, so they are never copied from a provider.
 const CONTROL_PLANE_KEYS: [&str; 2] =
     ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
 
@@ -33,7 +33,7 @@ pub(crate) fn is_valid(key: &str, value: &str) -> bool {
     is_key && (value.is_empty() || is_label_value(value))
 }
 
-/// A kubelet refuses to start with any other label in `--node-labels`.
+/// Whether a kubelet may set this label. It refuses to start with any other in `--node-labels`.
 pub(crate) fn is_set_by_kubelet(key: &str, value: &str) -> bool {
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
     let is_under = |parent: &&str| {

@@ -1,13 +1,15 @@
-//! Placement: which pods need another machine, and which nodes may be removed. It binds no pod.
+//! Placement determines which pods need another machine and which nodes may be removed. It never binds a pod.
 //!
 //! The watches keep a model of the cluster current (`cluster`). A *plan* runs shortly after each change:
 //!
-//! 1. `machines` decides which machines have joined. From then on their room is counted here and not by the shard.
-//! 2. `assign` gives pending pods the free room of existing nodes, in a simulation (`trial`).
-//! 3. `scale_up` lists the remaining Unschedulable pods as units; `attempts` stops buying when that does not help.
-//! 4. `scale_down` finds nodes whose pods fit elsewhere, `replacement` asks for cheaper machines, and `evacuation`
-//!    supervises the evictions once the shard has proposed a node.
-//! 5. `report` and `notices` tell the shard and the pods' owners.
+//! 1. `machines` decides which machines have joined. From then on the operator counts their capacity, and the
+//!    shard does not.
+//! 2. `assign` assigns pending pods to free capacity on existing nodes, in a simulation (`trial`).
+//! 3. `scale_up` lists the remaining Unschedulable pods as units; `attempts` stops buying when that does not
+//!    help.
+//! 4. `scale_down` finds nodes whose pods fit elsewhere, `replacement` asks for cheaper machines, and
+//!    `evacuation` supervises the evictions once the shard has proposed a node.
+//! 5. `report` builds the node report for the shard, and `notices` emits Events on pods.
 //!
 //! The units and the node report of a roll-up always come from the same plan.
 
@@ -68,9 +70,10 @@ use self::saved::Saved;
 use self::supply::Supply;
 use crate::io::Uid;
 
-/// The least time between two plans.
+/// The minimum time between two plans.
 const MIN_GAP: Duration = Duration::from_millis(250);
-/// The gap grows by this much for each pending pod, which bounds the share of time that planning takes.
+/// The minimum gap per pending pod. With many pods it exceeds `MIN_GAP`, which bounds the share of time spent
+/// planning.
 const GAP_PER_POD: Duration = Duration::from_micros(20);
 
 /// The model of one cluster and the last plan.
@@ -100,7 +103,7 @@ impl Placement {
         Self { config, ..Self::default() }
     }
 
-    /// Takes a change of the cluster. What is not about its objects is the caller's business.
+    /// Applies an object change to the model. The caller handles all other observations.
     pub(crate) fn observe(&mut self, now: UnixNanos, observation: Observation) {
         let cluster = &mut self.cluster;
         let changed = match observation {
@@ -183,7 +186,7 @@ impl Placement {
         }
     }
 
-    /// After a new list of the requests: forgets those that it lacked.
+    /// Removes the requests that a relist no longer contains.
     pub(crate) fn retain_requests(&mut self, exists: impl Fn(&Uid) -> bool) {
         let gone: Vec<Uid> = self.cluster.requests.uids().filter(|uid| !exists(uid)).cloned().collect();
         gone.iter().for_each(|uid| self.request_gone(uid));
@@ -194,7 +197,7 @@ impl Placement {
         self.invalidate();
     }
 
-    /// Takes all machines that are bound to the cluster.
+    /// Replaces the set of machines that are bound to the cluster.
     pub(crate) fn sync_machines<'a>(&mut self, now: UnixNanos, views: impl Iterator<Item = MachineView<'a>>) {
         self.machines.sync(now, &self.config, views);
         if !self.machines.changed.is_empty() {
@@ -202,10 +205,10 @@ impl Placement {
         }
     }
 
-    /// A machine starts a new binding.
+    /// Resets a machine's state because it starts a new binding.
     pub(crate) fn restart_machine(&mut self, id: &MachineId) {
         self.machines.forget(id);
-        // At once, because no roll-up may describe the new binding with the entry of the old one.
+        // Remove the entry now, so that no roll-up describes the new binding with the old one's entry.
         self.report.set(id, None, None);
         self.invalidate();
     }
@@ -215,27 +218,28 @@ impl Placement {
         self.dirty = true;
     }
 
-    /// The shard proposes to reclaim these machines. The next plan answers with [`Command::Answer`].
+    /// Queues the shard's proposal to reclaim these machines. The next plan answers with [`Command::Answer`].
     pub(crate) fn propose(&mut self, instruction: String, machines: Vec<MachineId>) {
         self.removal.proposals.push((instruction, machines));
         self.dirty = true;
     }
 
-    /// Takes the state of each proposed node's drain; `None` when the core has ended it.
+    /// Updates the drain state of each proposed node. `state` returns `None` if the core has ended the drain.
     pub(crate) fn sync_drains(&mut self, state: impl Fn(&str) -> Option<DrainState>) {
         if self.removal.sync_drains(state, &mut self.machines) {
             self.invalidate();
         }
     }
 
-    /// Proposals and verdicts end with their session. Gives the machines whose nodes were not yet reported drained.
+    /// Discards the session's proposals and verdicts. Returns the machines whose nodes were not yet reported
+    /// drained.
     pub(crate) fn disconnected(&mut self) -> Vec<MachineId> {
         self.supply.disconnected();
         self.invalidate();
         self.removal.disconnected(&mut self.machines, &mut self.report)
     }
 
-    /// Whether a node has pods that have to go before it can.
+    /// Whether a node has pods that must be evicted before it can be removed.
     pub(crate) fn has_pods(&self, node: &str) -> bool {
         self.cluster.nodes.get(node).is_some_and(|node| self.cluster.workload_pods(node).next().is_some())
     }
@@ -260,7 +264,7 @@ impl Placement {
         timers.into_iter().flatten().fold(tick, Ord::min).max(self.earliest_plan())
     }
 
-    /// Whether time alone can change the next plan, apart from the scan for nodes that can go.
+    /// Whether time alone can change the next plan, apart from the scale-down scan.
     fn has_timers(&self) -> bool {
         !(self.cluster.pending.is_empty() && self.machines.unsettled.is_empty() && self.removal.is_idle())
     }
@@ -278,7 +282,7 @@ impl Placement {
     }
 }
 
-/// By node.
+/// A map keyed by node name.
 type ByNode<T> = BTreeMap<Arc<str>, T>;
 
 /// Stores or removes a value; `true` when that changed the map.

@@ -18,10 +18,10 @@ use crate::io::{Input, Render, Write, WriteError};
 use crate::placement::{self, Effect, Observation};
 use crate::session;
 
-/// An Event that people may read on an object.
+/// A Kubernetes Event to record on an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Note {
-    /// What it is about: kind and name.
+    /// The kind and name of the involved object.
     pub about: (String, String),
     /// `true` for Warning.
     pub warning: bool,
@@ -31,65 +31,67 @@ pub struct Note {
     pub message: String,
 }
 
-/// A cluster as an operator uses it: watches come as inputs, writes are answered.
+/// The operator's I/O interface to a cluster: it delivers watch events as inputs and executes writes.
 pub trait ClusterShell: Send + Sync + 'static {
-    /// What is known at the start and must be before a frame of the shard is judged: nodes and read-backs. Asked once,
-    /// before [`Self::inputs`]; empty for a cluster in which nothing happened yet.
+    /// The initial state that the core needs before any frame from the shard: nodes and the operator's own
+    /// objects. Called once, before [`Self::inputs`]. Empty for a new cluster.
     fn first_inputs(&self) -> Vec<Input> {
         Vec::new()
     }
 
-    /// Starts to watch: every object, then [`Input::Synced`], then changes. A later call ends the earlier watch.
+    /// Starts watching: sends every object, then [`Input::Synced`], then changes. A later call ends the
+    /// earlier watch.
     fn inputs(&self) -> mpsc::Receiver<Input>;
 
     /// Sends the pods of a node, then [`Input::PodsListed`], then their changes, as inputs.
     fn watch_pods(&self, node: &str);
 
-    /// Sends the pods of a node no longer.
+    /// Stops sending the pods of a node.
     fn unwatch_pods(&self, node: &str);
 
-    /// Carries out one write.
+    /// Executes one write.
     ///
     /// # Errors
-    /// What the API server answered.
+    /// Returns the API server's error.
     fn write(&self, write: Write) -> impl Future<Output = Result<(), WriteError>> + Send;
 
     /// Records an Event, without waiting.
     fn note(&self, note: Note);
 
-    /// A roll-up went into the session's queue: how long it took to build and to queue. For metrics.
+    /// Metrics hook: how long a roll-up took to build and to queue.
     fn rollup_took(&self, build: Duration, enqueue: Duration) {
         let _ = (build, enqueue);
     }
 
-    /// So many frames asked for UpcomingNodes that were there already. For metrics.
+    /// Metrics hook: `frames` more node state updates left their `UpcomingNode` unchanged.
     fn upcoming_unchanged(&self, frames: u64) {
         let _ = frames;
     }
 }
 
-/// A cluster that also shows its pods and what constrains them.
+/// A cluster that also provides its pods and their scheduling constraints.
 pub trait PlacementShell: ClusterShell {
-    /// Used instead of [`ClusterShell::inputs`]. Every input travels through it, also those of
+    /// Replaces [`ClusterShell::inputs`]. It carries every input, including those of
     /// [`ClusterShell::watch_pods`]. A later call ends the earlier watch.
     fn observations(&self) -> mpsc::Receiver<Observation>;
 
-    /// Carries out one effect. Only [`Effect::PatchNode`] may wait for the API server; the others must only be queued,
-    /// because they are applied in order.
+    /// Executes one effect. Only [`Effect::PatchNode`] may wait for the API server. The others must only be
+    /// queued, because they are applied in order.
     ///
     /// # Errors
-    /// What the API server answered.
+    /// Returns the API server's error.
     fn apply(&self, effect: Effect) -> impl Future<Output = Result<(), WriteError>> + Send;
 }
 
-/// How an operator runs.
+/// The configuration of an operator.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// How the core behaves; names the cluster.
+    /// The core's configuration, including the cluster ID.
     pub core: Config,
-    /// How the session is kept; names the shard.
+    /// The session's configuration, including the shard's address.
     pub session: session::Options,
-    /// Parallel writes other than acknowledgements, which have `core.ack_concurrency`.
+    /// The maximum number of concurrent writes. Acknowledgements are limited separately by
+    /// `core.ack_concurrency`.
     pub write_concurrency: usize,
 }
 
@@ -105,10 +107,10 @@ impl Options {
     }
 }
 
-/// An operator that cannot start.
+/// Why an operator cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The shard's address is none.
+    /// The shard's address is invalid.
     #[error("invalid shard address: {0}")]
     Address(#[from] bigfleet_net::channel::Error),
 }
@@ -124,13 +126,13 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// What the session has counted.
+    /// The session's counters.
     #[must_use]
     pub fn session_stats(&self) -> session::Stats {
         self.session.stats()
     }
 
-    /// What the core has counted, as of its last round.
+    /// The core's counters, as of its last poll.
     #[must_use]
     pub fn counters(&self) -> Counters {
         self.counters.borrow().clone()
@@ -142,7 +144,7 @@ impl Handle {
         self.placement.borrow().clone()
     }
 
-    /// Ends the session and the core, and waits for them. Writes that have begun run on.
+    /// Stops the session and the core, and waits for them. Writes in flight are not cancelled.
     pub async fn stop(mut self) {
         self.stop.cancel();
         for task in std::mem::take(&mut self.tasks) {
@@ -159,10 +161,11 @@ impl Drop for Handle {
     }
 }
 
-/// Starts an operator over a cluster, until `stop` or until its handle goes. Must run on a tokio runtime.
+/// Starts an operator, which runs until `stop` is cancelled or its handle is dropped. Must be called on a
+/// tokio runtime.
 ///
 /// # Errors
-/// When the options cannot be used; nothing runs then.
+/// Fails without starting anything if the shard's address is invalid.
 pub fn start<S: ClusterShell>(
     options: Options,
     render: Arc<dyn Render>,
@@ -174,10 +177,10 @@ pub fn start<S: ClusterShell>(
     launch(options, core, shell, clock, stop, (S::inputs, mpsc::unbounded_channel().0))
 }
 
-/// [`start`] with placement: roll-ups carry units and node reports, if the shard understands them.
+/// [`start`] with placement: roll-ups carry units and node reports, if the shard supports them.
 ///
 /// # Errors
-/// When the options cannot be used; nothing runs then.
+/// Fails without starting anything if the shard's address is invalid.
 pub fn start_with_placement<S: PlacementShell>(
     options: Options,
     config: placement::Config,
@@ -188,10 +191,10 @@ pub fn start_with_placement<S: PlacementShell>(
 ) -> Result<Handle, StartError> {
     let mut core = Core::new(options.core.clone(), render);
     core.enable_placement(config);
-    // The core limits the rate of effects.
+    // The channel can be unbounded because the core limits the rate of effects.
     let (effects, queue) = mpsc::unbounded_channel();
     let handle = launch(options, core, Arc::clone(&shell), clock, stop, (S::observations, effects))?;
-    // Ends with the core, which drops the sender.
+    // The task ends when the core's task drops the sender.
     tokio::spawn(run::apply_effects(shell, queue));
     Ok(handle)
 }

@@ -27,23 +27,23 @@ use queues::Queues;
 
 /// The protocol version of Hello.
 pub const PROTOCOL_VERSION: &str = "v1alpha1";
-/// How many events may wait for the reader before the session's own reading pauses.
+/// The capacity of the event channel. When it is full, the session stops reading from the shard.
 const EVENTS: usize = 1024;
 
-/// How a session is kept.
+/// The configuration of a session.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Who we are.
+    /// The cluster ID sent in Hello.
     pub cluster_id: ClusterId,
     /// The shard, `host:port`.
     pub shard_addr: String,
     /// Connect time-out and keep-alive. The connect time-out also bounds the wait for the shard's first answer.
     pub channel: channel::Options,
-    /// The first delay before dialling again.
+    /// The initial reconnect delay.
     pub initial_backoff: Duration,
-    /// The largest delay of an ordinary loss.
+    /// The maximum reconnect delay after an ordinary connection loss.
     pub max_backoff: Duration,
-    /// The largest roll-up, encoded in bytes, that is sent.
+    /// The maximum encoded size of a roll-up, in bytes.
     pub max_rollup_bytes: usize,
 }
 
@@ -62,25 +62,25 @@ impl Options {
     }
 }
 
-/// What the session tells the core, and in which session it happened.
+/// An input for the core, with the session that it belongs to.
 #[derive(Debug)]
 pub struct Event {
     /// The session, from 1.
     pub session: u64,
-    /// What happened: connected, disconnected, a frame, or a roll-up that has left.
+    /// One of `Connected`, `Disconnected`, `Frame` or `RollupWritten`.
     pub input: Input,
 }
 
-/// Why something was not queued.
+/// Why a frame was not queued.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QueueError {
     /// The session is over.
     #[error("session {0} with the shard has ended; the message was not queued")]
     Over(u64),
-    /// The outbox is full: the shard does not take what waits.
+    /// The outbox is full because the shard is not reading.
     #[error("the send queue to the shard is full ({0} messages); dropped a message")]
     Full(usize),
-    /// The shard would refuse it and end the session, again and again.
+    /// The roll-up is too large. The shard would reject it and end the session on every attempt.
     #[error("the roll-up has {bytes} bytes and the limit is {limit}; the shard keeps the previous demand")]
     TooLarge {
         /// Its encoded size.
@@ -88,10 +88,10 @@ pub enum QueueError {
         /// The limit.
         limit: usize,
     },
-    /// More rows than a shard takes.
+    /// The roll-up has more rows than a shard accepts.
     #[error("the roll-up has {needs} Needs and the limit is {limit}; the shard keeps the previous demand")]
     TooMany {
-        /// Its rows.
+        /// The number of rows.
         needs: usize,
         /// The limit.
         limit: usize,
@@ -104,7 +104,7 @@ struct Counters {
     /// When the session came up.
     since: Mutex<Option<Instant>>,
     reconnects: AtomicU64,
-    /// The same, in the order of [`End::REASONS`].
+    /// Reconnects by reason, in the order of [`End::REASONS`].
     reconnects_by: [AtomicU64; End::REASONS.len()],
     outbox_dropped: AtomicU64,
     rollups_sent: AtomicU64,
@@ -119,30 +119,30 @@ impl Counters {
     }
 }
 
-/// Counters since the start.
+/// The session's counters and gauges since start-up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stats {
     /// Whether a session is up.
     pub connected: bool,
     /// How long the session has been up; zero without one.
     pub age: Duration,
-    /// How often a session was lost or could not be had.
+    /// Sessions that were lost or could not be opened.
     pub reconnects: u64,
-    /// The same by reason: `lost`, `refused`, `too_large` or `replaced`.
+    /// Reconnects by reason: `lost`, `refused`, `too_large` or `replaced`.
     pub reconnects_by: [(&'static str, u64); End::REASONS.len()],
-    /// Frames that a full outbox dropped.
+    /// Frames dropped because the outbox was full.
     pub outbox_dropped: u64,
-    /// Roll-ups that left.
+    /// Roll-ups written to the stream.
     pub rollups_sent: u64,
     /// Roll-ups that were too large to send.
     pub rollups_refused: u64,
     /// The encoded size of the last roll-up, sent or refused.
     pub rollup_bytes: u64,
-    /// How long the last wait before dialling again was to be; zero before the first.
+    /// The most recent reconnect delay, or zero before the first.
     pub delay: Duration,
 }
 
-/// Queues frames for the running session. Cheap to clone; no call waits.
+/// Queues frames for the running session. It is cheap to clone, and no method blocks.
 #[derive(Debug, Clone)]
 pub struct Handle {
     queues: Arc<Queues>,
@@ -151,10 +151,10 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// Puts a roll-up into the slot, in place of one that still waits there.
+    /// Queues a roll-up, replacing any unsent one.
     ///
     /// # Errors
-    /// When it is too large, or `session` is over. What waits in the slot stays then.
+    /// Fails if the roll-up is too large or `session` has ended. A previously queued roll-up is not replaced.
     pub fn rollup(&self, session: u64, needs: ClusterCapacityNeeds) -> Result<(), QueueError> {
         let rows = needs.needs.len();
         let frame = OperatorMessage { payload: Some(Payload::Rollup(needs)) };
@@ -178,10 +178,10 @@ impl Handle {
         self.queues.put_rollup(session, frame)
     }
 
-    /// Queues a frame; frames leave in order and before roll-ups.
+    /// Queues a frame. Frames are sent in order, ahead of roll-ups.
     ///
     /// # Errors
-    /// When the outbox is full, which is counted, or `session` is over.
+    /// Fails if the outbox is full, which is counted, or `session` has ended.
     pub fn send(&self, session: u64, frame: OperatorMessage) -> Result<(), QueueError> {
         let result = self.queues.push(session, frame);
         if matches!(result, Err(QueueError::Full(_))) {
@@ -190,12 +190,12 @@ impl Handle {
         result
     }
 
-    /// Ends a session that looks dead; another one is dialled after the usual delay.
+    /// Closes a session that seems dead. A new one is opened after the usual delay.
     pub fn drop_session(&self, session: u64, reason: &str) {
         self.queues.drop_session(session, reason);
     }
 
-    /// Counters since the start.
+    /// Returns the current counters and gauges.
     #[must_use]
     pub fn stats(&self) -> Stats {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
@@ -214,15 +214,15 @@ impl Handle {
     }
 }
 
-/// Keeps a session up on a task of its own until `stop`. The task ends on its own when the events are no longer read.
+/// Spawns a task that maintains a session until `stop` is cancelled or the event receiver is dropped.
 ///
 /// # Errors
-/// When the shard's address cannot be one.
+/// Fails if the shard's address is invalid.
 pub fn start(
     options: Options,
     stop: CancellationToken,
 ) -> Result<(Handle, mpsc::Receiver<Event>, tokio::task::JoinHandle<()>), channel::Error> {
-    // Checked once here; every session then dials a channel of its own.
+    // Only validate the address here. Every session opens its own channel.
     drop(channel::connect_lazy(&options.shard_addr, &options.channel)?);
     let handle = Handle {
         queues: Arc::new(Queues::default()),

@@ -1,11 +1,11 @@
 //! Bootstrap templates: a subset of Go's `text/template`, parsed once and evaluated without I/O.
 //!
 //! * [`Template`]: parse or load, then render a [`Value`] with bounded work and bounded output.
-//! * [`bootstrap`]: what a bootstrap request offers a template, and the answer made of it.
+//! * [`bootstrap`]: turns a bootstrap request into template data and renders the blob.
 //!
 //! The subset: field chains, `if`/`else if`/`else`, `with`, `range` with up to two variables, variable
-//! declarations, pipelines, parentheses, comments, `{{-` and `-}}`, and the functions in `docs/joining.md`. A field that
-//! does not exist is an error, never an empty text.
+//! declarations, pipelines, parentheses, comments, `{{-` and `-}}`, and the functions in `docs/joining.md`. A
+//! field that does not exist is an error, never an empty string.
 
 pub mod bootstrap;
 mod eval;
@@ -30,15 +30,16 @@ pub use value::Value;
 pub const OUTPUT_BYTES: usize = 256 * 1024;
 /// The largest template file, in bytes.
 pub const SOURCE_BYTES: usize = 1024 * 1024;
-/// How much work one rendering may do: one step a node, one more for every 64 bytes that a function touches.
+/// The step limit for one rendering. Each node costs one step, plus one for every 64 bytes that a function
+/// touches.
 pub const STEPS: u32 = 1_000_000;
 
-/// Where in the source something stands, both from 1; columns count characters.
+/// A position in the template source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
-    /// The line.
+    /// The line, counted from 1.
     pub line: u32,
-    /// The character in it.
+    /// The column in characters, counted from 1.
     pub column: u32,
 }
 
@@ -52,38 +53,38 @@ impl fmt::Display for Position {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{at}: {problem}")]
 pub struct ParseError {
-    /// Where reading stopped.
+    /// The position of the error.
     pub at: Position,
     /// What is wrong there.
     pub problem: String,
 }
 
-/// A rendering failed; what it had written is dropped.
+/// Why rendering failed. Partial output is discarded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RenderError {
-    /// An expression has no value.
+    /// An expression could not be evaluated.
     #[error("{at}: {problem}")]
     Failed {
-        /// The expression.
+        /// The position of the expression.
         at: Position,
-        /// Why.
+        /// The cause.
         problem: String,
     },
-    /// More text than a machine takes as user data.
+    /// The output exceeds `OUTPUT_BYTES`.
     #[error("{at}: the output is larger than {OUTPUT_BYTES} bytes")]
     TooLarge {
-        /// Where the limit was passed.
+        /// Where the limit was exceeded.
         at: Position,
     },
-    /// More work than a bootstrap answer is worth.
+    /// Rendering exceeded the limit of `STEPS`.
     #[error("{at}: gave up after {STEPS} steps; loop over fewer items")]
     TooLong {
-        /// Where the limit was passed.
+        /// Where the limit was exceeded.
         at: Position,
     },
 }
 
-/// A template file cannot be used.
+/// Why a template file cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     /// It cannot be read.
@@ -91,7 +92,7 @@ pub enum LoadError {
     Read {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: std::io::Error,
     },
     /// It is empty, too large or not text.
@@ -107,7 +108,7 @@ pub enum LoadError {
     Parse {
         /// The file.
         path: PathBuf,
-        /// Where and why.
+        /// The syntax error.
         source: ParseError,
     },
 }
@@ -119,10 +120,11 @@ pub struct Template {
 }
 
 impl Template {
-    /// Parses `source`. Unknown functions, variables and keywords are found here, unknown fields when rendering.
+    /// Parses `source`. Unknown functions, variables and keywords are detected here, and unknown fields when
+    /// rendering.
     ///
     /// # Errors
-    /// The first mistake, with its position.
+    /// Returns the first error, with its position.
     pub fn parse(source: &str) -> Result<Self, ParseError> {
         Ok(Self { nodes: parse::parse(lex::lex(source)?)? })
     }
@@ -157,10 +159,10 @@ impl Template {
         Self::parse(&text).map_err(|source| LoadError::Parse { path: path.to_owned(), source })
     }
 
-    /// Renders with `data` as `.` and `$`. Takes at most [`STEPS`] steps and gives at most [`OUTPUT_BYTES`].
+    /// Renders with `data` as `.` and `$`, in at most [`STEPS`] steps and [`OUTPUT_BYTES`] of output.
     ///
     /// # Errors
-    /// When an expression has no value or a limit is passed.
+    /// Fails if an expression cannot be evaluated or a limit is exceeded.
     pub fn render(&self, data: &Value) -> Result<String, RenderError> {
         eval::render(&self.nodes, data, untrusted::Untrusted::default())
     }

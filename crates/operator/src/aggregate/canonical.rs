@@ -15,26 +15,26 @@ use super::RowKey;
 use super::shape::{Shape, ShapeError};
 use crate::io::{CapacityRequest, CoLocation, LabelSelector};
 
-/// Resource names in one request, as many as a shard takes in one row.
+/// The maximum number of resource names in a request, equal to the shard's limit for a row.
 const MAX_RESOURCES: usize = 32;
 
 /// Why a request contributes nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SkipReason {
-    /// It is being deleted: withdrawn, not wrong.
+    /// The request is being deleted. This is not an error.
     Deleted,
-    /// An operator that has no meaning here, or values that do not fit it.
+    /// An operator is unsupported or does not accept the given values, or a key is empty.
     BadOperator,
-    /// An amount that is none.
+    /// A quantity is invalid.
     BadQuantity,
-    /// No node can ever satisfy it.
+    /// No node can satisfy the requirements.
     Contradiction,
-    /// More or longer terms than a shard takes; sent, it would spoil the whole roll-up.
+    /// The request exceeds the shard's size limits. Sending it would get the whole roll-up rejected.
     TooLarge,
 }
 
 impl SkipReason {
-    /// The label in metrics.
+    /// The metric label value.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -50,9 +50,9 @@ impl SkipReason {
 /// A request that contributes nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Skip {
-    /// The kind of reason.
+    /// The category of the problem.
     pub reason: SkipReason,
-    /// Which field, and what is wrong with it.
+    /// The field and what is wrong with it.
     pub detail: String,
 }
 
@@ -60,7 +60,7 @@ fn skip<T>(reason: SkipReason, detail: impl Into<String>) -> Result<T, Skip> {
     Err(Skip { reason, detail: detail.into() })
 }
 
-/// Reads what a request asks for. Says too whether an amount was cut to the largest.
+/// Parses a request's resources. Also returns whether an amount was capped.
 pub(super) fn shape(resources: &BTreeMap<String, String>) -> Result<(Shape, bool), Skip> {
     let (shape, saturated) = Shape::parse(resources).or_else(|error| match error {
         ShapeError::Quantity(name, error) => {
@@ -79,7 +79,7 @@ pub(super) fn shape(resources: &BTreeMap<String, String>) -> Result<(Shape, bool
     Ok((shape, saturated))
 }
 
-/// Reads to which row a request of this shape belongs.
+/// Computes the row key of a request with this shape.
 pub(super) fn row(request: &CapacityRequest, shape: &Shape) -> Result<RowKey, Skip> {
     let mut requirements = requirements(&request.requirements)?;
     let mut group = kinds_group(shape.names());
@@ -114,7 +114,7 @@ fn bounded(field: &str, text: &str) -> Result<(), Skip> {
     Ok(())
 }
 
-/// What all terms on one key say together.
+/// The conjunction of all terms on one key.
 #[derive(Default)]
 struct Terms<'a> {
     within: Option<BTreeSet<&'a str>>,
@@ -160,7 +160,7 @@ pub(crate) fn requirements(terms: &[(String, String, Vec<String>)]) -> Result<Ve
     Ok(canonical)
 }
 
-/// Writes down what is left of the terms on `key`.
+/// Appends the simplified terms on `key` to `out`.
 fn settle(key: &str, terms: Terms, out: &mut Vec<Requirement>) -> Result<(), Skip> {
     let name: Arc<str> = key.into();
     let mut push = |operator, values: BTreeSet<&str>| -> Result<(), Skip> {
@@ -205,7 +205,7 @@ fn settle(key: &str, terms: Terms, out: &mut Vec<Requirement>) -> Result<(), Ski
     Ok(())
 }
 
-/// Only enforced terms: nothing reads the others, they would only split rows.
+/// Keeps only `DoNotSchedule` terms. The others are unused and would only split rows.
 fn spread(terms: &[(String, i32, String)]) -> Result<Vec<SpreadTerm>, Skip> {
     let mut enforced = Vec::new();
     for (key, max_skew, when) in terms {
@@ -243,7 +243,7 @@ pub fn kinds_group<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     format!("kinds/{}", hex32(&joined))
 }
 
-/// The identity of a gang: the same for all its pods, whatever way they spell their selector.
+/// The group name of a gang. Equivalent selectors give the same name, so all pods of the gang share it.
 #[must_use]
 pub fn gang_group(namespace: &str, place: &CoLocation) -> String {
     let selector = place.selector.as_ref().map_or_else(|| "!".to_owned(), selector);

@@ -11,7 +11,7 @@ use bigfleet_types::{Family, Quantity, QuantityError, Resources};
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Shape(Vec<(Arc<str>, i128)>);
 
-/// Why amounts are none.
+/// Why a request's resources cannot be parsed.
 pub(super) enum ShapeError {
     /// Not a quantity.
     Quantity(String, QuantityError),
@@ -20,7 +20,7 @@ pub(super) enum ShapeError {
 }
 
 impl Shape {
-    /// Reads quantity strings. Says too whether one was cut to the largest amount.
+    /// Parses quantity strings. Also returns whether an amount was capped.
     pub(super) fn parse(resources: &BTreeMap<String, String>) -> Result<(Self, bool), ShapeError> {
         let mut saturated = false;
         let mut amounts = Vec::with_capacity(resources.len());
@@ -56,7 +56,7 @@ impl Shape {
     }
 }
 
-/// The largest amount that a shard takes, in nano-units.
+/// The largest amount that a shard accepts, in nano-units.
 fn most(name: &str) -> i128 {
     Resources::quantity(name, MAX_AMOUNT).nano()
 }
@@ -74,8 +74,7 @@ impl<'a> Total<'a> {
         }
     }
 
-    /// Raises sums to what must be there so that the rest, after the share that is taken already, is the sum; rounded up
-    /// to the unit that a shard counts in.
+    /// Scales each sum to `sum * 100 / (100 - overhead)`, rounded up to the shard's unit for the resource.
     pub(super) fn raise(&mut self, raise: Raise) {
         for (name, taken) in [("cpu", raise.cpu), ("memory", raise.memory)] {
             let rest = 100_i128.saturating_sub(i128::from(taken));
@@ -88,7 +87,7 @@ impl<'a> Total<'a> {
         }
     }
 
-    /// Cuts sums to what can be stated; gives how many were cut.
+    /// Caps sums at the protocol's maximum and returns how many were capped.
     pub(super) fn saturate(&mut self) -> u64 {
         let mut cut = 0;
         for (name, (sum, _)) in &mut self.0 {
@@ -118,7 +117,8 @@ impl<'a> Total<'a> {
     }
 }
 
-/// The canonical text. The suffix family goes by the name, whatever the pods wrote.
+/// Formats an amount canonically. The resource name selects binary or decimal suffixes, whatever the pods
+/// used.
 fn print(name: &str, nano: i128) -> String {
     let binary = matches!(name, "memory" | "ephemeral-storage" | "storage") || name.starts_with("hugepages-");
     Quantity::from_nano(nano, if binary { Family::Binary } else { Family::Decimal }).to_string()

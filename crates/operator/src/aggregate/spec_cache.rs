@@ -13,23 +13,23 @@ use super::shape::Shape;
 use super::{RowKey, ShapesByRow};
 use crate::io::{CapacityRequest, CoLocation, LabelSelector};
 
-/// How many forms there may be, beyond twice those that were in use at the last look.
+/// The next sweep runs when the cache has this many entries more than twice its size after the last one.
 const SPARE: usize = 1024;
 
-/// The known forms.
+/// Canonical rows and shapes, keyed by the spec as written.
 #[derive(Debug, Default)]
 pub(super) struct SpecCache {
-    /// With their hashes.
+    /// Specs with their hashes.
     rows: HashTable<(u64, CachedSpec)>,
     hashing: DefaultHashBuilder,
     shapes: HashMap<BTreeMap<String, String>, (Arc<Shape>, bool)>,
-    /// The shapes of the above, whatever way they are written.
+    /// The values of `shapes`, deduplicated across spellings.
     distinct: HashSet<Arc<Shape>>,
-    /// How many forms there may be until the next look at which are in use.
+    /// The cache size that triggers the next sweep.
     enough: usize,
 }
 
-/// All of a request that decides its row.
+/// The fields of a request that determine its row.
 #[derive(Debug)]
 struct CachedSpec {
     requirements: Vec<(String, String, Vec<String>)>,
@@ -37,15 +37,15 @@ struct CachedSpec {
     interruption_penalty: Option<String>,
     reclamation_penalty: Option<String>,
     topology_spread: Vec<(String, i32, String)>,
-    /// The namespace counts with it only.
+    /// Includes the namespace, which affects the row only for gangs.
     co_location: Option<(String, CoLocation)>,
-    /// The extended resources that it asks for.
+    /// The names of the requested extended resources.
     devices: Vec<Arc<str>>,
     row: Arc<RowKey>,
 }
 
 impl SpecCache {
-    /// What a request asks for; says too whether an amount was cut to the largest.
+    /// Returns the shape of a request's resources, and whether an amount was capped.
     pub(super) fn shape(&mut self, resources: &BTreeMap<String, String>) -> Result<(Arc<Shape>, bool), Skip> {
         if let Some(known) = self.shapes.get(resources) {
             return Ok(known.clone());
@@ -56,7 +56,7 @@ impl SpecCache {
         Ok((shape, saturated))
     }
 
-    /// The row to which a request of this shape belongs; one of `rows`, if it is there.
+    /// Returns the row key of a request with this shape, sharing the key in `rows` if it exists.
     pub(super) fn row(
         &mut self,
         request: &CapacityRequest,
@@ -74,7 +74,7 @@ impl SpecCache {
         Ok(row)
     }
 
-    /// Drops forms of what `rows` do not hold any more, now and then: there are never many more than are in use.
+    /// Evicts entries that `rows` no longer uses, once the cache has reached its size threshold.
     pub(super) fn sweep(&mut self, rows: &ShapesByRow) {
         if self.rows.len().max(self.shapes.len()) < self.enough {
             return;
@@ -86,11 +86,11 @@ impl SpecCache {
     }
 }
 
-/// What decides the row of a request of this shape.
+/// A borrowed cache key: the fields that determine a request's row.
 struct Written<'a>(&'a CapacityRequest, &'a Shape);
 
 impl Written<'_> {
-    /// The namespace counts for gangs only.
+    /// The namespace matters only for gangs.
     fn co_location(&self) -> Option<(&str, &CoLocation)> {
         Some((self.0.namespace.as_str(), self.0.co_location.as_ref()?))
     }

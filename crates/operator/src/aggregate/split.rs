@@ -72,14 +72,14 @@ impl<'a> Split<'a> {
         })
     }
 
-    /// The number of a row that has units.
+    /// Returns the index of a `by_units` row, creating it if needed, and marks it as having units.
     pub(crate) fn row(&mut self, profile: &'a Profile, group: &Group) -> usize {
         let at = self.by_units_row(profile, group);
         self.rows[at].listed = true;
         at
     }
 
-    /// Moves a pod's request to a row, or leaves it where it is. Gives its row; `None` when it has none.
+    /// Moves a pod's request to row `to`, if given. Returns the request's row, or `None` if it has none.
     pub(crate) fn assign(&mut self, request: &str, to: Option<usize>) -> Option<usize> {
         let Some(contribution) = self.aggregate.requests.get(request).filter(|known| known.owned) else {
             return to;
@@ -91,7 +91,7 @@ impl<'a> Split<'a> {
         Some(to)
     }
 
-    /// The rows in their order on the wire. `complete` gets each with its number.
+    /// Builds the rows in wire order, calling `complete` with each row and its index.
     pub(crate) fn finish(self, mut complete: impl FnMut(usize, &mut CapacityNeed)) -> Rows {
         let mut rows: Vec<_> = self.rows.iter().enumerate().collect();
         rows.sort_unstable_by(|(_, a), (_, b)| order(a.profile, &a.group).cmp(&order(b.profile, &b.group)));

@@ -1,4 +1,4 @@
-//! Which requests are to be marked as acknowledged: those that were in a roll-up that the shard confirmed.
+//! Tracks which requests to mark as acknowledged: those included in a roll-up that the shard confirmed.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -8,16 +8,16 @@ use bigfleet_types::chance::Rng;
 use super::retry;
 use crate::io::{CapacityRequest, Uid, Write, WriteError, WriteId};
 
-/// Requests that their status does not yet call acknowledged.
+/// Requests whose status does not yet show them as acknowledged.
 #[derive(Debug, Default)]
 pub(super) struct Acks {
     entries: HashMap<Uid, Entry>,
-    /// Counted, but in no confirmed roll-up. By the number of the event that counted them.
+    /// Aggregated but not yet in a confirmed roll-up, keyed by event sequence number.
     waiting: BTreeMap<u64, Uid>,
-    /// To be written, by when and in which order.
+    /// Queued status writes, keyed by due time and event sequence number.
     ready: BTreeMap<(UnixNanos, u64), Uid>,
     writing: HashMap<WriteId, Uid>,
-    /// How many entries have been written: those whose state [`State::is_written`].
+    /// The number of entries for which [`State::is_written`] holds.
     written: usize,
 }
 
@@ -35,9 +35,9 @@ enum State {
     Waiting,
     Ready(UnixNanos),
     Writing,
-    /// Written; the watch has not shown it yet.
+    /// The write succeeded, but the watch has not shown it yet.
     Written,
-    /// Written before the newest list of all requests began: that list shows whether it is still true.
+    /// Written before the latest list began. That list shows whether the write still holds.
     Doubtful,
 }
 
@@ -48,8 +48,8 @@ impl State {
 }
 
 impl Acks {
-    /// A request contributes and is not acknowledged. `counted` numbers the event and grows; `changed` says that its
-    /// contribution is another than before.
+    /// Tracks a contributing request until it is acknowledged. `counted` is the event's sequence number, and
+    /// `changed` is whether the request's contribution changed.
     pub(super) fn want(&mut self, request: &CapacityRequest, counted: u64, changed: bool) {
         if request.acknowledged {
             return self.forget(&request.uid);
@@ -66,7 +66,7 @@ impl Acks {
                 self.entries.insert(request.uid.clone(), entry);
                 self.waiting.insert(counted, request.uid.clone());
             }
-            // Written and taken back, as by a restored backup: the request waits like a new one.
+            // The write was undone, for example by a restored backup. Treat the request as new.
             Some(entry) if entry.state == State::Doubtful => {
                 entry.state = State::Waiting;
                 self.written -= 1;
@@ -83,14 +83,14 @@ impl Acks {
         }
     }
 
-    /// A list of all requests begins. What was written so far, it has to show.
+    /// Called when a list of all requests begins. The list must reflect all completed writes.
     pub(super) fn listing(&mut self) {
         for entry in self.entries.values_mut().filter(|entry| entry.state == State::Written) {
             entry.state = State::Doubtful;
         }
     }
 
-    /// A request is gone, contributes nothing, or is acknowledged.
+    /// Stops tracking a request that is deleted, skipped or acknowledged.
     pub(super) fn forget(&mut self, uid: &Uid) {
         if let Some(entry) = self.entries.remove(uid) {
             self.written -= usize::from(entry.state.is_written());
@@ -101,13 +101,13 @@ impl Acks {
         }
     }
 
-    /// Keeps only the requests that `stay` names.
+    /// Keeps only the requests for which `stay` returns `true`.
     pub(super) fn retain(&mut self, stay: impl Fn(&str) -> bool) {
         let gone: Vec<Uid> = self.entries.keys().filter(|uid| !stay(uid)).cloned().collect();
         gone.iter().for_each(|uid| self.forget(uid));
     }
 
-    /// The shard has everything that was counted up to event `counted`.
+    /// Queues the writes for all requests up to event `counted`, which the shard has confirmed.
     pub(super) fn confirm(&mut self, counted: u64, now: UnixNanos) {
         let later = self.waiting.split_off(&counted.saturating_add(1));
         for (counted, uid) in std::mem::replace(&mut self.waiting, later) {
@@ -118,7 +118,8 @@ impl Acks {
         }
     }
 
-    /// What the shard knew, it may not know in the next session.
+    /// Makes queued writes wait for a new confirmation, because the shard may lose the demand between
+    /// sessions.
     pub(super) fn disconnected(&mut self) {
         for ((_, counted), uid) in std::mem::take(&mut self.ready) {
             if let Some(entry) = self.entries.get_mut(&uid) {
@@ -128,7 +129,7 @@ impl Acks {
         }
     }
 
-    /// The next write that is due, if fewer than `limit` are under way.
+    /// The next write that is due, if fewer than `limit` are in flight.
     pub(super) fn next(&mut self, now: UnixNanos, limit: usize) -> Option<(Uid, Write)> {
         if self.writing.len() >= limit {
             return None;
@@ -145,12 +146,12 @@ impl Acks {
         Some((uid, write))
     }
 
-    /// The write that [`Acks::next`] gave has this number.
+    /// Records the ID of the write returned by [`Acks::next`].
     pub(super) fn writing(&mut self, id: WriteId, uid: Uid) {
         self.writing.insert(id, uid);
     }
 
-    /// A write was answered. `None` when it is none of these, else whether the request is acknowledged now.
+    /// Handles a write's result. Returns whether it succeeded, or `None` if it was not an acknowledgement.
     pub(super) fn done(
         &mut self,
         id: WriteId,
@@ -160,7 +161,7 @@ impl Acks {
         chance: &mut dyn Rng,
     ) -> Option<bool> {
         let uid = self.writing.remove(&id)?;
-        // It may have been forgotten and wanted anew since: then this answer is none to what waits now.
+        // The result is stale if the entry was removed and added again while the write was in flight.
         let Some(entry) = self.entries.get_mut(&uid).filter(|entry| entry.state == State::Writing) else {
             return Some(result.is_ok());
         };
@@ -197,7 +198,7 @@ impl Acks {
         self.entries.len() - self.written
     }
 
-    /// How many requests wait for a write or its answer.
+    /// The number of queued and in-flight writes.
     pub(super) fn depth(&self) -> usize {
         self.ready.len() + self.writing.len()
     }
@@ -251,7 +252,7 @@ mod tests {
         acks.want(&wanted("a", false), 1, true);
         acks.confirm(1, NOW);
         let old = write(&mut acks, 1);
-        // The watch shows our own write, then that somebody took it back, and only then comes the answer.
+        // The watch shows our write and then its reversal, before the write's result arrives.
         acks.want(&wanted("a", true), 2, false);
         acks.want(&wanted("a", false), 3, false);
         acks.done(old, &Ok(()), NOW, true, &mut chance);

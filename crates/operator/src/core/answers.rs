@@ -34,7 +34,7 @@ impl Core {
         if let Key::Cordon(node) = &answered.key
             && self.drains.get(node).is_some_and(Drain::is_active)
         {
-            // It is to be cordoned again: what failed is not tried again.
+            // A new drain needs the node cordoned, so do not retry a failed uncordon.
             self.writes.abandon(&answered.key);
         }
         let there = answered.result.is_ok();
@@ -63,7 +63,7 @@ impl Core {
                         self.hints.entry(key).or_default().stored = Some(*object);
                     }
                     Write::DeleteAvailableCapacity { .. } if there || outcome == "gone" => {
-                        // A frame may have asked for it again in the meantime.
+                        // The shard may have sent the hint again in the meantime.
                         if self.writes.latest(&Key::Hint(key.clone())).is_none() {
                             self.hints.remove(&key);
                         } else if let Some(hint) = self.hints.get_mut(&key) {

@@ -20,9 +20,9 @@ use super::Core;
 use super::counters::bump;
 use crate::io::{Output, Rendered};
 
-/// The requirement that names kubelet versions.
+/// The key of the requirement that lists acceptable kubelet versions.
 pub const KUBELET_VERSION: &str = "bigfleet.lucy.sh/kubelet-version";
-/// Several clouds take no more user data than this.
+/// The user-data limit of several clouds, in bytes.
 const COMMON_LIMIT: usize = 16 << 10;
 /// A kubelet may be this many minor versions behind its API server.
 const SKEW: u32 = 3;
@@ -30,38 +30,38 @@ const SKEW: u32 = 3;
 /// How long a rate-limited request may wait before it is refused.
 const MAX_QUEUE_WAIT: Duration = Duration::from_secs(2);
 
-/// How many bootstrap requests are answered with a blob.
+/// The rate limit for bootstrap requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limit {
-    /// A second.
+    /// Requests per second.
     pub rate: NonZeroU32,
-    /// At once, after a quiet time.
+    /// The number of requests that can be answered at once after an idle period.
     pub burst: NonZeroU32,
 }
 
 impl Default for Limit {
-    /// 50 a second, 500 at once.
+    /// 50 per second, with a burst of 500.
     fn default() -> Self {
         let number = |n| NonZeroU32::new(n).unwrap_or(NonZeroU32::MIN);
         Self { rate: number(50), burst: number(500) }
     }
 }
 
-/// Requests that wait for their turn.
+/// A token bucket with a queue of delayed requests.
 #[derive(Debug, Default)]
 pub(super) struct RateLimiter {
-    /// When as many as the burst could be answered at once.
+    /// When the bucket will be full again.
     full_at: UnixNanos,
-    /// In the order of their turns.
+    /// Delayed requests, ordered by the time at which they may be answered.
     waiting: VecDeque<(UnixNanos, BootstrapRequest)>,
 }
 
 impl RateLimiter {
-    /// When the next request has its turn; `None` when that is too late. Takes the turn.
+    /// Reserves a token and returns when it is available, or `None` if the wait would be too long.
     fn take(&mut self, now: UnixNanos, limit: Limit) -> Option<UnixNanos> {
         let interval = Duration::from_secs(1) / limit.rate.get();
         let full_at = self.full_at.max(now);
-        // While the bucket is less than a burst away from full, there is something in it.
+        // The bucket has a token as long as at most `burst - 1` are missing.
         let rest = interval.saturating_mul(limit.burst.get() - 1);
         let turn = now.after(full_at.since(now).saturating_sub(rest));
         if turn.since(now) > MAX_QUEUE_WAIT {
@@ -71,12 +71,12 @@ impl RateLimiter {
         Some(turn)
     }
 
-    /// The session is over: nobody waits any more. Its turns stay taken.
+    /// Drops the queued requests when the session ends. Their tokens are not refunded.
     pub(super) fn disconnected(&mut self) {
         self.waiting.clear();
     }
 
-    /// When a request has its turn next.
+    /// When the next queued request is due.
     pub(super) fn next_wake(&self) -> Option<UnixNanos> {
         self.waiting.front().map(|(turn, _)| *turn)
     }
@@ -98,7 +98,7 @@ impl Core {
         }
     }
 
-    /// Answers the requests that have their turn.
+    /// Answers the queued requests that are due.
     pub(super) fn poll_bootstraps(&mut self, now: UnixNanos) {
         while self.turns.next_wake().is_some_and(|turn| turn <= now) {
             if let Some((_, request)) = self.turns.waiting.pop_front() {
@@ -167,11 +167,11 @@ impl Core {
     }
 }
 
-/// The kubelet version to install: the newest of those that the requirements list and that the API server of version
-/// `server` supports; `None` when no requirement asks for one.
+/// The newest kubelet version that the requirements list and that API server version `server` supports.
+/// `None` if the requirements do not constrain the version.
 ///
 /// # Errors
-/// No listed version is supported, or the server's version is not known.
+/// Fails if no listed version is supported or the server's version is unknown.
 pub fn kubelet_version(
     requirements: &[NodeSelectorRequirement],
     server: Option<&str>,
@@ -203,7 +203,7 @@ pub fn kubelet_version(
     Ok(Some(best))
 }
 
-/// `v1.29.4`, `1.29` or `v1.29.4-gke.7`.
+/// Parses `v1.29.4`, `1.29` or `v1.29.4-gke.7` into major, minor and patch.
 fn parse(version: &str) -> Option<(u32, u32, u32)> {
     let mut parts = version.strip_prefix('v').unwrap_or(version).splitn(3, '.');
     let number = |text: &str| {

@@ -1,17 +1,18 @@
-//! When a roll-up is due: at once after the hello, on a fixed period, and shortly after demand grew.
+//! Schedules roll-ups: right after the hello, at a fixed interval, and shortly after demand grows.
 
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
-/// From the first growth to the roll-up that tells of it.
+/// The delay between the first increase in demand and the roll-up that reports it.
 const DEBOUNCE: Duration = Duration::from_millis(250);
-/// Early roll-ups: one a second, and up to this many in a row.
+/// The burst size for early roll-ups, which are otherwise limited to one per second.
 const BURST: u32 = 5;
 const REFILL: Duration = Duration::from_secs(1);
-/// A shard that does not answer the hello gets its first roll-up this long after it.
+/// How long to wait for the hello's acknowledgement before sending the first roll-up anyway.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
-/// The same with placement, where a slow shard must not be mistaken for one that needs plain roll-ups.
+/// The hello timeout with placement, where a slow shard must not be mistaken for one that needs plain
+/// roll-ups.
 const PLACEMENT_HELLO_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why a roll-up is due.
@@ -25,15 +26,15 @@ pub(super) enum Due {
     Growth,
 }
 
-/// The clockwork of one session.
+/// The roll-up schedule of one session.
 #[derive(Debug)]
 pub(super) struct Cadence {
     interval: Duration,
-    /// When the first roll-up may go; `None` once it went.
+    /// When the first roll-up is due, or `None` once it has been sent.
     first: Option<UnixNanos>,
     tick: UnixNanos,
     growth: Option<UnixNanos>,
-    /// When the bucket of early roll-ups would be full.
+    /// When the token bucket for early roll-ups will be full again.
     full_at: UnixNanos,
 }
 
@@ -43,22 +44,22 @@ impl Cadence {
         Self { interval, first: Some(first), tick: connected, growth: None, full_at: connected }
     }
 
-    /// The shard answered the hello.
+    /// Makes the first roll-up due, because the shard acknowledged the hello.
     pub(super) fn hello(&mut self, now: UnixNanos) {
         if self.first.is_some() {
             self.first = Some(now);
         }
     }
 
-    /// Demand grew.
+    /// Schedules an early roll-up, because demand grew.
     pub(super) fn grew(&mut self, now: UnixNanos) {
-        // One token less than full is there once the bucket has less than `BURST - 1` seconds to go.
+        // The bucket has a token once it is within `BURST - 1` refills of being full.
         let token = UnixNanos(self.full_at.0.saturating_sub(nanos(REFILL * (BURST - 1))));
         let at = now.after(DEBOUNCE).max(token);
         self.growth.get_or_insert(at);
     }
 
-    /// What is due now; the caller sends a roll-up then and says so.
+    /// Returns why a roll-up is due, if one is. The caller must then send it and call `record_sent`.
     pub(super) fn due(&self, now: UnixNanos) -> Option<Due> {
         match self.first {
             Some(at) => (at <= now).then_some(Due::First),
@@ -84,7 +85,7 @@ impl Cadence {
         }
     }
 
-    /// When something is due next.
+    /// When the next roll-up is due.
     pub(super) fn next_wake(&self) -> UnixNanos {
         self.first.unwrap_or_else(|| self.growth.map_or(self.tick, |at| at.min(self.tick)))
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// Counts since the start, and a few gauges. Labelled counters are maps from the label's value.
+/// Counters since start-up, and a few gauges. A labelled counter is a map from label value to count.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Roll-ups handed to the session.
@@ -19,37 +19,38 @@ pub struct Counters {
     pub rollup_confirmed_unix_nanos: i64,
     /// Gauge: requests that contribute to the demand.
     pub requests: u64,
-    /// Gauge: of these, the ones whose status does not say that they are acknowledged.
+    /// Gauge: contributing requests that are not yet acknowledged.
     pub requests_pending: u64,
-    /// Gauge: requests whose acknowledgement waits for a write or its answer.
+    /// Gauge: acknowledgement writes that are queued or in flight.
     pub ack_queue: u64,
     /// Requests acknowledged.
     pub acknowledged: u64,
-    /// Requests that contribute nothing, by reason; each uid counts once a reason.
+    /// Skipped requests, by reason. A request is counted again only when its reason changes.
     pub requests_skipped: BTreeMap<&'static str, u64>,
-    /// Amounts that were too large to state, cut to the largest that can be.
+    /// Amounts that were capped at the protocol's maximum.
     pub amounts_saturated: u64,
-    /// Gauge: the percents by which DaemonSets take of the fleet's nodes, by resource; empty when that is not asked for.
+    /// Gauge: `DaemonSet` overhead on managed nodes in percent, by resource. Empty if the feature is
+    /// disabled.
     pub daemonset_overhead: BTreeMap<&'static str, u64>,
     /// Bootstrap requests, by result.
     pub bootstrap: BTreeMap<&'static str, u64>,
     /// Entries of reclaim instructions that were not acted on, by reason.
     pub reclaim_unresolved: BTreeMap<&'static str, u64>,
-    /// Gauge: drains under way.
+    /// Gauge: drains in progress.
     pub drains_active: u64,
     /// Drains that ended, by result.
     pub drain_results: BTreeMap<&'static str, u64>,
-    /// Evictions asked for, by answer.
+    /// Eviction requests, by result.
     pub evictions: BTreeMap<&'static str, u64>,
-    /// Nodes that more than one claim to be, or machines with more than one node.
+    /// Times that several nodes matched one machine.
     pub identity_conflicts: u64,
     /// Writes of UpcomingNodes and AvailableCapacities, by outcome.
     pub read_back_writes: BTreeMap<&'static str, u64>,
-    /// Frames whose UpcomingNode said it all already.
+    /// Node state updates that left the `UpcomingNode` unchanged.
     pub upcoming_unchanged: u64,
-    /// Frames of the shard that were ignored, by reason.
+    /// Frames from the shard that were ignored, by reason.
     pub frames_ignored: BTreeMap<&'static str, u64>,
-    /// Quantities in frames that could not be read and were left out.
+    /// Invalid quantities that were dropped from frames.
     pub quantities_dropped: u64,
     /// Sessions that were ended because the shard stopped answering.
     pub sessions_dropped: u64,

@@ -17,23 +17,23 @@ use crate::aggregate::{Aggregate, Skip, SkipReason};
 use crate::io::{CapacityRequest, Output, Uid};
 use crate::placement::Placement;
 
-/// This many roll-ups in a row without an answer: the session is considered dead.
+/// The session is considered dead after this many consecutive unanswered roll-ups.
 const MAX_UNANSWERED: u32 = 6;
-/// Roll-ups without an answer that are remembered.
+/// The maximum number of unanswered roll-ups that are tracked.
 const REMEMBERED: usize = 64;
 
-/// What the cluster wants.
+/// The cluster's demand and its acknowledgement state.
 #[derive(Debug, Default)]
 pub(super) struct Demand {
     pub(super) aggregate: Aggregate,
-    /// A list under way.
+    /// The list in progress, if any.
     listing: Option<Listing>,
     /// Whether the aggregate is the whole demand.
     pub(super) synced: bool,
-    /// Numbers the events, so that it is known which of them a roll-up has seen.
+    /// The sequence number of the latest event. It identifies the events that a roll-up includes.
     events: u64,
     pub(super) acks: Acks,
-    /// Requests that contribute nothing, with the reason that was told.
+    /// Skipped requests, with the reason last reported for each.
     skipped: HashMap<Uid, SkipReason>,
     last_timestamp: i64,
 }
@@ -41,13 +41,13 @@ pub(super) struct Demand {
 #[derive(Debug, Default)]
 struct Listing {
     aggregate: Aggregate,
-    /// What it showed last of each request that counts and is not acknowledged, with the number of that event.
+    /// The latest version of each contributing, unacknowledged request, with its event sequence number.
     open: HashMap<Uid, (u64, Arc<CapacityRequest>)>,
     skipped: BTreeSet<Uid>,
 }
 
 impl Listing {
-    /// The list is complete: what it showed as not acknowledged, in the order of its events.
+    /// The unacknowledged requests of a completed list, in event order.
     fn open(open: HashMap<Uid, (u64, Arc<CapacityRequest>)>) -> Vec<Arc<CapacityRequest>> {
         let mut open: Vec<_> = open.into_values().collect();
         open.sort_unstable_by_key(|(event, _)| *event);
@@ -61,13 +61,13 @@ pub(super) struct Session {
     pub(super) since: UnixNanos,
     pub(super) cadence: Cadence,
     sent: VecDeque<Sent>,
-    /// Whether the shard answers roll-ups at all.
+    /// Whether the shard has answered any roll-up in this session.
     answers: bool,
     missed: u32,
     dropped: bool,
-    /// Whether the shard marked the end of its replay: then it is one that also refreshes its hints.
+    /// Whether the shard marked the end of its replay. Such a shard also refreshes its hints.
     pub(super) resynced: bool,
-    /// The epoch of the shard's process, once it said it.
+    /// The epoch of the shard process, or 0 until it is reported.
     pub(super) epoch: i64,
     /// Whether the shard understands placement.
     pub(super) placement: bool,
@@ -78,10 +78,10 @@ pub(super) struct Session {
 #[derive(Debug)]
 struct Sent {
     timestamp: i64,
-    /// The last event that it has seen.
+    /// The sequence number of the last event that the roll-up includes.
     counted: u64,
     written: bool,
-    /// The version of the node report that goes with it.
+    /// The node report version at the time of the roll-up.
     report: Option<u64>,
 }
 
@@ -127,7 +127,7 @@ impl Core {
         }
         let demand = &mut self.demand;
         match &mut demand.listing {
-            // The same request may come more than once before the list is complete: the last word counts.
+            // A request may appear more than once during a list. The latest version wins.
             Some(listing) => {
                 listing.open.remove(&request.uid);
                 listing.skipped.remove(&request.uid);
@@ -150,7 +150,7 @@ impl Core {
         }
     }
 
-    /// Tells of a request that contributes nothing, once a reason.
+    /// Counts and reports a skipped request, unless it was already skipped for the same reason.
     fn skip(&mut self, request: &CapacityRequest, skip: &Skip) {
         if self.demand.skipped.insert(request.uid.clone(), skip.reason) == Some(skip.reason) {
             return;
@@ -163,7 +163,7 @@ impl Core {
         }
     }
 
-    /// A list names a request that cannot be read: it is there, so that what it contributed is not withdrawn.
+    /// Keeps the previous contribution of a listed request that cannot be parsed, because it still exists.
     pub(super) fn on_request_unreadable(&mut self, uid: &Uid) {
         if let Some(listing) = &mut self.demand.listing {
             listing.aggregate.adopt(&self.demand.aggregate, uid);
@@ -215,7 +215,7 @@ impl Core {
         self.demand.synced = true;
     }
 
-    /// Whether what a roll-up would say is all that there is to say.
+    /// Whether all inputs of a roll-up have been read, so that it would be complete.
     pub(super) fn demand_is_known(&self) -> bool {
         self.demand.synced
             && self.placement_is_known()
@@ -310,7 +310,8 @@ impl Core {
         sent.filter(|sent| sent.timestamp == timestamp).for_each(|sent| sent.written = true);
     }
 
-    /// The shard took a roll-up. What stands in `reason` says that it holds it back: then its table is the old one.
+    /// Handles a roll-up's acknowledgement. A non-empty `reason` means that the shard is holding the roll-up
+    /// and keeps the previous demand.
     pub(super) fn on_rollup_acked(&mut self, now: UnixNanos, ack: &Acknowledgement) {
         let Some(session) = self.session.as_mut() else {
             return;
@@ -318,7 +319,7 @@ impl Core {
         session.answers = true;
         session.missed = 0;
         let position = match ack.rollup_timestamp_unix_nanos {
-            // A shard that names none: the newest that has left for it.
+            // The shard sent no timestamp, so assume the newest roll-up that was written to the stream.
             0 => session.sent.iter().rposition(|sent| sent.written),
             named => session.sent.iter().position(|sent| sent.timestamp == named),
         };
@@ -337,7 +338,7 @@ impl Core {
         self.demand.acks.confirm(confirmed.counted, now);
     }
 
-    /// The shard refused a roll-up and keeps the demand that it had.
+    /// Handles a rejected roll-up. The shard keeps the previous demand.
     pub(super) fn on_rollup_rejected(&mut self, ack: &Acknowledgement) {
         self.counters.rollups_rejected += 1;
         tracing::error!(reason = ack.reason, "the shard rejected the roll-up and keeps the previous demand");

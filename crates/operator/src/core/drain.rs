@@ -11,24 +11,24 @@ use super::retry;
 use crate::io::{Pod, Uid, Write, WriteError, WriteId};
 use crate::placement::DrainState;
 
-/// The deadline of a proposal.
+/// The sentinel deadline of a proposal, which never expires.
 pub(super) const NO_DEADLINE: UnixNanos = UnixNanos(i64::MAX);
-/// Other failures than a refusal wait this long.
+/// The retry delay after a failure other than a refusal.
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
-/// A pod blocked for longer is worth an event.
+/// An Event is emitted when an eviction has been blocked for longer than this.
 const BLOCKED: Duration = Duration::from_secs(30);
-/// Tries of a cordon in the first five seconds, by when the next follows.
+/// The delays before the first cordon retries. Later retries use `FAILURE_PAUSE`.
 const CORDON_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
 /// How a drain ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Outcome {
     Drained,
-    /// Time ran out; says what is left.
+    /// The deadline passed. The message lists the remaining pods.
     Failed(String),
 }
 
-/// How far the cordon is.
+/// The progress of the cordon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cordon {
     Due {
@@ -40,11 +40,11 @@ pub(super) enum Cordon {
         tries: usize,
     },
     Done,
-    /// There is no such node any more.
+    /// The node no longer exists.
     Gone,
 }
 
-/// What a drain wants done.
+/// An action that a drain asks the core to perform.
 #[derive(Debug)]
 pub(super) enum Step {
     Cordon,
@@ -54,10 +54,10 @@ pub(super) enum Step {
         uid: Uid,
         write: Write,
         first: bool,
-        /// Whether nothing makes the pod again.
+        /// Whether the pod has no controller to recreate it.
         naked: bool,
     },
-    /// The eviction has been refused for long.
+    /// The eviction has been refused for longer than `BLOCKED`.
     Blocked {
         namespace: String,
         name: String,
@@ -80,19 +80,19 @@ pub(super) struct Drain {
     pub(super) machine: MachineId,
     pub(super) instruction: String,
     pub(super) deadline: UnixNanos,
-    /// What the deadline was made of.
+    /// The grace period from which the deadline was computed.
     pub(super) grace: Duration,
-    /// The epoch of the shard's process that ordered it last; 0 when it is not known.
+    /// The epoch of the shard process that last ordered the drain, or 0 if unknown.
     pub(super) epoch: i64,
-    /// The session in which an instruction for it came last; `None` for a drain that nobody ordered.
+    /// The session that last delivered an instruction for the drain, or `None` if there was no instruction.
     pub(super) ordered_in: Option<u64>,
     pub(super) cordon: Cordon,
     pub(super) outcome: Option<Outcome>,
-    /// What to tell people once the cordon is there.
+    /// The Event to emit once the node is cordoned.
     pub(super) notice: Option<Notice>,
-    /// Whether the list has been asked for that [`Drain::listed`] is about.
+    /// Whether the pod list that [`Drain::listed`] refers to has been requested.
     watched: bool,
-    /// Whether [`Drain::pods`] are all there are.
+    /// Whether [`Drain::pods`] is complete.
     listed: bool,
     pods: BTreeMap<Uid, Evictee>,
     /// The pods that a proposal may evict so far.
@@ -113,7 +113,7 @@ struct Evictee {
 enum Ask {
     Due(UnixNanos),
     Asked(WriteId),
-    /// The pod is on its way out.
+    /// The eviction was accepted and the pod is terminating.
     Accepted,
 }
 
@@ -151,12 +151,12 @@ impl Drain {
         self.outcome.is_none()
     }
 
-    /// Whether the operator may still refuse it. A preemption ends that by setting a deadline.
+    /// Whether the operator may still refuse the drain. A preemption ends that by setting a deadline.
     pub(super) fn is_proposal(&self) -> bool {
         self.deadline == NO_DEADLINE
     }
 
-    /// `None` unless it is a proposal.
+    /// The drain's progress, or `None` if it is not a proposal.
     pub(super) fn proposal_state(&self) -> Option<DrainState> {
         self.is_proposal().then_some(match (&self.outcome, self.cordon) {
             (Some(_), _) => DrainState::Empty,
@@ -195,7 +195,7 @@ impl Drain {
         self.listed = true;
     }
 
-    /// The eviction of `uid` has this number.
+    /// Records the write ID of the eviction of `uid`.
     pub(super) fn evicting(&mut self, uid: &str, id: WriteId) {
         if let Some(evictee) = self.pods.get_mut(uid) {
             evictee.ask = Ask::Asked(id);
@@ -203,7 +203,8 @@ impl Drain {
         }
     }
 
-    /// A write was answered; `None` when it is none of this drain, else the label of the answer for evictions.
+    /// Handles a write's result. Returns `None` if the write is not from this drain, `Some(None)` for a
+    /// cordon, and the result's metric label for an eviction.
     pub(super) fn answered(
         &mut self,
         now: UnixNanos,
@@ -216,7 +217,7 @@ impl Drain {
         {
             self.cordon = match result {
                 Ok(()) => {
-                    // A list of before may lack a pod that was bound just ahead of the cordon.
+                    // List again: an earlier list may miss a pod that was bound just before the cordon.
                     self.watched = false;
                     self.listed = false;
                     Cordon::Done
@@ -264,7 +265,7 @@ impl Drain {
         Some(Some(label))
     }
 
-    /// What is to be done now. `evict` is false while too many other drains are under way.
+    /// Returns the steps that are due. `evict` is false while too many other drains are running.
     pub(super) fn step(&mut self, now: UnixNanos, evict: bool, force: bool) -> Vec<Step> {
         if self.outcome.is_some() {
             return Vec::new();
@@ -280,7 +281,7 @@ impl Drain {
             steps.push(Step::Watch);
         }
         let remaining = self.pods.values().filter(|evictee| counts(&evictee.pod)).count();
-        // A node that still takes pods is not empty for good.
+        // An empty node can receive new pods until it is cordoned.
         if self.listed && remaining == 0 && (self.cordon == Cordon::Done || now >= self.deadline) {
             return self.end(Outcome::Drained, steps);
         }
@@ -299,8 +300,8 @@ impl Drain {
         steps
     }
 
-    /// A pod evicted from a node that still takes pods would come right back; but when the cordon keeps failing, that
-    /// is better than to be killed.
+    /// Evictions wait for the cordon, or replacement pods could land on the same node. If the cordon keeps
+    /// failing, they start anyway, which is better than having the pods killed.
     fn may_evict(&self) -> bool {
         match self.cordon {
             Cordon::Done => true,
@@ -309,7 +310,7 @@ impl Drain {
         }
     }
 
-    /// Whether nothing but pods of the operator itself has to go.
+    /// Whether only the operator's own pods remain to be evicted.
     fn only_operator_left(&self) -> bool {
         self.listed && !self.pods.values().any(|e| counts(&e.pod) && !e.pod.operator_itself)
     }
@@ -356,7 +357,7 @@ impl Drain {
         steps
     }
 
-    /// What is left when time runs out.
+    /// The failure message for an expired drain, listing the remaining pods.
     fn left(&self, remaining: usize) -> String {
         let seconds = self.grace.as_secs();
         if !self.listed {
@@ -399,10 +400,10 @@ impl Drain {
     }
 }
 
-/// How the message of an expired drain begins.
+/// The prefix of an expired drain's failure message.
 pub(super) const DEADLINE_EXCEEDED: &str = "drain deadline exceeded";
 
-/// Whether the node is not empty while this pod is there.
+/// Whether the pod must leave before the node counts as empty.
 fn counts(pod: &Pod) -> bool {
     !(pod.daemon_set || pod.mirror || pod.finished)
 }

@@ -12,19 +12,19 @@ use super::counters::bump;
 use super::writes::Key;
 use crate::io::{AvailableCapacity, Write};
 
-/// A shard that refreshes its hints does so every five minutes of connected time.
+/// The connected time after which a hint expires. A shard that refreshes hints does so every five minutes.
 const STALE: Duration = Duration::from_secs(15 * 60);
-/// A shard that does not has sent all that there are after this much of a session.
+/// A shard that does not refresh hints is assumed to have sent all of them this long into a session.
 const REPLAYED: Duration = Duration::from_secs(2 * 60);
 
-/// One hint.
+/// The state of one `AvailableCapacity` object.
 #[derive(Debug, Default)]
 pub(super) struct Hint {
-    /// The object that the cluster holds.
+    /// The object as stored in the cluster.
     pub(super) stored: Option<AvailableCapacity>,
-    /// Connected time when it was last heard of.
+    /// The connected time of the last update.
     seen: Duration,
-    /// The session in which that was.
+    /// The session of the last update.
     session: u64,
 }
 
@@ -70,21 +70,21 @@ impl Core {
         }
     }
 
-    /// The cluster holds this hint.
+    /// Records a hint that exists in the cluster.
     pub(super) fn on_stored_hint(&mut self, now: UnixNanos, object: AvailableCapacity) {
         let seen = self.connected_time(now);
         let hint = self.hints.entry(object.key.clone()).or_insert(Hint { stored: None, seen, session: 0 });
         hint.stored = Some(object);
     }
 
-    /// The cluster does not hold this hint (any more): the next frame about it writes it anew.
+    /// Records that the hint's object does not exist, so that the next update recreates it.
     pub(super) fn on_hint_gone(&mut self, key: &str) {
         if let Some(hint) = self.hints.get_mut(key) {
             hint.stored = None;
         }
     }
 
-    /// Deletes hints that the shard does not speak of any more.
+    /// Deletes hints that the shard no longer sends.
     pub(super) fn sweep_hints(&mut self, now: UnixNanos) {
         let Some(session) = &self.session else {
             return;
@@ -106,7 +106,7 @@ impl Core {
     }
 }
 
-/// The requirement as text; `Same` is for the wire only.
+/// Converts a requirement to text. `Same` exists only in the wire protocol and is dropped.
 fn requirement(requirement: &NodeSelectorRequirement) -> Option<(String, String, Vec<String>)> {
     let operator = match requirement.operator() {
         Operator::In => "In",

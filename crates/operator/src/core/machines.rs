@@ -17,32 +17,32 @@ use super::writes::Key;
 use crate::io::{Phase, UpcomingNode, Write};
 use crate::node_labels;
 
-/// Bytes of an error that are kept.
+/// Error messages are truncated to this many bytes.
 const ERROR_BYTES: usize = 1024;
 /// Without a marker at the end of the replay, an object without a Node is swept after this much connected time.
 const UNCONFIRMED: Duration = Duration::from_secs(600);
 /// A sweep of more objects than this, and of more than half of all, needs a second resync.
 const LARGE_SWEEP: usize = 10;
-/// How far apart the two must be.
+/// The minimum time between the two resyncs.
 const SECOND_RESYNC: Duration = Duration::from_secs(60);
 
-/// One machine, as far as this cluster knows it.
+/// The operator's state for one machine.
 #[derive(Debug)]
 pub(super) struct Machine {
-    /// The object that the cluster holds.
+    /// The object as stored in the cluster.
     pub(super) stored: Option<UpcomingNode>,
-    /// The newest frame of this session, with what it asked for when it came.
+    /// The newest frame of this session, and the verdict computed when it arrived.
     pub(super) frame: Option<(Frame, Verdict)>,
     node_name: String,
     provider_id: String,
-    /// The Node that it is.
+    /// The name of the machine's Node.
     pub(super) node: Option<String>,
     ambiguous: bool,
     /// Connected time at its last frame.
     confirmed: Duration,
 }
 
-/// What a frame says.
+/// The contents of a node state update.
 #[derive(Debug)]
 pub(super) struct Frame {
     pub(super) state: MachineState,
@@ -68,8 +68,8 @@ impl Core {
             _ => Belongs::Another,
         };
         let stored = self.upcoming(&id).map(|object| object.phase);
-        // A shard with placement names these states only to end a binding, and repeats them after a reconnect. Other shards
-        // also name them for a machine that is on its way.
+        // A shard with placement sends these states only to end a binding, and repeats them after a
+        // reconnect. Other shards also send them for a machine that is about to join.
         let ends_binding = matches!(state, MachineState::Idle | MachineState::Speculative)
             && self.session.as_ref().is_some_and(|session| session.placement);
         let verdict = if ends_binding { Verdict::Release } else { verdict(stored, state, belongs) };
@@ -108,9 +108,10 @@ impl Core {
                 }
             }
             (MachineState::Draining, _) => self.drain_without_instruction(now, &id),
-            // The provider refused.
+            // The provider refused the drain.
             (MachineState::Configured, _) if before == Some(MachineState::Draining) => self.cancel_drain(&id),
-            // The shard took its instruction back. A first Configured of the session says what was so before it.
+            // The shard withdrew its instruction. The session's first Configured does not count, because it
+            // describes the state before the instruction.
             (MachineState::Configured, _)
                 if before == Some(MachineState::Configured) && self.is_ordered_now(&id) =>
             {
@@ -126,7 +127,7 @@ impl Core {
         self.label_node(now, &id);
     }
 
-    /// The object of a machine as it will be when all that waits is written.
+    /// A machine's object as it will be after all pending writes.
     pub(super) fn upcoming(&self, id: &MachineId) -> Option<&UpcomingNode> {
         match self.writes.latest(&Key::Machine(id.clone())) {
             Some(Write::PutUpcomingNode(object)) => Some(object),
@@ -135,7 +136,8 @@ impl Core {
         }
     }
 
-    /// Brings the object of a machine to what its newest frame and its drain ask for; `false` when it is so already.
+    /// Queues a write that makes a machine's object match its newest frame and its drain. Returns `false` if
+    /// no write was queued.
     pub(super) fn settle(&mut self, now: UnixNanos, id: &MachineId) -> bool {
         let Some(machine) = self.machines.get(id).filter(|_| self.session.is_some()) else {
             return false;
@@ -153,7 +155,7 @@ impl Core {
             Some((frame, Verdict::Put(phase))) => {
                 let (phase, mut last_error) = match (phase, result, current) {
                     (Phase::Draining | Phase::Ready, Some(result), _) => result,
-                    // A drain of before our restart.
+                    // Keep the result of a drain that ended before the operator restarted.
                     (Phase::Draining, None, Some(object)) if is_drain_result(object) => {
                         (object.phase, object.last_error.clone())
                     }
@@ -173,7 +175,7 @@ impl Core {
                     last_error,
                 })
             }
-            // No frame yet, but an instruction.
+            // An instruction arrived before any frame.
             None => match (current, result) {
                 (Some(object), Some((phase, last_error))) => {
                     Some(UpcomingNode { phase, last_error, node: machine.node.clone(), ..object.clone() })
@@ -191,7 +193,7 @@ impl Core {
         true
     }
 
-    /// Finds the Node of a machine again; `true` when it is another than before.
+    /// Matches a machine to its Node again. Returns `true` if the match changed.
     fn resolve(&mut self, id: &MachineId) -> bool {
         let Some(machine) = self.machines.get_mut(id) else {
             return false;
@@ -225,7 +227,7 @@ impl Core {
         true
     }
 
-    /// After nodes changed: finds them again, for all machines.
+    /// Matches all machines to Nodes again after nodes changed.
     pub(super) fn resolve_all(&mut self, now: UnixNanos) {
         let ids: Vec<MachineId> = self.machines.keys().cloned().collect();
         for id in ids {
@@ -245,7 +247,7 @@ impl Core {
         self.delete_left_nodes(now);
     }
 
-    /// Puts the machine's id on its Node, and the labels that a kubelet may not set, where they are missing.
+    /// Adds missing labels to a machine's Node: the machine ID, and those that a kubelet may not set.
     fn label_node(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(Machine { frame: Some((frame, Verdict::Put(_))), node: Some(name), .. }) =
             self.machines.get(id)
@@ -271,7 +273,7 @@ impl Core {
         }
     }
 
-    /// The machine has left this cluster.
+    /// Cleans up after a machine that has left this cluster.
     fn release(&mut self, id: &MachineId) {
         self.forget_drain(id);
         let node = self.machines.get(id).and_then(|machine| machine.node.clone());
@@ -296,7 +298,7 @@ impl Core {
         }
     }
 
-    /// Nodes whose machine left are deleted once they are not Ready.
+    /// Deletes the Nodes of released machines once they are not Ready.
     pub(super) fn delete_left_nodes(&mut self, now: UnixNanos) {
         if self.session.is_none() {
             return;
@@ -311,7 +313,7 @@ impl Core {
         }
     }
 
-    /// The cluster holds this object.
+    /// Records an `UpcomingNode` that exists in the cluster.
     pub(super) fn on_upcoming(&mut self, now: UnixNanos, object: UpcomingNode) {
         let Some(id) = object.machine.clone() else {
             return bump(&mut self.counters.frames_ignored, "upcoming_node_without_machine");
@@ -329,7 +331,7 @@ impl Core {
         self.nodes_changed = true;
     }
 
-    /// The cluster does not hold the object of this machine (any more).
+    /// Records that the machine's `UpcomingNode` does not exist.
     pub(super) fn on_upcoming_gone(&mut self, id: &MachineId) {
         if let Some(machine) = self.machines.get_mut(id) {
             machine.stored = None;
@@ -340,7 +342,8 @@ impl Core {
         }
     }
 
-    /// The replay is complete: what it did not name is not ours any more, unless that would be suspiciously much.
+    /// Deletes the objects of machines that the completed replay omitted. A large sweep waits for a second
+    /// resync.
     pub(super) fn sweep_after_resync(&mut self, now: UnixNanos) {
         let stored: Vec<&MachineId> = self.machines.keys().filter(|id| self.upcoming(id).is_some()).collect();
         let unnamed = |id: &&&MachineId| self.machines.get(**id).is_some_and(|m| m.frame.is_none());
@@ -364,7 +367,8 @@ impl Core {
         self.sweep(now, stale);
     }
 
-    /// A shard that does not mark the end of its replay: what it has not named for long and has no Node.
+    /// The sweep for a shard that does not mark the end of its replay: deletes the objects of machines that
+    /// have no Node and have been unconfirmed for `UNCONFIRMED`.
     pub(super) fn sweep_unconfirmed(&mut self, now: UnixNanos) {
         let connected = self.connected_time(now);
         let stale = self.machines.iter().filter(|(id, machine)| {
@@ -386,7 +390,7 @@ impl Core {
         }
     }
 
-    /// The session ended: the next replay tells the truth anew.
+    /// Discards the frames of the session that ended. The next replay replaces them.
     pub(super) fn forget_frames(&mut self) {
         self.machines.values_mut().for_each(|machine| machine.frame = None);
         let lost: BTreeSet<MachineId> =

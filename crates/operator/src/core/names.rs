@@ -6,11 +6,11 @@ use sha2::{Digest, Sha256};
 pub use crate::node_labels::is_label_value;
 use crate::node_labels::is_subdomain;
 
-/// Bytes that are kept of a machine id that is no legal name.
+/// The maximum length in bytes of a sanitized name, before its hash suffix.
 const KEPT: usize = 240;
 
-/// The name of a machine's UpcomingNode: `un-` and the machine's id, sanitized and made unique by a hash when it is no
-/// legal object name.
+/// The name of a machine's `UpcomingNode`: `un-` and the machine ID. If that is not a valid object name, it
+/// is sanitized and made unique with a hash.
 #[must_use]
 pub fn upcoming_node(machine: &MachineId) -> String {
     let plain = format!("un-{machine}");
@@ -27,13 +27,14 @@ pub fn upcoming_node(machine: &MachineId) -> String {
     }
     sanitized.truncate(KEPT);
     let kept = sanitized.trim_matches(|c| c == '-' || c == '.');
-    // A point must stand between alphanumerics; next to a dash or another point it is not worth keeping.
+    // A dot must be between alphanumerics, so trim adjacent dashes and collapse repeated dots.
     let parts: Vec<&str> =
         kept.split('.').map(|part| part.trim_matches('-')).filter(|p| !p.is_empty()).collect();
     format!("{}-{}", parts.join("."), hex(machine.as_str(), 4))
 }
 
-/// The name of an AvailableCapacity: `ac-` and a hash, because keys hold what names cannot.
+/// The name of an `AvailableCapacity`: `ac-` and a hash, because keys may contain characters that names
+/// cannot.
 #[must_use]
 pub fn available_capacity(key: &str) -> String {
     format!("ac-{}", hex(key, 16))

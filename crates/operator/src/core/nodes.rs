@@ -11,27 +11,27 @@ use crate::node_annotations;
 /// The provider id schemes whose host references are always a suffix of the id.
 const CLOUDS: [&str; 3] = ["aws://", "azure://", "gce://"];
 
-/// The cluster's nodes, indexed by what ties them to machines.
+/// The cluster's nodes, indexed by the fields that link them to machines.
 #[derive(Debug, Default)]
 pub(super) struct Nodes {
     by_name: BTreeMap<String, Arc<Node>>,
     by_label: HashMap<String, BTreeSet<String>>,
     by_provider_id: HashMap<String, BTreeSet<String>>,
-    /// Nodes whose cordon is ours.
+    /// Nodes that the operator cordoned.
     cordoned: BTreeSet<String>,
 }
 
-/// The answer to "which Node is this machine?".
+/// The result of matching a machine to a Node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Resolution {
     None,
     One(String),
-    /// More than one at the first level that has any.
+    /// Several nodes match the first rule that has any match.
     Ambiguous,
 }
 
 impl Nodes {
-    /// Takes a node; says whether anything changed that ties nodes to machines or concerns drains.
+    /// Inserts or updates a node. Returns whether it changed.
     pub(super) fn put(&mut self, node: Arc<Node>) -> bool {
         let known = self.by_name.get(&node.name);
         if known.is_some_and(|known| known == &node) {
@@ -51,7 +51,6 @@ impl Nodes {
         true
     }
 
-    /// Forgets a node.
     pub(super) fn remove(&mut self, name: &str) -> Option<Arc<Node>> {
         let node = self.by_name.remove(name)?;
         let forget = |index: &mut HashMap<String, BTreeSet<String>>, key: &str| {
@@ -76,19 +75,20 @@ impl Nodes {
         self.by_name.get(name)
     }
 
-    /// Every node.
     pub(super) fn all(&self) -> impl Iterator<Item = &Arc<Node>> {
         self.by_name.values()
     }
 
-    /// Nodes whose cordon is ours.
+    /// Nodes that the operator cordoned.
     pub(super) fn cordoned(&self) -> impl Iterator<Item = &Arc<Node>> {
         self.cordoned.iter().filter_map(|name| self.by_name.get(name))
     }
 
-    /// The Node of a machine, by the first of: the machine-id label; the name that the shard knows; a provider id that
-    /// ends in the host reference; a name equal to the machine's id; the last segment of a libvirt or Proxmox reference.
-    /// A node labelled for another machine is never it.
+    /// Finds a machine's Node. A node labelled for another machine never matches.
+    ///
+    /// The rules are tried in order: the machine-id label; the node name that the shard reported; a provider
+    /// ID that ends in the host reference; a name equal to the machine ID; the last segment of a libvirt or
+    /// Proxmox reference.
     pub(super) fn resolve(&self, machine: &MachineId, node_name: &str, host: &str) -> Resolution {
         let id = machine.as_str();
         let node = |name: &String| self.by_name.get(name);
@@ -103,8 +103,8 @@ impl Nodes {
         } else {
             host
         };
-        // `rack/domain` and `node/vmid` begin with a part that the Node's provider id lacks. In the large clouds that
-        // part tells instances of the same name apart, so it must match there.
+        // `rack/domain` and `node/vmid` have a prefix that the Node's provider ID lacks. In the large clouds
+        // the prefix distinguishes instances of the same name, so it must match there.
         let last = host.rsplit_once('/').map_or("", |(_, last)| last);
         let is_local = |name: &&String| {
             node(name).is_some_and(|node| !CLOUDS.iter().any(|scheme| node.provider_id.starts_with(scheme)))
@@ -125,7 +125,7 @@ impl Nodes {
     }
 }
 
-/// The machine that a node's label names.
+/// The value of a node's machine-id label.
 pub(super) fn label(node: &Node) -> Option<&str> {
     node.labels.get(keys::MACHINE_ID).map(String::as_str).filter(|id| !id.is_empty())
 }

@@ -19,14 +19,14 @@ const TOLERATED: [&str; 6] = [
     "node.kubernetes.io/pid-pressure",
     "node.kubernetes.io/unschedulable",
 ];
-/// The same, for pods in the network of their node.
+/// The taint that is also tolerated by pods with `hostNetwork`.
 const NETWORK: &str = "node.kubernetes.io/network-unavailable";
 /// The cap on the share, in percent. A higher one indicates a wrong object and would inflate the demand without bound.
 const MAX_PERCENT: u8 = 90;
-/// A share falls once it is this far below its step, in half percents: it does not swing between two steps.
+/// The share decreases only once it is this many half percents below the current value, to prevent flapping.
 const HYSTERESIS_HALF_PERCENTS: i128 = 3;
 
-/// The shares in force.
+/// The current overhead.
 #[derive(Debug, Default)]
 pub(super) struct Overhead {
     /// Whether DaemonSets have ever been read.
@@ -35,7 +35,7 @@ pub(super) struct Overhead {
 }
 
 impl Core {
-    /// All DaemonSets, as they are now.
+    /// Recomputes the overhead from the full list of `DaemonSet`s.
     pub(super) fn on_daemon_sets(&mut self, now: UnixNanos, sets: &[DaemonSet]) {
         if !self.config.daemonset_overhead {
             return;
@@ -66,7 +66,7 @@ impl Core {
     }
 }
 
-/// What DaemonSets take of these nodes, and what the nodes offer.
+/// The total `DaemonSet` requests and the total allocatable resources of these nodes.
 fn sums<'a>(sets: &[DaemonSet], fleet: impl Iterator<Item = &'a Node>) -> (Amounts, Amounts) {
     let mut both = (Amounts::default(), Amounts::default());
     for node in fleet {
@@ -76,7 +76,8 @@ fn sums<'a>(sets: &[DaemonSet], fleet: impl Iterator<Item = &'a Node>) -> (Amoun
     both
 }
 
-/// The step that follows `before`: whole percents, rounded up, at most [`MAX_PERCENT`]. Without nodes the step stays.
+/// The overhead that follows `before`, in whole percents rounded up, at most [`MAX_PERCENT`]. It is unchanged
+/// if there are no nodes.
 fn step(before: u8, taken: i128, offered: i128) -> u8 {
     if offered <= 0 {
         return before;

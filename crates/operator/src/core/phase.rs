@@ -5,29 +5,30 @@ use bigfleet_types::MachineState;
 
 use crate::io::Phase;
 
-/// What a frame asks for.
+/// What to do with a machine's `UpcomingNode` after a state update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// The object is to say this.
+    /// Create or update the object with this phase.
     Put(Phase),
-    /// The machine is not, or no longer, this cluster's: there is to be no object.
+    /// The machine does not belong to this cluster, so delete the object.
     Release,
-    /// Nothing: the machine does not concern this cluster yet.
+    /// Do nothing: the machine does not concern this cluster yet.
     Ignore,
 }
 
-/// Whom a frame says the machine belongs to.
+/// The cluster that a frame assigns the machine to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Belongs {
-    /// This cluster, by name.
+    /// This cluster.
     Us,
-    /// It does not say; then it is taken to be ours.
+    /// The frame names no cluster, so this one is assumed.
     Unsaid,
     /// Another cluster.
     Another,
 }
 
-/// What is to become of the object with phase `stored` (`None`: there is no object) when its machine is in `state`.
+/// Decides what to do with an object in phase `stored` (`None` if it does not exist) when its machine is in
+/// `state`.
 #[must_use]
 pub fn verdict(stored: Option<Phase>, state: MachineState, belongs: Belongs) -> Verdict {
     use MachineState as S;

@@ -12,14 +12,14 @@ use super::phase::Verdict;
 use crate::io::{Input, Phase};
 use crate::placement::{Binding, Command, Config, Effect, MachineView, Observation, Placement, Stats};
 
-/// Whether the objects that placement reads are known.
+/// The state of the watches that placement needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Watches {
     Listing,
     Synced,
-    /// They never could be read, so roll-ups are plain.
+    /// The objects were never readable, so roll-ups are plain.
     Forbidden,
-    /// They could be read before, so the model is stale and no roll-up is sent.
+    /// Access was lost after a sync, so the model is stale and no roll-up is sent.
     Lost,
 }
 
@@ -28,7 +28,7 @@ enum Watches {
 pub(super) struct State {
     pub(super) model: Placement,
     watches: Watches,
-    /// Whether the last shard that answered lacked the extension.
+    /// Whether the last shard that answered does not support placement.
     plain_shard: bool,
     /// Whether the model's machines must be read again.
     machines_changed: bool,
@@ -55,7 +55,8 @@ impl Core {
         });
     }
 
-    /// Takes one change of the cluster. Without [`Core::enable_placement`], only what is also an [`Input`] counts.
+    /// Handles one change in the cluster. Without [`Core::enable_placement`], only observations that
+    /// correspond to an [`Input`] have an effect.
     pub fn observe(&mut self, now: UnixNanos, observation: Observation) {
         let now = self.advance(now);
         if let Observation::Input(input) = observation {
@@ -75,7 +76,7 @@ impl Core {
         }
     }
 
-    /// The writes of placement that are to be done, in order.
+    /// Removes and returns placement's queued writes, which must be executed in order.
     pub fn drain_effects(&mut self) -> Vec<Effect> {
         self.placement.as_mut().map(|placement| placement.model.drain_effects()).unwrap_or_default()
     }
@@ -115,7 +116,7 @@ impl Core {
         }
     }
 
-    /// The shard has said whether it understands placement.
+    /// Records whether the shard supports placement.
     pub(super) fn on_shard_placement(&mut self, understood: bool) {
         let Some(placement) = &mut self.placement else { return };
         if !understood && !placement.plain_shard {
@@ -143,8 +144,8 @@ impl Core {
         })
     }
 
-    /// Whether the node of a released machine still has pods. No kubelet will confirm their end, and a StatefulSet
-    /// recreates a pod only once it is gone, so the Node has to be deleted.
+    /// Whether the node of a released machine still has pods. No kubelet will confirm their termination, and
+    /// a `StatefulSet` recreates a pod only once it is gone, so the Node has to be deleted.
     pub(super) fn holds_stuck_pods(&self, node: &str) -> bool {
         self.active_placement().is_some_and(|placement| placement.has_pods(node))
     }
@@ -176,8 +177,8 @@ impl Core {
         self.with_placement(|placement| placement.propose(proposal.instruction_id, machines));
     }
 
-    /// Stops all evictions for proposals. A node that was reported drained stays cordoned until the shard says what
-    /// became of its machine.
+    /// Stops all evictions for proposals. A node that was reported drained stays cordoned until the shard
+    /// reports its machine's state.
     pub(super) fn end_proposals(&mut self) {
         let Some(placement) = &mut self.placement else { return };
         let unfinished = placement.model.disconnected();
@@ -207,7 +208,7 @@ impl Core {
         })
     }
 
-    /// Plans if that is due, and carries out what the plan asks for.
+    /// Runs the planner if it is due, and executes its commands.
     pub(super) fn poll_placement(&mut self, now: UnixNanos) {
         self.sync_proposals();
         if self.next_placement_wake(now).is_none_or(|at| now < at) {
@@ -229,7 +230,7 @@ impl Core {
         }
     }
 
-    /// Tells placement how far the drains of its proposals are.
+    /// Passes the progress of proposal drains to placement.
     pub(super) fn sync_proposals(&mut self) {
         if let Some(placement) = &mut self.placement {
             placement.model.sync_drains(|node| self.drains.get(node).and_then(Drain::proposal_state));
@@ -263,7 +264,7 @@ impl Core {
                     MachineState::Draining => Binding::Draining,
                     _ => return None,
                 },
-                // Until the shard's replay arrives, the stored object is the last word.
+                // Use the stored object until the shard's replay arrives.
                 (None, Phase::Registered) => Binding::Configuring,
                 (None, Phase::Ready) => Binding::Configured,
                 (None, Phase::Draining | Phase::Drained) => Binding::Draining,

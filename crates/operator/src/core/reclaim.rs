@@ -17,24 +17,24 @@ use crate::io::{Output, Write};
 use crate::node_annotations;
 use crate::node_labels;
 
-/// The grace of an instruction that gives none, and of a drain without an instruction.
+/// The grace period for an instruction that specifies none, and for a drain without an instruction.
 const DEFAULT_GRACE: Duration = Duration::from_secs(30);
 const MAX_GRACE: Duration = Duration::from_secs(24 * 3600);
-/// An instruction is acknowledged at the latest after this.
+/// The maximum delay before an instruction is acknowledged.
 const ACK_WITHIN: Duration = Duration::from_secs(5);
-/// A cordon waits this long for an uncordon of the same node that is under way.
+/// How long a cordon is postponed while an uncordon of the same node is in flight.
 const UNCORDON_WAIT: Duration = Duration::from_millis(100);
-/// The deadline in the annotation of a proposal, which has none. An older operator uncordons after it.
+/// The nominal deadline written to a proposal's annotation. An older operator uncordons the node after it.
 const PROPOSAL_ANNOTATION: Duration = Duration::from_secs(600);
-/// Drains that evict at the same time.
+/// The maximum number of drains that evict concurrently.
 const PARALLEL: usize = 64;
 
-/// What a drain is begun with.
+/// The parameters of a new drain.
 #[derive(Debug)]
 struct Begin {
-    /// The instruction, or what stands for it.
+    /// The instruction ID, or the marker for a proposal or a drain without an instruction.
     order: String,
-    /// Whether an instruction of this session asks for it.
+    /// Whether an instruction in this session requested the drain.
     ordered: bool,
     deadline: UnixNanos,
     notice: Notice,
@@ -113,7 +113,7 @@ impl Core {
         self.pending_acks.push(PendingAck { instruction, nodes, due: now.after(ACK_WITHIN) });
     }
 
-    /// The Node that an entry of an instruction means, and its machine.
+    /// Resolves an instruction's entry, a machine ID or a node name, to a Node and its machine.
     fn target(&self, entry: &str) -> Result<(String, MachineId), &'static str> {
         let by_machine = MachineId::parse(entry).ok().and_then(|id| {
             let known = self.machines.get(&id);
@@ -146,7 +146,7 @@ impl Core {
         }
     }
 
-    /// Starts a drain, or tightens one that is under way: the earlier deadline stays.
+    /// Starts a drain. If one is already running, the earlier deadline applies.
     fn begin_drain(&mut self, now: UnixNanos, node: &str, machine: &MachineId, begin: Begin) {
         let Begin { order, ordered, deadline, notice } = begin;
         self.keep_cordon(machine);
@@ -175,7 +175,8 @@ impl Core {
         self.settle(now, machine);
     }
 
-    /// The shard drains a machine. Its node either carries a drain of before our restart, or the instruction was lost.
+    /// Handles a Draining machine with no known drain. Resumes the drain in the node's annotations after an
+    /// operator restart, or starts a new one because the instruction was lost.
     pub(super) fn drain_without_instruction(&mut self, now: UnixNanos, id: &MachineId) {
         self.keep_cordon(id);
         let name = self.machines.get(id).and_then(|machine| machine.node.clone());
@@ -218,7 +219,7 @@ impl Core {
         }
     }
 
-    /// Nothing asks for the machine's cordon to be taken back any more.
+    /// Withdraws any pending request to uncordon the machine's node.
     fn keep_cordon(&mut self, id: &MachineId) {
         self.called_off.remove(id);
         if let Some(placement) = &mut self.placement {
@@ -226,7 +227,7 @@ impl Core {
         }
     }
 
-    /// The binding that a drain was to end is over.
+    /// Discards a machine's drain, for example because its binding has ended.
     pub(super) fn forget_drain(&mut self, id: &MachineId) {
         self.keep_cordon(id);
         let of_machine: Vec<String> = self
@@ -243,7 +244,7 @@ impl Core {
         }
     }
 
-    /// Does what the drains want now.
+    /// Executes the due steps of all drains.
     pub(super) fn poll_drains(&mut self, now: UnixNanos) {
         let evicting = self.evicting();
         let names: Vec<String> = self.drains.keys().cloned().collect();
@@ -261,7 +262,7 @@ impl Core {
         self.uncordon_due_nodes(now);
     }
 
-    /// The drains that may evict: those that end first.
+    /// The nodes whose drains may evict: those with the earliest deadlines, and all proposals.
     fn evicting(&self) -> BTreeSet<String> {
         let mut active: Vec<_> =
             self.drains.values().filter(|d| d.is_active()).map(|d| (d.deadline, &d.node)).collect();
@@ -279,7 +280,8 @@ impl Core {
                     return;
                 };
                 if self.writes.abandon(&Key::Cordon(node.to_owned())) {
-                    // The end of an earlier drain is being written: were it to arrive last, the node would take pods.
+                    // An earlier drain's uncordon is in flight. If it arrived after this cordon, the node
+                    // would be schedulable.
                     if let Cordon::Due { tries, .. } = drain.cordon {
                         drain.cordon = Cordon::Due { at: now.after(UNCORDON_WAIT), tries };
                     }
@@ -326,7 +328,7 @@ impl Core {
                 self.event(("Pod", &pod), true, "BigFleetEvictionBlocked", message);
             }
             Step::Delete(write) => {
-                // Nobody waits for the answer: the drain ends here, whatever becomes of the pod.
+                // The result is ignored: the drain ends whether or not the deletion succeeds.
                 self.outputs.write(write);
             }
             Step::Ended => {

@@ -21,11 +21,11 @@ use super::writes::Key;
 use crate::io::Write;
 use crate::node_annotations;
 
-/// A machine that is still in use this long after its drain's deadline was not taken.
+/// A drain is considered abandoned if its machine is still in use this long after the deadline.
 const REVERSAL: Duration = Duration::from_secs(60);
 
 impl Core {
-    /// The epoch of the shard's process; 0 when it is not known.
+    /// The epoch of the shard process, or 0 if unknown.
     pub(super) fn shard_epoch(&self) -> i64 {
         self.session.as_ref().map_or(0, |session| session.epoch)
     }
@@ -36,7 +36,8 @@ impl Core {
         self.called_off.insert(id.clone());
     }
 
-    /// The replay is complete: cancels unfinished drains that an earlier shard process ordered.
+    /// Cancels drains that an earlier shard process ordered, if the completed replay shows the machine as
+    /// Configured.
     pub(super) fn cancel_superseded_drains(&mut self) {
         let epoch = self.shard_epoch();
         let superseded = self.drains.values().filter(|drain| drain.epoch != 0 && drain.epoch < epoch);
@@ -48,7 +49,8 @@ impl Core {
         }
     }
 
-    /// Whether a machine's drain was ordered in this session, by a shard that repeats no state without a reason.
+    /// Whether a machine's drain was ordered in this session, by a shard that sends no redundant state
+    /// updates.
     pub(super) fn is_ordered_now(&self, id: &MachineId) -> bool {
         self.session.as_ref().is_some_and(|session| session.resynced)
             && self
@@ -79,7 +81,7 @@ impl Core {
         }
     }
 
-    /// Nodes whose cordon is to be taken back, and after when.
+    /// The nodes to uncordon, each with the time after which to do so.
     pub(super) fn reversals(&self) -> impl Iterator<Item = (UnixNanos, String, MachineId)> {
         self.nodes.cordoned().filter(|node| !self.uncordoned.contains(&node.name)).filter_map(|node| {
             let machine = self.owners.get(&node.name)?;
@@ -90,7 +92,8 @@ impl Core {
             }
             let off = proposal || self.called_off.contains(machine);
             let after = if off { UnixNanos(i64::MIN) } else { deadline.after(REVERSAL) };
-            // The shard calls Drain for a proposal only after the node was reported empty, so it need not be asked.
+            // The shard calls Drain for a proposal only after the node was reported empty, so these nodes can
+            // be uncordoned without a session.
             let never_drained = self.placement.as_ref().filter(|_| proposal).is_some_and(|placement| {
                 placement.cancelled.contains(machine) || placement.model.has_pods(&node.name)
             });

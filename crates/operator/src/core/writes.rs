@@ -10,12 +10,12 @@ use super::names;
 use super::retry;
 use crate::io::{Write, WriteError, WriteId};
 
-/// Writes under way at one time.
+/// The maximum number of writes in flight.
 const LIMIT: usize = 32;
-/// Conflicts that are tried again quickly.
+/// The number of conflicts that are retried with a short delay.
 const CONFLICTS: u32 = 5;
 
-/// What a write is about. Machines come before hints.
+/// The target of a write. Hints have the lowest priority.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Key {
     /// The UpcomingNode of a machine.
@@ -24,7 +24,7 @@ pub(super) enum Key {
     Cordon(String),
     /// The labels of a node.
     Label(String),
-    /// A node whose machine left.
+    /// The deletion of a released machine's Node.
     Node(String),
     /// The AvailableCapacity of a key.
     Hint(String),
@@ -59,7 +59,7 @@ struct Slot {
     attempts: u32,
 }
 
-/// A write came back.
+/// A completed write.
 #[derive(Debug)]
 pub(super) struct Answered {
     pub(super) key: Key,
@@ -68,12 +68,12 @@ pub(super) struct Answered {
 }
 
 impl Writes {
-    /// Asks for a write. An older one of the same key that still waits is dropped.
+    /// Queues a write, replacing any queued write with the same key.
     pub(super) fn want(&mut self, now: UnixNanos, key: Key, write: Write) {
         let slot = self.slots.entry(key.clone()).or_default();
         slot.attempts = 0;
         if slot.writing.as_ref() == Some(&write) {
-            // What is under way already says so.
+            // An identical write is already in flight.
             slot.wanted = None;
             return;
         }
@@ -81,7 +81,7 @@ impl Writes {
         self.enqueue(key, now);
     }
 
-    /// Drops everything that waits.
+    /// Drops all queued writes.
     pub(super) fn clear(&mut self) {
         self.queue.clear();
         self.slots.retain(|_, slot| {
@@ -91,7 +91,7 @@ impl Writes {
         });
     }
 
-    /// Drops what waits for `key`; gives whether a write of it is under way.
+    /// Drops the queued write for `key`. Returns whether another one is in flight.
     pub(super) fn abandon(&mut self, key: &Key) -> bool {
         let Some(slot) = self.slots.get_mut(key) else {
             return false;
@@ -107,7 +107,7 @@ impl Writes {
         true
     }
 
-    /// The newest write of `key` that has not come back, waiting or under way.
+    /// The newest queued or in-flight write for `key`.
     pub(super) fn latest(&self, key: &Key) -> Option<&Write> {
         let slot = self.slots.get(key)?;
         slot.wanted.as_ref().or(slot.writing.as_ref())
@@ -118,7 +118,7 @@ impl Writes {
         if self.under_way.len() >= LIMIT {
             return None;
         }
-        // Two look-ups: one a class, because a class that waits must not hide the other.
+        // Look up each priority class separately, so that a delayed write in one does not block the other.
         let due = [false, true].into_iter().find_map(|class| {
             let first = (class, UnixNanos(i64::MIN), 0);
             self.queue.range(first..).next().map(|(at, _)| *at).filter(|at| at.0 == class && at.1 <= now)
@@ -131,13 +131,13 @@ impl Writes {
         Some((key, write))
     }
 
-    /// The write that [`Writes::next`] gave for `key` has this number.
+    /// Records the ID of the write that [`Writes::next`] returned for `key`.
     pub(super) fn started(&mut self, id: WriteId, key: Key) {
         self.under_way.insert(id, key);
     }
 
-    /// A write was answered; `None` when it is none of these. What failed is tried again while `connected` and
-    /// nothing newer is wanted.
+    /// Handles a write's result, or returns `None` if it is not from this queue. A failed write is retried
+    /// while `connected`, unless a newer one replaces it.
     pub(super) fn done(
         &mut self,
         id: WriteId,
@@ -184,13 +184,13 @@ impl Writes {
         first(false).into_iter().chain(first(true)).min()
     }
 
-    /// Puts a key into the queue, unless it is there or its write is under way.
+    /// Schedules a key at `at`, unless its write is in flight.
     fn enqueue(&mut self, key: Key, at: UnixNanos) {
         let Some(slot) = self.slots.get_mut(&key).filter(|slot| slot.writing.is_none()) else {
             return;
         };
         if let Some(before) = slot.queued {
-            // A retry that waits gives way to a newer write.
+            // A newer write replaces a queued retry.
             self.queue.remove(&before);
         }
         self.next += 1;

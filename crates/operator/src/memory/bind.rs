@@ -7,7 +7,7 @@ use bigfleet_types::{Resources, UnixNanos};
 use super::store::{NodeRecord, PodRecord, Store};
 use crate::io::Uid;
 
-/// What a node has left.
+/// A node and the resources in use on it.
 struct FreeCapacity<'a> {
     record: &'a NodeRecord,
     used: Resources,
@@ -27,7 +27,7 @@ impl FreeCapacity<'_> {
                 .all(|(key, operator, values)| matches(self.record.node.labels.get(key), operator, values))
     }
 
-    /// The share in use of the scarcest resource, in parts of a million.
+    /// The utilization of the most used resource, in parts per million.
     fn fullness(&self) -> i128 {
         let shares = self.record.allocatable.iter().map(|(name, whole)| {
             i128::from(self.used.get(name.as_str())) * 1_000_000 / i128::from(whole.max(1))
@@ -36,7 +36,7 @@ impl FreeCapacity<'_> {
     }
 }
 
-/// Whether a label, if there is one, meets a condition as Kubernetes reads it.
+/// Whether a label value (`None` if absent) satisfies a Kubernetes node selector requirement.
 fn matches(label: Option<&String>, operator: &str, values: &[String]) -> bool {
     match operator {
         "In" => label.is_some_and(|value| values.contains(value)),
@@ -48,7 +48,8 @@ fn matches(label: Option<&String>, operator: &str, values: &[String]) -> bool {
 }
 
 impl Store {
-    /// Binds what can be bound: higher priority first, then older first; to the fullest node, then by name.
+    /// Binds pending pods by priority, then age. Each goes to the fullest node that fits it, with ties broken
+    /// by name.
     pub(super) fn bind_pods(&mut self, now: UnixNanos) {
         let waits = |pod: &PodRecord| pod.node.is_none() && pod.gone_at.is_none();
         let mut waiting: Vec<(&Uid, &PodRecord)> = self.pods.iter().filter(|(_, pod)| waits(pod)).collect();

@@ -1,4 +1,4 @@
-//! The bootstrap blob of simulated machines: one `name: value` a line, made by [`TEMPLATE`].
+//! The bootstrap blob of simulated machines: one `name: value` per line, rendered from [`TEMPLATE`].
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ label: {{ $key }}={{ $value }}
 {{- end }}
 ";
 
-/// A blob that tells no machine how to join.
+/// Why a bootstrap blob cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BlobError {
-    /// Not text.
+    /// The blob is not UTF-8.
     #[error("the bootstrap blob is not UTF-8")]
     NotText,
-    /// A line of another form.
+    /// A line is malformed.
     #[error("line {line} of the bootstrap blob is wrong: {problem}")]
     Line {
         /// Its number, from 1.
@@ -28,12 +28,12 @@ pub enum BlobError {
         /// What is wrong with it.
         problem: String,
     },
-    /// A line that has to be there.
+    /// A required line is missing.
     #[error("the bootstrap blob has no {0} line")]
     Missing(&'static str),
 }
 
-/// Which machine joins which cluster.
+/// A parsed bootstrap blob.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Blob {
     /// The cluster to join.
@@ -45,10 +45,11 @@ pub struct Blob {
 }
 
 impl Blob {
-    /// Reads a blob. Empty lines and those that begin with `#` say nothing.
+    /// Parses a blob, ignoring empty lines and lines that begin with `#`.
     ///
     /// # Errors
-    /// The first line that cannot be read, or what is missing. Contents are not repeated: a blob is a secret.
+    /// Reports the first malformed line or a missing one. Errors never quote the blob, because it is a
+    /// secret.
     pub fn parse(bytes: &[u8]) -> Result<Self, BlobError> {
         let text = std::str::from_utf8(bytes).map_err(|_| BlobError::NotText)?;
         let (mut cluster, mut machine, mut labels) = (None, None, BTreeMap::new());

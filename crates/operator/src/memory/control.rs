@@ -1,4 +1,4 @@
-//! The cluster's own controllers: time passes, deployments get their pods, pods get their CapacityRequests.
+//! The simulated controllers: they advance pod and node lifecycles, and create pods and `CapacityRequest`s.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::watch::Key;
 use crate::io::{CapacityRequest, Input, Uid};
 
 impl Store {
-    /// Lets everything happen that is due, and gives the watch events that have arrived.
+    /// Runs the controllers at `now` and returns the watch events that are due.
     pub fn step(&mut self, now: UnixNanos) -> Vec<Input> {
         self.end_pods(now);
         self.make_nodes_ready(now);
@@ -24,12 +24,12 @@ impl Store {
         self.watch.due(now)
     }
 
-    /// When [`Store::step`] has something to do next; `None` until somebody changes something.
+    /// When to call [`Store::step`] next, or `None` if nothing is scheduled.
     #[must_use]
     pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
         let pods = self.pods.values().flat_map(|pod| [pod.gone_at, pod.runs_at]).flatten();
         let nodes = self.nodes.values().filter(|node| !node.node.ready).map(|node| node.ready_at);
-        // A pod that already runs wakes nobody; one whose end is due does, whenever that was.
+        // A start time in the past needs no wake-up, but an overdue termination does.
         let ends_due = self.pods.values().filter_map(|pod| pod.gone_at).filter(|at| *at <= now);
         let ahead = pods.filter(|at| *at > now);
         ends_due.chain(ahead).chain(nodes).chain(self.watch.next_wake()).min()
@@ -54,7 +54,7 @@ impl Store {
         }
     }
 
-    /// A pod that is on its way out counts no longer, so its replacement is made at once.
+    /// Terminating pods do not count as replicas, so they are replaced immediately.
     fn run_deployments(&mut self, now: UnixNanos) {
         let mut live: BTreeMap<&str, Vec<&Uid>> = BTreeMap::new();
         for (uid, pod) in self.pods.iter().filter(|(_, pod)| pod.gone_at.is_none()) {
@@ -78,7 +78,7 @@ impl Store {
             for _ in have.len()..want {
                 missing.push((name.clone(), None));
             }
-            // Pods that wait go first, then the youngest.
+            // Scale down pending pods first, then the youngest.
             have.sort_by_key(|uid| (self.pods.get(*uid).is_some_and(|pod| pod.node.is_none()), *uid));
             surplus.extend(have.drain(have.len().min(want)..).cloned());
         }
@@ -89,7 +89,7 @@ impl Store {
             let grace = self.pods.get(&uid).map(|pod| pod.spec.termination_grace).unwrap_or_default();
             self.end_pod(now, &uid, grace, DisruptionReason::ScaledDown);
         }
-        // Those that were never bound end at once.
+        // Pods that were never bound are deleted immediately.
         self.end_pods(now);
     }
 
@@ -112,8 +112,8 @@ impl Store {
         self.publish_pod(now, &uid);
     }
 
-    /// One CapacityRequest a pod, bound or not, while the pod exists. DaemonSet pods have none: their demand would
-    /// grow with every node that it buys.
+    /// Keeps one `CapacityRequest` per pod, bound or not. `DaemonSet` pods get none, because their demand
+    /// would grow with every node bought for it.
     fn run_pod_controller(&mut self, now: UnixNanos) {
         let mut stale: Vec<Uid> = Vec::new();
         for pod in self.requests.keys() {

@@ -1,4 +1,4 @@
-//! What the cluster in memory holds, as callers describe it.
+//! The configuration and object types of the in-memory cluster.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,16 +8,16 @@ use bigfleet_types::UnixNanos;
 use crate::core::Order;
 use crate::io::{CoLocation, Uid};
 
-/// How slow and how rude the cluster is.
+/// The latencies and injected faults of the in-memory cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// How long a watch event takes at least.
+    /// The minimum delay of a watch event.
     pub watch_latency: Duration,
-    /// How much longer it may take; what reorders events of different objects.
+    /// The maximum random extra delay, which reorders the events of different objects.
     pub watch_jitter: Duration,
     /// How long a write takes.
     pub write_latency: Duration,
-    /// Every how many writes one answers with a conflict; 0 is never.
+    /// Every nth write fails with a conflict. 0 disables this.
     pub conflict_every: u32,
     /// How long a node takes from joining to Ready.
     pub node_ready: Duration,
@@ -30,7 +30,7 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// A quick cluster that never conflicts.
+    /// A fast cluster without write conflicts.
     fn default() -> Self {
         Self {
             watch_latency: Duration::from_millis(5),
@@ -45,32 +45,32 @@ impl Default for Config {
     }
 }
 
-/// What all pods of a deployment are like.
+/// The pod template of a deployment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodSpec {
     /// Quantity strings by resource name.
     pub requests: BTreeMap<String, String>,
-    /// Conditions on node labels: key, operator as text, values. Empty gets the same stand-in that the pod
-    /// controller makes: an instance type has to exist.
+    /// Node requirements: key, operator as text, values. If empty, the request gets the pod controller's
+    /// default, which requires the instance-type label to exist.
     pub requirements: Vec<(String, String, Vec<String>)>,
     /// Kubernetes priority.
     pub priority: i32,
-    /// What an interruption costs, a quantity of dollars.
+    /// The interruption penalty, a quantity of dollars.
     pub interruption_penalty: Option<String>,
-    /// What giving the machine back costs, a quantity of dollars.
+    /// The reclamation penalty, a quantity of dollars.
     pub reclamation_penalty: Option<String>,
-    /// Topology key, max skew, when unsatisfiable as text. The binder does not read it.
+    /// Topology key, max skew, and `whenUnsatisfiable` as text. The simulated scheduler ignores it.
     pub topology_spread: Vec<(String, i32, String)>,
-    /// Who belongs together. The binder does not read it.
+    /// The gang constraint. The simulated scheduler ignores it.
     pub co_location: Option<CoLocation>,
-    /// How long a pod may take to end.
+    /// The termination grace period.
     pub termination_grace: Duration,
-    /// How long it takes to end when asked to; cut off by the grace.
+    /// How long the pod takes to shut down, capped by the grace period.
     pub shutdown: Duration,
 }
 
 impl Default for PodSpec {
-    /// A pod that requests nothing and ends at once.
+    /// A pod that requests nothing and shuts down immediately.
     fn default() -> Self {
         Self {
             requests: BTreeMap::new(),
@@ -86,65 +86,65 @@ impl Default for PodSpec {
     }
 }
 
-/// A controller that keeps a number of equal pods.
+/// A controller that maintains a number of identical pods.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Deployment {
-    /// Where it lives.
+    /// Its namespace.
     pub namespace: String,
     /// Its name, unique in the cluster.
     pub name: String,
-    /// How many pods it wants.
+    /// The desired number of pods.
     pub replicas: u32,
-    /// What they are like. A change applies to pods made from then on.
+    /// The pod template. A change applies only to pods created afterwards.
     pub pod: PodSpec,
-    /// One pod on every node, bound there from the start, instead of `replicas`.
+    /// Whether to ignore `replicas` and run one pre-bound pod on every node.
     pub daemon_set: bool,
 }
 
 /// A PodDisruptionBudget over the pods of one deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Budget {
-    /// Where it lives.
+    /// Its namespace.
     pub namespace: String,
     /// Its name, unique in the cluster.
     pub name: String,
     /// The deployment whose pods it protects.
     pub deployment: String,
-    /// How many of them have to stay healthy.
+    /// The number of pods that must stay healthy.
     pub min_available: u32,
 }
 
-/// Why a running pod ended before its controller wanted it to, or because it did.
+/// Why a bound pod was terminated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DisruptionReason {
-    /// Somebody asked for its eviction.
+    /// It was evicted.
     Evicted,
-    /// Somebody deleted it without grace.
+    /// It was deleted with a grace period of zero.
     Deleted,
-    /// Its node went away under it.
+    /// Its node was removed.
     NodeLost,
-    /// Its deployment wanted fewer.
+    /// Its deployment was scaled down.
     ScaledDown,
 }
 
-/// One bound pod that ended.
+/// The termination of one bound pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Disruption {
-    /// When.
+    /// When it happened.
     pub at: UnixNanos,
     /// The pod.
     pub pod: Uid,
     /// Its namespace and name.
     pub name: String,
-    /// Where it ran.
+    /// The node that it ran on.
     pub node: String,
-    /// Why.
+    /// Why it was terminated.
     pub reason: DisruptionReason,
-    /// What the node's drain followed at that moment.
+    /// The kind of drain that the node was under at the time.
     pub order: Order,
 }
 
-/// How many bound pods ended, by reason, and how often a budget said no.
+/// Counts of terminated bound pods by reason, and of refused evictions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Disruptions {
     /// Evicted on request.
@@ -153,16 +153,16 @@ pub struct Disruptions {
     pub deleted: u64,
     /// Killed with their node.
     pub node_lost: u64,
-    /// Ended by their own deployment.
+    /// Terminated by a scale-down of their deployment.
     pub scaled_down: u64,
     /// Evictions that a budget refused.
     pub refused: u64,
 }
 
-/// An Event, as people would read it.
+/// A recorded Kubernetes Event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EventNote {
-    /// When.
+    /// When it was recorded.
     pub at: UnixNanos,
     /// Kind and name of the object.
     pub about: (String, String),

@@ -1,4 +1,4 @@
-//! The cluster in memory behind a clock: a task steps the store, carries its watch events and answers writes.
+//! Runs the in-memory cluster on a clock: a task steps the store and delivers its watch events.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,15 +16,15 @@ use super::view::View;
 use crate::io::{Input, Write, WriteError};
 use crate::service::{ClusterShell, Note};
 
-/// How many watch events may wait for the operator.
+/// The capacity of the channel that carries watch events to the operator.
 const INPUTS: usize = 4096;
-/// How often the store is stepped although nothing is due, so that a clock of tests may jump.
+/// The maximum interval between steps, so that a jump of a test clock is noticed.
 const IDLE_STEP: Duration = Duration::from_secs(1);
 
-/// A machine that cannot join.
+/// Why a machine cannot join.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
-    /// Its blob tells it nothing.
+    /// Its blob cannot be parsed.
     #[error(transparent)]
     Blob(#[from] BlobError),
     /// Its blob is for another cluster.
@@ -40,10 +40,10 @@ pub enum JoinError {
     Machine {
         /// The machine in the blob.
         blob: MachineId,
-        /// The machine that was given it.
+        /// The machine that tried to join.
         machine: MachineId,
     },
-    /// The machine's own description is wrong.
+    /// The machine's allocatable resources are invalid.
     #[error(transparent)]
     Apply(#[from] ApplyError),
     /// The node was gone before it was Ready, or the cluster stopped.
@@ -58,14 +58,14 @@ struct Inner {
     cluster: ClusterId,
     clock: Arc<dyn Clock>,
     store: Mutex<Store>,
-    /// Where watch events go; the newest reader has them.
+    /// The channel for watch events. Only the most recent subscriber receives them.
     inputs: Mutex<Option<mpsc::Sender<Input>>>,
-    /// Counts the steps; whoever waits for a change looks again when it moves.
+    /// The step counter. Waiters recheck their condition when it changes.
     steps: watch::Receiver<u64>,
     poke: tokio::sync::Notify,
 }
 
-/// A running cluster. Cheap to clone; the copies are one cluster.
+/// A running in-memory cluster. Clones are cheap and share the same state.
 #[derive(Clone)]
 pub struct MemoryCluster {
     inner: Arc<Inner>,
@@ -78,7 +78,7 @@ impl fmt::Debug for MemoryCluster {
 }
 
 impl MemoryCluster {
-    /// An empty cluster that lives until `stop`. Must run on a tokio runtime.
+    /// Starts an empty cluster that runs until `stop` is cancelled. Must be called on a tokio runtime.
     #[must_use]
     pub fn start(cluster: ClusterId, config: Config, clock: Arc<dyn Clock>, stop: CancellationToken) -> Self {
         let (stepped, steps) = watch::channel(0);
@@ -109,15 +109,15 @@ impl MemoryCluster {
     /// Creates or replaces a deployment.
     ///
     /// # Errors
-    /// When a request of its pods is no quantity.
+    /// Fails if a resource request is not a valid quantity.
     pub fn apply_deployment(&self, deployment: Deployment) -> Result<(), ApplyError> {
         self.with(|store, _| store.apply_deployment(deployment))
     }
 
-    /// Changes how many pods a deployment wants.
+    /// Sets a deployment's replica count.
     ///
     /// # Errors
-    /// When there is no such deployment.
+    /// Fails if the deployment does not exist.
     pub fn scale(&self, deployment: &str, replicas: u32) -> Result<(), ApplyError> {
         self.with(|store, _| store.scale(deployment, replicas))
     }
@@ -132,12 +132,14 @@ impl MemoryCluster {
         self.with(|store, _| store.remove_budget(name));
     }
 
-    /// A machine boots with its bootstrap blob and joins; returns the node's name once the node is Ready. `labels`
-    /// are the machine's own (type, zone); those of the blob win. `allocatable` holds quantity strings. Joining again
-    /// is harmless.
+    /// Joins a machine with its bootstrap blob, and returns the node's name once it is Ready. Idempotent.
+    ///
+    /// `labels` are the machine's own (type, zone), and the blob's labels override them. `allocatable` holds
+    /// quantity strings.
     ///
     /// # Errors
-    /// When the blob is not for this machine and cluster, an amount is no quantity, or the node goes away first.
+    /// Fails if the blob is malformed or for another machine or cluster, a quantity is invalid, or the node
+    /// is removed before it is Ready.
     pub async fn join(
         &self,
         machine: &MachineId,
@@ -156,10 +158,10 @@ impl MemoryCluster {
         self.join_node(machine, labels, allocatable).await
     }
 
-    /// As [`Self::join`], without a blob.
+    /// Like [`Self::join`], without a blob.
     ///
     /// # Errors
-    /// When an amount is no quantity, or the node goes away before it is Ready.
+    /// Fails if a quantity is invalid or the node is removed before it is Ready.
     pub async fn join_node(
         &self,
         machine: &MachineId,
@@ -180,39 +182,40 @@ impl MemoryCluster {
         }
     }
 
-    /// A machine goes away with its node; pods that are still on it are lost. Gives whether there was one.
+    /// Removes a machine's node and kills its pods. Returns whether the node existed.
     pub fn remove_node(&self, machine: &MachineId) -> bool {
         self.with(|store, now| store.remove_node(now, machine))
     }
 
-    /// The watch breaks for a while; then everything is listed anew.
+    /// Drops watch events for the duration of `outage`, then relists all objects.
     pub fn break_watch(&self, outage: Duration) {
         self.with(|store, now| store.break_watch(now, outage));
     }
 
-    /// Lets the next `count` writes conflict.
+    /// Makes the next `count` writes fail with a conflict.
     pub fn conflict_next(&self, count: u32) {
         self.with(|store, _| store.conflict_next(count));
     }
 
-    /// The cluster as it stands.
+    /// Returns a snapshot of the cluster.
     #[must_use]
     pub fn view(&self) -> View {
         self.inner.lock().view(self.inner.clock.now())
     }
 
-    /// Bound pods that ended, the oldest first; a bounded number.
+    /// The most recent terminations of bound pods, oldest first. The history is bounded.
     #[must_use]
     pub fn evictions(&self) -> Vec<Disruption> {
         self.inner.lock().evictions()
     }
 
-    /// Waits until the cluster looks as `wanted`; gives what it looked like. It looks after every step.
+    /// Waits until `wanted` accepts a snapshot or the cluster stops, and returns that snapshot. It checks
+    /// after every step.
     pub async fn wait_for(&self, mut wanted: impl FnMut(&View) -> bool) -> View {
         let mut steps = self.inner.steps.clone();
         loop {
             let view = self.view();
-            // A cluster that has stopped changes no more: there is nothing to wait for.
+            // A stopped cluster no longer changes, so stop waiting.
             if wanted(&view) || steps.changed().await.is_err() {
                 return view;
             }
@@ -222,11 +225,11 @@ impl MemoryCluster {
 
 impl Inner {
     fn lock(&self) -> MutexGuard<'_, Store> {
-        // Every method of the store leaves it whole, so a panic elsewhere breaks nothing here.
+        // Every store method leaves it consistent, so lock poisoning can be ignored.
         self.store.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Locked after the store, if both are.
+    /// Lock order: the store first, then this.
     fn reader(&self) -> MutexGuard<'_, Option<mpsc::Sender<Input>>> {
         self.inputs.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -238,13 +241,14 @@ async fn run(inner: Arc<Inner>, stepped: watch::Sender<u64>, stop: CancellationT
         let (due, wake, reader) = {
             let mut store = inner.lock();
             let due = store.step(now);
-            // Taken with the events: those that an earlier reader is due must not reach a later one.
+            // Read the subscriber under the store lock, so that events for an earlier one do not reach a
+            // later one.
             (due, store.next_wake(now), inner.reader().clone())
         };
         stepped.send_modify(|n| *n += 1);
         if let Some(reader) = reader {
             for input in due {
-                // A reader that left has been, or will be, replaced by one that is told of everything anew.
+                // If the subscriber is gone, its replacement receives a full list.
                 if tokio::select! {
                     sent = reader.send(input) => sent.is_err(),
                     () = stop.cancelled() => true,

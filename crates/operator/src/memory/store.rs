@@ -1,4 +1,4 @@
-//! The tables, and how callers change them. What the cluster's own controllers do is in `control` and `bind`.
+//! The object store and its mutating methods. The simulated controllers are in `control` and `bind`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,15 +13,15 @@ use super::watch::{Key, Watch};
 use crate::core::Order;
 use crate::io::{AvailableCapacity, CapacityRequest, Input, Node, Pod, Uid, UpcomingNode};
 
-/// How many events and disruptions are remembered.
+/// The maximum number of Events, and of disruptions, that are kept.
 const MEMORY: usize = 10_000;
 /// The label that names a node's machine.
 pub(super) const MACHINE_LABEL: &str = "bigfleet.lucy.sh/machine-id";
 
-/// A change that the cluster refuses. Nothing was changed.
+/// Why a change was rejected. The store is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyError {
-    /// A resource amount is no quantity, or negative.
+    /// A resource amount is malformed or negative.
     #[error("{what}: the amount of {resource} is wrong: {problem}")]
     Quantity {
         /// The deployment or machine.
@@ -48,9 +48,9 @@ pub(super) struct PodRecord {
     pub(super) spec: Arc<PodSpec>,
     pub(super) requests: Resources,
     pub(super) node: Option<String>,
-    /// When it runs, once bound.
+    /// When the pod starts running. Set when it is bound.
     pub(super) runs_at: Option<UnixNanos>,
-    /// When it is gone, once asked to end.
+    /// When the pod is deleted. Set when it starts terminating.
     pub(super) gone_at: Option<UnixNanos>,
 }
 
@@ -68,8 +68,8 @@ pub(super) struct NodeRecord {
     pub(super) ready_at: UnixNanos,
 }
 
-/// A whole cluster as a plain value. Every method that changes it takes the time; [`Store::step`] lets its
-/// controllers act and [`Store::next_wake`] says when that is due.
+/// The state of a whole cluster, without a clock: callers pass the time. [`Store::step`] runs its
+/// controllers, and [`Store::next_wake`] returns when to call it.
 #[derive(Debug)]
 pub struct Store {
     pub(super) config: Config,
@@ -86,10 +86,10 @@ pub struct Store {
     pub(super) disruptions: VecDeque<Disruption>,
     pub(super) counts: Disruptions,
     pub(super) watch: Watch,
-    /// Nodes whose pods the operator wants to see.
+    /// Nodes whose pods the operator watches.
     watched: BTreeSet<String>,
     pub(super) writes: u64,
-    /// How many of the next writes conflict whatever they are.
+    /// The number of upcoming writes that fail with a conflict.
     pub(super) conflicts_ahead: u32,
     uids: u64,
 }
@@ -126,7 +126,7 @@ impl Store {
     /// Creates or replaces a deployment. Its pods appear with the next step.
     ///
     /// # Errors
-    /// When a request of its pods is no quantity.
+    /// Fails if a resource request is not a valid quantity.
     pub fn apply_deployment(&mut self, deployment: Deployment) -> Result<(), ApplyError> {
         let requests = parse_amounts(
             &format!("deployment {}", deployment.name),
@@ -138,10 +138,10 @@ impl Store {
         Ok(())
     }
 
-    /// Changes how many pods a deployment wants. Pods come and go with the next step.
+    /// Sets a deployment's replica count, which takes effect with the next step.
     ///
     /// # Errors
-    /// When there is no such deployment.
+    /// Fails if the deployment does not exist.
     pub fn scale(&mut self, name: &str, replicas: u32) -> Result<(), ApplyError> {
         let (deployment, ..) = self
             .deployments
@@ -161,11 +161,11 @@ impl Store {
         self.budgets.remove(name);
     }
 
-    /// A machine joins as a node named `node-<machine>`, not Ready yet; gives that name. Joining again only renews
-    /// labels and allocatable.
+    /// Adds a machine as the node `node-<machine>`, not yet Ready, and returns that name. Joining again only
+    /// updates the labels and allocatable resources.
     ///
     /// # Errors
-    /// When an amount of `allocatable` is no quantity.
+    /// Fails if `allocatable` contains an invalid quantity.
     pub fn join_node(
         &mut self,
         now: UnixNanos,
@@ -191,7 +191,7 @@ impl Store {
         Ok(name)
     }
 
-    /// A machine goes away with its node; pods that are still on it are lost. Gives whether there was one.
+    /// Removes a machine's node and kills its pods. Returns whether the node existed.
     pub fn remove_node(&mut self, now: UnixNanos, machine: &MachineId) -> bool {
         let name = format!("node-{machine}");
         if self.nodes.remove(&name).is_none() {
@@ -201,7 +201,7 @@ impl Store {
         let on_it = self.pods.iter().filter(|(_, pod)| pod.node.as_deref() == Some(&*name));
         let lost: Vec<Uid> = on_it.map(|(uid, _)| uid.clone()).collect();
         for uid in lost {
-            // One that was on its way out has been counted already.
+            // A terminating pod has already been counted.
             if self.pods.get(&uid).is_some_and(|pod| pod.gone_at.is_none()) {
                 self.note_disruption(now, &uid, DisruptionReason::NodeLost);
             }
@@ -210,22 +210,22 @@ impl Store {
         true
     }
 
-    /// Remembers an Event.
+    /// Records an Event.
     pub fn record_event(&mut self, event: EventNote) {
         remember(&mut self.events, event);
     }
 
-    /// The watch breaks: events are lost until `now + outage`, then everything is listed anew.
+    /// Drops watch events until `now + outage`, then relists all objects.
     pub fn break_watch(&mut self, now: UnixNanos, outage: Duration) {
         self.watch.break_until(now.after(outage));
     }
 
-    /// Lets the next `count` writes conflict.
+    /// Makes the next `count` writes fail with a conflict.
     pub fn conflict_next(&mut self, count: u32) {
         self.conflicts_ahead = count;
     }
 
-    /// An operator starts to watch: it is told of every object, then that this was all.
+    /// Starts a new watch, which delivers all existing objects and then `Input::Synced`.
     pub fn start_watch(&mut self, now: UnixNanos) {
         self.watch.restart();
         self.watched.clear();
@@ -243,25 +243,25 @@ impl Store {
         self.watch.publish_last(now, Key::Synced, Input::Synced);
     }
 
-    /// The operator wants the pods of a node: all of them now, then their changes.
+    /// Starts watching a node's pods: lists them, then delivers their changes.
     pub fn watch_pods(&mut self, now: UnixNanos, node: &str) {
         self.watched.insert(node.to_owned());
         self.list_pods(now, node);
     }
 
-    /// The operator no longer wants the pods of a node.
+    /// Stops watching a node's pods.
     pub fn unwatch_pods(&mut self, node: &str) {
         self.watched.remove(node);
     }
 
-    /// Lists after a broken watch: every object as it is, and the end of those that ended unseen.
+    /// Relists all objects after a broken watch, and publishes the deletions that were missed.
     pub(super) fn relist(&mut self, now: UnixNanos) {
         for key in self.watch.published_keys() {
             let exists = match &key {
                 Key::Node(name) => self.nodes.contains_key(name),
                 Key::Pod(uid) => self.pods.contains_key(uid),
                 Key::Upcoming(machine) => self.upcoming.contains_key(machine),
-                // A list of the requests says by itself which are gone.
+                // A list of requests replaces all known ones, so they need no deletion events.
                 Key::Version | Key::Request(_) | Key::Available(_) | Key::PodsListed(_) | Key::Synced => true,
             };
             if !exists {
@@ -305,7 +305,7 @@ impl Store {
         }
     }
 
-    /// Tells of a pod, once it is bound to a node whose pods are watched.
+    /// Publishes a watch event for a pod, if it is bound to a watched node.
     pub(super) fn publish_pod(&mut self, now: UnixNanos, uid: &Uid) {
         let Some(record) = self.pods.get(uid) else { return };
         let Some(node) = record.node.as_ref().filter(|node| self.watched.contains(*node)) else { return };
@@ -322,7 +322,7 @@ impl Store {
         self.watch.publish(now, Key::Pod(uid.clone()), Input::Pod(Arc::new(pod)));
     }
 
-    /// Removes a pod and tells of it.
+    /// Removes a pod and publishes its deletion.
     pub(super) fn drop_pod(&mut self, now: UnixNanos, uid: &Uid) {
         if let Some(record) = self.pods.remove(uid)
             && record.node.is_some_and(|node| self.watched.contains(&node))
@@ -331,7 +331,7 @@ impl Store {
         }
     }
 
-    /// Asks a pod to end within `grace`. One that was never bound ends at once.
+    /// Starts terminating a pod, which takes at most `grace`. An unbound pod terminates immediately.
     pub(super) fn end_pod(&mut self, now: UnixNanos, uid: &Uid, grace: Duration, reason: DisruptionReason) {
         let Some(record) = self.pods.get_mut(uid) else { return };
         if record.gone_at.is_some() {

@@ -6,16 +6,16 @@ use super::object::{Disruption, Disruptions, EventNote};
 use super::store::{PodRecord, Store};
 use crate::io::{AvailableCapacity, Uid, UpcomingNode};
 
-/// How far a pod is.
+/// The lifecycle phase of a pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PodPhase {
-    /// Waits for a node.
+    /// Not bound to a node.
     Pending,
     /// Bound, not running yet.
     Starting,
-    /// Runs.
+    /// Running.
     Running,
-    /// Asked to end.
+    /// Shutting down.
     Terminating,
 }
 
@@ -24,17 +24,17 @@ pub enum PodPhase {
 pub struct PodView {
     /// Its uid.
     pub uid: Uid,
-    /// Where it lives.
+    /// Its namespace.
     pub namespace: String,
     /// Its name.
     pub name: String,
-    /// The deployment that made it.
+    /// The deployment that owns it.
     pub deployment: String,
     /// Kubernetes priority.
     pub priority: i32,
-    /// Where it is bound.
+    /// The node that it is bound to, if any.
     pub node: Option<String>,
-    /// How far it is.
+    /// Its lifecycle phase.
     pub phase: PodPhase,
 }
 
@@ -53,13 +53,13 @@ pub struct NodeView {
     pub cordoned: bool,
     /// How many pods are bound to it.
     pub pods: usize,
-    /// What it offers pods.
+    /// Its allocatable resources.
     pub allocatable: Resources,
-    /// What bound pods request.
+    /// The total requests of its pods.
     pub used: Resources,
 }
 
-/// The cluster at one moment. All lists are sorted: pods by age, nodes by name, the rest by key or time.
+/// A snapshot of the cluster. Pods are sorted by age, nodes by name, and the rest by key or time.
 #[derive(Debug, Clone, PartialEq)]
 pub struct View {
     /// Pods, the oldest first.
@@ -74,9 +74,9 @@ pub struct View {
     pub upcoming: Vec<UpcomingNode>,
     /// AvailableCapacities.
     pub available: Vec<AvailableCapacity>,
-    /// Events, the oldest first; a bounded number.
+    /// The most recent Events, oldest first. The history is bounded.
     pub events: Vec<EventNote>,
-    /// How many bound pods ended, by reason.
+    /// Counts of terminated bound pods, by reason.
     pub disruptions: Disruptions,
 }
 
@@ -95,7 +95,7 @@ impl View {
 }
 
 impl Store {
-    /// The cluster as it stands.
+    /// Returns a snapshot of the cluster.
     #[must_use]
     pub fn view(&self, now: UnixNanos) -> View {
         let pods = self.pods.iter().map(|(uid, pod)| pod_view(uid, pod, now)).collect();
@@ -126,7 +126,7 @@ impl Store {
         }
     }
 
-    /// Bound pods that ended, the oldest first; a bounded number.
+    /// The most recent terminations of bound pods, oldest first. The history is bounded.
     #[must_use]
     pub fn evictions(&self) -> Vec<Disruption> {
         self.disruptions.iter().cloned().collect()

@@ -1,5 +1,5 @@
-//! Watch events on their way to the operator: late, in order for one object, out of order across objects, and lost
-//! while the watch is broken.
+//! The simulated watch. Events are delayed, stay in order for each object, may be reordered across objects,
+//! and are lost while the watch is broken.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,8 +27,7 @@ pub(super) enum Key {
 }
 
 impl Key {
-    /// The event that says that the object is gone.
-    /// `None` for what nobody is told to be gone.
+    /// The deletion event for the object, or `None` if its kind has none.
     pub(super) fn gone(&self) -> Option<Input> {
         match self {
             Self::Request(uid) => Some(Input::RequestGone(uid.clone())),
@@ -45,14 +44,15 @@ pub(super) struct Watch {
     latency: Duration,
     jitter: Duration,
     chance: Seeded,
-    /// By when it is due, then by arrival.
+    /// Keyed by due time, then sequence number.
     queue: BTreeMap<(UnixNanos, u64), (Key, Input)>,
     arrivals: u64,
-    /// When the last queued event of an object is due: nothing of it may overtake that.
+    /// The due time of each object's last queued event. Later events for the object must not be delivered
+    /// earlier.
     last: BTreeMap<Key, UnixNanos>,
-    /// When a list that replaces what is known is due: nothing published after it may overtake it.
+    /// The due time of the latest relist. Events published after it must not be delivered earlier.
     floor: UnixNanos,
-    /// What the operator has been told of and not been told to be gone.
+    /// Objects that were delivered to the operator and whose deletion was not.
     published_keys: BTreeSet<Key>,
     broken_until: Option<UnixNanos>,
 }
@@ -89,7 +89,7 @@ impl Watch {
         self.queue.insert((due, self.arrivals), (key, input));
     }
 
-    /// Queues the end of an object, unless the watch is broken.
+    /// Queues an object's deletion event, unless the watch is broken.
     pub(super) fn publish_gone(&mut self, now: UnixNanos, key: Key) {
         if let Some(gone) = key.gone() {
             self.publish(now, key, gone);
@@ -104,7 +104,7 @@ impl Watch {
         }
     }
 
-    /// Queues a second list of the requests: it arrives as one piece and replaces what is known.
+    /// Queues a relist of the requests, which is delivered as one batch and replaces all known requests.
     pub(super) fn publish_list(&mut self, now: UnixNanos, requests: Vec<Arc<CapacityRequest>>) {
         let due = now.after(self.latency).max(self.floor);
         self.floor = due;
@@ -137,15 +137,15 @@ impl Watch {
         out
     }
 
-    /// Breaks the watch: queued events are lost and none is queued until [`Self::reconnect`] says that it is time to
-    /// list anew.
+    /// Breaks the watch. Queued events are lost, and new ones are dropped until [`Self::reconnect`] returns
+    /// `true`.
     pub(super) fn break_until(&mut self, until: UnixNanos) {
         self.queue.clear();
         self.last.clear();
         self.broken_until = Some(until);
     }
 
-    /// Whether the watch has just come back: the caller lists all objects.
+    /// Restores the watch if its outage is over. On `true`, the caller must relist all objects.
     pub(super) fn reconnect(&mut self, now: UnixNanos) -> bool {
         let back = self.broken_until.is_some_and(|until| until <= now);
         if back {
@@ -154,7 +154,7 @@ impl Watch {
         back
     }
 
-    /// Forgets the operator: another one starts from nothing.
+    /// Resets the watch for a new subscriber.
     pub(super) fn restart(&mut self) {
         self.queue.clear();
         self.last.clear();
@@ -163,7 +163,7 @@ impl Watch {
         self.broken_until = None;
     }
 
-    /// What the operator believes to exist.
+    /// The objects that exist according to the events delivered so far.
     pub(super) fn published_keys(&self) -> Vec<Key> {
         self.published_keys.iter().cloned().collect()
     }

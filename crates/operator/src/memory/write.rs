@@ -10,15 +10,15 @@ use super::store::Store;
 use super::watch::Key;
 use crate::io::{Input, Uid, Write, WriteError};
 
-/// After how long a throttled eviction may be tried again.
+/// The retry delay for a throttled eviction.
 const THROTTLED: Duration = Duration::from_millis(100);
 
 impl Store {
-    /// Carries out a write, or answers as an API server would.
+    /// Applies a write with the semantics of an API server.
     ///
     /// # Errors
-    /// `Gone` for what does not exist (any more), `TooMany` when a disruption budget forbids an eviction, `Other` when
-    /// several budgets cover one pod. An injected failure is a `Conflict`, or throttling for an eviction.
+    /// `Gone` if the object does not exist, `TooMany` if a disruption budget forbids an eviction, and `Other`
+    /// if several budgets cover the pod. An injected failure is a `Conflict`, or throttling for an eviction.
     pub fn write(&mut self, now: UnixNanos, write: &Write) -> Result<(), WriteError> {
         self.writes += 1;
         let unlucky = self.config.conflict_every;
@@ -26,7 +26,8 @@ impl Store {
         self.conflicts_ahead = self.conflicts_ahead.saturating_sub(1);
         if ahead || (unlucky > 0 && self.writes.is_multiple_of(u64::from(unlucky))) {
             return Err(match write {
-                // To an eviction a conflict would say that the pod is another one by now.
+                // Throttle instead, because a conflict on an eviction can mean that the pod's UID has
+                // changed.
                 Write::Evict { .. } => WriteError::TooMany {
                     retry_after: Some(THROTTLED),
                     message: "the server is throttling".to_owned(),
@@ -111,7 +112,7 @@ impl Store {
         Ok(())
     }
 
-    /// Evicts a pod unless a budget needs it. A pod that does not run yet is not healthy, so no budget holds it.
+    /// Evicts a pod unless a budget forbids it. Budgets do not protect a pod that is not running yet.
     fn evict(&mut self, now: UnixNanos, uid: &Uid, grace: Duration) -> Result<(), WriteError> {
         let pod = self.pods.get(uid).ok_or(WriteError::Gone)?;
         if pod.gone_at.is_some() {

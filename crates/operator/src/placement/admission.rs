@@ -11,7 +11,7 @@ use crate::io::Uid;
 
 /// A batch closes when no pod has joined it for this long.
 const QUIET: Duration = Duration::from_secs(1);
-/// A batch closes at the latest this long after its first pod.
+/// The maximum time that a batch stays open.
 const LONGEST: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
@@ -27,7 +27,8 @@ pub(super) struct Admission {
 impl Admission {
     pub(super) fn update(&mut self, now: UnixNanos, cluster: &Cluster) {
         self.pods.retain(|uid, _| cluster.pending.contains(uid));
-        // Pods that waited before this process started may have machines coming: they are listed at once.
+        // Pods that were pending before this process started may already have machines coming, so list them
+        // immediately.
         let admitted = self.started.is_none();
         self.started.get_or_insert(now);
         for pod in cluster.pending_pods().map(|pod| &pod.pod) {
@@ -47,7 +48,8 @@ impl Admission {
         self.pods.get(pod) == Some(&true)
     }
 
-    /// Whether a pod may be waiting because of a shortage that this process has forgotten or has never been told of.
+    /// Whether a pod may be pending because of a shortage that has expired from the cache or predates this
+    /// process.
     pub(super) fn is_retry(&self, now: UnixNanos, pod: &PodState) -> bool {
         Some(pod.since) <= self.started || now.since(pod.since) >= RETRY_AFTER
     }

@@ -1,6 +1,6 @@
 //! Translates a pod's node selector, node affinity, volumes and tolerations into conditions on machines.
 //!
-//! A row can only say "all of these hold", so a pod with several choices gets several alternatives, tried in order.
+//! A row can express only a conjunction, so a pod with OR-ed terms gets several alternatives, tried in order.
 
 use bigfleet_proto::validate::rollup::MAX_VALUES;
 use bigfleet_types::keys;
@@ -15,13 +15,13 @@ use crate::io::{NodeCondition, NodeTerm};
 /// Conditions on a machine that must all hold.
 pub(super) type Conditions = Vec<NodeCondition>;
 
-/// The most alternatives that are tried for one pod.
+/// The maximum number of alternatives tried for one pod.
 const MAX_ALTERNATIVES: usize = 32;
 /// The values of the OS and architecture labels other than `linux` and `amd64`.
 const OTHER_SYSTEMS: [&str; 3] = ["darwin", "freebsd", "windows"];
 const OTHER_ARCHITECTURES: [&str; 7] = ["386", "arm", "arm64", "loong64", "ppc64le", "riscv64", "s390x"];
 
-/// A condition with at most as many values as a row may have.
+/// Builds a condition, truncating its values to the limit of a row.
 pub(super) fn condition<V: ToString>(
     key: &str,
     operator: &str,
@@ -55,7 +55,7 @@ fn is_numeric(condition: &NodeCondition) -> bool {
     matches!(condition.operator.as_str(), "Gt" | "Lt")
 }
 
-/// What the translation reads.
+/// The inputs of the translation.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Translator<'a> {
     pub(super) cluster: &'a Cluster,
@@ -67,7 +67,7 @@ impl Translator<'_> {
     /// The alternatives of a pod, at least one. `volumes` are the node terms of its claims.
     ///
     /// # Errors
-    /// Why no new machine can meet its constraints, and what to do, for the pod's owner.
+    /// A message for the pod's owner: why no new machine can meet the constraints, and what to do.
     pub(super) fn alternatives(
         &self,
         spec: &PodSpec,
@@ -121,7 +121,8 @@ impl Translator<'_> {
         Ok(conditions)
     }
 
-    /// The conditions for machines that get some of the labels only as nodes; `None` when no node has shown any.
+    /// The conditions for machines whose labels appear only on their nodes. `None` if no such label has been
+    /// observed.
     fn by_node_labels(
         &self,
         written: &[NodeCondition],
@@ -130,7 +131,7 @@ impl Translator<'_> {
         let has = |facts: &Facts, one: &NodeCondition| {
             holds(one, facts.node_labels.get(&one.key).map(String::as_str))
         };
-        // A cluster's nodes share their region, so any node answers for it.
+        // All nodes of a cluster are in one region, so any node's label applies.
         let is_our_region = |one: &NodeCondition| {
             one.key == keys::REGION
                 && self.cluster.label_values(keys::REGION).any(|region| holds(one, Some(region)))
@@ -162,7 +163,7 @@ impl Translator<'_> {
         if let Some(usual) = usual_value(&one.key) {
             let key = one.key.trim_start_matches("beta.");
             let others = if usual == "linux" { &OTHER_SYSTEMS[..] } else { &OTHER_ARCHITECTURES[..] };
-            // A machine that does not declare the label is taken to have the usual value.
+            // Assume the usual value for a machine that does not declare the label.
             let with_usual = holds(one, Some(usual));
             let values: Vec<_> =
                 others.iter().filter(|value| holds(one, Some(value)) != with_usual).collect();

@@ -1,4 +1,4 @@
-//! Assigns pending pods, in memory, to the room that existing nodes have.
+//! Assigns pending pods, in memory, to free capacity on existing nodes.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -13,24 +13,24 @@ use super::machines::Machines;
 use super::search::Search;
 use super::trial::{Site, Trial};
 
-/// A pod that no scheduler has looked at for this long keeps no node.
+/// A pod that no scheduler has attempted for this long no longer reserves capacity.
 const UNATTENDED_AFTER: Duration = Duration::from_secs(600);
 
-/// What a plan found for one pending pod.
+/// A plan's result for one pending pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// It has no room, and cannot be listed yet.
+    /// It fits on no node and cannot be listed yet.
     Waiting,
-    /// It has room on this node.
+    /// It fits on this node.
     Assigned(Arc<str>),
     /// It is in a unit.
     Listed {
         key: Arc<UnitKey>,
-        /// The number of its row in the listing.
+        /// The index of its row in the listing.
         row: usize,
         /// How many pods were listed under the key before it.
         position: u64,
-        /// Whether the fleet is known to be short of machines for it in every choice.
+        /// Whether the fleet is known to lack machines for all of its choices.
         short: bool,
     },
     /// No machine is requested for it: the cause and the remedy.
@@ -40,7 +40,7 @@ pub(super) enum Outcome {
 /// Pending pods with their outcomes, highest priority first, then largest first.
 pub(super) type Outcomes<'a> = Vec<(&'a PodState, Outcome)>;
 
-/// What decides which nodes a pod may be assigned to.
+/// The state that determines which nodes a pod may be assigned to.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scope<'a> {
     pub(super) now: UnixNanos,
@@ -49,7 +49,7 @@ pub(super) struct Scope<'a> {
 }
 
 impl<'a> Scope<'a> {
-    /// Accepts the nodes that count for a pod. The shard counts the room of joining nodes.
+    /// A filter for the nodes that a pod may use. It excludes joining nodes, whose capacity the shard counts.
     pub(super) fn usable(self, pod: &PodState) -> impl Fn(&NodeState) -> bool + use<'a> {
         let attempt = self.attempts.get(pod.workload()).filter(|_| pod.pod.unschedulable);
         let rejected_at = attempt.and_then(|attempt| attempt.rejected_at);
@@ -69,13 +69,13 @@ pub(super) fn by_size(pod: &PodState) -> impl Ord + use<'_> {
     (largest_first(pod), &spec.namespace, pod.workload(), pod.pod.unschedulable, &pod.pod.name)
 }
 
-/// Equal for pods of one size.
+/// A sort key that puts the largest pods first and is equal for pods of the same size.
 pub(super) fn largest_first(pod: &PodState) -> impl Ord + use<> {
     let requests = &pod.pod.spec.requests;
     Reverse((requests.len() > 2, requests.get("cpu"), requests.get("memory")))
 }
 
-/// Assigns every pending pod that has room; the others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
+/// Assigns every pending pod that fits. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
 pub(super) fn run<'a>(trial: &mut Trial<'a>, scope: Scope<'_>) -> Outcomes<'a> {
     let cluster = trial.cluster;
     let mut outcomes: Outcomes<'a> = cluster.pending_pods().map(|pod| (pod, Outcome::Waiting)).collect();

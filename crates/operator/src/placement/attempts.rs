@@ -26,9 +26,11 @@ pub(super) struct Failures {
 #[derive(Debug, Default)]
 pub(super) struct Attempt {
     pub(super) failures: Failures,
-    /// Since when its Unschedulable pods have had room without any being bound, and when the scheduler last had a reason.
+    /// Since when its Unschedulable pods have fitted without any being bound, and when the scheduler last had
+    /// a known reason to wait.
     pub(super) waiting: Option<(UnixNanos, UnixNanos)>,
-    /// When the scheduler was found to reject that room. Only nodes that are newer count for these pods.
+    /// When the scheduler was found to reject the nodes that seemed to fit. Only newer nodes count for these
+    /// pods.
     pub(super) rejected_at: Option<UnixNanos>,
     /// The machines of the current round.
     coming: BTreeSet<MachineId>,
@@ -52,7 +54,8 @@ impl Attempt {
         self.coming.extend(machines.filter(|machine| !self.counted.contains(machine)));
     }
 
-    /// A machine has joined, or has failed to. `useless`: it holds no pod, though this workload still needs room.
+    /// Records that a machine joined or failed to. `useless` means that it holds no pod although this
+    /// workload still needs capacity.
     pub(super) fn machine_settled(&mut self, now: UnixNanos, machine: &MachineId, useless: bool) {
         self.counted.remove(machine);
         if self.coming.remove(machine) {
@@ -63,7 +66,7 @@ impl Attempt {
         }
     }
 
-    /// The scheduler does not use the room that its pods seem to have.
+    /// Records that the scheduler does not bind the pods to the nodes that seem to fit them.
     pub(super) fn reject(&mut self, now: UnixNanos) {
         self.waiting = None;
         self.rejected_at = Some(now);
@@ -72,7 +75,7 @@ impl Attempt {
         }
     }
 
-    /// One of its pods was bound.
+    /// Resets the failures because one of the workload's pods was bound.
     pub(super) fn bound(&mut self) {
         self.failures = Failures::default();
         self.waiting = None;
@@ -88,7 +91,7 @@ impl Attempt {
     }
 }
 
-/// By workload.
+/// The purchase attempts, by workload UID.
 #[derive(Debug, Default)]
 pub(super) struct Attempts(BTreeMap<Uid, Attempt>);
 

@@ -1,4 +1,5 @@
-//! The rows in which a pod can be listed, best first: each alternative, narrowed to the domains that other pods allow.
+//! Computes the rows in which a pod can be listed, best first: each alternative, narrowed to the domains that
+//! other pods allow.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -17,7 +18,7 @@ use super::topology::Topology;
 use crate::aggregate::{self, SkipReason, gang_group, kinds_group, pods_group};
 use crate::io::{CoLocation, NodeCondition, NodeTerm};
 
-/// The most combinations of domains that are tried for one pod and alternative.
+/// The maximum number of domain combinations tried for one pod and alternative.
 const MAX_COMBINATIONS: usize = 64;
 
 /// One domain for each chosen topology key.
@@ -42,7 +43,7 @@ pub(super) struct Choices<'a> {
     shapes: Vec<Resources>,
     max_per_machine: u32,
     alternatives: Vec<Conditions>,
-    /// The topology keys for which each pod gets a domain of its own.
+    /// The topology keys for which a domain is chosen per pod.
     chosen_keys: BTreeSet<&'a str>,
     /// The key whose domain the shard chooses for the whole group.
     same: Option<&'a str>,
@@ -55,7 +56,7 @@ impl<'a> Choices<'a> {
     /// `shapes` are the requests under which the pods may be listed, best first.
     ///
     /// # Errors
-    /// Why no new machine can help the pods, and what to do, for their owner.
+    /// A message for the pods' owner: why no new machine can help, and what to do.
     pub(super) fn new(
         translator: Translator<'a>,
         spec: &'a PodSpec,
@@ -100,7 +101,7 @@ impl<'a> Choices<'a> {
     /// The choices for the next pod, at least one.
     ///
     /// # Errors
-    /// Why there is none, and what to do, for the pod's owner.
+    /// A message for the pod's owner: why there is no choice, and what to do.
     pub(super) fn next(&mut self, topology: &Topology<'a>) -> Result<Vec<Rc<Choice>>, String> {
         let (mut choices, mut problem) = (Vec::new(), String::new());
         for at in 0..self.alternatives.len() {
@@ -205,7 +206,7 @@ pub(super) fn profile(
     Ok(Arc::new(Profile::new(requirements, Vec::new(), priority, interruption, reclamation)))
 }
 
-/// The domains in which the pods run that a pod must be near.
+/// Conditions that select the domains of the pods for which a pod has affinity.
 pub(super) fn affinity_conditions(topology: &Topology<'_>) -> Result<Conditions, String> {
     if topology.starts_group() {
         return Ok(Vec::new());
@@ -239,14 +240,14 @@ fn max_per_machine(spec: &PodSpec, topology: &Topology<'_>) -> u32 {
     by_host.filter(|spread| spread.counts_itself).filter_map(|spread| spread.limit()).min().unwrap_or(0)
 }
 
-/// Equal for pods that limit each other per machine; 0 for pods without such a limit.
+/// A hash that is equal for pods that limit each other per machine, and 0 for pods without such a limit.
 pub(super) fn exclusion(spec: &PodSpec) -> u64 {
     let own = |selector: &Option<_>| super::matching::selects(selector.as_ref(), &spec.labels);
     let apart =
         spec.anti_affinity.iter().find(|term| term.topology_key == keys::HOSTNAME && own(&term.selector));
     let spread =
         spec.spread.iter().find(|spread| spread.topology_key == keys::HOSTNAME && own(&spread.selector));
-    // Its keys are fixed, so the result is the same in every process.
+    // `DefaultHasher::new` uses fixed keys, so the result is the same in every process.
     let mut hasher = DefaultHasher::new();
     match (spec.host_ports.first(), apart, spread) {
         (Some(port), ..) => port.hash(&mut hasher),

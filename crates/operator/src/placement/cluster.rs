@@ -1,5 +1,7 @@
-//! The cluster as placement sees it. The use of a node is updated with each pod, so no event costs a pass over all pods.
-//! Free room and its index follow once for each plan, however many pods of a node have changed.
+//! Placement's model of the cluster.
+//!
+//! Node usage is updated incrementally, so no event needs a pass over all pods. Free capacity and its index
+//! are updated once per plan, however many pods of a node have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,10 +16,10 @@ use super::templates::{PODS, Template, Templates};
 use super::volumes::Storage;
 use crate::io::{Node, Uid};
 
-/// The room of a terminating pod counts as free when its grace period ends within this time: waiting is faster than
-/// a new machine.
+/// A terminating pod's resources count as free if its grace period ends within this time, because waiting is
+/// faster than adding a machine.
 const ENDS_SOON: Duration = Duration::from_secs(60);
-/// A pod that is still there this long after its grace period is stuck, and occupies its room again.
+/// A pod that still exists this long after its grace period is stuck, and its resources count as used again.
 const STUCK_AFTER: Duration = Duration::from_secs(30);
 /// The resources by which nodes with room are indexed.
 pub(super) const INDEXED: [&str; 2] = ["cpu", "memory"];
@@ -34,7 +36,7 @@ pub(super) struct PodState {
 }
 
 impl PodState {
-    /// What its replicas have in common: the uid of its controller, or its own.
+    /// The workload's ID: the UID of the pod's controller, or its own if it has none.
     pub(super) fn workload(&self) -> &Uid {
         self.pod.spec.owner.as_ref().map_or(&self.pod.uid, |owner| &owner.uid)
     }
@@ -44,7 +46,7 @@ impl PodState {
         format!("{}/{}", self.pod.spec.namespace, self.pod.name)
     }
 
-    /// Whether it is terminating and can still be expected to go.
+    /// Whether it is terminating and not stuck.
     pub(super) fn is_leaving(&self, now: UnixNanos) -> bool {
         self.pod.deletion.is_some_and(|end| now < end.after(STUCK_AFTER))
     }
@@ -58,16 +60,16 @@ impl PodState {
 #[derive(Debug, Default)]
 pub(super) struct NodeState {
     pub(super) name: Arc<str>,
-    /// `None` while only pods name it.
+    /// `None` if pods refer to the node but no Node object is known.
     pub(super) object: Option<Arc<Node>>,
     pub(super) status: NodeStatus,
     pub(super) pods: BTreeSet<Uid>,
     pub(super) used: Resources,
     /// As of [`Cluster::settle`].
     pub(super) free: Resources,
-    /// Since when it has accepted pods; `None` while it does not.
+    /// When it became schedulable, or `None` if it is not.
     pub(super) schedulable_since: Option<UnixNanos>,
-    /// When a pod last came or went.
+    /// When a pod was last added or removed.
     pub(super) pods_changed: UnixNanos,
     /// The amounts under which it is in [`Cluster::room`].
     indexed: Option<[i64; 2]>,
@@ -76,7 +78,7 @@ pub(super) struct NodeState {
 }
 
 impl NodeState {
-    /// Its free amounts of [`INDEXED`]; `None` while it takes no pod.
+    /// Its free amounts of [`INDEXED`], or `None` if it is unschedulable or has no free pod slot.
     fn room(&self) -> Option<[i64; 2]> {
         let takes_pods = self.schedulable_since.is_some() && self.free.get(PODS) > 0;
         takes_pods.then(|| INDEXED.map(|resource| self.free.get(resource)))
@@ -116,7 +118,7 @@ pub(super) struct Cluster {
     pub(super) last_retry_bound: Option<UnixNanos>,
 }
 
-/// Moves a node to its present place in the indexes of free room.
+/// Updates a node's entries in the indexes of free capacity.
 fn reindex(indexes: &mut [BTreeSet<(i64, Arc<str>)>; 2], node: &mut NodeState) {
     let room = node.room();
     let before = std::mem::replace(&mut node.indexed, room);
@@ -130,12 +132,12 @@ fn reindex(indexes: &mut [BTreeSet<(i64, Arc<str>)>; 2], node: &mut NodeState) {
 }
 
 impl Cluster {
-    /// Takes a pod; `false` when nothing of interest changed.
+    /// Inserts or updates a pod. Returns `false` if it is unchanged.
     pub(super) fn put_pod(&mut self, now: UnixNanos, mut pod: Pod) -> bool {
         if self.pods.get(&pod.uid).is_some_and(|known| known.pod == pod) {
             return false;
         }
-        // Before the old one is released, so that the template keeps its id.
+        // Acquire before releasing the old template, so that an unchanged one keeps its ID.
         let template = self.templates.acquire(&pod.spec);
         pod.spec = template.spec.clone();
         let before = self.remove_pod(now, &pod.uid);
@@ -185,7 +187,7 @@ impl Cluster {
         Some(state)
     }
 
-    /// Frees the room of terminating pods that end soon, and takes it back from those that are stuck.
+    /// Frees the resources of pods that terminate soon, and counts those of stuck pods as used again.
     pub(super) fn update_terminating(&mut self, now: UnixNanos) {
         let differs =
             |uid: &&Uid| self.pods.get(*uid).is_some_and(|pod| pod.occupies != pod.should_occupy(now));
@@ -208,7 +210,7 @@ impl Cluster {
         self.templates.count(&state.template, name, state.pod.deletion.is_none(), occupies);
     }
 
-    /// Takes a node; `false` when nothing of interest changed.
+    /// Inserts or updates a node. Returns `false` if it is unchanged.
     pub(super) fn put_node(&mut self, now: UnixNanos, object: Arc<Node>, status: NodeStatus) -> bool {
         let known = self.nodes.get(object.name.as_str());
         if known.is_some_and(|known| known.object.as_ref() == Some(&object) && known.status == status) {
@@ -258,12 +260,13 @@ impl Cluster {
         self.domains.get(key).into_iter().flat_map(BTreeMap::keys)
     }
 
-    /// A node has finished joining: it is new to every pod that was rejected before.
+    /// Resets `schedulable_since` when a node has finished joining, so that previously rejected pods may use
+    /// it.
     pub(super) fn renew_node(&mut self, now: UnixNanos, name: &str) {
         self.edit_node(name, |node| node.schedulable_since = node.schedulable_since.and(Some(now)));
     }
 
-    /// Changes a node. Gives its shared name.
+    /// Modifies a node, creating its entry if needed, and returns its interned name.
     fn edit_node(&mut self, name: &str, edit: impl FnOnce(&mut NodeState)) -> Arc<str> {
         let node = match self.nodes.get_mut(name) {
             Some(node) => node,
@@ -289,7 +292,7 @@ impl Cluster {
         self.edit_node(name, |_| ());
     }
 
-    /// Brings the free room of the nodes that have changed up to date, and gives their names.
+    /// Recomputes the free capacity of the changed nodes and returns their names.
     pub(super) fn settle(&mut self) -> BTreeSet<Arc<str>> {
         let edited = std::mem::take(&mut self.edited);
         for name in &edited {
@@ -317,12 +320,12 @@ impl Cluster {
         node.pods.iter().filter_map(|uid| self.pods.get(uid))
     }
 
-    /// The pods that have to go before a node can: all but DaemonSet and mirror pods.
+    /// The pods that must be evicted before a node is removed: all but `DaemonSet` and mirror pods.
     pub(super) fn workload_pods<'a>(&'a self, node: &'a NodeState) -> impl Iterator<Item = &'a PodState> {
         self.pods_on(node).filter(|pod| !pod.template.is_per_node())
     }
 
-    /// The specs of the pods that are terminating and can still be expected to go, by template.
+    /// The specs of the pods that are terminating and not stuck, by template ID.
     pub(super) fn leaving_specs(&self, now: UnixNanos) -> BTreeMap<u64, &PodSpec> {
         let pods = self.terminating.iter().filter_map(|uid| self.pods.get(uid));
         pods.filter(|pod| pod.is_leaving(now)).map(|pod| (pod.template.id, &*pod.template.spec)).collect()
@@ -332,7 +335,8 @@ impl Cluster {
         self.pending.iter().filter_map(|uid| self.pods.get(uid))
     }
 
-    /// What a pod's replacement takes: after an in-place resize, its template may request more than it does.
+    /// The size of a pod's replacement. After an in-place resize, the controller's template may request more
+    /// than the pod does.
     pub(super) fn replacement_size(&self, pod: &PodState) -> Resources {
         let size = &pod.template.size;
         self.controllers.get(pod.workload()).map_or_else(|| size.clone(), |requests| size.max(requests))

@@ -15,21 +15,21 @@ use crate::io::Uid;
 /// The time that a controller gets to create the replacement of an evicted pod.
 const SETTLE: Duration = Duration::from_secs(2);
 
-/// How far the core is with cordoning and listing the node.
+/// The core's progress in cordoning the node and listing its pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DrainState {
     Cordoning,
     Evicting,
-    /// A list made after the cordon shows no pod that has to go.
+    /// A list made after the cordon shows no pod to evict.
     Empty,
 }
 
-/// What is to be done for an evacuation now.
+/// The next action of an evacuation.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Wait,
     Evict(Vec<Uid>),
-    /// With the reason.
+    /// Cancel the evacuation, for this reason.
     Cancel(String),
 }
 
@@ -37,9 +37,9 @@ pub(super) enum Step {
 pub(super) struct Evacuation {
     pub(super) machine: MachineId,
     pub(super) state: DrainState,
-    /// Whether the node may be given back.
+    /// Whether the node may be reported as drained.
     pub(super) finished: bool,
-    /// The workloads of which a pod may be evicted already.
+    /// The workloads for which at least one eviction has been permitted.
     pub(super) workloads: BTreeSet<Uid>,
     permitted: BTreeSet<Uid>,
     /// The pods on the node, and how many of them are not terminating, at the last progress.
@@ -68,7 +68,8 @@ impl Evacuation {
         self.progress.after(SETTLE)
     }
 
-    /// The next step, given that the node's remaining pods may be evicted. `room` says why they cannot all move.
+    /// The next step, given that the node's remaining pods may be evicted. `room` is an error if they do not
+    /// all fit elsewhere.
     pub(super) fn step(
         &mut self,
         now: UnixNanos,
@@ -83,13 +84,13 @@ impl Evacuation {
             self.progress = now;
         }
         if let Err(reason) = room {
-            // Until an evicted pod is recreated, the pods that must be near it have nowhere to go.
+            // Until an evicted pod is recreated, the pods with affinity to it fit nowhere.
             let may_lack_anchor = !self.workloads.is_empty()
                 && now < self.settles()
                 && running().any(|pod| is_follower(cluster, &pod.pod.spec));
             return if may_lack_anchor { Step::Wait } else { Step::Cancel(reason) };
         }
-        // A pod that was pending before the first eviction replaces nothing, and may never fit anywhere.
+        // A pod that was pending before the evacuation is not a replacement, and may never fit anywhere.
         let is_replacement =
             |pod: &PodState| pod.since >= self.started && self.workloads.contains(pod.workload());
         let replacements = || outcomes.iter().filter(|(pod, _)| is_replacement(pod));
@@ -118,7 +119,8 @@ impl Evacuation {
         }
         self.finished = self.state == DrainState::Empty && counts.0 == 0;
         let pods = pods_to_move(cluster, node);
-        // A terminating pod in this list has no replacement yet, and smaller pods must not take its room.
+        // A terminating pod in this list has no replacement yet, and smaller pods must not take the capacity
+        // that it needs.
         if self.state != DrainState::Evicting || pods.iter().any(|pod| pod.pod.deletion.is_some()) {
             return Step::Wait;
         }
@@ -133,7 +135,7 @@ impl Evacuation {
         let Some(replicas) = pods.chunk_by(|a, b| a.template.id == b.template.id).next() else {
             return Step::Wait;
         };
-        // One pod goes first, to show that the scheduler accepts this workload elsewhere.
+        // Evict a single pod first, to check that the scheduler accepts this workload elsewhere.
         let is_first = self.workloads.insert(replicas[0].workload().clone());
         let wave: Vec<Uid> = replicas
             .iter()

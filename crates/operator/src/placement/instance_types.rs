@@ -16,7 +16,7 @@ use super::supply::parse;
 use super::templates::with_slot;
 use crate::io::Node;
 
-/// Facts that no node confirms are forgotten after this time.
+/// Facts expire if no node confirms them for this long.
 const EXPIRY: Duration = Duration::from_secs(24 * 3600);
 /// A confirmation is recorded at most this often, because each one is a write to the cluster.
 const CONFIRM_EVERY: Duration = Duration::from_secs(3600);
@@ -41,14 +41,14 @@ pub(super) const KUBELET_LABELS: [(&str, &str); 4] = [
     ("beta.kubernetes.io/arch", "amd64"),
 ];
 
-/// One instance type, as its latest node showed it.
+/// The properties of one instance type, as observed on its latest node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Facts {
     allocatable: BTreeMap<String, String>,
-    /// By how much that is below what the provider declares.
+    /// The provider's declared resources minus the allocatable ones.
     reserved: BTreeMap<String, String>,
-    /// What its static pods request.
+    /// The total requests of its static pods.
     static_pods: BTreeMap<String, String>,
     declared_labels: Labels,
     /// The labels that the node has and the provider does not declare.
@@ -88,14 +88,15 @@ impl InstanceTypes {
         STARTUP_TAINTS.iter().any(is_key) || self.startup_taints.contains(key)
     }
 
-    /// Whether a taint says something about a type, and not about the state of one node.
+    /// Whether a taint is a property of the instance type rather than the state of one node.
     pub(super) fn is_type_taint(&self, taint: &Taint) -> bool {
         matching::is_enforced(taint)
             && !taint.0.starts_with("node.kubernetes.io/")
             && !self.is_startup_taint(&taint.0)
     }
 
-    /// A taint disappeared from a new node: it excludes no type, and later nodes are waited for.
+    /// Records that a taint was removed from a new node. It then excludes no type, and later nodes count as
+    /// joining until it is removed.
     pub(super) fn learn_startup_taint(&mut self, key: &str) {
         if self.startup_taints.insert(key.to_owned()) {
             tracing::info!(
@@ -109,7 +110,7 @@ impl InstanceTypes {
     /// Records a node that has just joined.
     pub(super) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
         let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
-        // A learned start-up taint that outlasted the wait for this node is none.
+        // A learned start-up taint that is still present after the node has joined was misclassified.
         self.startup_taints.retain(|key| sample.object.taints.iter().all(|taint| taint.0 != *key));
         let mut facts = label_facts(sample, |_| true);
         facts.taints =
@@ -142,8 +143,8 @@ impl InstanceTypes {
         self.types.retain(|_, facts| now.since(UnixNanos(facts.confirmed_unix_nanos)) < EXPIRY);
     }
 
-    /// What DaemonSets request on a new node with these labels, whatever its type. DaemonSets that select a known
-    /// type are reported with that type instead.
+    /// The `DaemonSet` requests on a new node with these labels, whatever its type. A `DaemonSet` that
+    /// selects a known type is reported with that type instead.
     pub(super) fn overhead(&self, cluster: &Cluster, labels: Labels) -> Resources {
         let (plain, labelled) = (plain_node(Labels::new()), plain_node(labels));
         let of_known_type =

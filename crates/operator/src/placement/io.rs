@@ -1,4 +1,4 @@
-//! What goes into placement and what comes out of it, in addition to [`crate::io`].
+//! The inputs and outputs of placement, in addition to those in [`crate::io`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,12 +37,15 @@ pub enum Observation {
     StorageClass(String, Option<StorageClass>),
     /// A Namespace by name: its labels.
     Namespace(String, Option<Labels>),
-    /// The text of the last [`Effect::SaveState`] of an earlier process. Sent before the first [`Self::Synced`].
+    /// The text of the last [`Effect::SaveState`] of a previous process. Sent before the first
+    /// [`Self::Synced`].
     SavedState(String),
     /// Every kind above has been listed. No roll-up is sent before this or [`Self::Forbidden`].
     Synced,
-    /// A kind cannot be read; the text names the missing right. Before the first [`Self::Synced`], the operator sends
-    /// plain roll-ups. After it, the operator sends none until the next one, because plain roll-ups could evict pods.
+    /// A kind cannot be read. The text names the missing permission.
+    ///
+    /// Before the first [`Self::Synced`], the operator falls back to plain roll-ups. After it, the operator
+    /// sends none until the next sync, because plain roll-ups could evict pods.
     Forbidden(String),
 }
 
@@ -52,7 +55,8 @@ impl From<Input> for Observation {
     }
 }
 
-/// A write that needs no answer. A node patch is repeated until the node shows it; a shell retries the others.
+/// A write whose result the core does not need. Placement repeats a node patch until the watch shows it, and
+/// the I/O layer retries the others.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Effect {
@@ -60,7 +64,7 @@ pub enum Effect {
     PodEvent(PodEvent),
     /// Change a node.
     PatchNode(NodePatch),
-    /// Store this text, to be given back as [`Observation::SavedState`] after a restart. At most 512 KiB.
+    /// Persist this text and return it as [`Observation::SavedState`] after a restart. At most 512 KiB.
     SaveState(String),
 }
 
@@ -78,20 +82,20 @@ pub struct PodEvent {
     pub warning: bool,
     /// CamelCase reason.
     pub reason: &'static str,
-    /// For people.
+    /// The human-readable message.
     pub message: String,
 }
 
 /// The key of the `PreferNoSchedule` taint that keeps evicted pods off nodes that are to be removed next.
 pub const CANDIDATE_TAINT: &str = "bigfleet.lucy.sh/scale-down-candidate";
 
-/// A change to one node; what it does not name stays.
+/// A patch for one node. Fields that it does not set are unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct NodePatch {
     /// The node's name.
     pub node: String,
-    /// Its uid: another node of the same name is left alone.
+    /// Its UID, so that a recreated node with the same name is not modified.
     pub uid: Uid,
     /// Annotations to set.
     pub annotations: BTreeMap<String, String>,
@@ -99,11 +103,12 @@ pub struct NodePatch {
     pub candidate: Option<bool>,
 }
 
-/// The timers of placement; [`Config::default`] has the defaults.
+/// Placement's timeouts. [`Config::default`] gives the defaults.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Config {
-    /// How long pods may stay Unschedulable although a node seems to have room, before a machine is requested.
+    /// How long pods may stay Unschedulable although they seem to fit on a node, before a machine is
+    /// requested.
     pub scheduler_timeout: Duration,
     /// How long a Ready node may keep an unknown taint before the taint counts as permanent.
     pub startup_taint_timeout: Duration,
@@ -127,7 +132,7 @@ impl Default for Config {
     }
 }
 
-/// Gauges and counters of placement; a shell exports them.
+/// Placement's gauges and counters, which the I/O layer exports as metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Stats {
@@ -137,7 +142,7 @@ pub struct Stats {
     pub pending_pods: BTreeMap<&'static str, u64>,
     /// Gauge: the cluster's machines by use, and `joining`.
     pub nodes: BTreeMap<&'static str, u64>,
-    /// Gauge: whether so many nodes are unready that none is replaced.
+    /// Gauge: whether replacement of failed nodes is suspended because too many are unready.
     pub mass_failure: bool,
     /// Counter: reclaim proposals by result: `accepted`, `refused`, `cancelled`.
     pub proposals: BTreeMap<&'static str, u64>,

@@ -16,13 +16,13 @@ const PART: char = '#';
 pub(super) struct Row {
     pub(super) profile: Arc<Profile>,
     pub(super) group: Group,
-    /// What DaemonSets request on its machines.
+    /// The `DaemonSet` requests on the row's machines.
     pub(super) overhead: Resources,
-    /// Set for a replacement.
+    /// The cost limit per hour. Set only for a replacement.
     pub(super) max_effective_cost: Option<NanoDollars>,
 }
 
-/// What a verdict is about.
+/// Identifies the unit that a verdict refers to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct UnitKey {
     pub(super) fingerprint: Fingerprint,
@@ -62,7 +62,7 @@ impl Listing {
         self.counts.get(key).copied().unwrap_or(0)
     }
 
-    /// Lists one pod; gives the number of its row.
+    /// Lists one pod and returns the index of its row.
     pub(super) fn add(&mut self, row: &Row, key: &Arc<UnitKey>, exclusion: u64) -> usize {
         *self.counts.entry(key.clone()).or_default() += 1;
         let (row_at, unit_at) = *self.unit_index.entry((key.clone(), exclusion)).or_insert_with(|| {
@@ -78,7 +78,7 @@ impl Listing {
         row_at
     }
 
-    /// Whether both list the same.
+    /// Whether both listings have the same rows and units.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         self.rows == other.rows
     }
@@ -87,12 +87,12 @@ impl Listing {
         &self.rows[at].0
     }
 
-    /// The rows, by number.
+    /// The rows, in index order.
     pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
         self.rows.iter().map(|(row, _)| row)
     }
 
-    /// Writes the units of a row into its message. Gives further messages for the units that do not fit.
+    /// Writes the units of a row into its message. Returns additional messages for the units that do not fit.
     pub(super) fn fill(&self, at: usize, need: &mut CapacityNeed) -> Vec<CapacityNeed> {
         let (row, units) = &self.rows[at];
         need.overhead = row.overhead.to_strings();
@@ -100,7 +100,8 @@ impl Listing {
         let mut parts = units.chunks(MAX_UNITS).map(|units| units.iter().map(Unit::message).collect());
         need.units = parts.next().unwrap_or_default();
         if row.profile.same().is_some() {
-            // Another group could get another domain. The rest follows once the first pods have fixed it.
+            // A second part could be placed in another domain, so the remaining units wait until the first
+            // pods have fixed the domain.
             return Vec::new();
         }
         let template = CapacityNeed {
@@ -131,7 +132,7 @@ impl Unit {
     }
 }
 
-/// A group on the wire without the number of its part.
+/// Strips the part number from a group name.
 pub(super) fn without_part(group: &str) -> &str {
     group.split_once(PART).map_or(group, |(group, _)| group)
 }

@@ -17,7 +17,7 @@ use super::objects::Labels;
 use super::supply::parse;
 use crate::io::{Node, UpcomingNode};
 
-/// How far a machine's binding to this cluster is.
+/// The state of a machine's binding to this cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Binding {
     Configuring,
@@ -25,25 +25,25 @@ pub(crate) enum Binding {
     Draining,
 }
 
-/// What the operator's core knows of a bound machine.
+/// The core's view of a bound machine.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct MachineView<'a> {
     pub(crate) id: &'a MachineId,
     pub(crate) binding: Binding,
     pub(crate) node: Option<&'a str>,
     pub(crate) object: &'a UpcomingNode,
-    /// Per hour; `None` until the shard has said it.
+    /// Hourly price and interruption probability, or `None` until the shard has sent them.
     pub(crate) cost: Option<(NanoDollars, Probability)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Health {
-    /// Not reported yet: the shard still counts its room.
+    /// Not in the node report yet, so the shard still counts its capacity.
     Joining,
     Healthy,
-    /// Its node has been unready or missing since then.
+    /// Its node has been unready or missing since this time.
     Unready(UnixNanos),
-    /// It has had no Ready node since it was configured, then.
+    /// It was configured at this time and has had no Ready node since.
     NeverJoined(UnixNanos),
 }
 
@@ -65,7 +65,8 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    /// Per hour, for pods with this interruption penalty; `None` when it is unknown or infinite.
+    /// The hourly effective cost for pods with this interruption penalty, or `None` if it is unknown or
+    /// infinite.
     pub(super) fn effective_cost(&self, penalty: PenaltyBucket) -> Option<NanoDollars> {
         let (price, probability) = self.cost?;
         let cost = EffectiveCost::new(price, probability, penalty);
@@ -82,14 +83,14 @@ impl Machine {
 pub(super) struct Machines {
     pub(super) all: BTreeMap<MachineId, Machine>,
     by_node: HashMap<Arc<str>, MachineId>,
-    /// Those that are not healthy: time alone can change their state.
+    /// Machines that are not healthy. Time alone can change their state.
     pub(super) unsettled: BTreeSet<MachineId>,
-    /// Those whose entry in the node report must be computed again.
+    /// Machines whose entry in the node report must be recomputed.
     pub(super) changed: BTreeSet<MachineId>,
 }
 
 impl Machines {
-    /// Takes all bound machines.
+    /// Replaces the set of bound machines.
     pub(super) fn sync<'a>(
         &mut self,
         now: UnixNanos,
@@ -167,7 +168,7 @@ impl Machines {
         unready > 2 && unready * 5 > self.all.len()
     }
 
-    /// Updates the health of changed and unsettled machines. Gives those that have stopped joining.
+    /// Updates the health of changed and unsettled machines. Returns those that have stopped joining.
     pub(super) fn update_health(
         &mut self,
         now: UnixNanos,
@@ -232,7 +233,7 @@ impl Machines {
 }
 
 fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Machine {
-    // After a restart, a machine that was bound long ago is not joining, whatever became of its node.
+    // After a restart, a machine that was bound long ago is not joining, whatever the state of its node.
     let is_old =
         view.object.provisioning_start.is_some_and(|at| now.since(at) >= config.node_failure_timeout);
     Machine {
@@ -259,7 +260,7 @@ fn learn_taints(machine: &mut Machine, node: &Node, types: &mut InstanceTypes) {
     for key in machine.early_taints.difference(&present) {
         types.learn_startup_taint(key);
     }
-    // A taint that is added after joining is somebody's decision about this one node.
+    // A taint added after joining is specific to this node, so nothing is learned from it.
     machine.early_taints =
         if machine.health == Health::Joining { present } else { &machine.early_taints & &present };
 }
@@ -275,14 +276,15 @@ struct Starting<'a> {
 }
 
 impl Starting<'_> {
-    /// Whether the node is as it will stay. Reporting it earlier would get another machine bought for its pods.
+    /// Whether the node has finished starting. Reporting it earlier would cause another purchase for its
+    /// pods.
     fn is_over(&self, declared: &Resources) -> bool {
         let taints = || self.object.taints.iter().filter(|taint| is_enforced(taint));
         if taints().any(|taint| self.types.is_startup_taint(&taint.0)) || self.awaits_device_plugin(declared)
         {
             return false;
         }
-        // A reused node still has our cordon, which goes once the machine is Configured.
+        // A reused node keeps the operator's cordon until the machine is Configured.
         if crate::node_annotations::is_our_cordon(self.object) {
             return false;
         }

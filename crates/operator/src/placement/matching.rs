@@ -59,7 +59,7 @@ pub(super) fn selects_node(spec: &PodSpec, node: &Node) -> bool {
         && spec.node_terms.as_ref().is_none_or(|terms| meets_any(terms, node))
 }
 
-/// Whether a taint keeps pods off that do not tolerate it.
+/// Whether a taint blocks pods that do not tolerate it.
 pub(super) fn is_enforced((_, _, effect): &Taint) -> bool {
     matches!(effect.as_str(), "NoSchedule" | "NoExecute")
 }

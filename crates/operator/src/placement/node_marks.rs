@@ -1,4 +1,4 @@
-//! Keeps the candidate taint and the keep-until annotation on nodes as placement wants them.
+//! Reconciles the candidate taint and the keep-until annotation on nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,19 +10,19 @@ use super::cluster::Cluster;
 use super::io::{CANDIDATE_TAINT, NodePatch};
 use super::protection::{KEEP_UNTIL, kept_until};
 
-/// A patch that the node does not show after this time is sent again.
+/// A patch is sent again if the watch has not shown it after this time.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct NodeMarks {
     /// The nodes that have the taint.
     tainted: BTreeSet<Arc<str>>,
-    /// The patches that were sent and do not show yet.
+    /// Patches that were sent and are not yet visible in the watch.
     sent: BTreeMap<Arc<str>, (NodePatch, UnixNanos)>,
 }
 
 impl NodeMarks {
-    /// Notes whether a node that changed has the taint.
+    /// Records whether a changed node has the taint.
     pub(super) fn observe(&mut self, cluster: &Cluster, name: &Arc<str>) {
         if cluster
             .node(name)
@@ -34,13 +34,15 @@ impl NodeMarks {
         }
     }
 
-    /// Whether every node shows its last patch.
+    /// Whether the watch has shown all patches.
     pub(super) fn is_idle(&self) -> bool {
         self.sent.is_empty()
     }
 
-    /// The patches that are due. Nodes that could go are tainted only while pods are being evicted, so that a shard
-    /// that is paused or in a dry run changes no node. Entries of `keep` go once their node shows them.
+    /// Returns the patches that are due, and removes entries from `keep` once their node has the annotation.
+    ///
+    /// Candidates are tainted only while pods are being evicted, so that a shard that is paused or in a dry
+    /// run changes no node.
     pub(super) fn due(
         &mut self,
         now: UnixNanos,

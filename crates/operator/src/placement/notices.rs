@@ -17,9 +17,9 @@ use crate::io::Uid;
 const EVENTS_PER_SECOND: u128 = 100;
 /// Kubernetes deletes Events after an hour, so they are repeated while the pod is pending.
 const REPEAT_AFTER: Duration = Duration::from_secs(1800);
-/// The least time between two Events of one kind on one pod.
+/// The minimum time between two Events of one kind on one pod.
 const CHANGE_AFTER: Duration = Duration::from_secs(20);
-/// A blocked pod is told only after this time: a new claim or a neighbour often appears within seconds.
+/// The delay before a blocked pod gets an Event, because a missing claim or pod often appears within seconds.
 const BLOCKED_AFTER: Duration = Duration::from_secs(10);
 const MAX_MESSAGE_BYTES: usize = 1024;
 
@@ -40,7 +40,7 @@ struct Sent {
 #[derive(Debug, Default)]
 pub(super) struct Notices {
     sent: HashMap<Uid, Sent>,
-    /// The time up to which the rate limit is used.
+    /// The time up to which the rate limit's tokens are spent.
     used_until: Option<UnixNanos>,
     /// Whether the rate limit held Events back.
     pub(super) behind: bool,
@@ -94,12 +94,12 @@ impl Notices {
     }
 }
 
-/// Whether a pod has been blocked for long enough to say so.
+/// Whether a pod has been pending long enough to be reported as blocked.
 pub(super) fn is_lasting(now: UnixNanos, pod: &PodState) -> bool {
     now.since(pod.since) >= BLOCKED_AFTER
 }
 
-/// Reason, subject and message.
+/// The reason, subject and message of the Event that a pod should get, if any.
 fn notice(
     now: UnixNanos,
     pod: &PodState,
@@ -134,7 +134,8 @@ fn notice(
                 );
                 return warning(DELAYED, message);
             }
-            // Positions shift whenever a replica is bound; that is no news while the pod's machine is still coming.
+            // Positions shift whenever a replica is bound. Emit no new Event while the pod's machine is still
+            // coming.
             let still_coming =
                 |last: &Sent| verdict.machines.iter().any(|one| one.machine_id == last.subject);
             (!last.is_some_and(still_coming)).then(|| (COMING, machine.machine_id.clone(), coming(machine)))

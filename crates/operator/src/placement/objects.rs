@@ -20,7 +20,7 @@ pub struct Pod {
     pub uid: Uid,
     /// Its name.
     pub name: Arc<str>,
-    /// What it has in common with its replicas.
+    /// The fields that it shares with its replicas.
     pub spec: Arc<PodSpec>,
     /// The node that it is bound to.
     pub node: Option<Arc<str>>,
@@ -52,16 +52,16 @@ pub struct PodSpec {
     pub requests: Resources,
     /// Its priority.
     pub priority: i32,
-    /// From its annotation, if it has a valid one.
+    /// The interruption penalty from its annotation, if valid.
     pub interruption: Option<PenaltyBucket>,
-    /// From its annotation, if it has a valid one.
+    /// The reclamation penalty from its annotation, if valid.
     pub reclamation: Option<PenaltyBucket>,
     /// `Some(false)` for `karpenter.sh/do-not-disrupt: "true"` or `cluster-autoscaler.kubernetes.io/safe-to-evict:
     /// "false"`; else `Some(true)` for `safe-to-evict: "true"`.
     pub safe_to_evict: Option<bool>,
     /// `spec.nodeSelector`.
     pub node_selector: Labels,
-    /// Required node affinity, of which one term must hold; `None` without any.
+    /// The terms of the required node affinity, of which one must match. `None` if there is no affinity.
     pub node_terms: Option<Vec<NodeTerm>>,
     /// Its tolerations.
     pub tolerations: Vec<Toleration>,
@@ -107,7 +107,7 @@ pub struct HostPort {
 pub struct PodTerm {
     /// The node label that defines the domains.
     pub topology_key: String,
-    /// Which pods it is about; `None` matches no pod.
+    /// The pods that the term applies to. `None` matches no pod.
     pub selector: Option<LabelSelector>,
     /// Their namespaces. Holds the pod's own namespace when the term has neither names nor a selector.
     pub namespaces: Vec<String>,
@@ -133,7 +133,7 @@ pub struct Spread {
     pub honor_taints: bool,
 }
 
-/// What [`crate::io::Node`] lacks.
+/// The node fields that placement needs in addition to [`crate::io::Node`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct NodeStatus {

@@ -24,16 +24,17 @@ use super::trial::Trial;
 use super::{ByNode, Config};
 use crate::io::Uid;
 
-/// A busy scheduler, terminating pods or a new volume extend the scheduler timeout to at most this many times its length.
+/// A busy scheduler, terminating pods or a new volume can extend the scheduler timeout by at most this
+/// factor.
 const MAX_EXTENSION: u32 = 10;
-/// During a mass failure, at most this fraction of the machines is on order at once, as with reclaims.
+/// During a mass failure, at most 1/20 of the machines are requested at once, the same cap as for reclaims.
 const MASS_FAILURE_DIVISOR: usize = 20;
 
 /// A pending pod with a CapacityRequest, as a roll-up shows it.
 #[derive(Debug)]
 pub(super) struct Request {
     pub(super) uid: Uid,
-    /// The number of its row in the listing, if it is listed.
+    /// The index of its row in the listing, if it is listed.
     pub(super) row: Option<usize>,
     /// Why no machine is requested for it.
     pub(super) blocked: Option<Arc<str>>,
@@ -82,7 +83,7 @@ impl Pending {
         (outcomes, listed)
     }
 
-    /// Tells each workload whether the machines that came for it were of any use.
+    /// Records for each workload whether the machines bought for it were used.
     fn record_purchase_results(
         &mut self,
         now: UnixNanos,
@@ -127,7 +128,8 @@ impl Pending {
         }
     }
 
-    /// Finds the workloads whose Unschedulable pods have had room for too long; `true` when there is one.
+    /// Finds workloads whose Unschedulable pods have seemed to fit for too long. Returns `true` if there are
+    /// any.
     pub(super) fn detect_rejections(
         &mut self,
         now: UnixNanos,
@@ -184,7 +186,7 @@ impl Pending {
         any
     }
 
-    /// Keeps what a roll-up needs of the outcomes; gives the nodes whose assigned pods changed.
+    /// Stores the outcomes that a roll-up needs. Returns the nodes whose assigned pods changed.
     pub(super) fn record(
         &mut self,
         now: UnixNanos,
@@ -222,7 +224,7 @@ fn assigned_nodes<'a>(outcomes: &'a Outcomes<'_>) -> impl Iterator<Item = &'a Ar
         .filter_map(|(_, outcome)| if let Outcome::Assigned(node) = outcome { Some(node) } else { None })
 }
 
-/// The room of 5 % of the machines, or of one.
+/// The capacity of 5% of the machines, and of at least one, at the size of the largest node.
 fn mass_failure_budget(cluster: &Cluster, machines: &Machines) -> Resources {
     let nodes = machines.all.values().filter_map(|machine| cluster.nodes.get(machine.node.as_ref()?));
     let largest = nodes.fold(Resources::EMPTY, |largest, node| largest.max(&node.status.allocatable));

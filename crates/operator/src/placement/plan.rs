@@ -18,7 +18,7 @@ const TICK: Duration = Duration::from_secs(5);
 const MIN_TICK: Duration = Duration::from_millis(250);
 
 impl Placement {
-    /// Plans; `true` when the shard should get a roll-up soon.
+    /// Runs one plan. Returns `true` if the shard should get a roll-up soon.
     pub(crate) fn plan(&mut self, now: UnixNanos) -> bool {
         let tick = now >= self.next_tick;
         if tick {
@@ -46,7 +46,7 @@ impl Placement {
         urgent
     }
 
-    /// Gives the machines that have stopped joining.
+    /// Updates nodes and machine health. Returns the machines that have stopped joining.
     fn update_machines(&mut self, now: UnixNanos, tick: bool) -> Vec<MachineId> {
         self.cluster.update_terminating(now);
         for workload in std::mem::take(&mut self.cluster.bound_workloads) {
@@ -76,7 +76,8 @@ impl Placement {
         settled
     }
 
-    /// Scale-up, then scale-down in the same simulation. `true` when the units or the uses changed.
+    /// Plans scale-up, then scale-down, in the same simulation. Returns `true` if the units or the node
+    /// report changed.
     fn plan_pods(&mut self, now: UnixNanos, tick: bool, settled: &[MachineId]) -> bool {
         let Self { config, cluster, machines, types, supply, pending, removal, report, .. } = self;
         let (config, cluster) = (&*config, &*cluster);
@@ -99,7 +100,7 @@ impl Placement {
         self.effects.extend(events.into_iter().map(Effect::PodEvent));
         self.stats.pending_pods = pending::counts(cluster, &outcomes);
 
-        // Before scale-down too, because it needs to know which nodes are empty.
+        // Runs before scale-down as well as after it, because scale-down needs to know which nodes are empty.
         let mass_failure = self.stats.mass_failure;
         let classify = |machines: &mut Machines, report: &mut Report, removal: &super::Removal| {
             let changed = std::mem::take(&mut machines.changed);

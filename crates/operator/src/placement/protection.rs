@@ -1,4 +1,4 @@
-//! What keeps a pod or a node from being removed to save money.
+//! The rules that protect a pod or a node from scale-down.
 
 use bigfleet_types::{UnixNanos, keys};
 
@@ -47,7 +47,8 @@ fn of_pod(cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
     }
 }
 
-/// Why one of a node's pods would lose its place in a topology spread: the scheduler gives it to a pod that already waits.
+/// Why one of a node's pods would lose its place in a topology spread: the scheduler would give it to a pod
+/// that is already pending.
 pub(super) fn of_spread(cluster: &Cluster, node: &NodeState) -> Option<String> {
     cluster.workload_pods(node).find_map(|pod| {
         let spec = &pod.pod.spec;

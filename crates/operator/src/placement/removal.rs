@@ -24,10 +24,10 @@ use crate::io::Uid;
 /// After a cancelled evacuation its pods wait this long for the uncordon, instead of getting a new machine.
 const UNCORDON_WAIT: Duration = Duration::from_secs(10);
 
-/// What the operator's core is to do.
+/// An action for the operator's core to execute.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Command {
-    /// Cordon these nodes, then acknowledge the proposal. Without nodes, that is a refusal.
+    /// Cordon these nodes, then acknowledge the proposal. An empty list refuses it.
     Answer { instruction: String, accepted: Vec<(Arc<str>, MachineId)> },
     /// Evict these pods of a node.
     Evict { node: Arc<str>, pods: Vec<Uid> },
@@ -41,7 +41,7 @@ pub(super) struct Removal {
     pub(super) replacement: Replacement,
     pub(super) evacuations: ByNode<Evacuation>,
     pub(super) marks: NodeMarks,
-    /// Instruction ids with their machines, not answered yet.
+    /// Unanswered proposals: instruction ID and machines.
     pub(super) proposals: Vec<(String, Vec<MachineId>)>,
     pub(super) commands: Vec<Command>,
     /// How many proposals had each result.
@@ -55,7 +55,7 @@ pub(super) struct Removal {
 }
 
 impl Removal {
-    /// The cluster changed, so that other nodes may be movable.
+    /// Schedules a new pass, because a change in the cluster may have made other nodes movable.
     pub(super) fn invalidate(&mut self) {
         self.next_pass = UnixNanos(i64::MIN);
     }
@@ -64,12 +64,12 @@ impl Removal {
         self.evacuations.values().map(Evacuation::settles).filter(|at| *at > last_plan).min()
     }
 
-    /// Whether nothing is under way.
+    /// Whether no evacuation, replacement or node patch is in progress.
     pub(super) fn is_idle(&self) -> bool {
         self.evacuations.is_empty() && self.replacement.current.is_none() && self.marks.is_idle()
     }
 
-    /// From when a tick scans for nodes that can go.
+    /// The earliest time at which a tick scans for removable nodes.
     pub(super) fn next_scan(&self) -> UnixNanos {
         if self.scale_down.is_mid_pass() { UnixNanos(i64::MIN) } else { self.next_pass }
     }
@@ -82,7 +82,8 @@ impl Removal {
             .collect()
     }
 
-    /// `true` when a state changed.
+    /// Updates each evacuation's drain state and drops those whose drain ended. Returns `true` if any
+    /// changed.
     pub(super) fn sync_drains(
         &mut self,
         state: impl Fn(&str) -> Option<DrainState>,
@@ -101,7 +102,7 @@ impl Removal {
         changed
     }
 
-    /// Gives the machines whose evacuation had not finished.
+    /// Discards all proposals and evacuations. Returns the machines whose evacuation had not finished.
     pub(super) fn disconnected(&mut self, machines: &mut Machines, report: &mut Report) -> Vec<MachineId> {
         self.proposals.clear();
         self.commands.clear();
@@ -114,7 +115,7 @@ impl Removal {
         unfinished
     }
 
-    /// Advances the evacuations and, when it is due, looks for nodes that can go.
+    /// Advances the evacuations and, if a scan is due, looks for removable nodes.
     pub(super) fn plan<'a>(
         &mut self,
         mut trial: Trial<'a>,
@@ -146,7 +147,8 @@ impl Removal {
         }
     }
 
-    /// Gives the node whose replacement has just joined, or has failed to.
+    /// Tracks the current replacement request. Returns its node if the new machine has just joined or failed
+    /// to.
     fn follow_replacement(
         &mut self,
         view: View<'_>,
@@ -223,7 +225,8 @@ impl Removal {
         outcomes: &Outcomes<'_>,
     ) {
         let mut cancelled = Vec::new();
-        // Once a node is reported drained the shard may call Drain at any moment, so there is no way back.
+        // Once a node is reported drained the shard may call Drain at any moment, so it can no longer be
+        // cancelled.
         for (name, evacuation) in self.evacuations.iter_mut().filter(|(_, evacuation)| !evacuation.finished) {
             let Some((node, object)) = view.cluster.node(name) else {
                 cancelled.push((name.clone(), "the node was deleted".to_owned()));

@@ -22,7 +22,7 @@ use super::trial::Trial;
 
 /// The group of the replacement row.
 const GROUP: &str = "replacement";
-/// How long the answer "no such machine" is believed.
+/// How long a refusal is cached.
 const UNAVAILABLE_FOR: Duration = Duration::from_secs(600);
 const MAX_REMEMBERED: usize = 1024;
 /// A request without a machine is withdrawn after this time.
@@ -44,7 +44,7 @@ pub(super) struct Request {
 #[derive(Debug)]
 struct Refusal {
     request: Request,
-    /// The nodes whose requests it answers too, and which had the same requirements then.
+    /// The nodes that the refusal also applies to, because they had the same requirements when checked.
     nodes: BTreeSet<Arc<str>>,
 }
 
@@ -56,7 +56,7 @@ impl Refusal {
     }
 }
 
-/// The part of a request that is cheap to find: it needs no look at other nodes.
+/// The part of a request that is cheap to compute, because it does not depend on other nodes.
 struct Load<'a> {
     pods: Vec<&'a PodState>,
     size: Resources,
@@ -65,7 +65,7 @@ struct Load<'a> {
 }
 
 impl<'a> Load<'a> {
-    /// `None` when the node is free of charge.
+    /// Returns `None` if the node's cost is zero or unknown.
     fn of(view: View<'a>, node: &'a NodeState) -> Option<Self> {
         let penalties = view.penalties(node);
         let cost = view.cost(&node.name, penalties.interruption).filter(|cost| cost.nano() > 0)?;
@@ -79,7 +79,7 @@ impl<'a> Load<'a> {
 #[derive(Debug, Default)]
 pub(super) struct Replacement {
     pub(super) current: Option<Request>,
-    /// Oldest first.
+    /// The cached refusals, oldest first.
     refusals: VecDeque<Refusal>,
 }
 
@@ -133,7 +133,7 @@ impl Replacement {
     }
 }
 
-/// `None` when the node's pods could not follow to any new machine.
+/// Builds the request, or returns `None` if the node's pods could not move to any new machine.
 fn request<'a>(
     trial: &Trial<'a>,
     view: View<'a>,
@@ -175,7 +175,7 @@ fn pod_conditions<'a>(
         return None;
     }
     let mut alternatives = translator.alternatives(spec, search.volumes()).ok()?;
-    // The alternative that the present machine meets is known to exist in the fleet.
+    // Prefer an alternative that the current machine meets, because it is known to exist in the fleet.
     let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));
     conditions.extend(exclusion_conditions(&search.topology));
@@ -194,7 +194,7 @@ fn pod_conditions<'a>(
     Some(conditions)
 }
 
-/// The domains in which the skew holds with so many more matching pods; `None` when there is none.
+/// Conditions for the domains that can take `pods` more matching pods within the skew, or `None` if none can.
 fn spread_conditions(spread: &SpreadCounts<'_>, pods: u32) -> Option<Conditions> {
     let key = &spread.constraint.topology_key;
     if key == keys::HOSTNAME {

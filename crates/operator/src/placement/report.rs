@@ -30,7 +30,7 @@ impl Importance {
     }
 }
 
-/// What the use of a machine depends on.
+/// The inputs that determine a machine's entry in the node report.
 pub(super) struct Classifier<'a> {
     pub(super) now: UnixNanos,
     pub(super) config: &'a Config,
@@ -38,13 +38,13 @@ pub(super) struct Classifier<'a> {
     pub(super) machines: &'a Machines,
     pub(super) scale_down: &'a ScaleDown,
     pub(super) evacuations: &'a BTreeMap<Arc<str>, Evacuation>,
-    /// By node, its assigned pods.
+    /// The highest priority and penalties of the pending pods assigned to each node.
     pub(super) assigned: &'a BTreeMap<Arc<str>, Importance>,
     pub(super) mass_failure: bool,
 }
 
 impl Classifier<'_> {
-    /// `None` for a machine that is joining or gone.
+    /// The machine's entry, or `None` if it is joining or unknown.
     pub(super) fn usage(&self, id: &MachineId) -> Option<NodeUsage> {
         let machine = self.machines.all.get(id)?;
         let node = machine.node.as_ref().and_then(|name| self.cluster.nodes.get(name));
@@ -174,7 +174,7 @@ impl Report {
         before.map(decisive) != usage.map(decisive)
     }
 
-    /// Computes the entries of these machines again; `true` when a change can alter a decision.
+    /// Recomputes the entries of these machines. Returns `true` if a change can alter a decision.
     pub(super) fn update(&mut self, classifier: &Classifier<'_>, machines: &BTreeSet<MachineId>) -> bool {
         machines.iter().fold(false, |changed, id| {
             let node = classifier.machines.all.get(id).and_then(|machine| machine.node.as_ref());
@@ -204,7 +204,7 @@ impl Report {
         changed
     }
 
-    /// How many machines have each use, out of `machines`.
+    /// Counts machines by use. `machines` is the total; those without an entry count as joining.
     pub(super) fn counts(&self, machines: usize) -> BTreeMap<&'static str, u64> {
         let names = [
             (Use::Empty, "empty"),

@@ -1,4 +1,4 @@
-//! Which pod has a CapacityRequest, and the penalties that it states.
+//! Maps pods to their `CapacityRequest`s and penalties.
 
 use bigfleet_types::{PenaltyBucket, Quantity};
 use hashbrown::HashMap;
@@ -17,7 +17,7 @@ impl Penalties {
     pub(super) const NONE: Self =
         Self { interruption: PenaltyBucket::ZERO, reclamation: PenaltyBucket::ZERO };
 
-    /// The higher of each.
+    /// The field-wise maximum.
     pub(super) fn max(self, other: Self) -> Self {
         Self {
             interruption: self.interruption.max(other.interruption),
@@ -38,7 +38,7 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    /// Takes a request of a pod; `false` when nothing of interest changed.
+    /// Inserts or updates a pod's request. Returns `false` if its UID and penalties are unchanged.
     pub(super) fn put(&mut self, request: &CapacityRequest, pod: &Uid) -> bool {
         let bucket = |dollars: &Option<String>| {
             let dollars = dollars.as_deref().and_then(|text| Quantity::parse(text).ok());
@@ -53,7 +53,7 @@ impl Requests {
         self.by_pod.insert(pod.clone(), entry.clone()) != Some(entry)
     }
 
-    /// Forgets a request; gives the pod that owned it.
+    /// Removes a request and returns the pod that owned it.
     pub(super) fn remove(&mut self, request: &str) -> Option<Uid> {
         let pod = self.owners.remove(request)?;
         // The pod may already have a newer request.

@@ -6,7 +6,7 @@ use hashbrown::HashMap;
 use super::Placement;
 use crate::aggregate::{Aggregate, Raise, Rows};
 
-/// The most bytes of a reason that are sent.
+/// Reasons are truncated to this many bytes.
 const MAX_REASON_BYTES: usize = 1024;
 
 impl Placement {

@@ -24,7 +24,7 @@ impl Saved {
         Self { format: FORMAT, instance_types: types.clone(), workloads: attempts.failures(MAX_WORKLOADS) }
     }
 
-    /// Whether both hold the same; a state that was never saved equals an empty one.
+    /// Whether both have the same contents. A state that was never saved equals an empty one.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         (&self.instance_types, &self.workloads) == (&other.instance_types, &other.workloads)
     }

@@ -1,4 +1,5 @@
-//! Finds the nodes whose pods fit elsewhere. Each such node reserves its destinations, so that all can go.
+//! Finds the nodes whose pods fit elsewhere. Each reserves its destinations, so that all can be removed
+//! together.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,18 +18,18 @@ use super::search::Search;
 use super::topology::is_follower;
 use super::trial::Trial;
 
-/// The most new candidates that one scan checks.
+/// The maximum number of new candidates that one scan checks.
 const CHECKS_PER_SCAN: usize = 100;
-/// The most nodes that are offered at once; each scan checks all of them again.
+/// The maximum number of nodes offered at once. Each scan rechecks all of them.
 const MAX_OFFERED: usize = 200;
-/// The most empty nodes that are tried as the cheaper destination of one candidate.
+/// The maximum number of empty nodes tried as a cheaper destination for one candidate.
 const CHEAPER_TRIES: usize = 3;
 /// How many random placements must succeed before a scale-down that has failed is tried again.
 const RANDOM_PLACEMENTS: u64 = 32;
 /// How long a node is kept after its scale-down failed.
 pub(super) const KEEP_AFTER_FAILURE: Duration = Duration::from_secs(3600);
 
-/// What a scan reads.
+/// The inputs of a scan.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct View<'a> {
     pub(super) now: UnixNanos,
@@ -36,7 +37,7 @@ pub(super) struct View<'a> {
     pub(super) machines: &'a Machines,
     /// Nodes to which a pending pod is assigned.
     pub(super) assigned: &'a BTreeSet<Arc<str>>,
-    /// Machines' nodes that are reported empty.
+    /// Managed nodes that are reported empty.
     pub(super) empty: &'a BTreeSet<Arc<str>>,
 }
 
@@ -47,12 +48,13 @@ impl View<'_> {
         pods.fold(Penalties::NONE, |highest, pod| highest.max(self.cluster.requests.penalties(&pod.pod)))
     }
 
-    /// Per hour; `None` for a node that is no machine of ours.
+    /// The hourly effective cost, or `None` if the node is unmanaged or its cost is unknown or infinite.
     pub(super) fn cost(&self, node: &str, penalty: PenaltyBucket) -> Option<NanoDollars> {
         self.machines.of_node(node)?.1.effective_cost(penalty)
     }
 
-    /// Whether a node is a machine of ours that is only paid for: moving pods there would save nothing.
+    /// Whether a managed node has no workload or assigned pods. Moving pods there would prevent its own
+    /// removal.
     fn is_unused(&self, node: &NodeState) -> bool {
         self.machines.of_node(&node.name).is_some()
             && !self.assigned.contains(&node.name)
@@ -63,7 +65,7 @@ impl View<'_> {
 /// Why a node is not offered.
 #[derive(Debug)]
 pub(super) enum Kept {
-    /// Its pods may be evicted, and this one fits on no other node.
+    /// Its pods may be evicted, but the named pod fits on no other node.
     NoRoom(String),
     Other(String),
 }
@@ -77,7 +79,7 @@ impl Kept {
     }
 }
 
-/// Why destinations are looked for.
+/// The purpose of a search for destinations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     /// To offer a node. The pods go to the fullest nodes that stay.
@@ -85,7 +87,7 @@ pub(super) enum Purpose {
     /// To offer a node whose scale-down has failed before, perhaps because the scheduler gave one pod the room that was meant
     /// for another. The pods must fit wherever the scheduler puts them, so that the evictions are not repeated every hour.
     Retry,
-    /// To go on evicting. Any node will do, also one that could go itself.
+    /// To continue an evacuation. Any node is acceptable, even one that could be removed itself.
     Evacuation,
 }
 
@@ -95,11 +97,11 @@ pub(super) struct ScaleDown {
     order: Vec<Arc<str>>,
     pub(super) offered: BTreeSet<Arc<str>>,
     pub(super) reserved: BTreeSet<Arc<str>>,
-    /// What was reserved before the current scan.
+    /// The nodes that were reserved before the current scan.
     were_reserved: BTreeSet<Arc<str>>,
     /// Why each node that was checked stays.
     pub(super) reasons: BTreeMap<Arc<str>, String>,
-    /// Until when nodes stay after a failure, for as long as their annotation does not say so.
+    /// How long nodes are kept after a failure. An entry is removed once the node's annotation records it.
     pub(super) kept_until: BTreeMap<Arc<str>, UnixNanos>,
     /// The candidates that the current pass over all nodes has not reached.
     queue: VecDeque<Arc<str>>,
@@ -138,7 +140,7 @@ impl ScaleDown {
         }
     }
 
-    /// Checks the next candidates. Gives those that stay only for lack of room.
+    /// Checks the next batch of candidates. Returns those that stay only because their pods fit nowhere else.
     pub(super) fn scan<'a>(&mut self, trial: &mut Trial<'a>, view: View<'a>) -> Vec<Arc<str>> {
         if self.queue.is_empty() {
             self.reasons.retain(|name, _| view.cluster.nodes.contains_key(name));
@@ -155,7 +157,7 @@ impl ScaleDown {
         without_room
     }
 
-    /// Offers a node if it can go. Says whether it stays only for lack of room.
+    /// Offers a node if it is removable. Returns whether it stays only because its pods fit nowhere else.
     pub(super) fn consider<'a>(&mut self, trial: &mut Trial<'a>, view: View<'a>, name: &Arc<str>) -> bool {
         let result = self.check(trial, view, name);
         let no_room = matches!(result, Err(Kept::NoRoom(_)));
@@ -201,7 +203,7 @@ impl ScaleDown {
     /// Places a node's pods on other nodes and reserves those.
     ///
     /// # Errors
-    /// A pod has no destination; the trial is unchanged then.
+    /// Fails if a pod has no destination, leaving the trial unchanged.
     pub(super) fn relocate<'a>(
         &mut self,
         trial: &mut Trial<'a>,
@@ -216,7 +218,7 @@ impl ScaleDown {
         let choice = if purpose == Purpose::Retry { Choice::Any } else { Choice::Fullest };
         let mut result = move_pods(trial, view, node, choice, stays);
         if result.is_err() {
-            // On the fullest node, an anchor may be where its followers have no room.
+            // The fullest node may fit an anchor but not the pods that have affinity to it.
             let has_followers =
                 || view.cluster.workload_pods(node).any(|pod| is_follower(view.cluster, &pod.pod.spec));
             for cheaper in cheaper_unused_nodes(view, node, &self.were_reserved) {
@@ -248,7 +250,7 @@ impl ScaleDown {
     }
 }
 
-/// The reason of a node that has not been checked, or is no candidate.
+/// The reason reported for a node that has not been checked or is not a candidate.
 pub(super) const IN_USE: &str = "it has pods";
 pub(super) const RESERVED: &str = "it is the destination for the pods of another node";
 
@@ -296,8 +298,10 @@ fn cheaper_unused_nodes<'a>(
     cheaper.into_iter().take(CHEAPER_TRIES).map(|(_, name)| name).collect()
 }
 
-/// The pods of a node that will need room elsewhere, in the order of their eviction: those that follow other pods come
-/// after them. A StatefulSet recreates a terminating pod only once it is gone; other controllers already have.
+/// The pods of a node that need capacity elsewhere, in eviction order. Followers come after their anchors.
+///
+/// Terminating `StatefulSet` pods are included, because they are recreated only once they are gone. Other
+/// controllers have already created the replacement.
 pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec<&'a PodState> {
     let pods = cluster.workload_pods(node);
     let mut pods: Vec<_> =
@@ -309,7 +313,8 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
     pods
 }
 
-/// Of two pods of one size, the one that runs anywhere moves second, so that it does not take the other's only room.
+/// Whether a pod has no placement constraints. It moves after constrained pods of the same size, so that it
+/// does not take their only destination.
 fn runs_anywhere(pod: &PodState) -> bool {
     let spec = &pod.pod.spec;
     spec.node_selector.is_empty()
@@ -321,7 +326,7 @@ fn runs_anywhere(pod: &PodState) -> bool {
         && spec.spread.is_empty()
 }
 
-/// Which of the nodes with room a moved pod is expected on.
+/// How a moved pod's destination is chosen among the nodes that fit it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Choice {
     Fullest,

@@ -1,4 +1,4 @@
-//! Lists the pods that have no room as units, each in the first of its choices that the fleet can serve.
+//! Lists the pods that fit on no node as units, each in the first of its choices that the fleet can serve.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -20,7 +20,7 @@ use crate::io::Uid;
 
 /// When there are many shapes, amounts are rounded up to this many significant bits: by at most 6.25 %.
 const SIGNIFICANT_BITS: u32 = 5;
-/// The most resource names in one unit.
+/// The maximum number of resource names in one unit.
 const MAX_RESOURCES: usize = 32;
 
 const NOT_HELPED: &str = "the machines that were added for it did not get it scheduled, so BigFleet now tries one \
@@ -29,7 +29,7 @@ const NOT_HELPED: &str = "the machines that were added for it did not get it sch
 const MASS_FAILURE: &str =
     "over 20 % of the nodes are unready, so machines are added slowly; find out why those nodes are unready";
 
-/// What listing reads.
+/// The inputs for listing pods.
 #[derive(Debug)]
 pub(super) struct Inputs<'a, 's> {
     pub(super) translator: Translator<'a>,
@@ -37,11 +37,11 @@ pub(super) struct Inputs<'a, 's> {
     pub(super) admission: &'s Admission,
     /// Workloads whose pods are being moved: they get their old node back, not a new one.
     pub(super) moving: BTreeSet<&'s Uid>,
-    /// During a mass failure, the most that may be listed.
+    /// During a mass failure, the limit on the total resources listed.
     pub(super) budget: Option<Resources>,
 }
 
-/// What listing found.
+/// The result of listing pods.
 #[derive(Debug, Default)]
 pub(super) struct Listed {
     pub(super) listing: Listing,
@@ -84,7 +84,8 @@ impl<'a> Lister<'a, '_> {
     fn list_replicas(&mut self, trial: &mut Trial<'a>, replicas: &mut [(&'a PodState, Outcome)]) {
         let (first, admission) = (replicas[0].0, self.inputs.admission);
         let (spec, translator) = (&*first.pod.spec, self.inputs.translator);
-        // Asked before the batch closes, so that the answer does not split it.
+        // Request the label values before the batch closes, so that waiting for them does not split the
+        // batch.
         self.listed.label_keys.extend(needed_keys(spec).cloned());
         let is_due = |(pod, outcome): &(&PodState, Outcome)| {
             *outcome == Outcome::Waiting && admission.admits(&pod.pod.uid)
@@ -121,7 +122,8 @@ impl<'a> Lister<'a, '_> {
                 // If that pod's domain has no machine left, machines for the next pods would not be used.
                 break;
             }
-            // A pod listed in one domain can raise the spread's minimum, and so open existing room in another.
+            // A pod listed in one domain can raise the spread's minimum, which makes existing capacity in
+            // another usable.
             if let Some(node) = (!spec.spread.is_empty()).then(|| search.place(trial, &usable)).flatten() {
                 *outcome = Outcome::Assigned(node.name.clone());
                 continue;
@@ -144,7 +146,7 @@ impl<'a> Lister<'a, '_> {
         }
     }
 
-    /// Lists one pod. Gives where it is expected to run, unless the fleet is short of machines for it.
+    /// Lists one pod. Also returns where it is expected to run, unless the fleet lacks machines for it.
     fn list(
         &mut self,
         pod: &'a PodState,
@@ -156,7 +158,8 @@ impl<'a> Lister<'a, '_> {
         let options = || choices.iter().flat_map(|choice| choice.units.iter().map(move |key| (choice, key)));
         let servable =
             options().position(|(_, key)| supply.limit(key).is_none_or(|limit| listing.count(key) < limit));
-        // A pod that cannot be served stays listed under its own shape, so that it is served once the fleet has room.
+        // A pod that cannot be served stays listed under its own shape, so that it is served once the fleet
+        // has capacity.
         let fallback = choices.first().map_or(0, |choice| choice.units.len() - 1);
         let (choice, key) = options().nth(servable.unwrap_or(fallback)).ok_or_else(String::new)?;
 

@@ -24,15 +24,15 @@ pub(super) struct Search<'a> {
     /// The nodes with enough of each indexed resource. A node that fits is in both, so the shorter range ends the search.
     ranges: [btree_set::Range<'a, (i64, Arc<str>)>; 2],
     seen: HashSet<&'a str>,
-    /// Nodes that were seen and may still take a pod.
+    /// Visited nodes that may still fit a pod.
     open: Vec<&'a NodeState>,
 }
 
 impl<'a> Search<'a> {
-    /// For pods that each take `size`.
+    /// Starts a search for pods that each need `size`.
     ///
     /// # Errors
-    /// Why the pods cannot be placed anywhere, and what to do, for their owner.
+    /// A message for the pods' owner: why they cannot be placed anywhere, and what to do.
     pub(super) fn new(trial: &Trial<'a>, template: &'a Template, size: Resources) -> Result<Self, String> {
         let cluster = trial.cluster;
         if template.spec.resource_claims {
@@ -83,8 +83,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Like [`Self::place`], but on the emptiest node, as the scheduler prefers, or with `chance` on a random one. It looks
-    /// at every node with room.
+    /// Like [`Self::place`], but picks the emptiest node, as the scheduler prefers, or a random one if
+    /// `chance` is given. It visits every node that fits.
     pub(super) fn place_like_scheduler(
         &mut self,
         trial: &mut Trial<'a>,
@@ -111,7 +111,7 @@ impl<'a> Search<'a> {
         trial.put(&self.template.spec, &self.size, site);
     }
 
-    /// Looks at the next node of each range; `None` when there are no more candidates.
+    /// Visits the next node of each range. Returns `None` when there are no more candidates.
     fn scan_next_nodes(&mut self, trial: &Trial<'a>, usable: &impl Fn(&NodeState) -> bool) -> Option<()> {
         let [by_cpu, by_memory] = &mut self.ranges;
         for (_, name) in [by_cpu.next()?, by_memory.next()?] {

@@ -1,4 +1,4 @@
-//! What the shard has said about the fleet: label values, and the verdict on each unit.
+//! Caches the shard's information about the fleet: label values, and the verdict on each unit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::listing::{UnitKey, without_part};
 
 /// A unit that could not be served is tried again after this time, unless its pods are served elsewhere.
 pub(super) const RETRY_AFTER: Duration = Duration::from_secs(60);
-/// The most label keys that a node report may ask for.
+/// The maximum number of label keys that a node report may ask for.
 const MAX_KEYS: usize = 64;
 
 /// The verdict on all units with one key.
@@ -44,7 +44,8 @@ pub(super) struct Supply {
 }
 
 impl Supply {
-    /// Takes the shard's complete answer. Entries that cannot be read are left out, so their pods keep waiting.
+    /// Replaces the labels and verdicts with the shard's update. Malformed entries are skipped, so their pods
+    /// keep waiting.
     pub(super) fn update(&mut self, now: UnixNanos, update: PlacementUpdate) {
         self.labels = update.labels.into_iter().map(|label| (label.key, label.values)).collect();
         self.verdicts.clear();
@@ -80,7 +81,7 @@ impl Supply {
         }
     }
 
-    /// The session ended: its verdicts say nothing about the next one.
+    /// Discards the verdicts, which are valid only for their session.
     pub(super) fn disconnected(&mut self) {
         self.verdicts.clear();
     }
@@ -94,7 +95,8 @@ impl Supply {
         self.limits.get(key).map(|limit| limit.pods)
     }
 
-    /// Forgets old shortages. Those in `avoided` stay: retrying them would take pods from machines that are coming.
+    /// Expires old shortages. Those in `avoided` are extended, because retrying them would take pods from
+    /// machines that are coming.
     pub(super) fn expire_limits<'a>(&mut self, now: UnixNanos, avoided: impl Iterator<Item = &'a UnitKey>) {
         for key in avoided {
             if let Some(limit) = self.limits.get_mut(key) {
@@ -116,7 +118,7 @@ impl Supply {
         if keys.is_subset(&self.asked) {
             return false;
         }
-        // Keys that are not in use stay while there is room, so that the next pod need not wait for them.
+        // Keep unused keys up to the limit, so that the next pod need not wait for their values.
         let mut asked = keys | &self.asked;
         if asked.len() > MAX_KEYS {
             asked = keys.iter().take(MAX_KEYS).cloned().collect();
@@ -125,7 +127,7 @@ impl Supply {
     }
 }
 
-/// Reads quantity strings; `None` when one is malformed.
+/// Parses quantity strings, or returns `None` if one is malformed.
 pub(super) fn parse(amounts: &BTreeMap<String, String>) -> Option<Resources> {
     Resources::parse(amounts.iter().map(|(name, text)| (name.as_str(), text.as_str())), Rounding::Up).ok()
 }

@@ -16,7 +16,7 @@ pub(super) const PODS: &str = "pods";
 /// One distinct pod spec.
 #[derive(Debug)]
 pub(super) struct Template {
-    /// Depends on the order of arrival, so it identifies a template and never orders a decision.
+    /// Depends on arrival order, so use it only for identity and never to order a decision.
     pub(super) id: u64,
     pub(super) spec: Arc<PodSpec>,
     /// The requests, plus one `pods` slot.
@@ -42,9 +42,9 @@ pub(super) fn with_slot(requests: &Resources) -> Resources {
 /// How many pods of one template are bound to one node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Count {
-    /// Those that occupy the node.
+    /// Pods whose requests count as used on the node.
     pub(super) present: u32,
-    /// Those that are not terminating; only they count for topology spread.
+    /// Pods that are not terminating. Only these count for topology spread.
     pub(super) live: u32,
 }
 
@@ -56,7 +56,7 @@ pub(super) struct Entry {
     pods: usize,
 }
 
-/// All templates that some pod has.
+/// All templates in use, reference-counted by pod.
 #[derive(Debug, Default)]
 pub(super) struct Templates {
     by_spec: HashMap<Arc<PodSpec>, u64>,
@@ -68,7 +68,7 @@ pub(super) struct Templates {
 }
 
 impl Templates {
-    /// The template of one more pod.
+    /// Returns the template for a spec, creating it if needed, and increments its reference count.
     pub(super) fn acquire(&mut self, spec: &Arc<PodSpec>) -> Arc<Template> {
         if let Some(entry) = self.by_spec.get(spec).and_then(|id| self.entries.get_mut(id)) {
             entry.pods += 1;
@@ -85,7 +85,7 @@ impl Templates {
         template
     }
 
-    /// One pod less has this template.
+    /// Decrements a template's reference count, and removes the template at zero.
     pub(super) fn release(&mut self, template: &Template) {
         let Some(entry) = self.entries.get_mut(&template.id) else { return };
         entry.pods -= 1;
@@ -136,7 +136,7 @@ impl Templates {
     }
 }
 
-/// What a template is indexed by, so that checking one pod does not read every template.
+/// An index key for templates, so that checking one pod does not scan every template.
 #[derive(Hash)]
 enum Key<'a> {
     /// It has this label.
@@ -161,7 +161,8 @@ fn keys(spec: &PodSpec) -> Vec<Key<'_>> {
     keys
 }
 
-/// Labels of which every pod that a selector matches has one; `None` when it requires no label value.
+/// A set of labels such that every pod that the selector matches has at least one. `None` if it requires no
+/// label value.
 fn anchors(selector: &LabelSelector) -> Option<Vec<(&str, &str)>> {
     if let Some((key, value)) = selector.match_labels.first_key_value() {
         return Some(vec![(key, value)]);
@@ -170,7 +171,7 @@ fn anchors(selector: &LabelSelector) -> Option<Vec<(&str, &str)>> {
     Some(values.iter().map(|value| (&**key, &**value)).collect())
 }
 
-/// Whether a pod keeps other pods away.
+/// Whether a pod has anti-affinity or host ports, which can exclude other pods.
 pub(super) fn is_exclusive(spec: &PodSpec) -> bool {
     !(spec.anti_affinity.is_empty() && spec.host_ports.is_empty())
 }

@@ -55,13 +55,14 @@ impl SpreadCounts<'_> {
         self.limit().is_none_or(|limit| self.count(domain) + u32::from(self.counts_itself) <= limit)
     }
 
-    /// The domains that cannot take so many more matching pods, or with `fit` those that can.
+    /// The domains that can take `pods` more matching pods if `fit` is set, and otherwise those that cannot.
     pub(super) fn domains(&self, pods: u32, fit: bool) -> impl Iterator<Item = &String> {
         let found = self.counts.iter().filter(move |(_, count)| self.takes(Some(**count), pods) == fit);
         found.map(|(domain, _)| domain)
     }
 
-    /// Whether a domain with `count` matching pods can take so many more; `None`: a domain that has no node yet.
+    /// Whether a domain with `count` matching pods can take `pods` more. `None` means a domain that has no
+    /// node yet.
     pub(super) fn takes(&self, count: Option<u32>, pods: u32) -> bool {
         let too_few = self.counts.len() + usize::from(count.is_none()) < self.constraint.min_domains as usize;
         let mut others =
@@ -163,7 +164,7 @@ impl<'a> Topology<'a> {
         self.self_affine && self.required.values().all(BTreeSet::is_empty)
     }
 
-    /// Whether a host port or anti-affinity keeps the pod off a node. More pods never change that back.
+    /// Whether a host port or anti-affinity keeps the pod off a node. Adding pods never lifts the exclusion.
     pub(super) fn excludes(&self, node: &Node) -> bool {
         let in_excluded = |(key, domains): (&&str, &BTreeSet<String>)| {
             node.labels.get(*key).is_some_and(|domain| domains.contains(domain))
@@ -188,7 +189,7 @@ impl<'a> Topology<'a> {
         self.spread.iter().map(SpreadCounts::limit).collect()
     }
 
-    /// Whether a limit has risen since [`Self::spread_limits`] gave `earlier`.
+    /// Whether a limit has risen since [`Self::spread_limits`] returned `earlier`.
     pub(super) fn allows_more_than(&self, earlier: &[Option<u32>]) -> bool {
         self.spread
             .iter()
@@ -264,17 +265,17 @@ fn matches(cluster: &Cluster, term: &PodTerm, pod: &PodSpec) -> bool {
     covers(cluster, term, &pod.namespace) && selects(term.selector.as_ref(), &pod.labels)
 }
 
-/// Whether a pod has pod affinity, and `other` meets all of it.
+/// Whether `spec` has pod affinity and `other` matches all its terms, which makes `other` its *anchor*.
 pub(super) fn is_anchor(cluster: &Cluster, spec: &PodSpec, other: &PodSpec) -> bool {
     !spec.affinity.is_empty() && spec.affinity.iter().all(|term| matches(cluster, term, other))
 }
 
-/// Whether a pod must be near the pods of another workload.
+/// Whether a pod is a *follower*: it has affinity to the pods of another workload.
 pub(super) fn is_follower(cluster: &Cluster, spec: &PodSpec) -> bool {
     !spec.affinity.is_empty() && !is_anchor(cluster, spec, spec)
 }
 
-/// Whether anti-affinity, in either direction, keeps two pods apart by more than a host.
+/// Whether anti-affinity, in either direction, separates two pods by a topology key other than the hostname.
 pub(super) fn repel_across_nodes(cluster: &Cluster, one: &PodSpec, other: &PodSpec) -> bool {
     let repels = |one: &PodSpec, other: &PodSpec| {
         one.anti_affinity

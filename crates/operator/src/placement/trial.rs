@@ -1,4 +1,5 @@
-//! A scheduling simulation on top of the cluster. It binds nothing: it only finds out whether pods have room.
+//! A scheduling simulation on top of the cluster model. It binds nothing and only determines whether pods
+//! fit.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -36,9 +37,9 @@ pub(super) struct Occupant<'a> {
     pub(super) site: Site<'a>,
     /// How many of them are not terminating.
     pub(super) live: u32,
-    /// They are bound to a node that this trial empties.
+    /// Whether they are bound to a node that this trial empties.
     pub(super) vacated: bool,
-    /// This trial moved them here from such a node, and has finished with that node.
+    /// Whether this trial moved them here from a node that it has finished emptying.
     pub(super) moved: bool,
 }
 
@@ -46,16 +47,16 @@ pub(super) struct Occupant<'a> {
 #[derive(Debug)]
 pub(super) struct Trial<'a> {
     pub(super) cluster: &'a Cluster,
-    /// With the room that each takes.
+    /// The placed pods, with the resources that each takes.
     placed: Vec<(Occupant<'a>, Resources)>,
     /// The positions in `placed` of pods with anti-affinity or host ports.
     exclusive: Vec<usize>,
     /// The positions in `placed` by label, so that each of many pending workloads does not read all placed pods.
     labelled: HashMap<(&'a str, &'a str), Vec<usize>>,
     taken: HashMap<&'a str, Resources>,
-    /// Nodes whose pods count as gone, and that take no pod.
+    /// Nodes whose pods count as evicted, and that accept no pods.
     pub(super) vacated: BTreeSet<&'a str>,
-    /// Nodes whose room the shard still counts.
+    /// Nodes whose capacity the shard still counts.
     pub(super) joining: BTreeSet<&'a str>,
 }
 
@@ -80,7 +81,7 @@ impl<'a> Trial<'a> {
         self.placed.push((Occupant { spec, site, live: 1, vacated: false, moved: false }, size.clone()));
     }
 
-    /// What [`Self::roll_back`] returns to.
+    /// Returns a position to pass to [`Self::roll_back`].
     pub(super) fn checkpoint(&self) -> usize {
         self.placed.len()
     }
@@ -90,7 +91,7 @@ impl<'a> Trial<'a> {
         self.placed[checkpoint..].iter_mut().for_each(|(occupant, _)| occupant.moved = true);
     }
 
-    /// Takes back the pods that were placed since a checkpoint.
+    /// Removes the pods that were placed since a checkpoint.
     pub(super) fn roll_back(&mut self, checkpoint: usize) {
         self.exclusive.truncate(self.exclusive.partition_point(|at| *at < checkpoint));
         for (occupant, size) in self.placed.drain(checkpoint..) {
@@ -141,7 +142,7 @@ impl<'a> Trial<'a> {
         self.among(self.cluster.templates.selected_by(selector), placed, wanted)
     }
 
-    /// Of the bound and placed pods that may keep a pod away, those for which `wanted` holds.
+    /// The bound and placed pods that may exclude a pod and satisfy `wanted`.
     pub(super) fn repelling<'t>(
         &'t self,
         spec: &PodSpec,

@@ -1,4 +1,4 @@
-//! Where a pod's volumes let it run.
+//! Derives node constraints from a pod's volumes.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +17,10 @@ pub(super) struct Storage {
 }
 
 impl Storage {
-    /// One list of terms for each claim that restricts nodes; a node must meet one term of each list.
+    /// One list of terms for each claim that restricts nodes. A node must meet one term of each list.
     ///
     /// # Errors
-    /// Why no new node could mount a claim, and what to do, for the pod's owner.
+    /// A message for the pod's owner: why no new node could mount a claim, and what to do.
     pub(super) fn node_terms(&self, spec: &PodSpec) -> Result<Vec<&[NodeTerm]>, String> {
         let terms = spec.claims.iter().map(|name| {
             self.of_claim(&spec.namespace, name)

@@ -14,22 +14,23 @@ use crate::io::{Input, Output, Write, WriteError, WriteId};
 use crate::placement::{Effect, Observation, Stats};
 use crate::session;
 
-/// How many inputs one round takes before outputs are carried out.
+/// The maximum number of inputs read from each channel before outputs are executed.
 const BATCH: usize = 512;
-/// The longest sleep: a clock of tests may jump while this task sleeps.
+/// The maximum sleep, so that a jump of a test clock is noticed.
 const LONGEST_SLEEP: Duration = Duration::from_secs(1);
 
 /// Starts the watches of a shell.
 pub(super) type Watch<S, I> = fn(&S) -> mpsc::Receiver<I>;
 
-/// Where the core's counters and effects go.
+/// The channels for the core's counters and effects.
 pub(super) struct Publishers {
     pub(super) counters: watch::Sender<Counters>,
     pub(super) stats: watch::Sender<Stats>,
     pub(super) effects: mpsc::UnboundedSender<Effect>,
 }
 
-/// Applies effects in order until the sender is gone. Node patches run beside the queue, because they wait.
+/// Applies effects in order until the sender is dropped. Node patches run concurrently, because they wait for
+/// the API server.
 pub(super) async fn apply_effects<S: PlacementShell>(
     shell: Arc<S>,
     mut effects: mpsc::UnboundedReceiver<Effect>,
@@ -55,7 +56,7 @@ pub(super) async fn apply_effects<S: PlacementShell>(
 pub(super) struct Runner<S> {
     core: Core,
     session: session::Handle,
-    /// The session that the core knows to be up; 0 for none.
+    /// The number of the session that the core considers open, or 0 for none.
     session_number: u64,
     shell: Arc<S>,
     clock: Arc<dyn Clock>,
@@ -74,7 +75,7 @@ impl<S: ClusterShell> Runner<S> {
         clock: Arc<dyn Clock>,
         outlets: Publishers,
     ) -> Self {
-        // As many answers as writes under way, which the core bounds.
+        // The channel can be unbounded: it holds one result per write in flight, and the core limits those.
         let (done, answers) = mpsc::unbounded_channel();
         Self {
             core,
@@ -176,7 +177,7 @@ impl<S: ClusterShell> Runner<S> {
     }
 
     fn on_event(&mut self, event: session::Event) {
-        // What the core has put out so far belongs to the session before.
+        // Flush first, because the outputs so far belong to the previous session.
         if matches!(event.input, Input::Connected | Input::Disconnected) {
             self.execute_outputs();
         }
@@ -188,7 +189,7 @@ impl<S: ClusterShell> Runner<S> {
         self.core.handle(self.clock.now(), event.input);
     }
 
-    /// Gives how long the queueing of roll-ups took.
+    /// Executes the core's outputs and effects. Returns the time spent queueing roll-ups.
     fn execute_outputs(&mut self) -> Duration {
         let mut queueing = Duration::ZERO;
         for output in self.core.drain_outputs() {
@@ -215,7 +216,7 @@ impl<S: ClusterShell> Runner<S> {
         queueing
     }
 
-    /// The session counts what it refuses, and the core does not wait for any of it.
+    /// Logs a queueing failure. The session counts rejected frames, and the core does not wait for them.
     fn queued(&self, result: Result<(), session::QueueError>) {
         match result {
             Ok(()) => {}
@@ -224,7 +225,8 @@ impl<S: ClusterShell> Runner<S> {
         }
     }
 
-    /// Acknowledgements have permits of their own: thousands of them must not hold up a cordon.
+    /// Spawns a write. Acknowledgements have their own semaphore, so that thousands of them cannot delay a
+    /// cordon.
     fn write(&self, id: WriteId, write: Write) {
         let pool = match write {
             Write::AcknowledgeRequest { .. } => &self.acknowledgements,
@@ -236,7 +238,7 @@ impl<S: ClusterShell> Runner<S> {
                 Ok(_permit) => shell.write(write).await,
                 Err(_) => Err(WriteError::Other("the operator has stopped".to_owned())),
             };
-            // Nobody waits for the answer once the core is gone.
+            // Sending fails only if the core has stopped.
             let _ = done.send((id, result));
         });
     }

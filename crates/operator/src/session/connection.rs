@@ -16,7 +16,7 @@ pub(super) struct Outcome {
     pub(super) end: End,
     /// Whether the shard answered our hello.
     pub(super) greeted: bool,
-    /// Whether the stream was up at all.
+    /// Whether the stream was ever opened.
     pub(super) was_up: bool,
 }
 
@@ -32,7 +32,7 @@ pub(super) async fn run(
         Ok(channel) => channel,
         Err(error) => return down(End::Lost(error.to_string())),
     };
-    // A roll-up above the limit never reaches the queue, so the encoder needs none of its own.
+    // The encoder needs no size limit, because an oversized roll-up never reaches the queue.
     let mut client = ShardClient::new(channel)
         .max_decoding_message_size(limits::OPERATOR_FRAME_BYTES)
         .max_encoding_message_size(usize::MAX);
@@ -87,7 +87,8 @@ pub(super) async fn run(
     }
 }
 
-/// Hello, then what the queues hold. The transport pulls, so a roll-up is the newest one until it is encoded.
+/// The outgoing stream: Hello, then the queued frames. The transport pulls, so a roll-up can be replaced by a
+/// newer one until it is encoded.
 fn outgoing(
     options: &Options,
     handle: &Handle,
@@ -104,7 +105,7 @@ fn outgoing(
             handle.counters.rollups_sent.fetch_add(1, Ordering::Relaxed);
             let timestamp_unix_nanos = rollup.timestamp_unix_nanos;
             let input = Input::RollupWritten { timestamp_unix_nanos };
-            // Whoever no longer reads has ended the session already.
+            // If the receiver is gone, the session is ending anyway.
             events.send(Event { session, input }).await.ok()?;
         }
         Some((frame, (handle, events)))

@@ -7,31 +7,31 @@ use bigfleet_net::backoff::Backoff;
 use bigfleet_net::describe;
 use tonic::{Code, Status};
 
-/// A session that lived this long and heard the shard's hello was a good one.
+/// A session resets the back-off if it lasted this long and the shard acknowledged its hello.
 pub const GOOD: Duration = Duration::from_secs(30);
 const REPLACED: Duration = Duration::from_secs(60);
 const TOO_LARGE: Duration = Duration::from_secs(20);
 
-/// How a session, or the attempt to have one, ended.
+/// How a session or a connection attempt ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum End {
-    /// We were told to stop.
+    /// The operator is stopping.
     Stopped,
     /// The connection or the shard went away.
     Lost(String),
-    /// The shard does not accept who we are or how we speak.
+    /// The shard rejected the operator's identity or protocol.
     Refused(String),
-    /// The shard has no room for what we sent.
+    /// A message exceeded one of the shard's limits.
     TooLarge(String),
-    /// A newer session of this cluster took the place of ours.
+    /// A newer session for this cluster replaced this one.
     Replaced(String),
 }
 
 impl End {
-    /// What [`End::reason`] can say of a session that was lost.
+    /// The values of [`End::reason`] that lead to a reconnect.
     pub const REASONS: [&str; 4] = ["lost", "refused", "too_large", "replaced"];
 
-    /// One word for metrics.
+    /// The metric label value.
     #[must_use]
     pub fn reason(&self) -> &'static str {
         match self {
@@ -43,7 +43,7 @@ impl End {
         }
     }
 
-    /// The end that a status stands for.
+    /// Classifies a gRPC status.
     #[must_use]
     pub fn of(status: &Status) -> Self {
         let text = describe::status(status);
@@ -67,7 +67,7 @@ impl fmt::Display for End {
     }
 }
 
-/// The delays of one operator. Steps double from the first to the cap; each delay is drawn from a step's upper half.
+/// The reconnect back-off. Its limit doubles up to the cap, and each delay is 50 to 100% of the limit.
 #[derive(Debug, Clone)]
 pub struct Delays {
     backoff: Backoff,
@@ -82,11 +82,12 @@ impl Delays {
         Self { backoff: Backoff::new(initial, cap), initial, cap }
     }
 
-    /// The delay after a session that ended as `end`, `lived` so long and was `greeted` or not. `chance` is any 64
-    /// random bits.
+    /// The delay after a session that ended with `end` after `lived`. `greeted` is whether the shard
+    /// acknowledged the hello, and `chance` is 64 random bits.
     ///
-    /// A good session starts the steps again. A refusal goes to the cap at once; a full shard gets at least 10 s; a
-    /// replaced session waits 30 to 60 s whatever the cap, so that two operators of one cluster do not take turns.
+    /// A greeted session that lasted `GOOD` resets the back-off. A refusal uses the cap immediately, and an
+    /// exceeded limit waits at least 10 s. A replaced session waits 30 to 60 s whatever the cap, so that two
+    /// operators of one cluster do not keep replacing each other.
     pub fn after(&mut self, end: &End, lived: Duration, greeted: bool, chance: u64) -> Duration {
         if lived >= GOOD && greeted {
             self.backoff = Backoff::new(self.initial, self.cap);

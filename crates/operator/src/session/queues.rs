@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 use super::QueueError;
 
-/// How many frames wait at most.
+/// The maximum number of queued frames.
 pub(super) const OUTBOX: usize = 256;
 
 #[derive(Debug, Default)]
@@ -18,8 +18,8 @@ struct State {
     outbox: VecDeque<OperatorMessage>,
     slot: Option<OperatorMessage>,
     dropped: Option<String>,
-    /// Wake this session's one sender and its one dropper. Those of another session have others: a stream that is
-    /// being torn down must not swallow the wake-up of the next.
+    /// Wake the tasks in `next` and `dropped`. Each session has its own pair, so that a stream that is being
+    /// torn down cannot consume the next session's notification.
     sender: Arc<Notify>,
     dropper: Arc<Notify>,
 }
@@ -31,11 +31,11 @@ pub(super) struct Queues {
 
 impl Queues {
     fn lock(&self) -> MutexGuard<'_, State> {
-        // The state is whole after every statement, so a panic elsewhere leaves nothing broken.
+        // The state is consistent after every statement, so lock poisoning can be ignored.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Opens the queues, empty, for a session. Ends one before it.
+    /// Opens empty queues for a session, closing those of the previous one.
     pub(super) fn open(&self, session: u64) {
         Self::replace(&mut self.lock(), State { session, ..State::default() });
     }
@@ -46,7 +46,7 @@ impl Queues {
         old.dropper.notify_one();
     }
 
-    /// Drops what waits, if `session` is still the open one.
+    /// Discards the queues, if `session` is still the open one.
     pub(super) fn close(&self, session: u64) {
         let mut state = self.lock();
         if state.session == session {
@@ -94,12 +94,12 @@ impl Queues {
                 }
                 Arc::clone(&state.sender)
             };
-            // A wake-up that comes before this line is kept for it.
+            // `Notify` stores a permit, so a notification before this line is not lost.
             wake.notified().await;
         }
     }
 
-    /// Waits until somebody drops the session; gives the reason.
+    /// Waits until the session is dropped, and returns the reason.
     pub(super) async fn dropped(&self, session: u64) -> String {
         loop {
             let wake = match self.open_state(session) {

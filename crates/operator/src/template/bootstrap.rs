@@ -21,7 +21,7 @@ const NO_ENDPOINT: &str = ".APIServerEndpoint has no value: set --api-server-end
 const NO_BUNDLE: &str = ".CABundle has no value: the kubeconfig names no certificate authority";
 const NO_HASH: &str = ".CAHash has no value: the kubeconfig names no certificate authority";
 
-/// Values that no request carries. `None` has no source yet: a template that prints it gets an error.
+/// Template values that do not come from the request. Printing one that is `None` is a render error.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Statics {
     /// `.Token`, a secret.
@@ -36,13 +36,13 @@ pub struct Statics {
     pub kubernetes_version: Option<String>,
 }
 
-/// Why a request gets no blob. The text is what the shard shows.
+/// Why no blob could be rendered. The message is sent to the shard.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BootstrapError {
     /// The template could not be rendered.
     #[error(transparent)]
     Render(#[from] RenderError),
-    /// No listed kubelet fits the API server.
+    /// The API server supports none of the listed kubelet versions.
     #[error("{0}")]
     Kubelet(String),
 }
@@ -58,8 +58,8 @@ pub struct Bootstrap {
 }
 
 impl Bootstrap {
-    /// Blobs made by `template`, or by the built-in stub when there is none, with credentials that last `ttl` (at
-    /// least a second). The stub joins nothing, which is logged.
+    /// Creates a renderer for `template`, whose blobs are valid for `ttl` (at least a second). Without a
+    /// template it logs a warning and renders a stub that cannot join the cluster.
     #[must_use]
     pub fn new(cluster: ClusterId, template: Option<Template>, statics: Statics, ttl: Duration) -> Self {
         if template.is_none() {
@@ -82,11 +82,13 @@ impl Bootstrap {
         Self { ttl, ..self }
     }
 
-    /// Renders sample requests, to find at start what would fail every machine. `with_token` says whether tokens will
-    /// be supplied. Other failures may depend on the sample, and are only logged.
+    /// Renders sample requests, to detect at start-up the errors that would affect every machine.
+    ///
+    /// `with_token` is whether tokens will be supplied. Other failures may depend on the sample and are only
+    /// logged.
     ///
     /// # Errors
-    /// The template uses a field that does not exist or has no source.
+    /// Fails if the template uses a field that does not exist or has no configured value.
     pub fn try_out(&self, with_token: bool) -> Result<(), RenderError> {
         let mut trial = self.for_version(Some("v1.31.0".to_owned()));
         if with_token {
@@ -133,18 +135,17 @@ impl Bootstrap {
         Ok(())
     }
 
-    /// The same, for an API server of this version.
+    /// Returns a copy for an API server of this version.
     #[must_use]
     pub fn for_version(&self, kubernetes_version: Option<String>) -> Self {
         let statics = Statics { kubernetes_version, ..self.statics.clone() };
         Self { statics, ..self.clone() }
     }
 
-    /// The blob for one request. Whether the request is for this cluster and the blob of a sendable size is the
-    /// core's to check.
+    /// Renders the blob for one request. The core checks the request's cluster ID and the blob's size.
     ///
     /// # Errors
-    /// See [`BootstrapError`]; every one is final for this request.
+    /// See [`BootstrapError`]. Retrying the same request does not help.
     pub fn blob(&self, request: &BootstrapRequest) -> Result<Rendered, BootstrapError> {
         let text = match &self.template {
             None => format!("#cloud-config\n# stub for cluster {}: it joins nothing\n", self.cluster),
@@ -157,7 +158,8 @@ impl Bootstrap {
         Ok(Rendered { user_data: Bytes::from(text), ttl: self.ttl })
     }
 
-    /// The version that is asked for, else the API server's own; unknown without the latter.
+    /// The requested kubelet version, defaulting to the API server's. `None` if the server's version is
+    /// unknown.
     fn kubelet(&self, request: &BootstrapRequest) -> Result<Option<String>, BootstrapError> {
         let Some(server) = &self.statics.kubernetes_version else {
             return Ok(None);
@@ -185,7 +187,7 @@ impl Bootstrap {
             .filter(|taint| taints::is_valid(taint))
             .chain(self.taints.of(&request.labels))
             .collect();
-        // The API server refuses a Node that has a key and an effect twice.
+        // The API server rejects a Node with two taints of the same key and effect.
         let mut seen = BTreeSet::new();
         taints.retain(|taint| seen.insert((&taint.key, &taint.effect)));
         let taint = |Taint { key, value, effect }: &Taint| {
@@ -247,7 +249,7 @@ fn has_crlf_script(blob: &[u8]) -> bool {
     blob.split(|byte| *byte == b'\n').any(|line| line.starts_with(b"#!") && line.ends_with(b"\r"))
 }
 
-/// The text form that node selectors use, and `Same` beside it.
+/// The operator's name as in node selectors, which BigFleet extends with `Same`.
 fn operator_name(operator: Operator) -> &'static str {
     match operator {
         Operator::Unspecified => "Unspecified",

@@ -5,7 +5,7 @@ use super::parse::{Base, Branch, BranchKind, Command, Node, Pipe, Term};
 use super::untrusted::{MUST_BE_QUOTED, Untrusted};
 use super::{OUTPUT_BYTES, Position, RenderError, STEPS, Value};
 
-/// How the message about a misspelt field begins.
+/// The prefix of the error message for an unknown field.
 pub(super) const UNKNOWN_FIELD: &str = "unknown field";
 
 struct Evaluator {
@@ -16,7 +16,7 @@ struct Evaluator {
     untrusted: Untrusted,
 }
 
-/// The text that `nodes` make of `data`.
+/// Renders `nodes` with `data`.
 pub(super) fn render(nodes: &[Node], data: &Value, untrusted: Untrusted) -> Result<String, RenderError> {
     let mut evaluator = Evaluator {
         out: String::new(),
@@ -167,11 +167,12 @@ impl Evaluator {
         let weight = value.weight();
         self.charge(at, weight)?;
         self.untrusted.follow(function, &arguments, &value);
-        // A variable that holds what can never be printed would only let texts grow without bound.
+        // Limit intermediate values too, or variables could grow without bound.
         if weight > 4 * OUTPUT_BYTES { Err(RenderError::TooLarge { at }) } else { Ok(value) }
     }
 
-    /// `and` gives its first argument that is not true, `or` its first that is, else the last.
+    /// Short-circuit evaluation: `and` returns its first false argument and `or` its first true one, or else
+    /// the last.
     fn shortcut(
         &mut self,
         command: &Command,

@@ -44,7 +44,7 @@ pub(super) enum Function {
     ShellQuote,
 }
 
-/// Name, function, fewest and most arguments.
+/// Each function's name, variant, and minimum and maximum number of arguments.
 const ALL: [(&str, Function, usize, usize); 33] = [
     ("eq", Function::Eq, 2, usize::MAX),
     ("ne", Function::Ne, 2, 2),
@@ -90,7 +90,7 @@ impl Function {
         ALL.map(|(name, ..)| name).join(" ")
     }
 
-    /// Refuses a number of arguments that the function does not take.
+    /// Checks the number of arguments.
     pub(super) fn check_count(self, count: usize) -> Result<(), String> {
         let Some((name, _, fewest, most)) = ALL.iter().find(|(_, function, ..)| *function == self) else {
             return Ok(());
@@ -103,10 +103,10 @@ impl Function {
     }
 }
 
-/// Calls a function. `And` and `Or` are the evaluator's, because they do not look at all their arguments.
+/// Calls a function. The evaluator handles `And` and `Or`, because they short-circuit.
 ///
 /// # Errors
-/// When the arguments are of the wrong kind.
+/// Fails if an argument has the wrong type or is out of range, or the result is too large.
 pub(super) fn call(function: Function, arguments: &[Value]) -> Result<Value, String> {
     use Function::{B64enc, Eq, Ge, Gt, Index, Join, Le, Len, Lt, Ne, Not, Printf, Quote, Slice, ToJson};
     match (function, arguments) {

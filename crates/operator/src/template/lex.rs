@@ -1,4 +1,4 @@
-//! Source into text and the tokens of actions.
+//! The lexer: splits a template into literal text and action tokens.
 
 use super::{ParseError, Position};
 
@@ -6,14 +6,14 @@ use super::{ParseError, Position};
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Token {
     pub(super) at: Position,
-    /// Whether it follows the token before it without a blank.
+    /// Whether it follows the previous token without whitespace.
     pub(super) glued: bool,
     pub(super) kind: Kind,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Kind {
-    /// Text between actions, trimmed as its neighbours ask.
+    /// Literal text between actions, after `{{-` and `-}}` trimming.
     Plain(String),
     /// `{{`
     Open,
@@ -36,7 +36,7 @@ pub(super) enum Kind {
     RightParen,
 }
 
-/// Blanks for `{{-` and `-}}`.
+/// Whether `{{-` and `-}}` trim this character.
 fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\r' | '\n')
 }
@@ -51,7 +51,7 @@ struct Lexer<'a> {
     tokens: Vec<Token>,
 }
 
-/// Splits `source`. The result alternates `Plain` with `Open .. Close`; comments leave nothing.
+/// Tokenizes `source`. The result alternates `Plain` with `Open .. Close`. Comments produce no tokens.
 pub(super) fn lex(source: &str) -> Result<Vec<Token>, ParseError> {
     let mut lexer = Lexer { rest: source, at: Position { line: 1, column: 1 }, tokens: Vec::new() };
     let mut trim = false;
@@ -78,7 +78,8 @@ impl Lexer<'_> {
         Err(ParseError { at, problem: problem.into() })
     }
 
-    /// Reads text up to an action and the action; gives whether the text behind it is to be trimmed.
+    /// Lexes the literal text up to the next action, and the action. Returns whether to trim the text that
+    /// follows.
     fn plain_then_action(&mut self, trim_start: bool) -> Result<bool, ParseError> {
         let at = self.at;
         let end = self.rest.find("{{").unwrap_or(self.rest.len());
@@ -147,7 +148,7 @@ impl Lexer<'_> {
         }
     }
 
-    /// The token at the start of the rest, which begins with `first`, and its length.
+    /// The next token, which begins with `first`, and its length in bytes.
     fn token(&self, at: Position, first: char) -> Result<(Kind, usize), ParseError> {
         let name = |from: usize| {
             let tail = &self.rest[from..];

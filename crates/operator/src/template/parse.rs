@@ -1,11 +1,11 @@
-//! Tokens into a tree. Functions and variables are resolved here, so that a typing error stops the start and not a
-//! machine's boot.
+//! The parser. Functions and variables are resolved here, so that a typo fails the operator's start-up rather
+//! than a machine's boot.
 
 use super::func::Function;
 use super::lex::{Kind, Token};
 use super::{ParseError, Position, Value};
 
-/// How deep blocks and parentheses may nest: evaluation recurses as deep.
+/// The maximum nesting of blocks and parentheses, which bounds the evaluator's recursion.
 const DEPTH: usize = 64;
 
 #[derive(Debug, Clone)]
@@ -75,7 +75,7 @@ struct Parser {
     last: Position,
 }
 
-/// The tree of a whole source.
+/// Parses the tokens of a whole template.
 pub(super) fn parse(tokens: Vec<Token>) -> Result<Vec<Node>, ParseError> {
     let mut parser = Parser {
         tokens: tokens.into_iter().peekable(),
@@ -175,7 +175,7 @@ impl Parser {
         let pipe = self.pipe(if kind == BranchKind::Range { 2 } else { 1 }, word)?;
         self.close(word)?;
         let (body, end) = self.nodes()?;
-        // In the other branch a loop's variables have no value; those of if and with do.
+        // A `range`'s variables are out of scope in its `else` branch, unlike those of `if` and `with`.
         if kind == BranchKind::Range {
             self.variables.truncate(scope);
         } else {

@@ -2,7 +2,7 @@
 
 use super::{OUTPUT_BYTES, Value};
 
-/// The widest field.
+/// The maximum field width.
 const WIDTH: usize = 1024;
 
 /// `text` in double quotes, with escapes.

@@ -12,7 +12,7 @@ use super::func::Function;
 pub(super) const MUST_BE_QUOTED: &str = "this value has characters that a shell or YAML would interpret; pipe it into \
                                          shellQuote for a shell, or into quote or toJson for YAML";
 
-/// The texts that must be quoted. Holding them keeps their addresses from being used again.
+/// The strings that must be quoted, by address. Holding them prevents their addresses from being reused.
 #[derive(Debug, Default)]
 pub(super) struct Untrusted(HashMap<usize, Arc<str>>);
 
@@ -23,7 +23,7 @@ fn is_plain(text: &str) -> bool {
 }
 
 impl Untrusted {
-    /// A value for text that a peer chose.
+    /// Creates a value for text from a peer, and tracks it if it needs quoting.
     pub(super) fn text(&mut self, text: &str) -> Value {
         let value = Value::text(text);
         self.track(&value);
@@ -61,7 +61,7 @@ impl Untrusted {
                         .all(|verb| verb.starts_with(['q', 'd', 'x', 't']))
             }
             (Function::Quote | Function::ShellQuote | Function::ToJson | Function::B64enc, _) => true,
-            // They pass on one of their arguments, which is tracked already if it has to be.
+            // These return one of their arguments, which is already tracked if necessary.
             (Function::Index | Function::Default, _) => true,
             _ => false,
         };

@@ -1,4 +1,4 @@
-//! What expressions evaluate to, and how values print.
+//! Template values and their formatting.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,36 +9,36 @@ use serde_json::{Map, Value as Json};
 /// A value of a template. Cheap to clone.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
-    /// Text.
+    /// A string.
     Text(Arc<str>),
-    /// A whole number.
+    /// An integer.
     Int(i64),
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
     /// A sequence.
     List(Arc<[Value]>),
-    /// Text by text; a key that is missing is an error for a field and the empty text for `index`.
+    /// A string map. A missing key is an error in a field access, and the empty string with `index`.
     Map(Arc<BTreeMap<String, String>>),
     /// Named fields in their declared order.
     Record(Arc<[(&'static str, Value)]>),
-    /// A field whose source does not exist: it counts as false, and any other use is an error with this reason.
+    /// A field that has no value. It counts as false, and any other use is an error with this reason.
     Absent(&'static str),
 }
 
 impl Value {
-    /// A text.
+    /// Creates a string value.
     #[must_use]
     pub fn text(text: &str) -> Self {
         Self::Text(text.into())
     }
 
-    /// A list of texts.
+    /// Creates a list of strings.
     #[must_use]
     pub fn texts<'a>(texts: impl IntoIterator<Item = &'a String>) -> Self {
         Self::List(texts.into_iter().map(|t| Self::text(t)).collect())
     }
 
-    /// Whether `if` takes the first branch: zero, empty, false and absent do not.
+    /// The value's truthiness: zero, empty, false and absent values are false.
     pub(super) fn is_true(&self) -> bool {
         match self {
             Self::Text(text) => !text.is_empty(),
@@ -51,7 +51,7 @@ impl Value {
         }
     }
 
-    /// What the value is called in messages.
+    /// The name of the value's type, for error messages.
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Self::Text(_) => "a text",
@@ -64,7 +64,7 @@ impl Value {
         }
     }
 
-    /// Roughly how many bytes it takes to look at all of the value.
+    /// The value's approximate size in bytes, used to charge steps.
     pub(super) fn weight(&self) -> usize {
         match self {
             Self::Text(text) => text.len(),

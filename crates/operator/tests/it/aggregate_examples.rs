@@ -1,4 +1,4 @@
-//! Worked examples of the aggregate, by their numbers.
+//! Worked examples of demand aggregation.
 
 use bigfleet_operator::aggregate::{Aggregate, SkipReason, gang_group, kinds_group};
 use bigfleet_operator::io::{CapacityRequest, CoLocation, LabelSelector};
@@ -46,7 +46,7 @@ fn gpu() -> CapacityRequest {
     }
 }
 
-/// Operators of a need's requirements, as key and wire number.
+/// A Need's requirements, as key and operator number.
 fn operators(need: &CapacityNeed) -> Vec<(&str, i32)> {
     need.requirements.iter().map(|r| (r.key.as_str(), r.operator)).collect()
 }
@@ -78,7 +78,7 @@ fn a_thousand_of_them() {
     assert_eq!(needs[0].min_unit, strings(&[("nvidia.com/gpu", "8")]));
 }
 
-/// One need of pods with these amounts: its sum and its largest unit.
+/// Asserts that pods with these requests form one Need with this sum and maximum.
 fn adds_up(pods: &[&[(&str, &str)]], sum: &[(&str, &str)], max: &[(&str, &str)]) {
     let requests: Vec<_> =
         pods.iter().enumerate().map(|(i, amounts)| request(&format!("r{i}"), amounts)).collect();
@@ -121,7 +121,7 @@ fn bucket(dollars: Option<&str>) -> i32 {
     needs(&[request])[0].interruption_penalty_bucket
 }
 
-/// How many needs pods with these penalties make.
+/// The number of Needs that pods with these penalties form.
 fn needs_of_penalties(all: &[&str]) -> usize {
     let requests: Vec<_> = all
         .iter()
@@ -267,7 +267,7 @@ fn requirements_that_mean_the_same() {
     assert_eq!(not_in[0].requirements[0].values, ["a", "b"]);
 }
 
-/// The request counts for nothing, for this reason, and the one that counted under its uid before is withdrawn.
+/// Asserts that the request is skipped for this reason, and that its UID's previous contribution is removed.
 fn is_skipped(bad: &CapacityRequest, reason: SkipReason) {
     let good = request("good", &[("cpu", "1")]);
     let mut aggregate = Aggregate::default();

@@ -1,4 +1,4 @@
-//! The live aggregate against a recomputation from scratch.
+//! Compares the incremental aggregate with a recomputation from scratch.
 
 use std::collections::BTreeMap;
 
@@ -84,7 +84,7 @@ fn naive(live: &BTreeMap<String, CapacityRequest>) -> BTreeMap<Key, Totals> {
     rows
 }
 
-/// The same view of what the aggregate says.
+/// Converts the aggregate's rows to the format of `naive`.
 fn read(aggregate: &Aggregate) -> BTreeMap<Key, Totals> {
     let rows = aggregate.rows().needs.into_iter().map(|need| {
         let value = |operator| need.requirements.iter().find(|r| r.operator == operator);
@@ -134,13 +134,13 @@ proptest! {
         }
         prop_assert_eq!(read(&aggregate), naive(&live));
 
-        // Equal demand, another history: the same bytes.
+        // The same demand, applied in another order, must encode to the same bytes.
         let mut fresh = Aggregate::default();
         live.values().rev().for_each(|request| { fresh.apply(request); });
         prop_assert_eq!(bytes(&fresh), bytes(&aggregate));
         prop_assert_eq!(fresh.len(), aggregate.len());
 
-        // And everything taken back leaves nothing.
+        // Removing every request must leave the aggregate empty.
         live.keys().for_each(|uid| { aggregate.remove(uid); });
         prop_assert!(aggregate.is_empty() && aggregate.rows().needs.is_empty());
     }

@@ -86,7 +86,7 @@ fn kubelets_stay_within_the_skew() {
     assert_eq!(kubelet_version(&[], None), Ok(None));
 }
 
-/// A shard that asks for very many does not get them all at once.
+/// Bootstrap requests are rate-limited.
 #[test]
 fn bootstrap_requests_beyond_the_limit_wait_two_seconds_and_are_refused_then() {
     let mut rig = Rig::running();
@@ -129,7 +129,7 @@ fn bootstrap_requests_beyond_the_limit_wait_two_seconds_and_are_refused_then() {
     assert_eq!((late.len(), late[49].0.as_str(), late[49].1.as_str()), (50, "r-599", ""));
     assert_eq!(rig.core.counters().bootstrap, [("rendered", 600), ("rate_limited", 100)].into());
 
-    // Nobody waits beyond a session, and a new session is no new burst.
+    // Queued requests are dropped with the session, and a new session does not refill the bucket.
     burst(&mut rig, 700, 50);
     rig.input(Input::Disconnected);
     rig.connect();

@@ -1,4 +1,4 @@
-//! When roll-ups go and what a confirmed one brings about.
+//! Tests of roll-up timing and of the acknowledgements that follow a confirmed roll-up.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,7 +74,7 @@ fn ticks_are_fixed_and_missed_ones_are_skipped() {
     let start = rig.now;
     rig.seconds(30);
     assert_eq!(times(&rig, start), [0.0, 10.0, 20.0, 30.0]);
-    // Nobody woke the core for 25 seconds.
+    // Skip 25 seconds without polling the core.
     rig.now = rig.now.after(Duration::from_secs(25));
     rig.seconds(5);
     assert_eq!(times(&rig, start)[4..], [55.0, 60.0]);
@@ -163,7 +163,7 @@ fn an_acknowledgement_names_what_it_is_for() {
     rig.input(cpu("a", "1"));
     rig.seconds(1);
     rig.input(cpu("b", "1"));
-    // A confirmation of the roll-up that knew only `a`.
+    // Confirm the roll-up that contained only `a`.
     rig.confirm();
     assert_eq!(acknowledged(&mut rig), ["a"]);
     rig.confirm();
@@ -171,7 +171,7 @@ fn an_acknowledgement_names_what_it_is_for() {
     rig.seconds(1);
     rig.confirm();
     assert_eq!(acknowledged(&mut rig), ["b"]);
-    // Seen in the watch, written once, for ever.
+    // Once the watch shows the acknowledgement, it is never written again.
     for name in ["a", "b"] {
         rig.input(Input::Request(Arc::new(CapacityRequest {
             acknowledged: true,
@@ -331,7 +331,7 @@ fn a_request_that_lives_a_millisecond_leaves_nothing_behind() {
     rig.input(gone("short"));
     rig.seconds(30);
     assert_eq!(total_cpu(&rig), Some("3"));
-    // Seen in the wrong order, too, and several times.
+    // Events may also arrive out of order and more than once.
     rig.burst([gone("late"), cpu("late", "7"), gone("late"), gone("late")]);
     rig.seconds(30);
     assert_eq!(total_cpu(&rig), Some("3"));
@@ -388,7 +388,7 @@ fn a_request_that_becomes_unreadable_keeps_its_demand_until_it_is_deleted() {
     rig.input(Input::RequestUnreadable("a".into()));
     rig.seconds(10);
     assert_eq!(total_cpu(&rig), Some("3"));
-    // Nor does a list withdraw it, nor does one invent what was never read.
+    // A relist keeps an unreadable request's contribution, and adds none for a request that was never parsed.
     for _ in 0..2 {
         rig.input(Input::Listing);
         rig.input(Input::RequestUnreadable("a".into()));
@@ -403,7 +403,7 @@ fn a_request_that_becomes_unreadable_keeps_its_demand_until_it_is_deleted() {
     assert_eq!(total_cpu(&rig), Some("2"));
 }
 
-/// Such as a restored backup of the cluster.
+/// An acknowledgement can be lost, for example when the cluster is restored from a backup.
 #[test]
 fn a_list_that_shows_a_written_acknowledgement_lost_has_it_written_again() {
     let mut rig = Rig::running();
@@ -424,7 +424,7 @@ fn a_list_that_shows_a_written_acknowledgement_lost_has_it_written_again() {
     rig.seconds(10);
     rig.confirm();
     assert_eq!(acknowledged(&mut rig), ["a"]);
-    // A watch that is behind shows what was before the write, and a list that began before it may do so too.
+    // A lagging watch, or a list that began before the write, may still show the old status.
     rig.input(cpu("a", "1"));
     rig.seconds(10);
     rig.confirm();

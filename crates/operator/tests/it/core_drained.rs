@@ -1,4 +1,4 @@
-//! The end of a drain: when a node counts as empty, and what ends a drain before that.
+//! Tests of when a node counts as empty, and of drains that end early.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ fn a_namesake_elsewhere_is_not_touched() {
         _ => Some(Ok(())),
     });
     instruct(&mut rig, "i", &["m-1"], 60);
-    // The old pod ends by itself and comes back on another node, before the eviction is tried again.
+    // The old pod terminates and is recreated on another node before the eviction is retried.
     rig.input(Input::PodGone(uid("old")));
     rig.input(Input::Pod(Arc::new(Pod { name: "db-0".to_owned(), ..pod("new", "n-2") })));
     rig.seconds(60);
@@ -70,7 +70,7 @@ fn pods_are_listed_again_after_the_cordon() {
     rig.seconds(8);
     assert_eq!(rig.watched, ["n-1"], "evictions begin without the cordon");
     assert_eq!(rig.core.counters().drains_active, 1, "but an open node is not empty for good");
-    // A pod is bound that the first list does not have, and then the cordon succeeds.
+    // A pod is bound after the first list, and then the cordon succeeds.
     rig.pods = Some(vec![Arc::new(pod("late", "n-1"))]);
     rig.answer = Box::new(|_| Some(Ok(())));
     rig.take_writes();
@@ -80,7 +80,7 @@ fn pods_are_listed_again_after_the_cordon() {
     assert_eq!(rig.core.counters().drain_results, [("drained", 1)].into());
 }
 
-/// Seen in one step, as after a gap of the watch: the drained node is gone and its name is another node's.
+/// After a gap in the watch, a single event can replace the drained node with another of the same name.
 #[test]
 fn a_node_that_took_a_drained_nodes_name_is_not_emptied() {
     for machine in ["m-1", "foreign"] {
@@ -109,7 +109,7 @@ fn who_owns_a_pod_that_nothing_makes_again_hears_of_it_once() {
     assert_eq!(told, [("Pod ns/pod-bare", true), ("Pod ns/pod-owned", false)]);
 }
 
-/// Several budgets over one pod make the API server answer 500: to people that is a blocked eviction like any other.
+/// The API server returns 500 for a pod with several budgets. This is reported as a blocked eviction.
 #[test]
 fn an_eviction_that_keeps_failing_is_told_as_blocked() {
     let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);

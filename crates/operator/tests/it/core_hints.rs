@@ -1,4 +1,4 @@
-//! AvailableCapacities: what of a frame is written, and when a hint ends.
+//! Tests of how `AvailableCapacity` objects are written and when they expire.
 
 use bigfleet_operator::io::{AvailableCapacity, Input, Write};
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
@@ -87,7 +87,7 @@ fn hints_end_when_nobody_refreshes_them() {
     rig.seconds(2 * 60);
     assert_eq!(hints(&mut rig), [Err("b".to_owned())]);
 
-    // A shard that does not refresh: what is not in its replay is over.
+    // With a shard that does not refresh hints, those missing from its replay are deleted.
     let mut plain = Rig::running();
     plain.frame(Down::AvailableCapacity(hint("a")));
     plain.frame(Down::AvailableCapacity(hint("b")));
@@ -102,7 +102,7 @@ fn hints_end_when_nobody_refreshes_them() {
     assert_eq!(hints(&mut plain), [Err("b".to_owned())]);
 }
 
-/// What is shown again every five minutes is there to stay.
+/// A hint that is refreshed every five minutes never expires.
 #[test]
 fn a_hint_that_is_sent_again_every_five_minutes_outlives_twenty() {
     for (refreshes, expected) in [(true, vec![]), (false, vec![Err("a".to_owned())])] {

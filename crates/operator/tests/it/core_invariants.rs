@@ -1,4 +1,4 @@
-//! What holds whatever happens: random inputs, answers and time against the rules of the cluster side.
+//! Property tests that check the core's invariants under random inputs, write results and timing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -64,7 +64,7 @@ fn a_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The rules, and what they need to remember.
+/// The invariant checker and its state.
 struct Judge {
     core: Core,
     now: UnixNanos,
@@ -76,14 +76,14 @@ struct Judge {
     reclaim_acks: u64,
     last_timestamp: i64,
     newest: i64,
-    /// Uids that some roll-up of this session may have told of, by its timestamp.
+    /// The request UIDs that each roll-up of this session may include, by timestamp.
     told: BTreeMap<i64, BTreeSet<String>>,
-    /// Requests that are there now.
+    /// Requests that currently exist.
     live: BTreeSet<String>,
-    /// Everything that a shard ever confirmed in some way.
+    /// Requests that any confirmation may have covered.
     confirmed: BTreeSet<String>,
     acknowledged: BTreeSet<String>,
-    /// What a list that has begun shows so far.
+    /// The requests delivered so far by the list in progress.
     listed: Option<BTreeSet<String>>,
     under_way: BTreeMap<WriteId, Write>,
     /// Nodes that an accepted drain may touch without a session.
@@ -253,7 +253,7 @@ impl Judge {
                 self.input(Input::Disconnected);
             }
             Step::Ack(echo) => {
-                // A bare confirmation may mean any roll-up of the session.
+                // A confirmation without a timestamp may refer to any roll-up of the session.
                 if echo == "rollup" {
                     self.confirmed.extend(self.told.values().flatten().cloned());
                 }
@@ -298,7 +298,7 @@ impl Judge {
         assert!(self.under_way.values().filter(acks).count() <= 16);
     }
 
-    /// A request is gone. A uid never comes back in a cluster; here it does, so what was true of it is forgotten.
+    /// Clears a deleted request's state, because this test reuses UIDs, unlike a real cluster.
     fn forget(&mut self, uid: &str) {
         self.acknowledged.remove(uid);
         self.under_way.retain(|_, w| !matches!(w, Write::AcknowledgeRequest { uid: u, .. } if **u == *uid));
@@ -348,7 +348,7 @@ proptest! {
     }
 }
 
-/// A list that is interrupted and shows a request twice: what it showed last is what counts.
+/// If an interrupted list delivers a request twice, the latest version wins.
 #[test]
 fn a_request_that_a_list_shows_twice_is_acknowledged_once() {
     let shown = Step::Request { uid: 3, cpu: 0 };

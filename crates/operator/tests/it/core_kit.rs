@@ -1,4 +1,4 @@
-//! A core under test: time moves when told to, writes are answered as the test wants.
+//! A test harness for the core, with manual time and scripted write results.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ impl Render for TestRender {
     }
 }
 
-/// What a write is answered with; `None` leaves it unanswered.
+/// The result of a write. `None` leaves it in flight.
 pub(crate) type Answer = Option<Result<(), WriteError>>;
 
 #[derive(Debug)]
@@ -51,9 +51,9 @@ pub(crate) struct Rig {
     pub(crate) events: Vec<Event>,
     pub(crate) dropped: Vec<String>,
     pub(crate) watched: Vec<String>,
-    /// Whether roll-ups leave for the shard as soon as they are there.
+    /// Whether roll-ups are immediately reported as written to the stream.
     pub(crate) writes_rollups: bool,
-    /// Whether a watch of pods is answered, with these pods.
+    /// The pods delivered for a pod watch. `None` leaves the watch unanswered.
     pub(crate) pods: Option<Vec<Arc<Pod>>>,
     pub(crate) answer: Box<dyn FnMut(&Write) -> Answer>,
 }
@@ -99,7 +99,7 @@ impl Rig {
         self.pump();
     }
 
-    /// Several at once, as from a burst on the stream.
+    /// Handles several inputs before polling, as for a burst on the stream.
     pub(crate) fn burst(&mut self, inputs: impl IntoIterator<Item = Input>) {
         for input in inputs {
             self.core.handle(self.now, input);
@@ -180,7 +180,7 @@ impl Rig {
         }
     }
 
-    /// Lets time pass, from wake to wake. Fails when the core asks to be woken without end.
+    /// Advances time from one wake-up to the next. Panics if the core busy-loops.
     pub(crate) fn pass(&mut self, duration: Duration) {
         let target = self.now.after(duration);
         let mut stuck = 0;
@@ -203,7 +203,7 @@ impl Rig {
         self.writes.drain(..).map(|(_, _, write)| write).collect()
     }
 
-    /// What the writes since the last call say of UpcomingNodes: machine and phase, `None` for deleted.
+    /// The `UpcomingNode` writes since the last call, as machine and phase. `None` is a deletion.
     pub(crate) fn phases(&mut self) -> Vec<(String, Option<bigfleet_operator::io::Phase>)> {
         let of = |write| match write {
             Write::PutUpcomingNode(object) => {

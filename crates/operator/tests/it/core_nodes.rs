@@ -1,4 +1,4 @@
-//! Finding the Node of a machine, and what happens to it in a drain and in the next binding.
+//! Tests of matching machines to Nodes, and of a Node during a drain and the next binding.
 
 use std::sync::Arc;
 

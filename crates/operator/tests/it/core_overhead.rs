@@ -1,4 +1,4 @@
-//! What DaemonSets take of the fleet's nodes, and how it raises the demand.
+//! Tests of `DaemonSet` overhead and how it raises the demand.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ fn sized(name: &str, machine: &str, cores: i128) -> Input {
     Input::Node(Arc::new(Node { allocatable, ..node(name, machine) }))
 }
 
-/// One set for every node, one for none.
+/// Two `DaemonSet`s: one that runs on every node and one that runs on none.
 fn sets(millis: i128) -> Input {
     let every =
         DaemonSet { requests: Amounts { cpu: millis * CORE / 1_000, memory: GIB }, ..DaemonSet::default() };
@@ -43,7 +43,7 @@ fn demand(rig: &mut Rig) {
 fn the_share_of_daemon_sets_is_added_to_the_sums_and_to_nothing_else() {
     let mut rig = rig();
     rig.input(sized("n1", "m1", 8));
-    // Not of the fleet: neither what it offers nor what runs there counts.
+    // An unmanaged node: neither its capacity nor its `DaemonSet` pods count.
     let foreign = Node { labels: strings(&[]), ..node("foreign", "") };
     let allocatable = Amounts { cpu: 1_000 * CORE, memory: GIB };
     rig.input(Input::Node(Arc::new(Node { allocatable, ..foreign })));
@@ -83,13 +83,13 @@ fn a_larger_share_goes_ahead_of_the_period_and_silence_keeps_the_last() {
     rig.input(sets(2_000));
     rig.seconds(1);
     assert_eq!((rig.rollups.len(), sums(&rig).0), (before + 1, "5"));
-    // The requests cannot be read for a while; the DaemonSets are not told of again.
+    // The requests are unreadable for a while, and the `DaemonSet`s are not sent again.
     rig.input(Input::Unsynced);
     rig.seconds(60);
     rig.input(Input::Synced);
     rig.seconds(10);
     assert_eq!(sums(&rig).0, "5");
-    // Its nodes are gone, and then they are back with a little less on them.
+    // The managed node is removed, then returns with slightly lower `DaemonSet` requests.
     rig.input(Input::NodeGone("n1".to_owned()));
     rig.input(sets(1_950));
     rig.seconds(10);

@@ -91,8 +91,8 @@ fn idle_is_release(phase: Phase, error: &str) {
     assert_eq!(rig.phases(), [], "it stays away");
 }
 
-/// A shard that restarted does not know for whom it had machines made, and does not name them: their objects go, and
-/// come back with the first frame that says whose they are.
+/// A restarted shard does not know which cluster its Creating machines are for, so its replay omits them.
+/// Their objects are deleted, and recreated by the first frame that assigns them to the cluster.
 #[test]
 fn machines_that_are_being_made_when_the_shard_restarts_are_shown_again_when_they_join() {
     let mut rig = Rig::running();

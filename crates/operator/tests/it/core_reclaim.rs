@@ -1,4 +1,4 @@
-//! Reclaim: who is drained, how, and what happens when something is in the way.
+//! Tests of reclaim instructions: which nodes are drained, how, and what happens when a drain is blocked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -195,7 +195,7 @@ fn a_budget_blocks_past_the_deadline() {
     assert_eq!(rig.core.counters().drain_results, [("failed", 1)].into());
 }
 
-/// Where pods that stand in the way may be killed: the drain ends at its deadline, and who was in the way is told.
+/// With force deletion, the drain ends at its deadline, and the blocking pods get an Event.
 #[test]
 fn a_blocked_eviction_names_its_budget_and_ends_at_the_deadline() {
     let mut rig = rig_with(&["m-1"], vec![pod("a", "n-1")], |config| config.force_delete_at_deadline = true);
@@ -358,7 +358,7 @@ fn entries_that_are_not_acted_on() {
     instruct(&mut rig, "none", &["nowhere"], 30);
     assert_eq!(acks(&rig, start)[1], ("none", 0, 0));
 
-    // A Node's name does too, when the Node is tied to a machine; machine_ids go before nodes.
+    // A node name also works if the Node is linked to a machine. `machine_ids` takes precedence over `nodes`.
     rig.input(Input::Node(Arc::new(node("n-2", "m-2"))));
     rig.frame(Down::ReclaimInstruction(ReclaimInstruction {
         instruction_id: "by-name".to_owned(),

@@ -1,4 +1,4 @@
-//! Cordons that are taken back because their machine stays.
+//! Tests of uncordoning nodes whose machine stays in the cluster.
 
 use std::sync::Arc;
 
@@ -15,13 +15,13 @@ fn uncordons(writes: &[Write]) -> usize {
     writes.iter().filter(|write| matches!(write, Write::Uncordon { .. })).count()
 }
 
-/// The shard's process `epoch` answers a new session.
+/// Opens a new session with the shard process of this `epoch`.
 fn greeted(rig: &mut Rig, epoch: i64) {
     rig.input(Input::Connected);
     rig.frame(Down::Ack(Acknowledgement { echo: "hello".into(), shard_epoch: epoch, ..Default::default() }));
 }
 
-/// `m-1` is drained on the order of process 1, and its node shows our cordon.
+/// `m-1` is drained by order of shard process 1, and its node has the operator's cordon.
 fn drained() -> Rig {
     let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);
     greeted(&mut rig, 1);
@@ -71,7 +71,7 @@ fn a_drain_that_the_provider_refused_is_off_at_once() {
     assert_eq!(rig.watched, Vec::<String>::new());
 }
 
-/// Killed between its order and its call to the provider, a shard comes back without memory of either.
+/// A shard that is killed between its instruction and its provider call restarts with no record of the drain.
 #[test]
 fn a_drain_whose_shard_died_is_off_when_its_successor_uses_the_machine() {
     let mut rig = drained();
@@ -86,7 +86,8 @@ fn a_drain_whose_shard_died_is_off_when_its_successor_uses_the_machine() {
 
 #[test]
 fn a_drain_goes_on_when_its_shard_comes_back_or_its_machine_drains() {
-    // The same process; a successor that sees the machine draining; a successor that ordered it anew.
+    // The cases: the same process; a successor that sees the machine draining; one that ordered the drain
+    // again.
     for (epoch, state, again) in [
         (1, MachineState::Configured, false),
         (2, MachineState::Draining, false),
@@ -106,8 +107,8 @@ fn a_drain_goes_on_when_its_shard_comes_back_or_its_machine_drains() {
     }
 }
 
-/// `m-1` is shown in use, then ordered to be drained, by a shard that marks the end of its replay or does not. Its node
-/// shows our cordon.
+/// `m-1` is reported Configured and then ordered to drain, and its node has the operator's cordon. `marks` is
+/// whether the shard marks the end of its replay.
 fn instructed(marks: bool) -> Rig {
     let mut rig = rig(&["m-1"], vec![pod("a", "n-1"), pod("b", "n-1")]);
     greeted(&mut rig, 1);
@@ -151,7 +152,8 @@ fn a_plain_shard_that_repeats_configured_calls_nothing_off() {
     assert!(evictions(&writes) > 0);
 }
 
-/// An instruction may overtake the frame that told of the machine, or come again in a session whose replay is not over.
+/// An instruction may overtake the machine's state update, or be resent before the session's replay has
+/// ended.
 #[test]
 fn the_first_configured_of_a_session_does_not_call_its_instruction_off() {
     let mut rig = instructed(true);
@@ -165,7 +167,7 @@ fn the_first_configured_of_a_session_does_not_call_its_instruction_off() {
     assert_eq!((uncordons(&rig.take_writes()), rig.core.counters().drains_active), (1, 0));
 }
 
-/// Whichever of the two is carried out last, counts.
+/// A cordon and an uncordon must not race, because the last one applied wins.
 #[test]
 fn a_cordon_is_not_overtaken_by_the_uncordon_of_the_drain_before() {
     let mut rig = instructed(true);
@@ -184,7 +186,7 @@ fn a_cordon_is_not_overtaken_by_the_uncordon_of_the_drain_before() {
     assert_eq!(rig.core.counters().drains_active, 1);
 }
 
-/// The cordon's write was still under way when the drain was called off.
+/// The cordon was still in flight when the drain was cancelled.
 #[test]
 fn a_cordon_that_comes_late_is_taken_back_too() {
     let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);

@@ -1,4 +1,4 @@
-//! A scripted shard on loopback: a test takes every session that comes and speaks for the shard.
+//! A scripted shard on loopback. The test accepts each session and sends the shard's frames.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-/// The longest that any test waits for something that will happen.
+/// The timeout for any event that a test expects.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// One session, from the shard's end. Dropping it ends the stream.
@@ -103,7 +103,7 @@ impl FakeShard {
         }
     }
 
-    /// Whether a session comes within `wait`.
+    /// Whether a session is opened within `wait`.
     pub(crate) async fn anybody(&mut self, wait: Duration) -> bool {
         tokio::time::timeout(wait, self.sessions.recv()).await.is_ok()
     }

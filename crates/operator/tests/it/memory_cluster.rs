@@ -1,4 +1,4 @@
-//! The cluster in memory behind a clock: joining, leaving, watching.
+//! Tests of `MemoryCluster`: joining and removing nodes, and watches.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The cluster in memory as a plain value: its controllers, binder, budgets and watch.
+//! Tests of the in-memory `Store`: its controllers, scheduler, budgets and watch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -119,7 +119,7 @@ fn requirements_priority_and_cordons_are_kept() {
         let pod = view.pods.iter().find(|p| p.deployment == name).unwrap();
         assert_eq!(pod.node.as_deref(), want, "{name}");
     }
-    // One place is left, on a: the important pod gets it although it is younger.
+    // Node a fits one more pod. The high-priority pod gets it although it is younger.
     store.apply_deployment(deployment("low", 1, "1")).unwrap();
     let mut high = deployment("high", 1, "1");
     high.pod.priority = 10;
@@ -328,14 +328,14 @@ fn writes_conflict_when_told_to() {
     assert_eq!(answers, [Err(WriteError::Conflict), Err(WriteError::Conflict)]);
     let none = Write::LabelNode { node: "node-z".to_owned(), uid: "z".into(), labels: BTreeMap::new() };
     assert_eq!(Store::new(quick()).write(T0, &none), Err(WriteError::Gone));
-    // A node that took the name is another one.
+    // A write fails if the node has the same name but another UID.
     let other = Write::Cordon { node: "node-a".to_owned(), uid: "z".into(), annotations: BTreeMap::new() };
     let mut calm = Store::new(quick());
     join(&mut calm, T0, "a", "1");
     assert_eq!(calm.write(T0, &other), Err(WriteError::Gone));
 }
 
-/// What an operator believes after these inputs: requests, nodes, pods, upcoming nodes.
+/// An operator's view of the cluster, rebuilt from its inputs.
 #[derive(Default, Debug, PartialEq)]
 struct Belief {
     requests: BTreeSet<String>,
@@ -400,7 +400,7 @@ fn the_watch_is_late_and_shuffled_but_ends_at_the_truth() {
     assert_eq!(order.len(), 40);
     assert!(!order.is_sorted(), "events of different objects overtake each other");
 
-    // Changes that come and go while everything is in flight.
+    // Create and delete objects while their events are still in flight.
     for round in 0..20u64 {
         let now = at(10 + round);
         store.scale("web", if round % 2 == 0 { 10 } else { 40 }).unwrap();
@@ -447,7 +447,7 @@ fn a_broken_watch_is_listed_anew() {
     for second in 10..30 {
         assert!(settle(&mut store, at(second)).is_empty(), "nothing arrives while it is broken");
     }
-    // Demand changes in the moment of the list, too: nothing may be lost behind it.
+    // Demand also changes during the relist, and no change may be lost.
     store.scale("web", 8).unwrap();
     let mut smallest = belief.requests.len();
     for second in 30..50 {

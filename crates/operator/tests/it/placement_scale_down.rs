@@ -22,7 +22,8 @@ fn underused() -> Rig {
     rig
 }
 
-/// Proposes a machine, shows the cordon if there is one, and gives the number of nodes that the operator started.
+/// Proposes a machine and delivers any cordon to the core. Returns the number of drains that the operator
+/// started.
 fn propose(rig: &mut Rig, number: u32) -> i32 {
     let machine_ids = vec![format!("m-{number}")];
     rig.frame(Down::ReclaimInstruction(ReclaimInstruction {

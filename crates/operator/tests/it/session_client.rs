@@ -1,4 +1,4 @@
-//! The session over real gRPC: hello, queues, sizes, ends and returns.
+//! Tests of the session over real gRPC: hello, queues, size limits, disconnects and reconnects.
 
 use std::time::Duration;
 
@@ -235,13 +235,13 @@ async fn a_replaced_session_does_not_fight_back() {
     client.connected().await;
     peer.fail(Status::aborted("session replaced")).await;
     client.disconnected().await;
-    // With the ordinary delays of this test it would be back a hundred times over.
+    // With this test's normal back-off, the client would have reconnected a hundred times by now.
     assert!(!shard.anybody(Duration::from_secs(2)).await);
 }
 
 #[tokio::test]
 async fn a_stream_that_never_opens_is_given_up() {
-    // Accepts connections and says nothing.
+    // A listener that accepts connections and never responds.
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut options = options(&silent.local_addr().unwrap().to_string());
     options.channel.connect_timeout = Duration::from_millis(50);
@@ -293,7 +293,7 @@ fn delays_go_by_how_the_session_ended() {
     let want = [500, 1000, 2000, 4000, 8000, 16_000, 30_000, 30_000].map(Duration::from_millis);
     assert_eq!(tops, want);
     assert_eq!(delays.after(&lost, second * 3600, false, u64::MAX), second * 30);
-    // A good one starts again.
+    // A long, greeted session resets the back-off.
     assert_eq!(delays.after(&lost, second * 30, true, u64::MAX), second / 2);
     assert_eq!(delays.after(&lost, Duration::ZERO, false, u64::MAX), second);
 }

@@ -1,4 +1,4 @@
-//! A whole operator over the cluster in memory, against a scripted shard on real gRPC.
+//! Tests of a whole operator on the in-memory cluster, against a scripted shard over real gRPC.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ fn web(replicas: u32) -> Deployment {
 }
 
 impl World {
-    /// A cluster with `replicas` pods that wait, and its operator.
+    /// Starts a cluster with `replicas` pending pods, and its operator.
     async fn start(config: Config, template: &str, replicas: u32) -> Self {
         let shard = FakeShard::start().await;
         let stop = CancellationToken::new();
@@ -72,7 +72,8 @@ impl World {
         peer
     }
 
-    /// What a provider does at Configure: fetch a blob, boot with it, wait for Ready; then the shard tells.
+    /// Simulates Configure: fetches a blob, joins with it, waits for Ready, then sends the shard's state
+    /// update.
     async fn configure(&self, peer: &mut Peer, machine: &str) {
         peer.send(shard_message::Payload::BootstrapRequest(BootstrapRequest {
             request_id: format!("r-{machine}"),
@@ -129,7 +130,7 @@ async fn reclaim(peer: &Peer, id: &str, machines: &[&str], seconds: i64) {
     .await;
 }
 
-/// The next answer of a kind; roll-ups that come before it are confirmed on the way.
+/// Waits for the next bootstrap response, confirming any roll-ups before it.
 async fn bootstrap_answer(peer: &mut Peer) -> BootstrapBlobResponse {
     loop {
         match peer.next().await {
@@ -151,7 +152,7 @@ async fn reclaim_ack(peer: &mut Peer) -> ReclaimAck {
     }
 }
 
-/// The next roll-up that looks as wanted; all are confirmed.
+/// Waits for a roll-up that satisfies `wanted`, confirming every roll-up received.
 async fn rollup(peer: &mut Peer, wanted: impl Fn(&ClusterCapacityNeeds) -> bool) -> ClusterCapacityNeeds {
     let find = async {
         loop {
@@ -181,7 +182,7 @@ fn phase(view: &View, machine: &str) -> Option<Phase> {
         .map(|upcoming| upcoming.phase)
 }
 
-/// From hello to a node that is empty and gone, on a cluster with the given manners.
+/// Runs the full lifecycle, from hello to a drained and removed node, on a cluster with this configuration.
 async fn the_whole_line(config: Config) {
     let mut world = World::start(config, blob::TEMPLATE, 3).await;
     let mut peer = world.accept().await;
@@ -256,7 +257,7 @@ async fn nothing_is_done_while_the_shard_is_away_and_all_is_told_when_it_is_back
     world.waits(|view| view.all_running() && view.acknowledged == 2 && phase(view, "m-1").is_some()).await;
     drop(peer);
     let (mut peer, _) = world.shard.accept().await;
-    // No hello ack, no resync: the operator may not conclude anything. Demand grows all the same.
+    // Without a hello ack or a resync, the operator must not infer anything, but it still reports new demand.
     world.cluster.scale("web", 3).unwrap();
     rollup(&mut peer, |r| cpu(r) == ["3"]).await;
     drop(peer);

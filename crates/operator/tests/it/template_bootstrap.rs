@@ -1,4 +1,4 @@
-//! What bootstrap requests are answered with.
+//! Tests of rendering bootstrap blobs.
 
 use std::time::Duration;
 

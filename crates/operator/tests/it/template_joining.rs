@@ -1,4 +1,4 @@
-//! The shipped templates, and how text from a shard or a provider is kept from becoming code.
+//! Tests of the shipped templates, and of injection protection for text from a shard or a provider.
 
 use std::process::Command;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The template language: what renders to what, what is refused and where, and that nothing panics or hangs.
+//! Tests of the template language: output, errors and their positions, and freedom from panics and hangs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -200,7 +200,7 @@ fn work_and_output_are_bounded() {
         error.to_string().contains("too large") || matches!(error, RenderError::TooLarge { .. }),
         "{error}"
     );
-    // A generous bound: all three together take well under a second, a hang would take for ever.
+    // A generous bound that detects only hangs: all three together take well under a second.
     assert!(began.elapsed() < Duration::from_secs(60));
 
     let fits = "x".repeat(OUTPUT_BYTES);
@@ -249,7 +249,7 @@ fn files_are_loaded_with_errors_that_name_them() {
     assert_eq!(Template::load(&path).unwrap().render(&data()).unwrap(), "prod-eu-1");
 }
 
-/// Sources that are often nearly right: pieces of the language in any order.
+/// Generates nearly valid templates from language fragments in random order.
 fn sources() -> impl Strategy<Value = String> {
     let pieces = prop::sample::select(vec![
         "{{",

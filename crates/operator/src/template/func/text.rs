@@ -5,12 +5,12 @@ use sha2::{Digest as _, Sha256};
 use super::Function;
 use crate::template::{OUTPUT_BYTES, Value};
 
-/// Refuses a result before it is built.
+/// Rejects an oversized result before it is allocated.
 fn check_size(bytes: usize) -> Result<(), String> {
     if bytes > 4 * OUTPUT_BYTES { Err("the resulting text is too large".to_owned()) } else { Ok(()) }
 }
 
-/// `None` when the arguments are of the wrong kind.
+/// Calls a text function. Returns `None` if the arguments have the wrong types.
 pub(super) fn call(function: Function, arguments: &[Value]) -> Option<Result<Value, String>> {
     use Function as F;
     use Value::{Bool, Int, Text};
@@ -49,7 +49,8 @@ fn indent(width: i64, text: &str) -> Result<String, String> {
     Ok(format!("{margin}{}", text.replace('\n', &format!("\n{margin}"))))
 }
 
-/// One shell word. A line break is refused: it could end the YAML block or the here-document around the script.
+/// Quotes text as one shell word. Line breaks are rejected, because they could end the enclosing YAML block
+/// or here-document.
 fn shell_quote(text: &str) -> Result<String, String> {
     if text.chars().any(|c| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}')) {
         return Err("shellQuote takes no line breaks or control characters; use b64enc".to_owned());
@@ -57,7 +58,7 @@ fn shell_quote(text: &str) -> Result<String, String> {
     Ok(format!("'{}'", text.replace('\'', r"'\''")))
 }
 
-/// As Go's `fmt.Sprint`: a blank only between two operands that are both no text.
+/// Like Go's `fmt.Sprint`: adds a space between two operands only if neither is a string.
 fn print(arguments: &[Value]) -> String {
     let (mut out, mut after_text) = (String::new(), true);
     for argument in arguments {
