@@ -1,4 +1,4 @@
-//! The engine that remembers and the one that begins afresh, over any sequence of events.
+//! Compares incremental and full decisions over any sequence of events.
 #![no_main]
 
 #[path = "../../crates/decide/tests/fuzz/bytes.rs"]

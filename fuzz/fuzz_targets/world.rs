@@ -1,4 +1,4 @@
-//! Engine and oracle on any world.
+//! Compares the engine with the oracle on any fleet and demand.
 #![no_main]
 
 #[path = "../../crates/decide/tests/fuzz/bytes.rs"]

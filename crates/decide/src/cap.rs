@@ -12,7 +12,8 @@ const MILLION: u64 = 1_000_000;
 pub struct ReclaimCap(u32);
 
 impl ReclaimCap {
-    /// Takes a fraction of at most 1, rounded half up to a millionth. `None`, no cap, when it is not above 0.
+    /// Converts a fraction of at most 1, rounded half up to a millionth. Returns `None` (no cap) unless it is
+    /// positive.
     #[must_use]
     #[allow(
         clippy::cast_possible_truncation,
@@ -23,26 +24,28 @@ impl ReclaimCap {
         (fraction > 0.0).then(|| Self((fraction.min(1.0) * 1e6).round() as u32))
     }
 
-    /// The fraction, as [`Self::of_fraction`] takes it.
+    /// Returns the cap as a fraction that [`Self::of_fraction`] converts back.
     #[must_use]
     pub fn fraction(self) -> f64 {
-        // Less than half a millionth is a cap all the same: one machine a cluster.
+        // A cap that was rounded to 0 still allows one Reclaim per cluster, so it must not be written as 0
+        // (no cap).
         if self.0 == 0 { 1e-7 } else { f64::from(self.0) / 1e6 }
     }
 
-    /// How many Reclaims get through in a cluster with so many Configured machines; at least one.
+    /// Returns the number of Reclaims allowed in a cluster with `configured` Configured machines, at least
+    /// one.
     #[must_use]
     pub fn allows(self, configured: u64) -> u64 {
         (u64::from(self.0).saturating_mul(configured) / MILLION).max(1)
     }
 }
 
-/// The caps of all clusters in one cycle.
+/// The number of Reclaims that each cluster may still have in one cycle.
 #[derive(Debug)]
 pub struct Allowance(Option<BTreeMap<ClusterId, u64>>);
 
 impl Allowance {
-    /// What `cap` allows in clusters with so many Configured machines; without a cap, everything.
+    /// Applies `cap` to each cluster's number of Configured machines. Without a cap, every action is allowed.
     pub fn new(cap: Option<ReclaimCap>, configured: impl FnOnce() -> BTreeMap<ClusterId, u64>) -> Self {
         let allowed = |cap: ReclaimCap| {
             let clusters = configured().into_iter();
@@ -51,8 +54,8 @@ impl Allowance {
         Self(cap.map(allowed))
     }
 
-    /// Whether the next action in emission order gets through. Only a Reclaim is ever held back: each cluster keeps
-    /// the head of its list.
+    /// Returns whether an action is within the cap, and counts it. Call it in emission order: only Reclaims
+    /// are deferred, and each cluster's first ones are allowed.
     pub fn lets(&mut self, kind: ActionKind, cluster: Option<&ClusterId>) -> bool {
         let Some(left) = self.0.as_mut().filter(|_| kind == ActionKind::Reclaim) else { return true };
         match cluster.and_then(|cluster| left.get_mut(cluster)) {

@@ -1,7 +1,7 @@
-//! Why a decision is what it is, for somebody who is asked about it: one page of text per question.
+//! Explains a decision as one page of text per question.
 //!
-//! The page names Needs as a roll-up does, machines by class as each Need sees them, and every rule in plain words. The
-//! same content gives the same bytes.
+//! The page names Needs as a roll-up does, groups machines by class for each Need, and describes every rule
+//! in plain words. The output is deterministic.
 
 mod action;
 mod need;
@@ -18,18 +18,18 @@ use crate::model::{Input, Placement};
 use crate::report::Report;
 use crate::run;
 
-/// How many names a refusal lists.
+/// The maximum number of known names that an error lists.
 const NAMES: usize = 10;
 
-/// A question about something that is not in the file.
+/// The error for a question about a cluster or Need that is not in the file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotThere {
     /// No such cluster.
     #[error("no cluster {asked:?} in the file; {known}")]
     Cluster {
-        /// What was asked for.
+        /// The requested cluster name.
         asked: String,
-        /// The clusters that are there, some of them if they are many.
+        /// A phrase that lists up to ten of the file's clusters.
         known: String,
     },
     /// The cluster has no such Need.
@@ -37,18 +37,20 @@ pub enum NotThere {
     Need {
         /// The cluster.
         cluster: ClusterId,
-        /// What was asked for.
+        /// The requested fingerprint prefix.
         asked: String,
-        /// The fingerprints that are there, some of them if they are many.
+        /// A phrase that lists up to ten of the cluster's fingerprints.
         known: String,
     },
 }
 
-/// Decides on the content of a file and explains what concerns `about`: `CLUSTER`, or `CLUSTER/FINGERPRINT` for Needs
-/// whose fingerprint begins with these digits. A gang that is folded is found under its own fingerprint, too.
+/// Runs the engine on `input` and explains the decision for the cluster or Needs named by `about`.
+///
+/// `about` is `CLUSTER` or `CLUSTER/FINGERPRINT`, where the fingerprint may be a prefix. A folded gang is
+/// also found by its own fingerprint.
 ///
 /// # Errors
-/// The file has nothing of that name.
+/// The file has no such cluster or Need.
 pub fn explain(input: &Input, about: &str) -> Result<String, NotThere> {
     explain_with(input, &Placement::default(), about)
 }
@@ -70,7 +72,7 @@ pub(crate) fn explain_with(input: &Input, placement: &Placement, about: &str) ->
     Ok(page(input, (placement, engine.packings()), &question, cluster, &decisions, &explanation))
 }
 
-/// A cluster whose name is the whole text wins over one before a slash.
+/// Parses `about`. A cluster name may contain a slash, so the whole text is tried as a name first.
 fn question(input: &Input, about: &str) -> Result<Question, NotThere> {
     let wanting = input.demand.iter().map(|(cluster, _)| cluster);
     let holding = input.fleet.iter().filter_map(|(machine, _)| machine.cluster.as_ref());

@@ -20,7 +20,7 @@ pub use values::cluster_id;
 
 const FORMAT: &str = "bigfleet.decide/v1";
 
-/// Reads a file with plain rows only; [`crate::State::read`] reads any.
+/// Reads a file without units or node reports. [`crate::State::read`] accepts those too.
 ///
 /// # Errors
 /// The first field that is unknown, repeated or breaks a rule of the format, or the file has units or node
@@ -73,7 +73,7 @@ fn file(root: Node<'_>) -> Result<(Input, Placement), Refused> {
 /// other members would mislead.
 ///
 /// # Errors
-/// The file is no object, or its format is missing or another.
+/// The file is not an object, or its `format` is missing or is not `name`.
 pub fn of_format(root: Node<'_>, name: &str) -> Result<(), Refused> {
     let wrong = |reason: String| Err(Refused::at("format", reason));
     let mut object = root.object()?;

@@ -1,13 +1,14 @@
-//! `bigfleet decide`: a saved fleet and its demand in, what the engine decides out.
+//! `bigfleet decide`: runs the engine on a saved fleet and its demand.
 //!
-//! [`read`] takes a `bigfleet.decide/v1` file in YAML or JSON, and refuses an unknown or wrong field by its path.
-//! [`decide`] runs the engine on the content once, and [`Report::to_json`] prints the answer as `bigfleet.decision/v1`.
-//! The same content gives the same bytes, in whatever order it is written. [`explain`] says why, for people.
-//! [`Input::write`] writes an input as a file, and returns what the format cannot express.
-//! These functions handle plain rows; [`State`] has the same four for files that may also have units and node reports.
+//! [`read`] parses a `bigfleet.decide/v1` file in YAML or JSON, and reports an unknown or invalid field by
+//! its path. [`decide`] runs the engine once, and [`Report::to_json`] prints the result as
+//! `bigfleet.decision/v1`. The output does not depend on the order of the entries in the file. [`explain`]
+//! gives the reasons as text. [`Input::write`] writes an input as a file, and returns the data that the
+//! format cannot express. These functions handle plain rows; [`State`] has the same four for files that may
+//! also have units and node reports.
 //!
-//! Other formats share its rules: [`json`] is the strict reader, [`of_format`], [`record`], [`Rollup`] and [`PolicyFile`]
-//! are the parts that they have in common.
+//! Other file formats reuse the strict reader in [`json`] and the readers [`of_format`], [`record`],
+//! [`Rollup`] and [`PolicyFile`].
 
 mod cap;
 mod explain;

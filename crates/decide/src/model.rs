@@ -14,15 +14,15 @@ use crate::cap::ReclaimCap;
 pub struct Input {
     /// The time of the decision.
     pub now: UnixNanos,
-    /// The machines and what the shard knows of them, in the order of the file.
+    /// The machines and the shard's facts about them, in file order.
     pub fleet: Vec<(Machine, Facts)>,
     /// The rows of every cluster that sent a roll-up, in the order of the file; an unknown arrival is 0.
     pub demand: Vec<(ClusterId, Vec<Need>)>,
     /// The clusters whose machines may be reclaimed.
     pub ready: BTreeSet<ClusterId>,
-    /// Holds, graces, delays, and how victims are weighed.
+    /// The engine's idle holds, grace periods, delays and victim weights.
     pub policy: Policy,
-    /// How many Reclaims get through; `None`: all.
+    /// The limit on Reclaims per cluster, or `None` for no limit.
     pub reclaim_cap: Option<ReclaimCap>,
 }
 
@@ -30,22 +30,22 @@ pub struct Input {
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Placement {
-    /// Those of the rows that are served by units.
+    /// The units of each row that has them.
     pub units: BTreeMap<NeedKey, Arc<UnitDemand>>,
-    /// Those of the clusters that have one.
+    /// The node report of each cluster that has one.
     pub reports: BTreeMap<ClusterId, Arc<NodeReport>>,
 }
 
 impl Placement {
-    /// Those that an engine was given.
+    /// Copies the units and node reports from an engine's snapshot.
     #[must_use]
     pub fn of(content: &Snapshot) -> Self {
         Self { units: content.units().clone(), reports: content.reports().clone() }
     }
 
-    /// Replaces the demand of a cluster in an engine by these rows, each with its units. Rows with equal keys are merged.
+    /// Replaces a cluster's demand in `engine` with `rows` and their units. Rows with equal keys are merged.
     pub fn apply_demand(&self, engine: &mut Engine, cluster: &ClusterId, rows: &[Need], at: UnixNanos) {
-        // This removes the rows that are gone and settles the arrivals, which the rows with units then keep.
+        // This removes old rows and sets the arrival times, which the update with units below keeps.
         engine.apply(Event::Demand { cluster: cluster.clone(), rows: rows.to_vec(), at });
         if self.units.is_empty() {
             return;

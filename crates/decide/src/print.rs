@@ -1,5 +1,7 @@
-//! The bytes of `bigfleet.decision/v1`. The structs say which members there are and in which order; `serde_json` writes
-//! two spaces an indentation and escapes nothing but quotes, backslashes and control characters.
+//! Serializes `bigfleet.decision/v1`.
+//!
+//! The structs define the members and their order. `serde_json` indents by two spaces and escapes only
+//! quotes, backslashes and control characters.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +13,15 @@ use crate::report::{Action, Report};
 use crate::write::placement::{UnitView, unit};
 
 impl Report {
-    /// The file that says it all, with a newline at its end.
+    /// Returns the report as JSON with a trailing newline.
     ///
     /// # Errors
-    /// None in practice: there is nothing in a report that JSON could not say.
+    /// None in practice: every report can be represented in JSON.
     pub fn to_json(&self) -> Result<String, serde_json::Error> {
         self.to_json_with(&[])
     }
 
-    /// The same with the packings of the decision, which are left out if there are none.
+    /// Like `to_json`, but also prints the decision's packings, if there are any.
     ///
     /// # Errors
     /// As [`Self::to_json`].
@@ -39,7 +41,7 @@ impl Report {
     }
 }
 
-/// Names and canonical quantities.
+/// Canonical quantities by resource name.
 type Amounts = BTreeMap<String, String>;
 
 #[derive(Serialize)]
@@ -270,7 +272,7 @@ fn shortfall(shortfall: &Shortfall) -> ShortfallView<'_> {
     }
 }
 
-/// The name on the wire without its prefix.
+/// Returns the protobuf name of a reason without its prefix.
 pub(crate) fn unmet_reason(reason: UnmetReason) -> &'static str {
     match reason {
         UnmetReason::Unspecified => "UNSPECIFIED",

@@ -1,4 +1,4 @@
-//! What was decided, as it is printed: numbered, capped and sorted.
+//! Prepares a decision for printing: numbers the actions, applies the reclaim cap and sorts them.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ use bigfleet_types::{ClusterId, MachineId, MachineState};
 use crate::cap::Allowance;
 use crate::model::Input;
 
-/// A thing to do with its place in the order of emission.
+/// An action with its position in emission order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Action {
-    /// Counted from 0, before the reclaim cap.
+    /// The position, counted from 0 before the reclaim cap is applied.
     pub seq: u64,
-    /// The thing itself.
+    /// The engine's action.
     pub decided: bigfleet_engine::Action,
 }
 
@@ -24,24 +24,24 @@ impl std::ops::Deref for Action {
     }
 }
 
-/// All that `bigfleet.decision/v1` prints.
+/// The content of a `bigfleet.decision/v1` file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Report {
-    /// What is to be done, by kind and machine.
+    /// The actions to execute, sorted by kind and machine.
     pub actions: Vec<Action>,
-    /// The Reclaims that the cap held back, by machine.
+    /// The Reclaims that the cap deferred, sorted by machine.
     pub deferred: Vec<Action>,
     /// One verdict per Need, in precedence order.
     pub needs: Verdicts,
-    /// What no phase could meet, in the order of [`Decisions::shortfalls`].
+    /// The demand that no phase could meet, in the order of [`Decisions::shortfalls`].
     pub shortfalls: Shared<Shortfall>,
     /// Every machine that some Need claims, sorted.
     pub claimed_machine_ids: Vec<MachineId>,
 }
 
 impl Report {
-    /// The report on what was decided about `input`, which says what the reclaim cap is and how large clusters are.
-    /// `claimed`: every machine that some Need claims, sorted.
+    /// Builds the report for `decisions`. `input` provides the reclaim cap and the cluster sizes, and
+    /// `claimed` is the sorted list of machines that Needs claim.
     #[must_use]
     pub fn new(input: &Input, decisions: Decisions, claimed: Vec<MachineId>) -> Self {
         let numbered = (0..)
@@ -62,7 +62,7 @@ impl Report {
     }
 }
 
-/// Splits actions in emission order into those that get through and the Reclaims that do not.
+/// Splits actions, given in emission order, into the allowed ones and the deferred Reclaims.
 fn apply_cap(input: &Input, actions: Vec<Action>) -> (Vec<Action>, Vec<Action>) {
     let mut allowance = Allowance::new(input.reclaim_cap, || {
         let mut configured: BTreeMap<ClusterId, u64> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! The engine on one file.
+//! Runs the engine on one file.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub(crate) fn decide_with(input: &Input, placement: &Placement) -> (Report, Vec<
     (Report::new(input, decisions, engine.claimed().collect()), engine.packings().to_vec())
 }
 
-/// An engine that knows all of a file.
+/// Builds an engine and loads the file's content into it.
 pub(crate) fn engine(input: &Input, placement: &Placement) -> Engine {
     let mut engine = Engine::new(input.policy.clone());
     for (machine, facts) in &input.fleet {

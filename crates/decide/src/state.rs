@@ -18,7 +18,7 @@ pub struct State {
 }
 
 impl State {
-    /// The file of an input with these units and reports.
+    /// Combines an input with its units and node reports.
     #[must_use]
     pub fn new(input: Input, placement: Placement) -> Self {
         Self { input, placement }
@@ -32,7 +32,7 @@ impl State {
         input::read_all(bytes).map(|(input, placement)| Self { input, placement })
     }
 
-    /// Runs the engine once. [`Report::to_json_with`] prints the answer.
+    /// Runs the engine once. [`Report::to_json_with`] prints the result.
     #[must_use]
     pub fn decide(&self) -> (Report, Vec<Packing>) {
         run::decide_with(&self.input, &self.placement)
@@ -41,15 +41,15 @@ impl State {
     /// As [`crate::explain`].
     ///
     /// # Errors
-    /// The file has nothing of that name.
+    /// The file has no such cluster or Need.
     pub fn explain(&self, about: &str) -> Result<String, NotThere> {
         explain::explain_with(&self.input, &self.placement, about)
     }
 
-    /// Writes the file that [`Self::read`] reads as this state, and gives what it cannot say.
+    /// Writes the state as a file for [`Self::read`], and returns the data that the format cannot express.
     ///
     /// # Errors
-    /// Those of `to`.
+    /// Writing to `to` fails.
     pub fn write(&self, to: &mut impl Write) -> io::Result<Beside> {
         self.input.write_with(Some(&self.placement), to)
     }

@@ -1,7 +1,7 @@
-//! The bytes of `bigfleet.decide/v1`, and beside it what that format cannot say.
+//! Writes `bigfleet.decide/v1`, and collects the data that the format cannot express.
 //!
-//! One machine or cluster a line, so that a large file can be searched. What a state cannot have is left out: it means
-//! nothing.
+//! Each machine and each cluster takes one line, so that large files are easy to search. Facts that do not
+//! apply to a machine's state have no effect and are omitted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -22,32 +22,33 @@ use views::{DemandView, EntryView, HoldsView, PolicyView, WeightsView};
 
 use crate::model::{Input, Placement};
 
-/// What a file does not say of the input that it was written from. With nothing in it, the file says all.
+/// The data of an input that its written file lacks. If this is empty, the file is complete.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Beside {
     format: &'static str,
-    /// Of machines.
+    /// The missing data of machines.
     pub machines: Vec<MachineBeside>,
-    /// Of rows and of the policy, as sentences.
+    /// The missing data of rows and of the policy, as sentences.
     pub other: Vec<String>,
 }
 
-/// What a file does not say of one machine.
+/// The data of one machine that the written file lacks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MachineBeside {
-    /// Its id.
+    /// The machine's id.
     pub id: String,
-    /// What may be done with it, where that is neither everything nor nothing. The file says everything.
+    /// The machine's eligibility, if it is restricted in a way that the file omits. The file then allows
+    /// every action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub eligibility: Option<EligibilityBeside>,
-    /// What else is missing or not exact, as sentences.
+    /// Other missing or inexact data, as sentences.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
 }
 
-/// [`Eligibility`], as it is written.
+/// The serialized form of [`Eligibility`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[allow(clippy::struct_excessive_bools, reason = "as many as the engine tells apart")]
 pub struct EligibilityBeside {
@@ -62,16 +63,16 @@ pub struct EligibilityBeside {
 }
 
 impl Beside {
-    /// Whether the file says all.
+    /// Returns whether the written file is complete.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.machines.is_empty() && self.other.is_empty()
     }
 
-    /// The file `bigfleet.decide-beside/v1`, with a newline at its end.
+    /// Returns this data as `bigfleet.decide-beside/v1` JSON with a trailing newline.
     ///
     /// # Errors
-    /// None in practice: there is nothing in it that JSON could not say.
+    /// None in practice: all of the data can be represented in JSON.
     pub fn to_json(&self) -> Result<String, serde_json::Error> {
         let mut text = serde_json::to_string_pretty(self)?;
         text.push('\n');
@@ -80,10 +81,10 @@ impl Beside {
 }
 
 impl Input {
-    /// Writes the file that [`crate::read`] reads as this input, and gives what it cannot say.
+    /// Writes the input as a file for [`crate::read`], and returns the data that the format cannot express.
     ///
     /// # Errors
-    /// Those of `to`.
+    /// Writing to `to` fails.
     pub fn write(&self, to: &mut impl Write) -> io::Result<Beside> {
         self.write_with(None, to)
     }
@@ -104,7 +105,8 @@ impl Input {
         let ready: Vec<&str> = self.ready.iter().map(ClusterId::as_str).collect();
         serde_json::to_writer(&mut *to, &ready)?;
         write!(to, ",\n\"demand\": [")?;
-        // A report is a member of a roll-up, so a cluster without rows gets an empty one for it.
+        // A node report is part of a roll-up, so a cluster that has a report but no rows gets an empty
+        // roll-up.
         let wanting: BTreeSet<&ClusterId> = self.demand.iter().map(|(cluster, _)| cluster).collect();
         let reporting = placement.reports.keys().filter(|cluster| !wanting.contains(cluster));
         let rows = self.demand.iter().map(|(cluster, rows)| (cluster, &rows[..]));
@@ -175,7 +177,7 @@ impl Input {
         beside: &mut Vec<String>,
     ) -> DemandView<'a> {
         let arrivals = rows.iter().map(|need| {
-            // Whoever decides fills in the time of the decision.
+            // The engine also uses the current time for a missing arrival time.
             let arrival = need.arrival.unwrap_or(self.now);
             if arrival.0 < 0 {
                 let key = need.key(cluster);
@@ -221,7 +223,8 @@ fn lines<T: Serialize>(to: &mut impl Write, entries: impl Iterator<Item = T>) ->
     to.write_all(b"\n")
 }
 
-/// The entry of a machine, if it can have one; `beside` learns what the entry does not say.
+/// Builds a machine's entry and adds any lost data to `beside`. Returns `None` for a bound machine without a
+/// cluster.
 fn entry<'a>(
     machine: &'a Machine,
     facts: &'a Facts,
@@ -278,7 +281,7 @@ fn entry<'a>(
     })
 }
 
-/// The name of a penalty bucket on the wire.
+/// Returns the protobuf name of a penalty bucket.
 fn bucket(bucket: PenaltyBucket) -> &'static str {
     wire::PenaltyBucket::try_from(i32::from(bucket.number())).unwrap_or_default().as_str_name()
 }

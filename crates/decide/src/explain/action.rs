@@ -1,4 +1,4 @@
-//! One action: what decided on it, and the runners-up.
+//! Explains one action: its reason and the next best alternatives.
 
 use bigfleet_engine::{Action, ActionExplanation, ActionKind, Alternative, Victim, Why};
 use bigfleet_types::placement::NodeUse;
@@ -6,19 +6,19 @@ use bigfleet_types::{ClusterId, NeedKey, UnixNanos};
 
 use super::page::{Page, ago, cost, penalty, points};
 
-/// What is said of an action besides its explanation.
+/// Context that is printed with an action's explanation.
 #[derive(Clone, Copy)]
 pub(super) struct Notes {
     pub(super) is_deferred: bool,
-    /// The Need that it serves is not told anyway.
+    /// Whether to name the Need that the action serves, because it is not printed under that Need.
     pub(super) for_other: bool,
-    /// It is part of a packing, in which no single machine has a runner-up.
+    /// Whether the action is part of a packing, in which a single machine has no alternative.
     pub(super) is_packed: bool,
-    /// What the machine's cluster reports about it.
+    /// The machine's entry in its cluster's node report.
     pub(super) node_use: Option<NodeUse>,
 }
 
-/// Tells of an action in a few lines.
+/// Writes a few lines that explain an action.
 pub(super) fn tell(
     page: &mut Page,
     action: &Action,
@@ -98,7 +98,7 @@ fn standing(victim: &Victim) -> String {
     format!("priority {}, {claim}, score {}", victim.priority, points(victim.score))
 }
 
-/// `web/86bb71f0...`, with its group if it has one.
+/// Formats a Need as `web/86bb71f0...`, followed by its group if it has one.
 pub(super) fn name(key: &NeedKey) -> String {
     let group = key.group.as_str();
     let group = if group.is_empty() { String::new() } else { format!(" group {group:?}") };

@@ -1,4 +1,4 @@
-//! One Need: what it wants, what it got, and what became of every class of machines from where it stands.
+//! Explains one Need: its demand, its verdict, and why it did or did not get each class of machines.
 
 use bigfleet_engine::{
     ClassExplanation, Decisions, Fate, NeedExplanation, Packing, Rule, SameVerdict, Shape, UnmetReason,
@@ -11,7 +11,7 @@ use super::action::name;
 use super::page::{Page, cost, decimal, machines, penalty, price};
 use crate::print::unmet_reason;
 
-/// Tells of a Need. `units`: those of a Need that is served by units. `fleet`: how many machines there are.
+/// Writes the explanation of a Need. `units` is set if the Need has units; `fleet` is the number of machines.
 pub(super) fn tell(
     page: &mut Page,
     explained: &NeedExplanation,
@@ -165,7 +165,7 @@ fn classes(page: &mut Page, classes: &[ClassExplanation], fleet: usize, by_units
     }
 }
 
-/// `a3-highgpu-8g, zone z1, bare-metal, nvidia.com/gpu 8: $0/h`.
+/// Formats a class, for example as `a3-highgpu-8g, zone z1, bare-metal, nvidia.com/gpu 8: $0/h`.
 fn heading(class: &ClassExplanation) -> String {
     let Shape { instance_type, zone, capacity_type, capacity, .. } = &class.shape;
     let mut parts: Vec<String> = Vec::new();
@@ -188,7 +188,7 @@ fn heading(class: &ClassExplanation) -> String {
     format!("{}: {costs}", parts.join(", "))
 }
 
-/// What became of machines, in words, and the first of them.
+/// Describes the rule that applied to a group of machines, and names the first machine.
 fn sentence(fate: &Fate, by_units: bool) -> String {
     let words = match &fate.rule {
         Rule::Credited

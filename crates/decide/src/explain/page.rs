@@ -1,4 +1,4 @@
-//! Text in lines, and how amounts of money and time read in them.
+//! A builder for indented text, and formatting of money and time.
 
 use std::fmt;
 
@@ -9,14 +9,14 @@ use bigfleet_types::{EffectiveCost, NanoDollars, StampedPenalty, UnixNanos};
 pub(super) struct Page(String);
 
 impl Page {
-    /// A line, so many levels in.
+    /// Appends a line, indented by two spaces per level.
     pub(super) fn line(&mut self, level: usize, text: fmt::Arguments<'_>) {
         let line = format!("{:indent$}{text}", "", indent = 2 * level);
         self.0.push_str(line.trim_end());
         self.0.push('\n');
     }
 
-    /// An empty line, unless the page is empty.
+    /// Appends an empty line, unless the page is empty.
     pub(super) fn gap(&mut self) {
         if !self.0.is_empty() {
             self.0.push('\n');
@@ -28,7 +28,7 @@ impl Page {
     }
 }
 
-/// A number of parts as a decimal fraction without needless zeros: `decimal(1_500, 1_000)` is `1.5`.
+/// Formats `parts / unit` without trailing zeros: `decimal(1_500, 1_000)` is `1.5`.
 pub(super) fn decimal(parts: u128, unit: u128) -> String {
     let digits = unit.ilog10() as usize;
     let fraction = format!("{:0digits$}", parts % unit);
@@ -37,14 +37,14 @@ pub(super) fn decimal(parts: u128, unit: u128) -> String {
     if fraction.is_empty() { whole.to_string() } else { format!("{whole}.{fraction}") }
 }
 
-/// Dollars an hour.
+/// Formats a price in dollars per hour.
 pub(super) fn price(price: NanoDollars) -> String {
     format!("${}/h", decimal(u128::from(price.nano().unsigned_abs()), 1_000_000_000))
 }
 
-/// An effective cost.
+/// Formats an effective cost in dollars per hour.
 pub(super) fn cost(cost: EffectiveCost) -> String {
-    // Half nano-dollars: five of them are one unit of the tenth decimal place.
+    // The cost is in half nano-dollars, each of which is 5 in the tenth decimal place.
     let dollars = decimal(cost.half_nano.saturating_mul(5), 10_000_000_000);
     if cost.infinite { format!("beyond any price (${dollars}/h)") } else { format!("${dollars}/h") }
 }
@@ -58,13 +58,13 @@ pub(super) fn penalty(penalty: StampedPenalty) -> String {
     }
 }
 
-/// A score in nano-points.
+/// Formats a score that is given in nano-points.
 pub(super) fn points(score: i128) -> String {
     let sign = if score < 0 { "-" } else { "" };
     format!("{sign}{}", decimal(score.unsigned_abs(), 1_000_000_000))
 }
 
-/// How long ago, in whole seconds.
+/// Formats the time elapsed since `since` in whole seconds.
 pub(super) fn ago(now: UnixNanos, since: UnixNanos) -> String {
     format!("{} s", now.since(since).as_secs())
 }

@@ -1,14 +1,14 @@
-//! The units of a Need: where their pods go, and why some go nowhere.
+//! Explains the units of a Need: where their pods are placed, and why some are unserved.
 
 use bigfleet_engine::{Packing, UnitPacking, Unserved};
 use bigfleet_types::placement::UnitDemand;
 
 use super::page::{Page, machines, price};
 
-/// How many machines of a unit are named.
+/// The maximum number of machines that are listed for a unit.
 const NAMED: usize = 6;
 
-/// Tells what a Need that is served by units wants. `packing`: `None` if it has no unit.
+/// Writes the demand of a Need with units. `packing` is `None` if the list of units is empty.
 pub(super) fn tell(page: &mut Page, demand: &UnitDemand, packing: Option<&Packing>) {
     if demand.units.is_empty() {
         page.line(1, format_args!("wants       no machine: all its pods have a node"));

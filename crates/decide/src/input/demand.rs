@@ -1,4 +1,4 @@
-//! A demand entry: one cluster's roll-up and when each of its rows was first seen.
+//! Reads a demand entry: one cluster's roll-up and the time at which each row was first seen.
 //!
 //! The rules are looser than those of a shard's session: every row that the engine can take is accepted.
 
@@ -18,21 +18,21 @@ use super::placement;
 use super::values::{amounts, bucket, cluster_id, enum_number, unknown};
 use crate::model::Placement;
 
-/// A `ClusterCapacityNeeds`.
+/// A parsed `ClusterCapacityNeeds` message.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Rollup {
     /// The cluster that sent it.
     pub cluster: ClusterId,
-    /// Its rows as written: those with equal keys are kept apart, and their arrival is 0.
+    /// The rows as written. Rows with equal keys are not merged, and their arrival time is 0.
     pub needs: Vec<Need>,
-    /// Their units, and the cluster's node report if it sent one.
+    /// The units of the rows, and the cluster's node report if it sent one.
     pub placement: Placement,
-    /// Its member `placement`: without a node report, the cluster's last one stays in force.
+    /// The member `placement`. If true, a roll-up without a node report keeps the cluster's previous report.
     pub keeps_report: bool,
 }
 
-/// Reads `{"rollup": ..., "arrivalUnixNanos": [...]}`. Rows with equal keys are kept apart.
+/// Reads `{"rollup": ..., "arrivalUnixNanos": [...]}`. Rows with equal keys are not merged.
 pub(super) fn read(node: Node<'_>, clusters: &mut Ids) -> Result<Rollup, Refused> {
     let mut entry = node.object()?;
     let rollup = entry.take("rollup", |node| Rollup::read(node, clusters));
@@ -67,7 +67,7 @@ pub fn rollup(node: Node<'_>, clusters: &mut Ids) -> Result<(ClusterId, Vec<Need
 }
 
 impl Rollup {
-    /// Reads one; `clusters` are the ids that may not come again.
+    /// Reads a roll-up. `clusters` collects the cluster ids, to reject duplicates.
     ///
     /// # Errors
     /// The first field that is unknown or breaks a rule.
@@ -94,7 +94,7 @@ impl Rollup {
     }
 }
 
-/// `units` are those of `needs`, in the same order.
+/// Merges the units of Needs with equal keys. `units[i]` belongs to `needs[i]`.
 fn units_by_key(
     cluster: &ClusterId,
     needs: &[Need],

@@ -1,4 +1,4 @@
-//! A machine entry: the provider's record and the facts that only the shard knows.
+//! Reads a machine entry: the provider's record and the facts that only the shard knows.
 
 use std::sync::Arc;
 
@@ -69,7 +69,7 @@ pub(super) fn read(node: Node<'_>, ids: &mut Ids) -> Result<(Machine, Facts), Re
     Ok((machine, facts))
 }
 
-/// What the object leaves out is allowed.
+/// Reads an eligibility object. Omitted members default to true.
 fn eligibility(node: Node<'_>) -> Result<Eligibility, Refused> {
     let mut object = node.object()?;
     let [acquirable, creditable, preemptible, releasable] =
@@ -83,7 +83,7 @@ fn cannot_have(fact: &str, state: MachineState) -> Refused {
     Refused::at(fact, format_args!("is not allowed on a machine in state {state}; remove it"))
 }
 
-/// `{cluster, fingerprint, group}` and the members that `more` reads.
+/// Reads `{cluster, fingerprint, group}`, and further members through `more`.
 fn need_key<T>(
     node: Node<'_>,
     more: impl FnOnce(&mut Object<'_>) -> Result<T, Refused>,
@@ -102,7 +102,7 @@ fn need_key<T>(
     Ok((NeedKey { cluster: ClusterId::trusted(cluster), fingerprint, group: Group::new(&group) }, more))
 }
 
-/// Reads a `Machine`; `ids` are those that may not come again.
+/// Reads a `Machine`. `ids` collects the machine ids, to reject duplicates.
 ///
 /// # Errors
 /// The first field that is unknown or breaks a rule.
@@ -171,7 +171,7 @@ fn capacity_type(node: Node<'_>) -> Result<CapacityType, Refused> {
     CapacityType::from_number(number).ok_or_else(|| unknown(number))
 }
 
-/// Checked, although the engine does not use it.
+/// Validates `host`, which the engine does not use.
 fn host(node: Node<'_>) -> Result<(), Refused> {
     let mut object = node.object()?;
     object.take("provider", Node::text);

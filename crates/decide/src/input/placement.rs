@@ -1,4 +1,4 @@
-//! The members of a roll-up that state demand in whole pods and report on nodes.
+//! Reads the units and the node report of a roll-up.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use bigfleet_types::{MachineId, PenaltyBucket, Rounding};
 
 use super::values::{amounts, bucket, enum_number, price, unknown};
 
-/// Takes the extension members of a need. `None`: it is a plain one.
+/// Reads the members of a Need that describe its units. Returns `None` for a plain Need.
 pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, Refused> {
     let mut demand = UnitDemand::default();
     demand.units = need
@@ -35,7 +35,7 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     }
 }
 
-/// A list of at most so many `things`.
+/// Rejects a list with more than `most` elements. `things` names them in the error.
 fn limited<T>(list: Result<Vec<T>, Refused>, most: usize, things: &str) -> Result<Vec<T>, Refused> {
     match list {
         Ok(list) if list.len() > most => {

@@ -1,4 +1,4 @@
-//! The member `policy`: holds, graces, delays and weights.
+//! Reads the member `policy`: idle holds, grace periods, delays and victim weights.
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use crate::json::{Node, Refused};
 /// The member `policy`.
 #[derive(Debug, Clone, Default)]
 pub struct PolicyFile {
-    /// Holds, graces, delays, and how victims are weighed.
+    /// The engine's idle holds, grace periods, delays and victim weights.
     pub engine: Policy,
-    /// How many Reclaims get through; `None`: all.
+    /// The limit on Reclaims per cluster, or `None` for no limit.
     pub reclaim_cap: Option<ReclaimCap>,
 }
 
 impl PolicyFile {
-    /// Reads the object. What it leaves out has its default.
+    /// Reads the object. Omitted members keep their defaults.
     ///
     /// # Errors
     /// The first member that is unknown or breaks a rule.
@@ -69,10 +69,10 @@ fn fraction(node: Node<'_>) -> Result<Option<ReclaimCap>, Refused> {
     Ok(ReclaimCap::of_fraction(fraction))
 }
 
-/// A weight in nano-points.
+/// Reads a weight and returns it in nano-points.
 fn weight(node: Node<'_>) -> Result<u64, Refused> {
     let weight = node.double()?;
     let wrong = || Refused::here(format_args!("{weight} is not a finite weight of 0 or more"));
-    // A weight is kept as money is: in billionths, rounded half up.
+    // Weights use the same fixed-point format as money: billionths, rounded half up.
     NanoDollars::from_dollars(weight).map(|nano| nano.nano().unsigned_abs()).ok_or_else(wrong)
 }

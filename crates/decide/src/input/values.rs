@@ -23,7 +23,7 @@ pub(super) fn price(node: Node<'_>) -> Result<NanoDollars, Refused> {
     NanoDollars::from_dollars(dollars).ok_or_else(wrong)
 }
 
-/// A map of quantities, as strings or numbers, each rounded separately. Negative ones are refused.
+/// Reads a map of quantities, given as strings or numbers, and rounds each. Rejects negative ones.
 pub(super) fn amounts(node: Node<'_>, rounding: Rounding) -> Result<Resources, Refused> {
     let mut amounts = Vec::new();
     for (name, text) in node.lenient().text_map()? {
@@ -62,7 +62,7 @@ pub(super) fn enum_number<E: Into<i32> + TryFrom<i32>>(
         let Some((unspecified, names)) = names.split_first() else { return Err(refused) };
         let prefix = unspecified.trim_end_matches("UNSPECIFIED");
         let letters = |name: &str| name.replace(['_', '-'], "").to_ascii_lowercase();
-        // Digits are no short name: "8" could be PENALTY_BUCKET_8 or the bucket with the number 8.
+        // A short name cannot begin with a digit: "8" could mean PENALTY_BUCKET_8 or the enum number 8.
         let may_be_short = node.is_lenient() && given.starts_with(char::is_alphabetic);
         let found = (1..)
             .zip(names)

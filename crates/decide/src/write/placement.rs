@@ -1,4 +1,4 @@
-//! Units and node reports, as they are written.
+//! The serialized forms of units and node reports.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The members of `bigfleet.decide/v1`, as they are written. Empty ones are left out.
+//! The serialized forms of the members of `bigfleet.decide/v1`. Empty members are omitted.
 
 use std::collections::BTreeMap;
 
@@ -117,7 +117,7 @@ pub(super) fn need(need: &Need, units: Option<UnitDemandView>) -> NeedView<'_> {
         requirements: requirements.collect(),
         spread: spread.collect(),
         aggregate_resources: need.aggregate.to_strings(),
-        // Left out beside units, it would be read as their maximum.
+        // With units, an omitted `minUnit` would be read as their maximum, so write it even if it is empty.
         min_unit: (units.is_some() || !need.min_unit.is_empty()).then(|| need.min_unit.to_strings()),
         priority: profile.priority(),
         interruption_penalty_bucket: bucket(profile.interruption()),
@@ -206,7 +206,7 @@ impl VectorView {
 pub(super) fn machine(machine: &Machine, shard_metadata: BTreeMap<String, String>) -> MachineView<'_> {
     let state = wire::MachineState::try_from(i32::from(machine.state.number())).unwrap_or_default();
     let capacity_type = wire::CapacityType::try_from(machine.capacity_type as i32).unwrap_or_default();
-    // A Failed machine may have a cluster; a machine that is nobody's has none, whatever is remembered of it.
+    // The reader accepts a cluster only on bound and Failed machines, so drop a stale one on any other.
     let has_cluster = machine.state.is_bound() || machine.state == bigfleet_types::MachineState::Failed;
     MachineView {
         id: machine.id.as_str(),

@@ -1,4 +1,5 @@
-//! Fleets and demand out of the bytes of a fuzz input: few names, so that everything meets, and extreme numbers.
+//! Builds fleets and demand from fuzz input, with extreme numbers and with few names, so that they often
+//! collide.
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use bigfleet_types::{
     UnixNanos, WhenUnsatisfiable, keys,
 };
 
-/// The rest of an input. Nothing is left for ever: the end reads as zeros.
+/// The unread rest of a fuzz input. Reading past its end returns zeros.
 pub(crate) struct Bytes<'a>(pub(crate) &'a [u8]);
 
 impl Bytes<'_> {
@@ -35,7 +36,7 @@ const KEYS: [&str; 6] =
 const VALUES: [&str; 5] = ["z0", "z1", "", "m-1", "spot"];
 const PRICES: [i64; 5] = [0, 1, 1_000_000_000, 3_000_000_000, i64::MAX];
 
-/// A vector, perhaps of nothing, perhaps of more than there is.
+/// Reads a resource vector, which may be empty or extremely large.
 pub(crate) fn vector(bytes: &mut Bytes<'_>) -> Resources {
     let amount = |bytes: &mut Bytes<'_>| bytes.pick(&[0, 1, 2, 4, 8, 16, 1000, i64::MAX]);
     let names = ["cpu", "memory", "nvidia.com/gpu"];
@@ -77,7 +78,7 @@ pub(crate) fn need(bytes: &mut Bytes<'_>) -> Need {
     }
 }
 
-/// A machine, perhaps with the stamps of some row of the demand.
+/// Reads a machine, which may be attributed to a row of `demand`.
 pub(crate) fn machine(
     bytes: &mut Bytes<'_>,
     number: u8,

@@ -1,5 +1,5 @@
-//! Fuzz target: the bytes of a file. Whatever they are, reading ends with an answer or a refusal, and deciding and
-//! explaining never panic.
+//! Fuzz target for file contents: any bytes are either read or rejected, and deciding and explaining never
+//! panic.
 
 /// Runs the target on an input.
 pub(crate) fn run(bytes: &[u8]) {

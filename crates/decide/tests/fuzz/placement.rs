@@ -39,7 +39,7 @@ fn allocatable(bytes: &mut Bytes<'_>) -> TypeAllocatable {
 }
 
 impl Pair {
-    /// A row gets other units or becomes plain, or a cluster reports something else.
+    /// Changes a row's units, makes a row plain, or changes a cluster's node report.
     pub(super) fn placement_step(&mut self, bytes: &mut Bytes<'_>) {
         let at = usize::from(bytes.byte()) % CLUSTERS.len();
         if bytes.one_in(2) { self.report(bytes, at) } else { self.set_units(bytes, at) }
@@ -61,7 +61,7 @@ impl Pair {
         let bound: Vec<_> =
             self.fleet.values().filter(|(machine, _)| machine.cluster.as_ref() == Some(&cluster)).collect();
         for _ in 0..bytes.byte() % 4 {
-            // Some entries name a machine that is elsewhere, or that nobody knows yet.
+            // Some entries name a machine of another cluster, or an unknown one.
             let number = bytes.byte();
             let known =
                 bound.get(usize::from(number) % (bound.len() + 1)).map(|(machine, _)| machine.id.clone());

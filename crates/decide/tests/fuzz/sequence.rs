@@ -1,6 +1,8 @@
-//! Fuzz target: bytes that are a sequence of events. After every one, or after every few, the engine, which remembers what it
-//! found before, answers as one that begins afresh, and as one made of a copy of its content: the same actions, claims,
-//! verdicts, shortfalls, packings and deadline.
+//! Fuzz target for event sequences: the incremental decision must equal the full decision.
+//!
+//! After every event, or every few, the incremental engine is compared with a full decision and with an
+//! engine built from its snapshot: actions, claims, verdicts, shortfalls, packings and deadline must be
+//! equal.
 
 mod placement;
 
@@ -20,7 +22,7 @@ use bigfleet_types::{
 
 use super::bytes::{Bytes, CLUSTERS, machine, need};
 
-/// How many machines there are at most.
+/// The maximum number of machines.
 const MACHINES: u8 = 28;
 
 /// Runs the target on an input: with plain rows only, then with units and node reports.
@@ -30,7 +32,7 @@ pub(crate) fn run(bytes: &[u8]) {
 }
 
 fn play(bytes: &[u8], with_placement: bool) {
-    // How many events come between two decisions.
+    // The number of events between two decisions.
     let at_once = [1, 2, 3, 5, 1, 1, 2, 1][bytes.len() % 8];
     let mut bytes = Bytes(bytes);
     let policy =
@@ -48,7 +50,7 @@ fn play(bytes: &[u8], with_placement: bool) {
         now: UnixNanos(1),
         steps: 0,
     };
-    // Some cluster speaks of a fold itself.
+    // Sometimes a cluster submits a row that has the key of a fold.
     if bytes.0.len() % 4 == 3
         && let Some((gang, (profile, group))) =
             pair.pool.iter().find_map(|need| Some((need, fold_key(need)?)))
@@ -57,7 +59,7 @@ fn play(bytes: &[u8], with_placement: bool) {
         let aggregate = min_unit.scale(2);
         pair.pool[9] = Need { profile: profile.into(), group, aggregate, min_unit, arrival: gang.arrival };
     }
-    // A shard begins with everything at once.
+    // Load demand and machines before the first decision, as a shard does at start-up.
     for at in 0..CLUSTERS.len() {
         pair.replace(&mut bytes, at);
     }
@@ -80,14 +82,14 @@ fn play(bytes: &[u8], with_placement: bool) {
     }
 }
 
-/// What most machines have.
+/// The number of cores that most machines have.
 const UNIT: i64 = 8;
 
 fn cores(number: i64) -> Resources {
     Resources::from_amounts([(ResourceName::new("cpu"), number)])
 }
 
-/// A row of demand. Most can be served, by some machines together; half of these have to be in one zone.
+/// Reads a row of demand. Most rows can be served by a few machines; half of those are gangs in one zone.
 fn wish(bytes: &mut Bytes<'_>) -> Need {
     let wild = need(bytes);
     if bytes.one_in(4) {
@@ -106,7 +108,7 @@ fn wish(bytes: &mut Bytes<'_>) -> Need {
     }
 }
 
-/// One row per key, by the rules of a whole demand.
+/// Merges rows with equal keys, as the engine does for a complete roll-up.
 fn merged(rows: &[Need]) -> BTreeMap<(Fingerprint, Group), Need> {
     let mut merged: BTreeMap<(Fingerprint, Group), Need> = BTreeMap::new();
     for row in rows {
@@ -128,19 +130,19 @@ fn merged(rows: &[Need]) -> BTreeMap<(Fingerprint, Group), Need> {
     merged
 }
 
-/// Two engines that hear the same.
+/// Two engines that get the same input: `remembers` decides incrementally, `afresh` makes full decisions.
 struct Pair {
     remembers: Engine,
     afresh: Engine,
     demand: Vec<(ClusterId, Vec<Need>)>,
-    /// What clusters may want.
+    /// The rows from which clusters choose their demand.
     pool: Vec<Need>,
     fleet: BTreeMap<MachineId, (Machine, Facts)>,
-    /// What each row had last, even one that is not wanted now.
+    /// The last units of each row, including rows that are not currently in the demand.
     units: BTreeMap<NeedKey, Option<Arc<UnitDemand>>>,
     reports: BTreeMap<ClusterId, NodeReport>,
     actions: Vec<Action>,
-    /// The last action on each machine, however old, and whatever became of it.
+    /// The last action on each machine, even if it is stale or was never executed.
     causes: BTreeMap<MachineId, Action>,
     now: UnixNanos,
     steps: usize,
@@ -223,14 +225,14 @@ impl Pair {
                 self.replace(bytes, 0);
             }
             12 => {
-                // A record that says nothing new.
+                // Send an unchanged record again.
                 let at = usize::from(bytes.byte()) % self.fleet.len().max(1);
                 if let Some((machine, facts)) = self.fleet.values().nth(at).cloned() {
                     self.set(machine, facts);
                 }
             }
             _ => {
-                // Some, or all, of what was decided happens.
+                // Execute some or all of the decided actions.
                 let most = bytes.pick(&[1, 3, 255]);
                 for action in std::mem::take(&mut self.actions).into_iter().take(most) {
                     self.carry_out(bytes, &action);
@@ -239,7 +241,7 @@ impl Pair {
         }
     }
 
-    /// A cluster wants something else.
+    /// Replaces a cluster's demand with another selection of rows.
     fn replace(&mut self, bytes: &mut Bytes<'_>, at: usize) {
         let mut wanted = usize::from(bytes.byte()) | usize::from(bytes.byte()) << 8;
         let mut rows: Vec<Need> = Vec::new();
@@ -255,7 +257,7 @@ impl Pair {
         self.want(at, rows);
     }
 
-    /// A cluster wants another amount, or the same in another order.
+    /// Changes an amount in a cluster's demand, or only the order of its rows.
     fn reword(&mut self, bytes: &mut Bytes<'_>) {
         let at = usize::from(bytes.byte()) % CLUSTERS.len();
         let mut rows = self.demand[at].1.clone();
@@ -277,7 +279,7 @@ impl Pair {
         let before = merged(&self.demand[at].1);
         self.demand[at].1.clone_from(&rows);
         let (cluster, at) = (self.demand[at].0.clone(), self.now);
-        // The one that remembers hears only of what is not as it was.
+        // The incremental engine gets only the changed rows.
         let after = merged(&rows);
         let changed: Vec<_> = after
             .iter()
@@ -309,7 +311,7 @@ impl Pair {
         let before = self.fleet.insert(machine.id.clone(), (machine.clone(), facts.clone()));
         let is_same_kind = before.is_some_and(|(before, _)| before.is_same_kind(&machine));
         let machine = Arc::new(machine);
-        // The one that remembers hears of transitions, as that of a shard does.
+        // The incremental engine gets transitions, as in a shard.
         if let Some(handle) = self.remembers.handle(&machine.id).filter(|_| is_same_kind) {
             let cause = self.causes.get(&machine.id);
             let mut one = Transitions::default();
@@ -321,7 +323,7 @@ impl Pair {
         }
     }
 
-    /// Others judge a machine anew.
+    /// Changes a machine's eligibility.
     fn flip(&mut self, bytes: &mut Bytes<'_>) {
         let at = usize::from(bytes.byte()) % self.fleet.len().max(1);
         let Some((machine, mut facts)) = self.fleet.values().nth(at).cloned() else { return };

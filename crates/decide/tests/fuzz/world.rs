@@ -1,5 +1,5 @@
-//! Fuzz target: bytes that build a fleet and its demand, out of extremes. The engine and the oracle answer alike, and
-//! every machine is explained to every Need.
+//! Fuzz target for fleets and demand with extreme values: the engine and the oracle agree, and every
+//! cluster's decision can be explained.
 
 use std::time::Duration;
 

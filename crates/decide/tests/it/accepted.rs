@@ -1,4 +1,4 @@
-//! What is accepted, and what it means.
+//! Valid input, and how it is interpreted.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ fn amounts(pairs: &[(&str, &str)]) -> Resources {
 }
 
 #[test]
-fn a_file_of_nothing_has_the_defaults() {
+fn an_empty_file_has_the_defaults() {
     let nothing = Input::default();
     assert_eq!(read(r#"{"format": "bigfleet.decide/v1"}"#), nothing);
     let nulls = r#" { "now_unix_nanos" : null , "fleet":null,"demand":null,"readyClusters":null,
@@ -107,9 +107,9 @@ fn side_facts_reach_the_engine() {
     assert_eq!((created.cluster.as_str(), created.group.as_str()), ("c", ""));
 }
 
-/// Looser than the boundary of a session.
+/// The file format is less strict than the validation of a session.
 #[test]
-fn what_only_the_session_refuses() {
+fn rows_that_a_session_rejects_are_accepted() {
     let requirement = |operator: u8, values: &str| {
         let members =
             format!(r#""requirements": [{{"key": "k", "operator": {operator}, "values": {values}}}]"#);
@@ -149,12 +149,12 @@ fn rows_with_equal_keys_are_one_need() {
     let text = file("[]", &format!(r#"[{{"rollup": {rollup}, "arrivalUnixNanos": [0, 7]}}]"#));
     let report = bigfleet_decide::decide(&read(&text));
     assert_eq!(report.needs.len(), 1);
-    // Each string is rounded up by itself, before the sum; then the floor counts.
+    // Each quantity is rounded up before they are summed; the minimum unit then raises the residual.
     assert_eq!(report.needs[0].residual, amounts(&[("cpu", "1")]));
 }
 
 #[test]
-fn stamps_stand_for_themselves_and_only_bound_machines_have_any() {
+fn attribution_keys_are_read_independently_and_only_on_bound_machines() {
     let stamps = r#""shardMetadata": {
         "bigfleet.lucy.sh/assigned-priority": "high",
         "bigfleet.lucy.sh/assigned-interruption-penalty-dollars": "+Inf",
@@ -204,7 +204,7 @@ fn ready_clusters_are_those_of_the_demand_unless_listed() {
 }
 
 #[test]
-fn a_policy_replaces_what_it_names() {
+fn a_policy_overrides_only_the_given_members() {
     let policy =
         |members: &str| read(&format!(r#"{{"format": "bigfleet.decide/v1", "policy": {{{members}}}}}"#));
     let some = policy(

@@ -5,7 +5,7 @@ use crate::{oracle, read};
 pub(crate) const PREEMPTION: &str = include_str!("../fixtures/preemption.json");
 pub(crate) const FOLD: &str = include_str!("../fixtures/fold.json");
 
-/// The engine and the oracle both print this.
+/// Asserts that the engine and the oracle both print `printed`.
 fn both(text: &str, printed: &str) {
     let input = read(text);
     assert_eq!(bigfleet_decide::decide(&input).to_json().unwrap(), printed);
@@ -61,7 +61,7 @@ fn plain_needs_are_decided_alike_by_both_engines() {
         let one = |a: &bigfleet_decide::Action| format!("{} {} {}", a.seq, a.kind, a.machine);
         actions.iter().map(one).collect()
     };
-    // Four machines, half of which may go; the dearest go first.
+    // The cap allows two of the four machines to be reclaimed, the most expensive first.
     assert_eq!(
         shown(&ours.actions),
         ["0 Bootstrap i0", "2 Provision s0", "1 Provision s1", "3 Reclaim c1", "4 Reclaim c3"]

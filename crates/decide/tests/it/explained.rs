@@ -1,4 +1,4 @@
-//! The pages of `--explain`, byte for byte, and questions about what is not there.
+//! Compares the pages of `--explain` with golden files, and tests questions about unknown clusters and Needs.
 
 use bigfleet_decide::explain;
 
@@ -7,7 +7,7 @@ use crate::read;
 
 const SHORT: &str = include_str!("../../../../examples/decide/short-of-machines.json");
 
-/// Compares with a file; with `BIGFLEET_BLESS` in the environment the file is written anew instead.
+/// Compares a page with its golden file, or rewrites the file if `BIGFLEET_BLESS` is set.
 fn is_golden(file: &str, about: &str, golden: &str) {
     let (name, text) = match file {
         "preemption" => ("preemption", PREEMPTION),
@@ -39,7 +39,8 @@ fn pages_are_golden() {
 fn a_fingerprint_picks_needs_by_its_first_digits() {
     let input = read(FOLD);
     let whole = explain(&input, "web").unwrap();
-    // The folded Need under its own fingerprint, and under that of its gangs, without the machines of the cluster.
+    // Both the fold's fingerprint and its gangs' select the folded Need, without the section on the cluster's
+    // machines.
     for digits in ["86bb71f05656d88ad5980b94d3f28156", "86BB", "cdbbc73f"] {
         let page = explain(&input, &format!("web/{digits}")).unwrap();
         assert!(whole.starts_with(&page) && page.len() < whole.len(), "{page}");
@@ -47,7 +48,7 @@ fn a_fingerprint_picks_needs_by_its_first_digits() {
 }
 
 #[test]
-fn what_is_not_there_is_refused_with_what_is() {
+fn an_unknown_name_is_rejected_with_the_known_names() {
     let input = read(FOLD);
     let refused = |about: &str| explain(&input, about).unwrap_err().to_string();
     assert_eq!(refused("nobody"), "no cluster \"nobody\" in the file; there are db, web");

@@ -1,4 +1,4 @@
-//! The file formats from outside: what is accepted and refused, and the bytes that come out.
+//! Tests of the file formats through the public API: valid and invalid input, and the exact output.
 #![allow(clippy::unwrap_used, reason = "helpers of tests, too, may fail a test")]
 
 mod accepted;
@@ -15,7 +15,7 @@ mod units;
 mod written;
 mod yaml;
 
-/// A file around a fleet and a demand, both as JSON arrays.
+/// Returns a file with a fleet and a demand, both given as JSON arrays.
 fn file(fleet: &str, demand: &str) -> String {
     format!(r#"{{"format": "bigfleet.decide/v1", "fleet": {fleet}, "demand": {demand}}}"#)
 }
@@ -35,7 +35,7 @@ fn with_need(members: &str) -> String {
     file("[]", &format!(r#"[{{"rollup": {{"clusterId": "c", "needs": [{{{members}}}]}}}}]"#))
 }
 
-/// What a file that is fine says.
+/// Reads a file that must be valid.
 fn read(text: &str) -> bigfleet_decide::Input {
     bigfleet_decide::read(text.as_bytes()).unwrap_or_else(|refused| panic!("{refused}: {text}"))
 }

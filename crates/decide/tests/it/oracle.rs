@@ -1,4 +1,4 @@
-//! The second engine of the workspace, which knows all the rules, behind the same formats.
+//! Runs the oracle with the input and output types of `bigfleet decide`.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use bigfleet_engine::{Action, Decisions, Gangs, Hint, Shortfall, Verdict};
 use bigfleet_oracle as oracle;
 use bigfleet_types::{Need, NeedKey, PenaltyBucket, Profile, Resources};
 
-/// What the oracle decides on a file.
+/// Returns the oracle's decision on a file.
 pub(crate) fn decide(input: &Input) -> Report {
     let world = oracle::World {
         machines: input.fleet.clone(),
@@ -21,7 +21,7 @@ pub(crate) fn decide(input: &Input) -> Report {
     Report::new(input, decisions(input, outcome), claimed)
 }
 
-/// A Need of which no more is printed than the oracle tells.
+/// Builds a Need with only its group and priority, which is all of it that the report prints.
 pub(crate) fn need(key: &NeedKey, priority: i32) -> Arc<Need> {
     let zero = PenaltyBucket::ZERO;
     Arc::new(Need {

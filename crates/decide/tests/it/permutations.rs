@@ -1,4 +1,5 @@
-//! The order in which a file is written means nothing, but for the arrivals that go with rows.
+//! The order of a file's entries does not affect the output, provided that arrival times stay with their
+//! rows.
 
 use proptest::prelude::*;
 use serde_json::{Map, Value};
@@ -36,7 +37,7 @@ fn shuffle<T>(items: &mut [T], random: &mut impl FnMut() -> usize) {
     }
 }
 
-/// Shuffles the lists whose order means nothing.
+/// Shuffles the lists whose order is irrelevant.
 fn permute(file: &mut Value, random: &mut impl FnMut() -> usize) {
     shuffle(file["fleet"].as_array_mut().unwrap(), random);
     shuffle(file["demand"].as_array_mut().unwrap(), random);

@@ -1,4 +1,4 @@
-//! The bytes of an answer where the examples do not show them.
+//! Details of the output that the examples do not cover.
 
 use std::sync::Arc;
 use std::time::Duration;

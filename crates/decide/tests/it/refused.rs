@@ -1,4 +1,4 @@
-//! Every rule by which a file is refused, with the field that is named.
+//! Every reason for rejecting a file, with the field that the error names.
 
 use crate::{file, with_entry, with_machine, with_need};
 

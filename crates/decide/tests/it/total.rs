@@ -52,7 +52,7 @@ fn value() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Every value of a tree.
+/// Collects the JSON pointer of every value in a tree.
 fn places(value: &Value, at: &str, found: &mut Vec<String>) {
     found.push(at.to_owned());
     match value {
@@ -110,7 +110,7 @@ proptest! {
     }
 }
 
-/// Deep nesting is refused where it begins, and takes no stack.
+/// Deep nesting is rejected where it begins, without overflowing the stack.
 #[test]
 fn a_million_brackets() {
     goes_through("[".repeat(1_000_000).as_bytes());

@@ -17,7 +17,7 @@ fn write(input: &Input) -> (String, Beside) {
 }
 
 #[test]
-fn files_say_the_same_when_they_are_written_again() {
+fn files_survive_a_round_trip() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
     for name in ["fold.json", "preemption.json"] {
         let read = crate::read(&std::fs::read_to_string(fixtures.join(name)).unwrap());
@@ -27,7 +27,7 @@ fn files_say_the_same_when_they_are_written_again() {
     }
 }
 
-/// The policy has all that it can have, and the smallest cap.
+/// Sets every member of the policy, and the smallest cap.
 #[test]
 fn a_policy_is_written_whole() {
     let mut input = Input::default();
@@ -47,7 +47,7 @@ fn a_policy_is_written_whole() {
 }
 
 #[test]
-fn what_a_file_cannot_say_is_listed_beside_it() {
+fn data_that_a_file_cannot_express_is_returned_separately() {
     let (mut bytes, demand) = (Bytes(&[]), [(bigfleet_types::ClusterId::trusted("a"), Vec::new())]);
     let mut input = Input::default();
     input.policy.reclaim_after = Duration::from_millis(1500);
@@ -75,7 +75,7 @@ fn what_a_file_cannot_say_is_listed_beside_it() {
     assert_eq!((beside.machines.len(), beside.other.len()), (2, 2), "{listed}");
 }
 
-/// The same without what the format has no words for.
+/// Removes the data that the format cannot express.
 fn sayable(mut input: Input) -> Input {
     for (machine, facts) in &mut input.fleet {
         if facts.eligibility != Eligibility::WITHHELD || machine.state == MachineState::Configured {
@@ -89,7 +89,8 @@ fn sayable(mut input: Input) -> Input {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever there is, the file can be read; and what it says is decided alike, to the byte.
+    /// Every input is written as a readable file, and the part that the format can express gives an identical
+    /// decision.
     #[test]
     fn random_inputs(bytes in prop::collection::vec(any::<u8>(), 0..600)) {
         let mut bytes = Bytes(&bytes);

@@ -1,4 +1,4 @@
-//! A file in YAML says the same as its JSON form.
+//! A YAML file is equivalent to its JSON form.
 
 use crate::{file, read};
 
