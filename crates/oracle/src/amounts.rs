@@ -1,10 +1,10 @@
-//! Resource vectors in wide integers. Absent is zero; nothing that is not positive is stored.
+//! Resource vectors of 128-bit integers. Only positive amounts are stored; an absent amount is zero.
 
 use std::collections::BTreeMap;
 
 use bigfleet_types::{ResourceName, Resources};
 
-/// Sums stop here, as those of the engine's 64-bit lanes do.
+/// Sums saturate at this value, like the engine's 64-bit amounts.
 const LIMIT: i128 = i64::MAX as i128;
 
 /// A vector of positive amounts by resource name.
@@ -51,7 +51,7 @@ impl Amounts {
         Self(larger)
     }
 
-    /// What is left of this vector, never below zero.
+    /// Subtracts `other`, saturating at zero.
     pub(crate) fn minus(&self, other: &Self) -> Self {
         let left = self.0.iter().map(|(name, amount)| (name.clone(), amount - other.get(name)));
         Self(left.filter(|(_, amount)| *amount > 0).collect())
@@ -62,30 +62,30 @@ impl Amounts {
         Self(grown.filter(|(_, amount)| *amount > 0).collect())
     }
 
-    /// Every amount of `want` is met.
+    /// Returns whether every amount is at least that of `want`.
     pub(crate) fn covers(&self, want: &Self) -> bool {
         want.0.iter().all(|(name, amount)| self.get(name) >= *amount)
     }
 
-    /// The progress rule: it lessens at least one amount of `missing`.
+    /// The progress rule: returns whether this vector reduces at least one amount of `missing`.
     pub(crate) fn lessens(&self, missing: &Self) -> bool {
         missing.0.keys().any(|name| self.get(name) > 0)
     }
 
-    /// How many times `unit` fits; the largest number when `unit` is empty.
+    /// Returns how many times `unit` fits, or `LIMIT` if `unit` is empty.
     pub(crate) fn times_that_fits(&self, unit: &Self) -> i128 {
         unit.0.iter().map(|(name, amount)| self.get(name) / amount).min().unwrap_or(LIMIT)
     }
 
-    /// The sum over `deficit` of this vector's share of it, in 10^-9; with `cap`, no
-    /// dimension counts for more than the whole.
+    /// Returns the sum of the covered fractions of each resource in `deficit`, in billionths. With `cap`, no
+    /// resource counts as more than fully covered.
     pub(crate) fn coverage(&self, deficit: &Self, cap: bool) -> i128 {
         const ONE: i128 = 1_000_000_000;
         let share = |name: &String, want: &i128| self.get(name) * ONE / want;
         deficit.0.iter().map(|(n, want)| if cap { share(n, want).min(ONE) } else { share(n, want) }).sum()
     }
 
-    /// The smallest share of a dimension of `deficit`, in thousandths, at most 1000.
+    /// Returns the smallest covered fraction of any resource in `deficit`, in thousandths, at most 1000.
     pub(crate) fn per_mille(&self, deficit: &Self) -> u16 {
         let worst = deficit.0.iter().map(|(name, want)| (self.get(name) * 1000 / want).min(1000)).min();
         u16::try_from(worst.unwrap_or(1000)).unwrap_or(1000)

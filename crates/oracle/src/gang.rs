@@ -1,4 +1,4 @@
-//! Gangs: one value of the Same key for all machines.
+//! Domain selection for gangs, whose machines must all have the same value of the `Same` key.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use bigfleet_types::MachineState;
 use crate::amounts::Amounts;
 use crate::pass::{Part, Pass};
 
-/// What one value of the key offers a gang.
+/// The capacity that one domain offers a gang.
 #[derive(Debug, Clone, Default)]
 struct Domain {
     count: usize,
@@ -17,18 +17,24 @@ struct Domain {
     credit: Amounts,
     own: Amounts,
     near: Amounts,
-    /// The part of `credit` that no other live Need is stamped on, and of how many machines.
+    /// The part of `credit` that is not attributed to another current Need. The next field counts its
+    /// machines.
     unspoken: Amounts,
     unspoken_count: usize,
 }
 
-/// Greater is better; compares only as intended between domains that are both satisfiable or both not, which the
-/// first member sees to.
+/// The rank of a domain; greater is better.
+///
+/// The first element is whether the domain can hold the gang. The other elements have different meanings in
+/// the two cases, so it must be compared first.
 type Rank = (bool, [i128; 3], Reverse<i128>, usize);
 
 impl Domain {
-    /// Rules 1 to 9. Where the creditable part covers, 4, 5 and 9 look at `unspoken` only: slack must not move the gang,
-    /// nor what its siblings bind and release because of it (ADR 7).
+    /// Ranks the domain for a gang that lacks `deficit`.
+    ///
+    /// If the credit covers the deficit, `unspoken` replaces `near` and `total`, and only its machines are
+    /// counted. Spare capacity must not move the gang, nor must the machines that its siblings bind and
+    /// release because of the gang (ADR 7).
     fn rank(&self, deficit: &Amounts) -> Rank {
         let share = |amounts: &Amounts| amounts.coverage(deficit, true);
         let served = self.credit.covers(deficit);
@@ -45,13 +51,13 @@ impl Domain {
 }
 
 impl Pass<'_> {
-    /// Chooses the domain, claims what it has and acquires what it lacks, all at once.
+    /// Chooses the gang's domain, claims its credit there and acquires the rest, in one step.
     pub(crate) fn settle_gang(&mut self, row: usize) {
         self.progress[row].settled = true;
         let deficit = self.rows[row].aggregate.clone();
         let domains = self.domains(row, &deficit);
         self.progress[row].candidates = candidates(&domains, &deficit);
-        // Rule 10: of equals the smallest value, which is the last in reverse order.
+        // The smallest domain value wins ties. `max_by_key` returns the last maximum, so iterate in reverse.
         let best = domains.iter().rev().max_by_key(|(_, domain)| domain.rank(&deficit));
         let Some((value, domain)) = best else { return };
         let satisfiable = domain.total.covers(&deficit);
@@ -65,7 +71,7 @@ impl Pass<'_> {
         self.acquire(row, Some(value), satisfiable);
     }
 
-    /// Every value that an unclaimed machine carries that the gang could use, with what it offers.
+    /// Sums, by domain, the unclaimed machines that the gang could use.
     fn domains(&self, row: usize, deficit: &Amounts) -> BTreeMap<String, Domain> {
         let Some(key) = self.rows[row].same_key() else { return BTreeMap::new() };
         let gang = self.rows[row].key();
@@ -102,7 +108,7 @@ impl Pass<'_> {
     }
 }
 
-/// At most 6, the best covered first, for inspection only.
+/// Returns at most 6 domains for the verdict, best coverage first. They do not affect the decision.
 fn candidates(domains: &BTreeMap<String, Domain>, deficit: &Amounts) -> Vec<Candidate> {
     let candidate = |(value, domain): (&String, &Domain)| Candidate {
         domain: value.as_str().into(),

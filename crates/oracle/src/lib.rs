@@ -25,10 +25,10 @@ use bigfleet_types::MachineState;
 use pass::Pass;
 use row::Unit;
 
-/// Decides everything afresh: demand is normalised, then the three phases run on the same fleet.
+/// Makes a full decision: normalises the demand, then runs the three phases on the same fleet.
 #[must_use]
 pub fn decide(world: &World) -> Outcome {
-    // A withheld machine does not exist; a Configured one is never withheld.
+    // Withheld machines are ignored. A Configured machine is never withheld.
     let visible = world.machines.iter().filter(|(machine, facts)| {
         machine.state == MachineState::Configured || facts.eligibility != Eligibility::WITHHELD
     });

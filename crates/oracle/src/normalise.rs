@@ -1,4 +1,4 @@
-//! Demand before the phases: equal keys merged, gangs that fit one machine folded.
+//! Prepares demand for the phases: merges rows with equal keys and folds gangs that fit on one machine.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::row::{Row, Unit};
 use crate::spread::is_enforced;
 use crate::world::World;
 
-/// All Needs in precedence order.
+/// Returns all Needs in precedence order.
 pub(crate) fn rows(world: &World, units: &[Unit<'_>]) -> Vec<Row> {
     let mut plain = Vec::new();
     let mut folds: BTreeMap<NeedKey, Row> = BTreeMap::new();
@@ -36,7 +36,7 @@ pub(crate) fn rows(world: &World, units: &[Unit<'_>]) -> Vec<Row> {
     plain
 }
 
-/// Rows of one key become one.
+/// Merges rows with equal keys.
 fn merged(world: &World) -> Vec<Row> {
     let mut rows: BTreeMap<NeedKey, Row> = BTreeMap::new();
     for (cluster, needs) in &world.demand {
@@ -63,12 +63,13 @@ fn merged(world: &World) -> Vec<Row> {
     rows.into_values().collect()
 }
 
-/// The earlier of two arrivals; 0 says nothing.
+/// Returns the earlier of two arrival times, where 0 means unknown.
 fn earlier(a: i64, b: i64) -> i64 {
     if a == 0 || b == 0 { a.max(b) } else { a.min(b) }
 }
 
-/// Some machine within reach holds the whole gang, and no machine serves it already as one of several.
+/// Returns whether the row is a gang that fits on one machine available to its cluster, and has no machine of
+/// its own that holds only part of it.
 fn foldable(row: &Row, units: &[Unit<'_>]) -> bool {
     if row.same_key().is_none() {
         return false;
@@ -86,7 +87,7 @@ fn foldable(row: &Row, units: &[Unit<'_>]) -> bool {
     fits_one && !served_by_several
 }
 
-/// The plain Need of one gang.
+/// Converts one gang to a plain Need.
 fn folded(gang: &Row) -> Row {
     let plain = |requirement: &Requirement| match requirement.operator {
         Operator::Same if requirement.values.is_empty() => {
@@ -110,7 +111,7 @@ fn folded(gang: &Row) -> Row {
     }
 }
 
-/// The group name of a fold: a hash of what each of its gangs requests.
+/// Returns the group name of a fold: a hash of the resources that each of its gangs requests.
 fn fold_group(aggregate: &Amounts) -> String {
     let length = |n: usize| u32::try_from(n).unwrap_or(u32::MAX).to_be_bytes();
     let mut hash = Sha256::new();

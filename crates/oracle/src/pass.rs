@@ -1,4 +1,4 @@
-//! What one pass keeps: who claims what, what is still missing, what Phase 2 took; and the two orders of machines.
+//! The state of one pass (claims, deficits and victims), and the keep and acquisition orders of machines.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,42 +15,42 @@ pub(crate) struct Pass<'w> {
     pub(crate) world: &'w World,
     pub(crate) units: Vec<Unit<'w>>,
     pub(crate) rows: Vec<Row>,
-    /// The keys of all rows: a stamp that names none of them is dead.
+    /// The keys of all rows. A bound machine that is attributed to none of them is an orphan.
     live: BTreeSet<NeedKey>,
-    /// Machine to Need.
+    /// The claiming row of each claimed machine.
     pub(crate) claims: BTreeMap<usize, usize>,
     /// One per row.
     pub(crate) progress: Vec<Progress>,
     /// Draining machines that a Need of this pass counts on.
     pub(crate) used_drains: BTreeSet<usize>,
-    /// Victims of all Needs.
+    /// The victims of all Needs.
     pub(crate) victims: BTreeSet<usize>,
-    /// Machines kept for a gang that is moving to another domain.
+    /// Machines reserved for a gang that is moving to another domain.
     pub(crate) reserved: BTreeSet<usize>,
 }
 
-/// How far one Need has come.
+/// The progress of one Need through the phases.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Progress {
-    /// Bound and Creating machines, in the order of the walk.
+    /// Bound and Creating machines, in credit order.
     pub(crate) credited: Vec<usize>,
     /// Idle and Speculative machines, in the order of acquisition.
     pub(crate) acquired: Vec<usize>,
-    /// What is missing: at first the aggregate, at the end of Phase 1 the residual.
+    /// The missing resources: initially the aggregate, and after Phase 1 the residual.
     pub(crate) remaining: Amounts,
-    /// A gang that round 1 settled.
+    /// Whether the Need is done with Phase 1, so that round 2 skips it.
     pub(crate) settled: bool,
-    /// A gang's recorded domain.
+    /// The domain chosen for a gang.
     pub(crate) domain: Option<String>,
     pub(crate) same_satisfiable: bool,
     pub(crate) candidates: Vec<Candidate>,
-    /// In the order picked.
+    /// The Need's victims, in the order picked.
     pub(crate) victims: Vec<usize>,
-    /// What Phase 2 left, if it left anything.
+    /// The deficit that remains after Phase 2, if any.
     pub(crate) unresolved: Option<Amounts>,
 }
 
-/// Where a machine stands in the credit walk of a Need.
+/// The sources of a Need's credit, in the order in which they are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Part {
     OwnBound,
@@ -88,13 +88,13 @@ impl<'w> Pass<'w> {
         self.rows[row].contribution(&self.units[unit])
     }
 
-    /// What machines together are worth to a Need.
+    /// Returns the total contribution of `units` to a Need.
     pub(crate) fn sum(&self, row: usize, units: impl IntoIterator<Item = usize>) -> Amounts {
         units.into_iter().fold(Amounts::default(), |sum, unit| sum.add(&self.contribution(row, unit)))
     }
 
-    /// What is left of machines without those, the last first, that the others make superfluous.
-    /// Only those of `from` may go.
+    /// Removes from `kept` the machines that are not needed to cover `want`. Only machines in `from` are
+    /// removed, last first.
     pub(crate) fn without_surplus(
         &self,
         row: usize,
@@ -115,12 +115,12 @@ impl<'w> Pass<'w> {
         self.units[unit].capacity.covers(&self.rows[row].min_unit)
     }
 
-    /// It matches and is large enough for the largest pod.
+    /// Returns whether the machine meets the Need's requirements and holds its largest pod.
     pub(crate) fn is_suitable(&self, row: usize, unit: usize) -> bool {
         self.rows[row].matches(&self.units[unit]) && self.covers_floor(row, unit)
     }
 
-    /// The machine is in the given domain of a gang; every machine is for a plain Need, which has none.
+    /// Returns whether the machine is in the given domain of a gang. Always true for a plain Need.
     pub(crate) fn is_in(&self, row: usize, unit: usize, domain: Option<&str>) -> bool {
         match (self.rows[row].same_key(), domain) {
             (Some(key), Some(domain)) => self.units[unit].domain(key) == Some(domain),
@@ -129,7 +129,7 @@ impl<'w> Pass<'w> {
         }
     }
 
-    /// The part of the Need's credit walk that a machine of this kind belongs to, whatever it can hold.
+    /// Returns the source of credit that the machine belongs to for the Need, regardless of its capacity.
     pub(crate) fn part(&self, row: usize, unit: usize) -> Option<Part> {
         let (need, unit) = (&self.rows[row], &self.units[unit]);
         if need.owns(unit) {
@@ -147,7 +147,8 @@ impl<'w> Pass<'w> {
         nobody_known.then_some(Part::CreatingForUnknown)
     }
 
-    /// Creditable to the Need: unclaimed, matching, and its own or as large as the largest pod.
+    /// Returns the machine's source of credit if the Need may claim it. The machine must be unclaimed and
+    /// match the Need and, unless attributed to the Need, hold its largest pod.
     pub(crate) fn creditable(&self, row: usize, unit: usize) -> Option<Part> {
         let part = self.part(row, unit)?;
         let own = matches!(part, Part::OwnBound | Part::OwnCreating);
@@ -155,7 +156,7 @@ impl<'w> Pass<'w> {
         (self.units[unit].facts.eligibility.creditable && !self.is_claimed(unit) && fits).then_some(part)
     }
 
-    /// All that could be credited to the Need, five parts, each in keep order.
+    /// Returns the machines that can be credited to the Need, sorted by source and then in keep order.
     pub(crate) fn walk(&self, row: usize) -> Vec<usize> {
         let mut walk: Vec<(Part, KeepOrder, usize)> = self
             .all_units()
@@ -165,7 +166,7 @@ impl<'w> Pass<'w> {
         walk.into_iter().map(|(_, _, unit)| unit).collect()
     }
 
-    /// Configured before Configuring, then price, the more valuable first, id.
+    /// Orders Configured machines first, then by lower price, higher reclamation penalty and id.
     pub(crate) fn keep_order(&self, unit: usize) -> KeepOrder {
         let of = &self.units[unit];
         let late = of.state() != MachineState::Configured;
@@ -182,8 +183,8 @@ impl<'w> Pass<'w> {
     }
 }
 
-/// (not Configured, price, reclamation penalty, id), the first to keep first.
+/// (not Configured, price, reclamation penalty, id). The smallest is kept first.
 pub(crate) type KeepOrder = (bool, i64, Reverse<StampedPenalty>, usize);
 
-/// (not Idle, effective cost, unrequested kinds, domain values, id), the first to take first.
+/// (not Idle, effective cost, unrequested kinds, domain values, id). The smallest is acquired first.
 pub(crate) type AcquisitionOrder = (bool, (bool, i128), usize, Vec<Option<String>>, usize);

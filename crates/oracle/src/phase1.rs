@@ -8,7 +8,8 @@ use crate::amounts::Amounts;
 use crate::pass::{Part, Pass};
 
 impl Pass<'_> {
-    /// Needs of equal precedence in two rounds, so that none takes a machine that serves its equal.
+    /// Serves Needs of equal precedence in two rounds, so that none takes a machine that serves an equal
+    /// Need.
     pub(crate) fn phase1(&mut self) {
         let mut start = 0;
         while start < self.rows.len() {
@@ -70,7 +71,7 @@ impl Pass<'_> {
         domains.values().any(|sum| sum.covers(&self.rows[row].aggregate))
     }
 
-    /// Claims a bound or Creating machine if something is missing that it has.
+    /// Claims a bound or Creating machine if it reduces the Need's deficit.
     pub(crate) fn credit(&mut self, row: usize, unit: usize) {
         let worth = self.contribution(row, unit);
         if worth.lessens(&self.progress[row].remaining) {
@@ -81,7 +82,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Some machine of the Need is as large as its largest pod.
+    /// Makes sure that one credited machine holds the Need's largest pod, or else raises the deficit to that
+    /// pod's size.
     fn guarantee_floor(&mut self, row: usize) {
         let (floor, aggregate) = (self.rows[row].min_unit.clone(), self.rows[row].aggregate.clone());
         if floor.is_zero() || self.progress[row].credited.iter().any(|unit| self.covers_floor(row, *unit)) {
@@ -104,8 +106,10 @@ impl Pass<'_> {
         self.progress[row].remaining = remaining;
     }
 
-    /// The cheapest machine that helps and keeps the spread, again and again; Idle ones first,
-    /// Speculative ones only if the Need may provision. Then the trim of 8.4.
+    /// Repeatedly acquires the cheapest machine that reduces the deficit and keeps the spread.
+    ///
+    /// Idle machines come first; Speculative ones are used only if `provision` is set. Once a Need without an
+    /// enforced spread is covered, acquired machines that later ones made unnecessary are released.
     pub(crate) fn acquire(&mut self, row: usize, domain: Option<&str>, provision: bool) {
         let missing = self.progress[row].remaining.clone();
         while !self.progress[row].remaining.is_zero() {

@@ -1,4 +1,4 @@
-//! Phase 2: what Phase 1 left unsatisfied preempts what matters less.
+//! Phase 2: Needs that Phase 1 left unsatisfied preempt machines of lower priority.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::pass::Pass;
 
 const NANO: i128 = 1_000_000_000;
 
-/// How long a victim's drain may take.
+/// Returns how long a victim's drain may take, given the priorities of the preemptor and the victim.
 #[must_use]
 pub fn grace(preemptor: i32, victim: i32) -> Duration {
     Duration::from_secs(match gap(preemptor, victim) {
@@ -22,7 +22,7 @@ pub fn grace(preemptor: i32, victim: i32) -> Duration {
     })
 }
 
-/// How good a victim is, in nano-points; the highest is preempted first.
+/// Returns a victim's score in nano-points. The highest score is preempted first.
 #[must_use]
 pub fn victim_score(
     rules: &VictimPolicy,
@@ -49,7 +49,7 @@ fn gap(preemptor: i32, victim: i32) -> i128 {
 }
 
 impl Pass<'_> {
-    /// Every unsatisfied Need in precedence order: first what already drains for it, then victims.
+    /// Serves the unsatisfied Needs in precedence order, first with pending drains and then with new victims.
     pub(crate) fn phase2(&mut self) {
         for row in 0..self.rows.len() {
             if self.progress[row].remaining.is_zero() {
@@ -71,8 +71,10 @@ impl Pass<'_> {
         }
     }
 
-    /// Its own drains, then for plain Needs those of preemptors that matter as much, then those of
-    /// unknown purpose; each part by id.
+    /// Subtracts draining machines from `deficit` and returns them.
+    ///
+    /// The Need's own drains come first, then (for plain Needs) those of preemptors with at least its
+    /// priority, then those of unknown purpose. Ids break ties.
     fn take_pending_drains(&mut self, row: usize, deficit: &mut Amounts) -> Vec<usize> {
         let domain = self.progress[row].domain.clone();
         let mut drains: Vec<(u8, usize)> = self
@@ -94,7 +96,8 @@ impl Pass<'_> {
         taken
     }
 
-    /// Which part of the pending drains a machine belongs to for a Need; `None`: it does not count for it.
+    /// Returns the rank of a draining machine in the order above, or `None` if it does not count for the
+    /// Need.
     pub(crate) fn drain_part(&self, row: usize, unit: usize) -> Option<u8> {
         let (need, unit) = (&self.rows[row], &self.units[unit]);
         match unit.drains_for() {
@@ -106,8 +109,10 @@ impl Pass<'_> {
         }
     }
 
-    /// Victims by score until they cover, then without those that the others make superfluous.
-    /// Gives them in the order picked, and what is left. In a domain of a gang, if given.
+    /// Picks victims in victim order until they cover `deficit`, then drops unnecessary ones.
+    ///
+    /// Returns the victims in the order picked, and the remaining deficit. `domain` restricts a gang's
+    /// victims.
     pub(crate) fn pick(
         &self,
         row: usize,
@@ -152,19 +157,20 @@ impl Pass<'_> {
             && !self.reserved.contains(&unit)
     }
 
-    /// The stamped priority or, if higher, that of the Need that claims the machine now.
+    /// Returns the machine's attributed priority or, if higher, that of the Need that claims it now.
     pub(crate) fn effective_priority(&self, unit: usize) -> i32 {
         let stamped = self.units[unit].machine.attribution.priority.unwrap_or(0);
         let claiming = self.claims.get(&unit).map(|row| self.rows[*row].profile.priority());
         claiming.map_or(stamped, |priority| stamped.max(priority))
     }
 
-    /// The machine's cluster is past the first-roll-up gate.
+    /// Returns whether the machine's cluster has reported its demand.
     pub(crate) fn is_heard(&self, unit: usize) -> bool {
         self.units[unit].machine.cluster.as_ref().is_some_and(|cluster| self.world.heard.contains(cluster))
     }
 
-    /// Excess of clusters that have spoken before all others; then score; lower penalties, id.
+    /// Orders excess machines of clusters that have reported first, then by higher score, lower penalties and
+    /// id.
     fn victim_order(&self, row: usize, unit: usize) -> VictimOrder {
         let of = &self.units[unit];
         let excess = !self.is_claimed(unit) && self.is_heard(unit);
@@ -177,5 +183,5 @@ impl Pass<'_> {
     }
 }
 
-/// (not excess, score, reclamation, interruption, id), the first victim first.
+/// (not excess, score, reclamation, interruption, id). The smallest is preempted first.
 type VictimOrder = (bool, Reverse<i128>, StampedPenalty, StampedPenalty, usize);

@@ -1,4 +1,4 @@
-//! Phase 3: what no Need claims goes back.
+//! Phase 3: reclaims and deletes machines that no Need claims.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ impl Pass<'_> {
         idle.filter(|unit| self.is_spare(*unit)).filter(expired).collect()
     }
 
-    /// It may go, and nobody has a use for it.
+    /// Returns whether the machine is releasable and not claimed, preempted or reserved.
     fn is_spare(&self, unit: usize) -> bool {
         let taken = self.victims.contains(&unit) || self.reserved.contains(&unit);
         self.units[unit].facts.eligibility.releasable && !self.is_claimed(unit) && !taken

@@ -14,8 +14,8 @@ struct Move {
 }
 
 impl Pass<'_> {
-    /// The recorded domain if its victims cover the deficit; else the domain that costs the fewest victims; else
-    /// nothing at all.
+    /// Preempts in the gang's chosen domain if the victims there cover the deficit. Otherwise moves to the
+    /// domain that needs the fewest claimed victims, then the fewest in total, or preempts nothing.
     pub(crate) fn preempt_for_gang(&mut self, row: usize, deficit: Amounts) {
         let recorded = self.progress[row].domain.clone();
         if let Some(domain) = &recorded {
@@ -36,14 +36,15 @@ impl Pass<'_> {
         }
     }
 
-    /// Every value of the gang's key that a matching machine carries.
+    /// Returns the domains that have a machine that matches the gang.
     fn values(&self, row: usize) -> BTreeSet<String> {
         let need = &self.rows[row];
         let matching = self.units.iter().filter(|unit| need.matches(unit));
         matching.filter_map(|unit| unit.domain(need.same_key()?)).map(str::to_owned).collect()
     }
 
-    /// What the gang would have in another domain, and the victims that complete it; `None` if none do.
+    /// Returns the machines available to the gang in another domain and the victims that complete it, or
+    /// `None` if it cannot be completed there.
     fn try_move(&self, row: usize, value: &str) -> Option<Move> {
         let have: Vec<usize> = self
             .all_units()
@@ -54,7 +55,7 @@ impl Pass<'_> {
         left.is_zero().then_some(Move { have, victims })
     }
 
-    /// The machine is the gang's for the taking.
+    /// Returns whether the gang can get the machine without a new preemption.
     fn is_had(&self, row: usize, unit: usize) -> bool {
         let (need, of) = (&self.rows[row], &self.units[unit]);
         if !need.matches(of) || self.reserved.contains(&unit) || self.victims.contains(&unit) {
@@ -80,7 +81,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Keeps the new domain for the gang and gives back what it took in the old one.
+    /// Reserves the machines of the new domain for the gang, and releases those acquired in the old one.
     fn make_move(&mut self, row: usize, to: Move) {
         let drains = to.have.iter().filter(|unit| self.units[**unit].state() == MachineState::Draining);
         self.used_drains.extend(drains);

@@ -1,4 +1,5 @@
-//! A Need after merging and folding, a machine as the rules see it, and what they have to do with each other.
+//! Needs after merging and folding, machines, and the rules that relate the two: matching, ownership and
+//! cost.
 
 use std::cmp::Reverse;
 
@@ -18,7 +19,7 @@ pub(crate) struct Row {
     pub(crate) group: Group,
     pub(crate) aggregate: Amounts,
     pub(crate) min_unit: Amounts,
-    /// 0: unknown.
+    /// The arrival time in Unix nanoseconds, or 0 if unknown.
     pub(crate) arrival: i64,
     /// The gangs of a folded Need by (arrival, fingerprint, group); empty for any other.
     pub(crate) members: Vec<(i64, Fingerprint, Group)>,
@@ -33,7 +34,7 @@ impl Row {
         }
     }
 
-    /// Priority and both buckets, the highest first.
+    /// Returns the sort key of priority and both penalty buckets, highest first.
     pub(crate) fn precedence(&self) -> Precedence {
         let profile = &self.profile;
         (Reverse(profile.priority()), Reverse(profile.interruption()), Reverse(profile.reclamation()))
@@ -44,7 +45,7 @@ impl Row {
         self.profile.same().map(|requirement| &*requirement.key)
     }
 
-    /// A machine meets a folded Need in whole gangs, any other with all that it has.
+    /// Returns the capacity that a machine contributes: whole gangs for a folded Need, otherwise all of it.
     pub(crate) fn contribution(&self, unit: &Unit<'_>) -> Amounts {
         if self.members.is_empty() {
             return unit.capacity.clone();
@@ -69,7 +70,7 @@ impl Row {
         })
     }
 
-    /// The machine's stamps, or what it is created for, name this Need.
+    /// Returns whether the machine is attributed to this Need or is being created for it.
     pub(crate) fn owns(&self, unit: &Unit<'_>) -> bool {
         if unit.is_bound_to(&self.cluster) {
             return unit.stamp()
@@ -78,13 +79,13 @@ impl Row {
         unit.state() == MachineState::Creating && unit.facts.created_for.as_ref() == Some(&self.key())
     }
 
-    /// Kinds of extended resources that the machine has and neither vector asks for.
+    /// Counts the machine's extended resources that neither the aggregate nor the minimum unit requests.
     pub(crate) fn unrequested_kinds(&self, unit: &Unit<'_>) -> usize {
         let asked = |name: &str| self.aggregate.get(name) > 0 || self.min_unit.get(name) > 0;
         unit.capacity.iter().filter(|(name, _)| is_extended(name) && !asked(name)).count()
     }
 
-    /// (infinite, half nano-dollars).
+    /// Returns whether the effective cost is infinite, and its finite part in half nano-dollars per hour.
     pub(crate) fn effective_cost(&self, unit: &Unit<'_>) -> (bool, i128) {
         let price = 2 * i128::from(unit.machine.price.nano());
         let probability = i128::from(unit.machine.interruption_probability.nano());
@@ -100,7 +101,7 @@ impl Row {
 pub(crate) struct Unit<'w> {
     pub(crate) machine: &'w Machine,
     pub(crate) facts: &'w Facts,
-    /// Allocatable where said, else resources.
+    /// The machine's `allocatable` if set, otherwise its `resources`.
     pub(crate) capacity: Amounts,
 }
 
@@ -124,32 +125,32 @@ impl<'w> Unit<'w> {
             && self.facts.eligibility.acquirable
     }
 
-    /// The value of a label as a domain: an empty one is none.
+    /// Returns the machine's domain for a label key. An empty value is no domain.
     pub(crate) fn domain(&self, key: &str) -> Option<&str> {
         self.machine.attribute(key).filter(|value| !value.is_empty())
     }
 
-    /// Fingerprint and group of the Need that it was bound for. A group that was not kept is the empty one.
+    /// Returns the fingerprint and group of the machine's attribution. A missing group counts as empty.
     pub(crate) fn stamp(&self) -> Option<(String, String)> {
         let stamps = &self.machine.attribution;
         let group = stamps.group.as_deref().unwrap_or("");
         stamps.fingerprint.as_deref().map(|fingerprint| (fingerprint.to_owned(), group.to_owned()))
     }
 
-    /// The stamped interruption and reclamation penalties.
+    /// Returns the interruption and reclamation penalties of the machine's attribution.
     pub(crate) fn penalties(&self) -> [StampedPenalty; 2] {
         let stamps = &self.machine.attribution;
         [stamps.interruption, stamps.reclamation]
             .map(|stamp| stamp.unwrap_or(StampedPenalty::Finite(Default::default())))
     }
 
-    /// The Need and its priority that it drains for, where that is known.
+    /// Returns the Need that preempted this Draining machine, and its priority, if known.
     pub(crate) fn drains_for(&self) -> Option<(&NeedKey, i32)> {
         let Purpose::Preemption(by) = &self.facts.preempted_for else { return None };
         (self.state() == MachineState::Draining).then_some((&by.need, by.priority))
     }
 
-    /// It drains, and why was lost in a restart.
+    /// Returns whether the machine is Draining for a purpose that was lost in a restart.
     pub(crate) fn drains_for_somebody(&self) -> bool {
         self.state() == MachineState::Draining && self.facts.preempted_for == Purpose::Unknown
     }

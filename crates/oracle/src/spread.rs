@@ -11,14 +11,14 @@ pub(crate) fn is_enforced(term: &SpreadTerm) -> bool {
 }
 
 impl Pass<'_> {
-    /// The terms that are enforced: none for a gang, never the hostname (5).
+    /// Returns the enforced spread terms. Terms of a gang and terms over the hostname are never enforced.
     pub(crate) fn spread_terms(&self, row: usize) -> Vec<&SpreadTerm> {
         let row = &self.rows[row];
         row.profile.spread().iter().filter(|term| row.same_key().is_none() && is_enforced(term)).collect()
     }
 
-    /// Whether one more machine passes every term. `coming` (pending drains and earlier victims) counts as if it
-    /// were the Need's already, and its domains exist.
+    /// Returns whether adding the machine keeps every term within its skew. The machines in `coming` (pending
+    /// drains and earlier victims) count as the Need's, and so do their domains.
     pub(crate) fn keeps_spread(&self, row: usize, unit: usize, coming: &[usize]) -> bool {
         let progress = &self.progress[row];
         self.spread_terms(row).into_iter().all(|term| {
@@ -34,8 +34,8 @@ impl Pass<'_> {
         })
     }
 
-    /// Every value that a suitable machine carries that is Idle, Speculative, bound to the cluster or the Need's own
-    /// Creating, claimed or not.
+    /// Returns the domains of all suitable machines, claimed or not, that are Idle, Speculative, bound to the
+    /// cluster or being created for the Need.
     fn universe(&self, row: usize, key: &str) -> BTreeSet<&str> {
         let counts = |unit: usize| match self.units[unit].state() {
             MachineState::Idle | MachineState::Speculative => true,

@@ -1,4 +1,4 @@
-//! What is said about every Need, and the list of actions.
+//! Builds the outcome of a pass: actions, verdicts and shortfalls.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -23,7 +23,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Acquisitions and victims by Need, Reclaims by cluster, Deletes.
+    /// Lists the actions in emission order: acquisitions by Need, Preempts by Need, Reclaims by cluster, then
+    /// Deletes.
     fn actions(&self) -> Vec<Action> {
         let mut actions = Vec::new();
         for row in 0..self.rows.len() {
@@ -95,7 +96,7 @@ impl Pass<'_> {
         }
     }
 
-    /// The first that holds.
+    /// Returns the first reason that applies.
     fn reason(&self, row: usize, supply: Option<MatchingSupply>) -> UnmetReason {
         let (need, progress) = (&self.rows[row], &self.progress[row]);
         let Some(supply) = supply else { return UnmetReason::Unspecified };
@@ -111,7 +112,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Machines of the whole fleet that match, cover the floor and have something that is wanted.
+    /// Counts the fleet's machines that match the Need, hold its largest pod and offer a requested resource.
     fn supply(&self, row: usize) -> MatchingSupply {
         let wanted = &self.rows[row].aggregate;
         let could = |unit: &usize| self.is_suitable(row, *unit) && self.units[*unit].capacity.lessens(wanted);
@@ -124,7 +125,8 @@ impl Pass<'_> {
         MatchingSupply { idle, configured, speculative, capped }
     }
 
-    /// Of a folded Need's gangs the first are satisfied, as many as its machines hold.
+    /// Returns the verdicts of a folded Need's gangs. They are satisfied in order, as far as its machines
+    /// hold them.
     fn members(&self, row: usize) -> Vec<MemberVerdict> {
         let (need, progress) = (&self.rows[row], &self.progress[row]);
         let machines = progress.credited.iter().chain(&progress.acquired);

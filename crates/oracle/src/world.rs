@@ -1,4 +1,4 @@
-//! What goes in and what comes out.
+//! The input and output types of the reference implementation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,20 +13,20 @@ use bigfleet_types::{
 pub struct World {
     /// The fleet, ids distinct, in any order.
     pub machines: Vec<(Machine, Facts)>,
-    /// The rows of every cluster that has demand, in any order; arrivals filled in, or unknown for good.
+    /// The rows of every cluster that has demand, in any order. Missing arrival times are not filled in.
     pub demand: BTreeMap<ClusterId, Vec<Need>>,
-    /// The clusters past the first-roll-up gate.
+    /// The clusters that have reported their demand.
     pub heard: BTreeSet<ClusterId>,
-    /// Holds, graces, delays, and how victims are weighed.
+    /// The idle holds, grace periods, delays and victim weights.
     pub policy: Policy,
-    /// The time.
+    /// The time of the decision.
     pub now: UnixNanos,
 }
 
-/// What is decided.
+/// The result of a decision.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// In emission order.
+    /// The actions, in emission order.
     pub actions: Vec<Action>,
     /// Every machine that some Need claims.
     pub claimed: BTreeSet<MachineId>,
@@ -36,12 +36,12 @@ pub struct Outcome {
     pub shortfalls: Vec<Shortfall>,
 }
 
-/// One thing to do.
+/// An action on one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Action {
-    /// What.
+    /// The kind of action.
     pub kind: ActionKind,
-    /// With which machine.
+    /// The machine to act on.
     pub machine: MachineId,
     /// The destination; the source of a Preempt or Reclaim; `None` for Delete.
     pub cluster: Option<ClusterId>,
@@ -55,7 +55,7 @@ pub struct Action {
     pub reason: &'static str,
 }
 
-/// What became of one Need.
+/// The result for one Need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
     /// The Need, after folding.
@@ -66,7 +66,7 @@ pub struct Verdict {
     pub members: Vec<MemberVerdict>,
     /// Whether its claims cover it.
     pub satisfied: bool,
-    /// What Phase 1 left missing, after a withdrawal.
+    /// The resources missing after Phase 1, or after a gang that moves has released its acquired machines.
     pub residual: Resources,
     /// Its machines, in the order of crediting and then acquisition.
     pub machines: Vec<MachineId>,
@@ -74,35 +74,35 @@ pub struct Verdict {
     pub bootstraps: usize,
     /// How many of them are provisioned.
     pub provisions: usize,
-    /// For a gang that is not folded.
+    /// The chosen domain and the candidates of a gang that is not folded.
     pub same: Option<SameVerdict>,
     /// Why it is not satisfied.
     pub reason: UnmetReason,
-    /// What could serve it; unless satisfied.
+    /// The number of machines that could serve the Need, or `None` if it is satisfied.
     pub supply: Option<MatchingSupply>,
-    /// What is preempted for it, if anything.
+    /// The victims preempted for the Need, if any.
     pub preemption: Option<Preemption>,
 }
 
 /// One gang of a folded Need.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberVerdict {
-    /// Its own profile.
+    /// The gang's fingerprint before folding.
     pub fingerprint: Fingerprint,
-    /// Its own group.
+    /// The gang's group before folding.
     pub group: Group,
-    /// Whether it is among those that are covered.
+    /// Whether the folded Need's machines cover this gang.
     pub satisfied: bool,
 }
 
-/// What no phase could meet.
+/// Demand that no phase could meet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shortfall {
-    /// Whose.
+    /// The unmet Need.
     pub key: NeedKey,
     /// The Need's priority.
     pub priority: i32,
-    /// How much.
+    /// The missing resources.
     pub deficit: Resources,
     /// Whether something was preempted for it.
     pub preempted: bool,

@@ -1,4 +1,4 @@
-//! Short words for machines, Needs and outcomes.
+//! Builders for machines and Needs, and accessors for outcomes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -139,7 +139,7 @@ impl M {
     }
 }
 
-/// A Need to be.
+/// A builder for a Need.
 #[derive(Clone)]
 pub(crate) struct N {
     pub(crate) cluster: ClusterId,
@@ -154,7 +154,7 @@ pub(crate) struct N {
     arrival: i64,
 }
 
-/// Any machine will do; nothing asked for yet.
+/// A Need with no requirements and no resources yet.
 pub(crate) fn any(of: &str, priority: i32) -> N {
     N {
         cluster: cluster(of),
@@ -240,7 +240,7 @@ impl N {
     }
 }
 
-/// A world in which every cluster with a Need has spoken.
+/// A world in which every cluster with a Need has reported.
 pub(crate) fn world(machines: impl IntoIterator<Item = M>, needs: &[N]) -> World {
     let mut demand: BTreeMap<ClusterId, Vec<Need>> = BTreeMap::new();
     for need in needs {
@@ -255,7 +255,7 @@ pub(crate) fn world(machines: impl IntoIterator<Item = M>, needs: &[N]) -> World
     }
 }
 
-/// The outcome, after a look whether the order of the input matters.
+/// Returns the outcome, after checking that it does not depend on the order of the input.
 pub(crate) fn run(world: &World) -> Outcome {
     let outcome = decide(world);
     let mut turned = world.clone();

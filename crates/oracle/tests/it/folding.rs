@@ -1,4 +1,4 @@
-//! Gangs that fit one machine (examples 28 to 31).
+//! Folding of gangs that fit on one machine.
 
 use bigfleet_oracle::Outcome;
 use bigfleet_types::Operator::{Exists, Same};
@@ -43,7 +43,7 @@ fn ex28_equal_gangs_become_one_need() {
 }
 
 #[test]
-fn ex28_sizes_fold_apart_and_what_fits_no_machine_stays() {
+fn ex28_gangs_of_different_sizes_fold_separately_and_oversized_ones_not_at_all() {
     let out = outcome(
         [node("c", "c1")],
         &[gang_of("c1", 4, "g0", 1), gang_of("c1", 2, "g1", 2), gang_of("c1", 4, "g2", 3)],
@@ -87,7 +87,7 @@ fn ex31_gangs_are_met_whole() {
     assert_eq!((out.verdicts[0].residual.to_string().as_str(), out.claimed.len()), ("cpu 8", 2));
 }
 
-/// Without the domain that each of them wants they want the same.
+/// Once `Same` is replaced by `Exists`, the two gangs have the same profile.
 #[test]
 fn gangs_over_different_keys_fold_into_one_need() {
     let of = |same: &str, there: &str, group: &str| {

@@ -1,4 +1,4 @@
-//! The choice of a gang's domain (examples 32 to 40).
+//! The choice of a gang's domain.
 
 use bigfleet_types::keys::ZONE;
 
@@ -71,7 +71,7 @@ fn a_gang_leaves_its_siblings_machines_to_them_where_it_can() {
     assert_eq!(domain(&out, &want).as_deref(), Some("rack-y"));
     assert_eq!(domain(&out, &sibling).as_deref(), Some("rack-x"));
 
-    // How many machines siblings have there moves no gang that they serve.
+    // The number of sibling machines in a domain does not move a gang that they cover.
     for (x, y) in [(3, 6), (6, 3)] {
         let fleet = rack(siblings(x, "x"), "rack-x").chain(rack(siblings(y, "y"), "rack-y"));
         assert_eq!(domain(&outcome(fleet, &needs), &want).as_deref(), Some("rack-x"));
@@ -153,7 +153,7 @@ fn ex40_slack_does_not_move_a_served_gang() {
 }
 
 #[test]
-fn of_served_places_the_one_with_more_machines() {
+fn among_domains_that_cover_a_gang_the_one_with_more_machines_wins() {
     let want = gang("c", 0, 3, RACK, "g");
     let bound =
         |n, prefix, gpu: &'static str| many(n, prefix, move |id| configured(id, "c").cap(&[("gpu", gpu)]));
@@ -162,7 +162,7 @@ fn of_served_places_the_one_with_more_machines() {
     assert_eq!(domain(&out, &want).as_deref(), Some("y"));
 }
 
-/// Only what counts as credit makes a gang one that has its own, and such a one goes first.
+/// A gang is settled in the first round only if its own creditable machines cover it.
 #[test]
 fn machines_that_do_not_count_serve_no_gang_before_its_equals() {
     let (first, second) = (gang("c", 5, 2, RACK, "a").arrival(1), gang("c", 5, 2, RACK, "b").arrival(2));
@@ -175,9 +175,9 @@ fn machines_that_do_not_count_serve_no_gang_before_its_equals() {
     assert_eq!((residual(&out, &first).as_str(), residual(&out, &second).as_str()), ("gpu 16", "nothing"));
 }
 
-/// All machines of a place count, those that the gang has there and those that are free.
+/// The count includes both the gang's machines in a domain and the free ones.
 #[test]
-fn of_equal_places_the_one_with_more_machines() {
+fn among_equal_domains_the_one_with_more_machines_wins() {
     let want = gang("c", 0, 6, RACK, "g").wants(&[("gpu", "48")], &[("gpu", "6")]);
     let own = |n, prefix, gpu: &'static str| {
         many(n, prefix, |id| configured(id, "c").cap(&[("gpu", gpu)]).stamped(&want))

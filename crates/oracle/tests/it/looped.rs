@@ -1,5 +1,5 @@
-//! Examples that need several cycles (22, 36, 49, the story of 61, 53 and the second half of 70), on a small closed
-//! loop: transitions take their time, stamps and side facts are kept as a shard keeps them.
+//! Examples that need several cycles. They run in a small closed loop, in which transitions take time and
+//! attributions and facts are maintained as in a shard.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ type Dwell = fn(&MachineId, MachineState) -> u32;
 struct Loop {
     world: World,
     dwell: Dwell,
-    /// Machines under way and how many cycles they still need.
+    /// The remaining cycles of each transition in progress.
     timers: BTreeMap<MachineId, u32>,
     /// The reclaim cap in parts per million; 0: none.
     cap: usize,
@@ -31,7 +31,7 @@ impl Loop {
         self.counts.get(&kind).copied().unwrap_or(0)
     }
 
-    /// One cycle of 10 s: what is due completes, the oracle decides, the actions begin.
+    /// Runs one cycle of 10 s: due transitions complete, the oracle decides, and the actions start.
     fn step(&mut self) -> Vec<String> {
         self.world.now.0 += 10_000_000_000;
         let now = self.world.now;
@@ -57,7 +57,7 @@ impl Loop {
         passed.iter().map(|action| format!("{} {}", action.kind, action.machine)).collect()
     }
 
-    /// The actuation rail: of each cluster's Reclaims the first.
+    /// Applies the reclaim cap, which allows only the first Reclaims of each cluster.
     fn capped(&self, out: &Outcome) -> Vec<Action> {
         let mut passed: BTreeMap<ClusterId, usize> = BTreeMap::new();
         let within = |action: &&Action| {
@@ -153,8 +153,8 @@ fn ex36_an_unsatisfiable_gang_is_quiet() {
     assert_eq!(residual(&run(&sim.world), &want), "gpu 16");
 }
 
-/// The smaller of two racks that served it won a gang over; the siblings that it robbed there bought machines in the rack
-/// that it left, until that was the smaller one, and so on for ever.
+/// Regression test for an oscillation: a gang moved to the smaller of two racks that covered it. The siblings
+/// that it displaced bought machines in its old rack, until that one was the smaller.
 #[test]
 fn a_gang_at_its_siblings_machines_comes_to_rest() {
     for [small, large] in [["a", "b"], ["b", "a"]] {
@@ -197,7 +197,7 @@ fn ex61_the_whole_story_at_any_latency() {
         |_, _| 0,
         |_, _| 1,
         |_, state| if state == MachineState::Draining { 9 } else { 1 },
-        // Every machine its own.
+        // A different latency for each machine.
         |id, _| u32::from(id.as_str().as_bytes()[1] - b'0') * 2 + 1,
     ];
     for dwell in latencies {

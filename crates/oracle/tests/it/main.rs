@@ -1,5 +1,5 @@
-//! The worked examples of the engine's specification, by number, against the oracle. The engine's tests run the same
-//! files against both.
+//! Worked examples of the algorithm, run against the oracle. The engine's tests run the same files against
+//! both implementations.
 #![allow(clippy::unwrap_used, reason = "a test's helpers fail with the test")]
 
 mod decide_files;

@@ -1,4 +1,4 @@
-//! Matching, cost and the order of acquisition (examples 11 to 15).
+//! Matching, cost and acquisition order.
 
 use bigfleet_oracle::World;
 use bigfleet_types::Operator::{DoesNotExist, Exists, In, NotIn, Same};
@@ -48,7 +48,7 @@ fn ex12_the_expected_interruption_counts() {
         let need = need("a", 0, 1).interruption(dollars);
         assert_eq!(acts(&outcome(spot_and_on_demand(), &[need])), [taken], "${dollars}");
     }
-    // The exact costs: $2.20, $2.60 and $8.20 lie on either side of these prices.
+    // The exact effective costs are $2.20, $2.60 and $8.20. Each pair of prices brackets one of them.
     for (dollars, below, above) in [("4", 2.19, 2.21), ("8", 2.59, 2.61), ("64", 8.19, 8.21)] {
         let [spot, demand] = spot_and_on_demand();
         let need = need("a", 0, 1).interruption(dollars);

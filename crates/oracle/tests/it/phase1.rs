@@ -1,4 +1,4 @@
-//! Credit and acquisition (examples 16 to 27, but for those that need several cycles: `looped`).
+//! Credit and acquisition. Examples that need several cycles are in `looped`.
 
 use bigfleet_engine::UnmetReason;
 use bigfleet_types::keys::ZONE;
@@ -89,7 +89,7 @@ fn ex23_a_resource_that_no_machine_has_takes_nothing() {
 }
 
 #[test]
-fn ex25_trim_drops_what_became_superfluous() {
+fn ex25_trim_releases_machines_that_became_unnecessary() {
     let want = any("a", 0).wants(&[("cpu", "8")], &[]);
     let machines = [
         speculative("small").cap(&[("cpu", "2")]).price(0.1),
@@ -99,7 +99,7 @@ fn ex25_trim_drops_what_became_superfluous() {
 }
 
 #[test]
-fn ex26_a_dead_stamp_orders_and_never_restricts() {
+fn ex26_a_stale_attribution_affects_order_but_never_restricts() {
     let looser = any("a", 0).wants(&[("gpu", "8")], &[("gpu", "8")]);
     let machine = configured("c", "a").stamped(&need("a", 7, 1));
     let out = outcome([machine.clone()], &[looser]);
@@ -143,7 +143,7 @@ fn ex24_a_bigger_pod_keeps_the_smaller_machines() {
 }
 
 #[test]
-fn what_a_trim_gives_back_serves_the_next_need_of_the_same_profile() {
+fn machines_released_by_a_trim_serve_the_next_need_of_the_same_profile() {
     let want = |of: &str, cpu| any(of, 0).wants(&[("cpu", cpu)], &[]);
     let needs = [want("a", "8").arrival(1), want("b", "2").arrival(2)];
     for state in [idle, speculative] {
@@ -155,7 +155,7 @@ fn what_a_trim_gives_back_serves_the_next_need_of_the_same_profile() {
     }
 }
 
-/// What others took of some of the equals does not put those that are left out of order.
+/// Equal machines stay in id order after other Needs have taken some of them.
 #[test]
 fn equals_go_by_id_whoever_took_the_first_of_them() {
     let of = |id: &str, kind: &str| idle(id).kind(kind).zone("z");
@@ -177,7 +177,8 @@ fn equals_go_by_id_whoever_took_the_first_of_them() {
     }
 }
 
-/// A machine that no longer matches is large in vain, however often its stamp says whose it is.
+/// A large machine that no longer matches does not cover the minimum unit, even if it is attributed to the
+/// Need.
 #[test]
 fn a_large_machine_that_does_not_count_does_not_meet_the_floor() {
     let want = any("a", 0).requires(TYPE, Operator::In, &["a3"]).wants(&[("cpu", "8")], &[("cpu", "4")]);

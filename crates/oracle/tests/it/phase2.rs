@@ -1,4 +1,4 @@
-//! Victims (examples 42 to 50, but for 49: `looped`).
+//! The choice of victims. Examples that need several cycles are in `looped`.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use bigfleet_types::{NanoDollars, StampedPenalty};
 
 use crate::fleet::*;
 
-/// Machines that `batch` keeps at a priority.
+/// Configured machines of the cluster `batch` with this priority.
 fn held(n: usize, prefix: &str, priority: i32) -> Vec<M> {
     many(n, prefix, |id| configured(id, "batch").priority(priority))
 }
@@ -61,7 +61,7 @@ fn ex44_scores() {
     let score = |gap, interruption, reclamation| {
         victim_score(&VictimPolicy::default(), gap, 0, interruption, reclamation)
     };
-    // Nano-points; the text rounds to five places.
+    // Scores are in nano-points.
     assert_eq!(score(500_000, dollars(1.0), dollars(1.0)), 500_000_203_333_333);
     assert_eq!(score(500_000, dollars(100_000.0), dollars(1.0)), 500_000_103_334_333);
     assert_eq!(score(1000, dollars(0.0), dollars(0.0)), 1_020_003_333_333);
@@ -142,7 +142,7 @@ fn ex48_one_victim_goes_to_the_highest() {
 }
 
 #[test]
-fn ex50_a_machine_is_worth_what_claims_it() {
+fn ex50_a_machine_has_the_priority_of_the_need_that_claims_it() {
     let production = need("y", 2_000_000, 1);
     let machine = configured("c", "y").priority(100);
     assert_eq!(preempts(vec![machine], &[need("x", 1_000_000, 1), production]), Vec::<String>::new());
@@ -156,7 +156,7 @@ fn ex50_a_machine_is_worth_what_claims_it() {
 }
 
 #[test]
-fn a_machine_without_stamps_is_safe_until_its_cluster_spoke() {
+fn a_machine_without_attribution_is_safe_until_its_cluster_reports() {
     let mut fleet = world([configured("v", "batch")], &[need("x", 1000, 1)]);
     assert_eq!(acts(&run(&fleet)), Vec::<String>::new());
     fleet.heard.insert(cluster("batch"));
@@ -164,7 +164,7 @@ fn a_machine_without_stamps_is_safe_until_its_cluster_spoke() {
 }
 
 #[test]
-fn what_nobody_claims_goes_first_once_its_cluster_spoke() {
+fn unclaimed_machines_are_preempted_first_once_their_cluster_reports() {
     let batch = need("batch", 0, 1);
     let claimed = configured("claimed", "batch").stamped(&batch);
     let left = configured("left", "batch").priority(500);
@@ -178,7 +178,7 @@ fn what_nobody_claims_goes_first_once_its_cluster_spoke() {
     assert_eq!(acts(&run(&heard)), ["Preempt left"]);
 }
 
-/// What others took of some of the equals does not put those that are left out of order.
+/// Equal victims stay in id order after other Needs have taken some of them.
 #[test]
 fn equal_victims_go_by_id_whoever_took_the_first_of_them() {
     let of = |id: &str, kind: &str| configured(id, "batch").kind(kind).priority(0);
@@ -191,7 +191,7 @@ fn equal_victims_go_by_id_whoever_took_the_first_of_them() {
     assert_eq!(by, [("m1", needs[0].key()), ("m2", needs[1].key()), ("m3", needs[2].key())]);
 }
 
-/// Its own cluster's machines are no victims of a Need, whether any are left or not.
+/// A Need never preempts machines of its own cluster, even if no other victims are left.
 #[test]
 fn equals_find_victims_behind_those_that_are_used_up() {
     let mut own = configured("m1", "c").priority(0);

@@ -1,4 +1,4 @@
-//! Reclaim and release (examples 51, 52, 54, 55 and 70; 53 and the second half of 70: `looped`).
+//! Reclaims and Deletes. Examples that need several cycles are in `looped`.
 
 use bigfleet_types::CapacityType;
 use bigfleet_types::keys::ZONE;
@@ -6,7 +6,7 @@ use bigfleet_types::keys::ZONE;
 use crate::fleet::*;
 
 #[test]
-fn ex51_the_gate() {
+fn ex51_nothing_is_reclaimed_before_the_cluster_reports() {
     let mut fleet = world(many(4, "c", |id| configured(id, "a")), &[]);
     assert_eq!(acts(&run(&fleet)), Vec::<String>::new());
     fleet.heard.insert(cluster("a"));
@@ -23,7 +23,7 @@ fn ex51_the_gate() {
 }
 
 #[test]
-fn ex52_the_dearest_goes() {
+fn ex52_the_most_expensive_machine_is_reclaimed_first() {
     let want = need("a", 0, 3);
     let priced = |prefix, n, dollars| many(n, prefix, |id| configured(id, "a").price(dollars));
     let equal = priced("dear", 3, 6.0).into_iter().chain(priced("free", 2, 0.0));
@@ -47,7 +47,7 @@ fn ex52_then_the_least_valuable() {
 }
 
 #[test]
-fn ex54_what_is_paid_by_the_hour_is_released_after_its_hold() {
+fn ex54_hourly_machines_are_released_after_their_hold() {
     let all = [
         ("bare", CapacityType::BareMetal),
         ("demand", CapacityType::OnDemand),
@@ -65,7 +65,7 @@ fn ex54_what_is_paid_by_the_hour_is_released_after_its_hold() {
             assert_eq!(action.reason, "phase3.release");
         }
     }
-    // Claimed, without a stamp, or with holds of zero: never.
+    // No machine is deleted if it is claimed, has no idle time or has a hold of zero.
     assert_eq!(count(&outcome(fleet(660), &[need("a", 0, 5)]), "Delete"), 0);
     assert_eq!(outcome([idle("i").payment(CapacityType::Spot)], &[]).actions.len(), 0);
     let mut zero = world(fleet(3_600_000), &[]);

@@ -1,4 +1,5 @@
-//! What holds of every outcome, on random small worlds: the oracle must not be wrong in the same way as the engine.
+//! Properties of every outcome on small random worlds. They catch errors that the oracle and the engine
+//! share.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -125,7 +126,8 @@ fn machines_are_used_once(world: &World, out: &Outcome) {
     }
 }
 
-/// The residual is what the claims lack; a gang's claims share a domain; only what is unsatisfied has a reason.
+/// The residual is the demand less the claims, a gang's claims share a domain, and only unsatisfied Needs
+/// have a reason.
 fn verdicts_add_up(world: &World, out: &Outcome) {
     let fleet = by_id(world);
     let keys: BTreeSet<_> = out.verdicts.iter().map(|verdict| &verdict.key).collect();
@@ -160,7 +162,7 @@ fn verdicts_add_up(world: &World, out: &Outcome) {
     }
 }
 
-/// A Need of its own that is unsatisfied found no free machine that any Need of lower precedence acquired.
+/// If a plain Need is unsatisfied, no Need of lower precedence acquired a machine that it could have used.
 fn no_lower_need_took_what_a_higher_one_lacks(world: &World, out: &Outcome) {
     let fleet = by_id(world);
     for (at, verdict) in out.verdicts.iter().enumerate() {
@@ -197,7 +199,7 @@ fn no_lower_need_took_what_a_higher_one_lacks(world: &World, out: &Outcome) {
 fn every_outcome_adds_up() {
     let mut seen: BTreeMap<ActionKind, usize> = BTreeMap::new();
     let (mut folds, mut moved, mut domains) = (0, 0, 0);
-    // Fewer would not reach every part.
+    // Fewer cases would not exercise every rule.
     let cases = std::env::var("PROPTEST_CASES").map_or(0, |text| text.parse().unwrap());
     for seed in 0..cases.max(3000) {
         let world = random_world(seed);
@@ -211,7 +213,7 @@ fn every_outcome_adds_up() {
         let gang_preempts = |v: &&bigfleet_oracle::Verdict| v.same.is_some() && v.preemption.is_some();
         moved += out.verdicts.iter().filter(gang_preempts).count();
     }
-    // The worlds reach every part of the rules.
+    // Check that the worlds exercise every rule.
     assert!(ActionKind::ALL.iter().all(|kind| seen.get(kind).is_some_and(|n| *n > 100)), "{seen:?}");
     assert!(folds > 100 && domains > 100 && moved > 10, "{folds} {domains} {moved}");
 }

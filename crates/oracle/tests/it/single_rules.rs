@@ -1,4 +1,4 @@
-//! One rule each (examples 57 to 69).
+//! Examples that each test one rule.
 
 use bigfleet_engine::UnmetReason;
 use bigfleet_types::NeedKey;
@@ -119,7 +119,7 @@ fn ex63_equals_do_not_take_each_others_machines() {
 }
 
 #[test]
-fn ex64_a_gang_moves_and_what_waits_for_it_is_kept() {
+fn ex64_a_gang_moves_and_the_machines_in_its_new_domain_are_reserved() {
     let want = gang("c", 1_000_000, 4, RACK, "g");
     let batch = need("batch", 0, 4);
     let own = |id: &str, rack: &str| configured(id, "c").stamped(&want).rack(rack);
@@ -132,7 +132,7 @@ fn ex64_a_gang_moves_and_what_waits_for_it_is_kept() {
 }
 
 #[test]
-fn a_gang_that_moves_gives_back_what_it_acquired() {
+fn a_gang_that_moves_releases_its_acquired_machines() {
     let want = gang("c", 1_000_000, 4, RACK, "g");
     let batch = need("batch", 0, 4);
     let mut fleet = vec![configured("x0", "c").stamped(&want).rack("x"), idle("x1").rack("x")];
@@ -167,7 +167,7 @@ fn ex66_a_short_gang_keeps_its_own_rack() {
 }
 
 #[test]
-fn ex67_no_money_for_a_gang_that_cannot_start() {
+fn ex67_nothing_is_provisioned_for_a_gang_that_cannot_start() {
     let one = [gang("c", 0, 3, RACK, "g")];
     let slots = many(2, "s", |id| speculative(id).rack("r2"));
     assert_eq!(acts(&outcome(slots.clone(), &one)), Vec::<String>::new());
@@ -178,7 +178,7 @@ fn ex67_no_money_for_a_gang_that_cannot_start() {
 }
 
 #[test]
-fn ex68_machines_made_for_nobody_known() {
+fn ex68_machines_created_for_an_unknown_need() {
     let fleet = || many(3, "made", creating).into_iter().chain(many(9, "s", speculative));
     let (a, b) = (need("a", 2, 3), need("b", 1, 3));
     assert_eq!(acts(&outcome(fleet(), std::slice::from_ref(&a))), Vec::<String>::new());
@@ -195,7 +195,7 @@ fn ex69_an_empty_value_is_no_domain() {
 }
 
 #[test]
-fn ex61_a_gangs_own_drains_count_where_it_looks_for_a_place() {
+fn ex61_a_gangs_own_drains_count_in_its_choice_of_domain() {
     let (want, other) = (gang("c", 1_000_000, 4, RACK, "g"), need("other", 1_000_000, 3));
     let drains = |for_: &N, rack: &'static str| {
         let key = for_.key();
@@ -211,7 +211,7 @@ fn ex61_a_gangs_own_drains_count_where_it_looks_for_a_place() {
 }
 
 #[test]
-fn a_drain_that_is_too_small_for_the_pods_of_today_does_not_count() {
+fn a_drain_that_is_too_small_for_the_current_pods_does_not_count() {
     let (want, batch) = (need("a", 1_000_000, 2), need("batch", 0, 6));
     let drains =
         many(2, "d", |id| draining(id, "batch").preempted_for(want.key(), 1_000_000).cap(&[("gpu", "4")]));
@@ -220,7 +220,7 @@ fn a_drain_that_is_too_small_for_the_pods_of_today_does_not_count() {
 }
 
 #[test]
-fn what_drains_for_a_gang_elsewhere_does_not_count() {
+fn a_gangs_drains_in_another_domain_do_not_count() {
     let (want, batch) = (gang("c", 1_000_000, 4, RACK, "g"), need("batch", 0, 4));
     let mut fleet = vec![draining("x1", "batch").rack("x").preempted_for(want.key(), 1_000_000)];
     fleet.extend(many(3, "own", |id| configured(id, "c").stamped(&want).rack("y")));
@@ -229,7 +229,7 @@ fn what_drains_for_a_gang_elsewhere_does_not_count() {
     assert_eq!((domain(&out, &want).as_deref(), acts(&out)), (Some("y"), vec!["Preempt y0".to_owned()]));
 }
 
-/// What the gang may use where it moves to counts whomever it was bound for.
+/// The cluster's machines in the new domain count for the gang, whichever Need they were bound for.
 #[test]
 fn ex64_a_gang_moves_to_where_its_cluster_has_something() {
     let (want, batch) = (gang("c", 1_000_000, 4, RACK, "g"), need("batch", 0, 4));
@@ -240,7 +240,7 @@ fn ex64_a_gang_moves_to_where_its_cluster_has_something() {
     assert_eq!(acts(&outcome(fleet, &[want, batch])), ["Preempt y0", "Preempt y1", "Preempt y2"]);
 }
 
-/// The first of two equal gangs finds nobody to preempt. The second has something that drains for it.
+/// The first of two equal gangs finds no victims. The second has pending drains.
 #[test]
 fn a_gang_that_has_drains_looks_for_victims_although_its_equal_found_none() {
     let of = |group| gang("c", 1_000_000, 4, RACK, group);
@@ -253,7 +253,7 @@ fn a_gang_that_has_drains_looks_for_victims_although_its_equal_found_none() {
     assert!(out.actions.iter().all(|action| action.need == Some(second.key())));
 }
 
-/// What is its own counts for a gang that moves whatever its size, what was bound for another only if it is large enough.
+/// In the new domain, a gang's own machines count at any size, and others only if they hold its largest pod.
 #[test]
 fn ex64_small_machines_count_where_a_gang_moves_to_if_they_are_its_own() {
     let (want, batch) = (gang("c", 1_000_000, 4, RACK, "g"), need("batch", 0, 4));

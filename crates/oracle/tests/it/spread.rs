@@ -1,4 +1,4 @@
-//! Topology spread (examples 41 and 60).
+//! Topology spread.
 
 use bigfleet_types::WhenUnsatisfiable::{DoNotSchedule, ScheduleAnyway};
 use bigfleet_types::keys;
@@ -33,7 +33,7 @@ fn ex41_evenly_as_far_as_it_goes() {
 }
 
 #[test]
-fn ex41_a_wish_and_the_hostname_are_not_enforced() {
+fn ex41_soft_spread_and_hostname_spread_are_not_enforced() {
     let fleet = zones(&[("a", 6, 1.0), ("b", 2, 5.0)]);
     let wish = need("x", 0, 4).spread(keys::ZONE, ScheduleAnyway);
     assert_eq!(per_zone(fleet.clone(), &wish).0, [4, 0, 0]);
@@ -70,7 +70,7 @@ fn ex60_one_greedy_over_both_tiers() {
     assert_eq!(residual(&out, &want), "nothing");
 }
 
-/// A domain in which nothing could ever serve the Need is not one that it has to fill.
+/// A domain without any machine that could serve the Need does not count for the skew.
 #[test]
 fn only_machines_that_could_serve_open_a_domain() {
     let want = wants(2);
@@ -83,7 +83,7 @@ fn only_machines_that_could_serve_open_a_domain() {
     }
 }
 
-/// Without those that the others make superfluous the spread would not be what it is.
+/// Dropping unnecessary victims could break the spread.
 #[test]
 fn victims_of_a_spread_are_not_trimmed() {
     let held = |id: &str, cpu, priority, zone: &str| {
@@ -96,7 +96,7 @@ fn victims_of_a_spread_are_not_trimmed() {
     assert_eq!(acts(&outcome(fleet(), &[spread])), ["Preempt small", "Preempt large"]);
 }
 
-/// Where a Need has a machine already is a domain that must not fall behind, whether another is to be had there or not.
+/// A domain in which the Need already has a machine counts for the skew, even if it has no free machine.
 #[test]
 fn a_domain_without_anything_free_counts_where_the_need_has_something() {
     let home = configured("h", "x").zone("b");

@@ -1,4 +1,4 @@
-//! Why a Need is not satisfied (example 56).
+//! The reasons for which a Need is unsatisfied.
 
 use bigfleet_engine::UnmetReason;
 
