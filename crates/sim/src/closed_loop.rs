@@ -1,8 +1,11 @@
-//! The closed loop: clusters whose pods come and go, the production shard, and a provider that takes its time.
+//! The closed loop: simulated clusters and a simulated provider around the production shard.
 //!
-//! Each cycle goes the same way: transitions age; the scenario scales and breaks things; the shard looks at its
-//! machines; roll-ups arrive; the shard decides once and carries it out; clusters see what became of their machines
-//! and evict; controllers make new pods, and the scheduler binds what it can.
+//! Each cycle has these steps:
+//! - Provider transitions advance.
+//! - The scenario scales workloads and injects faults.
+//! - The shard polls its machines, and the roll-ups arrive.
+//! - The shard decides once and executes the actions.
+//! - Clusters update their nodes, evict and recreate pods, and bind pending pods.
 
 mod cluster;
 mod draw;
@@ -29,10 +32,10 @@ pub use knobs::{Knobs, Requests, STEP, Through};
 pub use provider::Provider;
 pub use workload::{RACK, Workload, rack_of};
 
-/// How long before each cycle the shard looks at its machines.
+/// How long before each cycle the shard polls its machines.
 const LOOK_AHEAD: Duration = Duration::from_secs(1);
 
-/// A whole world in virtual time.
+/// A shard, a provider and clusters that run in virtual time.
 pub struct ClosedLoop {
     knobs: Knobs,
     now: UnixNanos,
@@ -40,13 +43,14 @@ pub struct ClosedLoop {
     provider: Provider,
     shard: shard::Shard,
     clusters: BTreeMap<ClusterId, Cluster>,
-    /// Clusters whose last roll-up got lost.
+    /// Clusters whose last roll-up was lost.
     unheard: BTreeSet<ClusterId>,
     history: History,
 }
 
 impl ClosedLoop {
-    /// A world before its first cycle: the shard has seen the machines, and no cluster has spoken.
+    /// Creates the state before the first cycle: the shard has listed the machines, and no cluster has
+    /// reported.
     #[must_use]
     pub fn new(
         knobs: Knobs,
@@ -63,7 +67,8 @@ impl ClosedLoop {
             history: History::default(),
             knobs,
         };
-        // Before the operators come: nothing is decided yet, and no sentence of theirs is lost.
+        // List the machines before the operators connect, so that none of their messages is lost. Nothing is
+        // decided yet.
         world.shard.settle(world.now, &mut world.provider);
         for cluster in world.in_order() {
             world.shard.connect(world.now, &cluster);
@@ -73,10 +78,11 @@ impl ClosedLoop {
         world
     }
 
-    /// Runs so many cycles; `events` scales and breaks things at the beginning of each, and is told its number.
+    /// Runs `cycles` cycles. `events` is called with the cycle number at the start of each, to scale
+    /// workloads and inject faults.
     ///
     /// # Errors
-    /// A row that the shard's validation refuses, or an audit that fails.
+    /// The shard's validation rejects a row, or a decision audit fails.
     pub fn run(&mut self, cycles: u32, mut events: impl FnMut(&mut Self, u32)) -> Result<(), String> {
         for _ in 0..cycles {
             self.cycle += 1;
@@ -104,7 +110,7 @@ impl ClosedLoop {
         Ok(())
     }
 
-    /// The same without events.
+    /// Runs `cycles` cycles without events.
     ///
     /// # Errors
     /// As [`ClosedLoop::run`].
@@ -112,23 +118,23 @@ impl ClosedLoop {
         self.run(cycles, |_, _| {})
     }
 
-    /// The knobs.
+    /// Returns the settings of the run.
     #[must_use]
     pub fn knobs(&self) -> &Knobs {
         &self.knobs
     }
 
-    /// The provider, to break things.
+    /// Returns the provider, for injecting faults.
     pub fn provider(&mut self) -> &mut Provider {
         &mut self.provider
     }
 
-    /// All machines as they truly are, by id.
+    /// Returns the actual state of all machines, sorted by id.
     pub fn machines(&self) -> impl Iterator<Item = &Machine> {
         self.provider.machines()
     }
 
-    /// One cluster, to scale things.
+    /// Returns a cluster, for scaling its workloads.
     pub fn cluster_mut(&mut self, name: &str) -> Option<&mut Cluster> {
         self.clusters.get_mut(&ClusterId::trusted(name))
     }
@@ -144,25 +150,25 @@ impl ClosedLoop {
         &self.shard.core
     }
 
-    /// What the shard's last cycle found.
+    /// Returns the result of the shard's last cycle.
     #[must_use]
     pub fn published(&self) -> Option<&Published> {
         self.shard.published.as_deref()
     }
 
-    /// When the last cycle was.
+    /// Returns the time of the last cycle.
     #[must_use]
     pub fn now(&self) -> UnixNanos {
         self.now
     }
 
-    /// What happened.
+    /// Returns the recorded cycles.
     #[must_use]
     pub fn history(&self) -> &History {
         &self.history
     }
 
-    /// Forgets all but the last cycles.
+    /// Drops all but the last `keep` cycles from the history.
     pub fn forget(&mut self, keep: usize) {
         let old = self.history.0.len().saturating_sub(keep);
         self.history.0.drain(..old);
@@ -193,7 +199,7 @@ impl ClosedLoop {
         Ok(())
     }
 
-    /// Clusters see what became of their machines, evict, make new pods and bind them.
+    /// Applies machine changes to the clusters, which evict and recreate pods and then bind pending ones.
     fn look(&mut self) {
         for id in self.provider.take_changed() {
             let machine = self.provider.shared(&id).cloned();

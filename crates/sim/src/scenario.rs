@@ -1,8 +1,8 @@
-//! `bigfleet simulate`: a scenario in, a trace of what the engine did out.
+//! `bigfleet simulate`: runs a scenario and writes a trace of the engine's actions.
 //!
-//! [`read`] takes a `bigfleet.scenario/v1` file in YAML or JSON, as strictly as `bigfleet decide` takes its own.
-//! [`Scenario::run`] plays it: roll-ups arrive, machines change state after their dwell, faults strike, and in every cycle
-//! the production engine decides. The trace is one JSON object a line.
+//! [`read`] parses a `bigfleet.scenario/v1` file in YAML or JSON, as strictly as `bigfleet decide` parses its
+//! input. [`Scenario::run`] runs it: roll-ups arrive, transitions complete after their dwell (duration),
+//! faults occur, and the production engine decides in every cycle. The trace has one JSON object per line.
 
 mod expect;
 mod limits;
@@ -26,7 +26,7 @@ use transition::Dwell;
 pub use bigfleet_input::Refused;
 pub use read::read;
 
-/// A scenario that can be played. Whatever it refers to is there, and it comes to an end.
+/// A validated scenario. All of its references resolve, and its length is bounded.
 #[derive(Debug, Clone)]
 pub struct Scenario {
     name: String,

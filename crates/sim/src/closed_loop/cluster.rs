@@ -1,4 +1,4 @@
-//! A cluster: its pods, where they run, and what it asks for.
+//! A simulated cluster: its pods, their nodes, and its demand.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,9 +29,9 @@ pub struct Cluster {
 #[derive(Debug)]
 struct Running {
     spec: Workload,
-    /// The row of one pod.
+    /// The Need of a single pod.
     row: Need,
-    /// Pods without a place, oldest first.
+    /// Pending pods, oldest first.
     pending: Vec<u64>,
     bound: usize,
 }
@@ -46,10 +46,10 @@ struct Node {
 }
 
 impl Cluster {
-    /// A cluster whose pods all wait for a place.
+    /// Creates a cluster whose pods are all pending.
     ///
     /// # Errors
-    /// The request of a workload that the operator or the shard would refuse.
+    /// The operator or the shard would reject the request of a workload.
     pub fn new(name: &str, workloads: impl IntoIterator<Item = Workload>) -> Result<Self, String> {
         let mut cluster = Self {
             id: ClusterId::trusted(name),
@@ -76,7 +76,7 @@ impl Cluster {
         &self.id
     }
 
-    /// Pods that live: bound and all.
+    /// Returns the number of bound pods and the total number of pods.
     #[must_use]
     pub fn pods(&self) -> (usize, usize) {
         let bound = self.workloads.iter().map(|workload| workload.bound).sum();
@@ -84,20 +84,20 @@ impl Cluster {
         (bound, bound + pending)
     }
 
-    /// Pods of one workload: bound and all. Nothing for a name that is not there.
+    /// Returns a workload's numbers of bound and of all pods, or zeros if there is no such workload.
     #[must_use]
     pub fn pods_of(&self, name: &str) -> (usize, usize) {
         let found = self.workloads.iter().find(|workload| workload.spec.name == name);
         found.map_or((0, 0), |workload| (workload.bound, workload.bound + workload.pending.len()))
     }
 
-    /// Pods that were evicted and did not come back.
+    /// Returns the number of pods that were evicted and not recreated.
     #[must_use]
     pub fn destroyed(&self) -> usize {
         self.destroyed
     }
 
-    /// Where pods of a workload run, with how many on each machine.
+    /// Returns the machines that run pods of a workload, with the number of pods on each.
     pub fn places_of(&self, name: &str) -> impl Iterator<Item = (&Machine, usize)> {
         let number = self.workloads.iter().position(|workload| workload.spec.name == name);
         self.nodes.values().filter_map(move |node| {
@@ -113,7 +113,7 @@ impl Cluster {
         Some(found.row.key(&self.id))
     }
 
-    /// Adds a workload, or sets how many pods one of the same name has.
+    /// Adds a workload or, if one has the same name, sets its number of pods.
     ///
     /// # Errors
     /// As [`Cluster::new`].
@@ -136,17 +136,17 @@ impl Cluster {
         Ok(())
     }
 
-    /// The same by name.
+    /// Sets the number of pods of an existing workload. Ignores an unknown name.
     pub fn resize(&mut self, name: &str, pods: usize) {
         let known = self.workloads.iter().find(|known| known.spec.name == name);
         if let Some(mut spec) = known.map(|known| known.spec.clone()) {
             spec.pods = pods;
-            // A workload that is there has been accepted before.
+            // `scale` validates only new workloads, so this cannot fail.
             let _accepted = self.scale(spec);
         }
     }
 
-    /// All workloads as they were described.
+    /// Returns the original specifications of all workloads.
     pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
         self.workloads.iter().map(|workload| &workload.spec)
     }
@@ -158,7 +158,7 @@ impl Cluster {
         }
     }
 
-    /// Ends pods: those that wait first, the newest first, then where most of them are.
+    /// Deletes pods: pending ones first, newest first, then those on the node that runs the most of them.
     fn stop(&mut self, number: usize, pods: usize) {
         for _ in 0..pods {
             if self.workloads[number].pending.pop().is_some() {
@@ -174,7 +174,7 @@ impl Cluster {
         }
     }
 
-    /// Takes in what became of a machine: a Configured one of ours is a node, any other is none.
+    /// Adds a machine as a node or, if `machine` is `None`, removes its node and evicts the pods.
     pub(super) fn look(&mut self, id: &MachineId, machine: Option<&Arc<Machine>>, managed: bool) {
         match machine {
             Some(machine) => {
@@ -203,7 +203,8 @@ impl Cluster {
         self.nodes.contains_key(id)
     }
 
-    /// Binds what can be bound: the emptiest machine first, a gang only where its first pod is.
+    /// Binds pending pods, starting with the node that has the fewest pods. A gang stays in its first pod's
+    /// rack.
     pub(super) fn bind(&mut self) {
         for number in 0..self.workloads.len() {
             if self.workloads[number].pending.is_empty() {
@@ -245,7 +246,7 @@ impl Cluster {
         }
     }
 
-    /// The complete demand of now.
+    /// Returns the cluster's complete current demand.
     pub(super) fn rows(&mut self, knobs: &Knobs, cycle: u32) -> Result<Vec<Need>, String> {
         let mut needs = match knobs.through {
             Through::Operator => {
@@ -265,7 +266,7 @@ impl Cluster {
         Ok(needs)
     }
 
-    /// Brings the requests in line with the pods.
+    /// Adds and removes requests to match the current pods.
     fn request(&mut self, which: Requests) {
         let mut wanted: BTreeSet<(usize, u64)> = BTreeSet::new();
         for (number, workload) in self.workloads.iter().enumerate() {

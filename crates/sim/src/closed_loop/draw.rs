@@ -1,8 +1,8 @@
-//! Chance that depends on what it is about, never on how much was drawn before.
+//! Random numbers that depend only on the seed, subject and time, and not on earlier draws.
 
 use bigfleet_types::chance::Seeded;
 
-/// A generator of its own for one thing at one time.
+/// Returns an independent generator for the subject `what` at the time `when`.
 pub(super) fn about(seed: u64, what: &str, when: u64) -> Seeded {
     // FNV-1a: spreads the text over all bits; the generator does the rest.
     let hash = what.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {

@@ -1,4 +1,4 @@
-//! Machines and clusters to begin with.
+//! Builders for the initial machines and clusters.
 
 use bigfleet_types::{
     Attribution, CapacityType, ClusterId, Machine, MachineId, MachineState, NanoDollars, Probability,
@@ -8,21 +8,21 @@ use bigfleet_types::{
 use super::cluster::Cluster;
 use super::workload::{RACK, Workload};
 
-/// Makes machines that are all alike but for their racks.
+/// Builds machines that differ only in their racks.
 #[derive(Debug, Clone)]
 pub struct Pool {
     name: String,
     like: Machine,
-    /// So many machines share a rack; 0: they have none.
+    /// The number of machines per rack, or 0 if racks are not filled one by one.
     block: usize,
-    /// Machines are dealt out over so many racks instead; 0: they are not.
+    /// If `block` is 0, the number of racks that are filled round-robin. If both are 0, there are no racks.
     dealt: usize,
     made: usize,
     machines: Vec<Machine>,
 }
 
 impl Pool {
-    /// Owned machines of a type with these resources, which cost nothing.
+    /// Creates a pool of free-of-charge bare-metal machines with this instance type and these resources.
     #[must_use]
     pub fn new(instance_type: &str, resources: Resources) -> Self {
         let mut like = Machine::new(MachineId::trusted(instance_type), MachineState::Idle);
@@ -33,11 +33,11 @@ impl Pool {
         Self { name: instance_type.to_owned(), like, block: 0, dealt: 0, made: 0, machines: Vec::new() }
     }
 
-    /// Machines that hold so many pods of a workload.
+    /// Creates a pool of machines that each hold `pods` pods of a workload.
     #[must_use]
     pub fn holding(workload: &Workload, pods: i64) -> Self {
         let amounts = workload.request.iter().map(|(name, text)| {
-            // A request that is none makes a machine without that resource, on which its pods never fit.
+            // If a quantity is invalid, the machine lacks that resource.
             let amount =
                 Quantity::parse(text).map_or(0, |quantity| Resources::amount(name, quantity, Rounding::Up));
             (ResourceName::new(name), amount)
@@ -46,28 +46,29 @@ impl Pool {
         Self::new(name, Resources::from_amounts(amounts).scale(pods))
     }
 
-    /// With another prefix of ids.
+    /// Sets the prefix of the machine ids.
     #[must_use]
     pub fn named(mut self, name: &str) -> Self {
         name.clone_into(&mut self.name);
         self
     }
 
-    /// Racks of so many machines, filled one after the other.
+    /// Fills racks one after the other, with `machines` machines each.
     #[must_use]
     pub fn racks_of(mut self, machines: usize) -> Self {
         self.block = machines;
         self
     }
 
-    /// So many racks, to which machines are dealt in turn.
+    /// Distributes the machines round-robin over `racks` racks.
     #[must_use]
     pub fn over_racks(mut self, racks: usize) -> Self {
         self.dealt = racks;
         self
     }
 
-    /// Paid for by the hour, in thousandths of a dollar, with a chance of interruption in per cent.
+    /// Sets the capacity type, the hourly price in thousandths of a dollar, and the interruption probability
+    /// in per cent.
     #[must_use]
     pub fn priced(mut self, capacity: CapacityType, millis: i64, percent: u32) -> Self {
         self.like.capacity_type = capacity;
@@ -77,13 +78,13 @@ impl Pool {
         self
     }
 
-    /// Adds machines that serve a workload and say so.
+    /// Adds Configured machines that are attributed to a workload.
     pub fn serving(&mut self, cluster: &str, workload: &Workload, machines: usize) {
         let stamps = workload.row_of_one().map(|row| Attribution::of(&row)).unwrap_or_default();
         self.configured(cluster, machines, &stamps);
     }
 
-    /// Adds Configured machines with these stamps.
+    /// Adds Configured machines with this attribution.
     pub fn configured(&mut self, cluster: &str, machines: usize, stamps: &Attribution) {
         for _ in 0..machines {
             let mut machine = self.next(MachineState::Configured);
@@ -109,7 +110,7 @@ impl Pool {
         }
     }
 
-    /// What it made.
+    /// Returns the machines that were added.
     #[must_use]
     pub fn machines(self) -> Vec<Machine> {
         self.machines
@@ -131,29 +132,29 @@ impl Pool {
     }
 }
 
-/// The fleet that most scenarios begin with: small pods, services and gangs, in every cluster the same.
+/// The initial fleet of most scenarios: identical clusters with small pods, services and gangs.
 #[derive(Debug, Clone)]
 pub struct Base {
-    /// How many clusters.
+    /// The number of clusters.
     pub clusters: usize,
-    /// Small pods, ten a machine.
+    /// Small pods, ten per machine.
     pub tiny: Workload,
-    /// Service pods, ten a machine.
+    /// Service pods, ten per machine.
     pub service: Workload,
-    /// Gangs, one pod a machine.
+    /// Gangs, with one pod per machine.
     pub gangs: Vec<Workload>,
-    /// Configured machines a cluster: tiny, service.
+    /// The Configured machines per cluster for `tiny` and for `service`.
     pub serving: [usize; 2],
-    /// Machines in a rack of the gangs; 0 deals them out to `scattered` racks.
+    /// The gang machines per rack. If 0, they are distributed round-robin over `scattered` racks.
     pub block: usize,
     /// See `block`.
     pub scattered: usize,
-    /// Whether machines say whom they serve.
+    /// Whether Configured machines have an attribution.
     pub stamped: bool,
 }
 
 impl Default for Base {
-    /// Two clusters with machines for exactly what they want.
+    /// Two clusters whose machines exactly cover their demand.
     fn default() -> Self {
         let tiny = Workload::new("tiny", "m6i.large", &[("cpu", "200m"), ("memory", "256Mi")], 100, 200);
         let service = Workload::new("service", "m6i.xlarge", &[("cpu", "2"), ("memory", "8Gi")], 1000, 50);
@@ -178,7 +179,7 @@ pub fn gang(name: &str, pods: usize) -> Workload {
 }
 
 impl Base {
-    /// Its machines and clusters.
+    /// Builds the machines and clusters.
     ///
     /// # Errors
     /// As [`Cluster::new`].
@@ -201,7 +202,7 @@ impl Base {
             serve(&mut tiny, &self.tiny, self.serving[0]);
             serve(&mut service, &self.service, self.serving[1]);
             for gang in &self.gangs {
-                // A gang that is larger than a rack has had one rack so far.
+                // A gang that is larger than a rack starts with only one rack of machines.
                 let most = if self.block > 0 { self.block } else { usize::MAX };
                 serve(&mut racks, gang, gang.pods.min(most));
             }

@@ -1,4 +1,4 @@
-//! What happened, cycle by cycle, and what scenarios ask of it.
+//! The record of each cycle, and the queries that scenarios run on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,17 +11,17 @@ use serde::Serialize;
 pub struct Cycle {
     /// Its number, from 1.
     pub number: u32,
-    /// What the shard began, sorted.
+    /// The actions that the shard started, sorted.
     pub actions: Vec<StepAction>,
-    /// What nothing could meet.
+    /// The unmet demand of each Need.
     pub shortfalls: BTreeMap<NeedKey, Resources>,
     /// The fleet at the end.
     pub fleet: FleetState,
-    /// Pods with a place at the end.
+    /// The number of bound pods at the end.
     pub bound: usize,
-    /// Pods at the end.
+    /// The total number of pods at the end.
     pub pods: usize,
-    /// Pods evicted for good so far.
+    /// The number of pods so far that were evicted and not recreated.
     pub destroyed: usize,
     /// Reclaims of machines that could have served a shortfall of the same cycle.
     pub foolish_reclaims: usize,
@@ -38,14 +38,14 @@ impl History {
         &self.0[self.0.len().saturating_sub(cycles)..]
     }
 
-    /// The cycles from one number on.
+    /// Returns the cycles from cycle `number` on.
     #[must_use]
     pub fn from(&self, number: u32) -> &[Cycle] {
         let first = self.0.partition_point(|cycle| cycle.number < number);
         &self.0[first..]
     }
 
-    /// The cycles as lines of JSON for people to review: every cycle that did something or changed what is missing.
+    /// Returns a trace in JSON Lines for review, with every cycle that had actions or changed the shortfalls.
     #[must_use]
     pub fn trace(&self, scenario: &str) -> String {
         let mut lines = Vec::new();
@@ -74,26 +74,26 @@ impl History {
     }
 }
 
-/// How many actions of a kind there were.
+/// Counts the actions of one kind.
 #[must_use]
 pub fn count(cycles: &[Cycle], kind: &str) -> usize {
     cycles.iter().flat_map(|cycle| &cycle.actions).filter(|action| action.kind == kind).count()
 }
 
-/// How many actions there were.
+/// Counts all actions.
 #[must_use]
 pub fn churn(cycles: &[Cycle]) -> usize {
     cycles.iter().map(|cycle| cycle.actions.len()).sum()
 }
 
-/// The machines that were acquired, each once however many actions that took.
+/// Returns the distinct machines that were bootstrapped or provisioned.
 #[must_use]
 pub fn acquired(cycles: &[Cycle]) -> BTreeSet<&MachineId> {
     let actions = cycles.iter().flat_map(|cycle| &cycle.actions);
     actions.filter(|a| matches!(a.kind, "Bootstrap" | "Provision")).map(|action| &action.machine).collect()
 }
 
-/// Whether what is missing stayed the same, and is something.
+/// Returns whether all cycles have the same non-empty shortfalls.
 #[must_use]
 pub fn lacks_the_same(cycles: &[Cycle]) -> bool {
     let mut missing = cycles.iter().map(|cycle| &cycle.shortfalls);

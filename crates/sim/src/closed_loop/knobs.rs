@@ -1,4 +1,4 @@
-//! What a run may be made difficult with.
+//! The settings of a run, including its delays and faults.
 
 use std::time::Duration;
 
@@ -7,17 +7,18 @@ use bigfleet_shard::control::Config;
 /// How a run behaves. Everything random follows from `seed`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Knobs {
-    /// Decides which roll-ups get lost, how long each dwell is drawn out, and nothing else.
+    /// The seed for lost and duplicated roll-ups, extra transition times, arrival times and the shard's own
+    /// randomness.
     pub seed: u64,
-    /// Decides in which order things arrive that happen at the same time. No decision may depend on it.
+    /// The seed for the order of simultaneous events. No decision may depend on it.
     pub order: u64,
-    /// Evicted pods come back. Without it they are gone for good.
+    /// Whether evicted pods are recreated.
     pub managed: bool,
-    /// For which pods there is a CapacityRequest.
+    /// Which pods have a CapacityRequest.
     pub requests: Requests,
     /// How requests become rows.
     pub through: Through,
-    /// Cycles that a machine is Creating; 0: the acknowledgement already says Idle.
+    /// The number of cycles that a machine is Creating. If 0, the acknowledgement already reports it Idle.
     pub creating: u32,
     /// The same for Configuring.
     pub configuring: u32,
@@ -25,46 +26,49 @@ pub struct Knobs {
     pub draining: u32,
     /// The same for Deleting.
     pub deleting: u32,
-    /// Every dwell above zero may take up to this many cycles more.
+    /// The maximum number of cycles that is randomly added to each non-zero transition time.
     pub drawn_out: u32,
-    /// How many cycles a List is behind. A Get never is.
+    /// The number of cycles by which List results lag. Get results are always current.
     pub list_lag: usize,
-    /// How many of a hundred roll-ups get lost. Never two of a cluster in a row.
+    /// The percentage of roll-ups that are lost. A cluster never loses two in a row.
     pub lost_rollups: u64,
-    /// How many of a hundred roll-ups arrive twice.
+    /// The percentage of roll-ups that arrive twice.
     pub doubled_rollups: u64,
-    /// Rows carry arrivals that are drawn from `seed`, so that ties are broken in another order.
+    /// Whether rows get random arrival times, derived from `seed`, so that ties are broken in another order.
     pub drawn_arrivals: bool,
-    /// Every so many cycles the decision is compared with that of a freshly loaded engine; 0: never.
-    /// Needs `drawn_arrivals`, because arrival times are not reloaded, and Reclaims without delay.
+    /// The interval in cycles at which the decision is compared with that of a freshly loaded engine; 0
+    /// disables this.
+    ///
+    /// Requires `drawn_arrivals`, because arrival times are not reloaded, and a reclaim delay of zero.
     pub audit_every: u32,
-    /// The shard's settings. Interval and gap are set to [`STEP`] whatever they say.
+    /// The shard's settings. The cycle interval and minimum gap are overridden with [`STEP`].
     pub shard: Config,
 }
 
 /// The time from one cycle to the next.
 pub const STEP: Duration = Duration::from_secs(10);
 
-/// For which pods there is a CapacityRequest.
+/// Which pods have a CapacityRequest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Requests {
-    /// For every pod as long as it lives: how BigFleet does it.
+    /// Every pod, for its whole lifetime, as in BigFleet.
     PerPod,
-    /// Only for pods that wait for a place: how it must not be done.
+    /// Only pending pods. This is an incorrect design, included for comparison.
     PendingOnly,
 }
 
 /// How requests become rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Through {
-    /// One CapacityRequest a pod, summed up by the operator's aggregation and read by the shard's validation.
+    /// One CapacityRequest per pod goes through the operator's aggregation and the shard's validation.
     Operator,
-    /// The operator's row for one pod, multiplied. The same rows for the cost of one request a workload.
+    /// The operator's row for one pod is multiplied. This gives the same rows with only one request per
+    /// workload.
     Multiplied,
 }
 
 impl Default for Knobs {
-    /// Nothing is difficult: every transition is done at once, every message arrives once.
+    /// No delays or faults: transitions complete immediately, and every message arrives once.
     fn default() -> Self {
         Self {
             seed: 0x00C0_FFEE,
@@ -88,7 +92,7 @@ impl Default for Knobs {
 }
 
 impl Knobs {
-    /// The same dwell for all four transitions.
+    /// Sets the duration of all four transitions, in cycles.
     #[must_use]
     pub fn dwelling(mut self, cycles: u32) -> Self {
         (self.creating, self.configuring) = (cycles, cycles);
@@ -96,7 +100,7 @@ impl Knobs {
         self
     }
 
-    /// The longest time in cycles that something may need to become known.
+    /// Returns the maximum number of cycles until the shard sees a change.
     #[must_use]
     pub fn slowest(&self) -> u32 {
         let dwell = self.creating.max(self.configuring).max(self.draining).max(self.deleting);
@@ -110,7 +114,7 @@ impl Knobs {
         Config {
             cycle_interval: STEP,
             cycle_min_gap: STEP,
-            // Everything that a cycle decides is begun in it.
+            // Start every action in the cycle that decides it.
             execute_concurrency: u32::MAX,
             ..self.shard.clone()
         }

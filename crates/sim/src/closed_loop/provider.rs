@@ -1,4 +1,4 @@
-//! The provider: every transition takes its time, and Lists may be old.
+//! A simulated provider with slow transitions and stale List results.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use super::knobs::Knobs;
 #[derive(Debug)]
 pub struct Provider {
     machines: BTreeMap<MachineId, Arc<Machine>>,
-    /// Transitions under way: the cycles that are left.
+    /// The remaining cycles of each transition in progress.
     under_way: BTreeMap<MachineId, u32>,
-    /// How often each machine has begun a transition.
+    /// The number of transitions that each machine has started.
     begun: BTreeMap<MachineId, u64>,
-    /// What Lists of the last cycles would have said, oldest first.
+    /// Snapshots of the machines in the last cycles, oldest first, for stale List results.
     past: VecDeque<Vec<Arc<Machine>>>,
-    /// Machines that changed since the clusters looked last.
+    /// Machines that changed since the last call of `take_changed`.
     changed: BTreeSet<MachineId>,
     /// Machines whose next transition ends in Failed.
     doomed: BTreeSet<MachineId>,
@@ -43,12 +43,12 @@ impl Provider {
         }
     }
 
-    /// All machines as they truly are, by id.
+    /// Returns the actual state of all machines, sorted by id.
     pub fn machines(&self) -> impl Iterator<Item = &Machine> {
         self.machines.values().map(|machine| &**machine)
     }
 
-    /// One machine as it truly is.
+    /// Returns the actual state of one machine.
     #[must_use]
     pub fn machine(&self, id: &MachineId) -> Option<&Machine> {
         self.machines.get(id).map(|machine| &**machine)
@@ -58,7 +58,7 @@ impl Provider {
         self.machines.get(id)
     }
 
-    /// A machine is gone, without a word.
+    /// Removes a machine without notice.
     pub fn lose(&mut self, id: &MachineId) {
         if self.machines.remove(id).is_some() {
             self.under_way.remove(id);
@@ -66,18 +66,18 @@ impl Provider {
         }
     }
 
-    /// A machine breaks.
+    /// Sets a machine to Failed.
     pub fn fail(&mut self, id: &MachineId) {
         self.under_way.remove(id);
         self.enter(id, MachineState::Failed);
     }
 
-    /// The next transition of a machine ends in Failed.
+    /// Makes the next transition of a machine end in Failed.
     pub fn doom(&mut self, id: &MachineId) {
         self.doomed.insert(id.clone());
     }
 
-    /// A cycle has passed: transitions come to their end.
+    /// Advances by one cycle and completes the transitions that are due.
     pub(super) fn age(&mut self) {
         if self.knobs.list_lag > 0 {
             self.past.push_back(self.machines.values().cloned().collect());
@@ -147,7 +147,7 @@ impl Provider {
         })
     }
 
-    /// A transition is complete.
+    /// Completes a machine's transition.
     fn arrive(&mut self, id: &MachineId) {
         let Some(target) = self.machines.get(id).and_then(|machine| machine.state.target()) else { return };
         let target = if self.doomed.remove(id) { MachineState::Failed } else { target };
@@ -168,7 +168,7 @@ impl Provider {
     }
 }
 
-/// The machine with a host exactly when its state has one.
+/// Sets or clears the machine's host, as its state requires.
 fn with_host(mut machine: Machine) -> Machine {
     match machine.state {
         MachineState::Speculative | MachineState::Creating => machine.host = None,

@@ -1,4 +1,4 @@
-//! The production shard: its control core, fed and carried out by hand, one cycle at a time.
+//! Drives the production shard's control core synchronously, one cycle at a time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use prometheus_client::registry::Registry;
 use super::knobs::Knobs;
 use super::provider::Provider;
 
-/// A shard, and operators that always deliver.
+/// A shard with operators that answer every request.
 pub(super) struct Shard {
     pub(super) core: Control,
     sessions: BTreeMap<ClusterId, SessionId>,
@@ -47,8 +47,8 @@ impl Shard {
         }
     }
 
-    /// Lets the core do what is due, and carries it out until it wants nothing more at this time. What it asks for at
-    /// the same time is answered in random order.
+    /// Polls the core and executes its outputs until there are no more at `now`. Simultaneous outputs are
+    /// answered in random order.
     pub(super) fn settle(&mut self, now: UnixNanos, provider: &mut Provider) {
         loop {
             self.core.poll(now);
@@ -65,7 +65,7 @@ impl Shard {
         }
     }
 
-    /// What an engine decides that knows nothing but what is true now.
+    /// Returns the decision of a new engine that is loaded with only the current state.
     pub(super) fn decide_from_scratch(&mut self, now: UnixNanos) -> Decisions {
         let mut engine = Engine::new(self.core.config().policy.clone());
         let mut events = self.core.engine_events(now);

@@ -1,4 +1,4 @@
-//! What runs in a cluster: pods of one kind, alone or as a gang.
+//! Workloads: sets of identical pods, which may form a gang.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,31 +12,31 @@ use bigfleet_types::{ClusterId, Machine, Need, keys};
 /// The label that names a machine's rack.
 pub const RACK: &str = "rack";
 
-/// Pods that are all alike.
+/// A set of identical pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Workload {
     /// Its name within the cluster.
     pub name: String,
     /// Instance types that it may run on.
     pub types: Vec<String>,
-    /// What each pod asks for: quantities by resource name.
+    /// The requests of each pod, as pairs of resource name and quantity.
     pub request: Vec<(String, String)>,
     /// Its priority.
     pub priority: i32,
-    /// What an interruption costs, in dollars.
+    /// The interruption penalty in dollars.
     pub interruption: String,
-    /// What the loss of its machine costs, in dollars.
+    /// The reclamation penalty in dollars.
     pub reclamation: String,
     /// All pods must share a rack.
     pub gang: bool,
-    /// Racks, or whatever label is named, over which pods must be spread evenly.
+    /// The label keys, such as the rack, over whose values the pods must be spread evenly.
     pub spread: Vec<String>,
-    /// How many pods there are to be.
+    /// The desired number of pods.
     pub pods: usize,
 }
 
 impl Workload {
-    /// Pods without a penalty, alone, on one instance type.
+    /// Creates a workload for one instance type, with no penalties and no gang constraint.
     #[must_use]
     pub fn new(
         name: &str,
@@ -58,14 +58,14 @@ impl Workload {
         }
     }
 
-    /// With penalties, in dollars.
+    /// Sets the penalties, in dollars.
     #[must_use]
     pub fn penalties(mut self, interruption: &str, reclamation: &str) -> Self {
         (self.interruption, self.reclamation) = (interruption.to_owned(), reclamation.to_owned());
         self
     }
 
-    /// As a gang.
+    /// Makes the workload a gang.
     #[must_use]
     pub fn gang(mut self) -> Self {
         self.gang = true;
@@ -99,10 +99,10 @@ impl Workload {
         }
     }
 
-    /// The row that one pod makes.
+    /// Returns the Need of a single pod.
     ///
     /// # Errors
-    /// Why the operator or the shard would refuse its request.
+    /// The operator or the shard would reject the pod's request.
     pub fn row_of_one(&self) -> Result<Need, String> {
         let mut aggregate = Aggregate::default();
         let change = aggregate.apply(&self.request_of(0));
@@ -114,7 +114,7 @@ impl Workload {
     }
 }
 
-/// The aggregate as the shard's validation reads it.
+/// Converts the aggregate to rows through the shard's validation.
 pub(super) fn rows(cluster: &ClusterId, aggregate: &Aggregate) -> Result<Vec<Need>, String> {
     let message = ClusterCapacityNeeds {
         cluster_id: cluster.to_string(),

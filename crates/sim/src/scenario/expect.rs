@@ -1,4 +1,4 @@
-//! What a scenario expects of its end, and whether it came.
+//! Reads a scenario's expectations and checks them at its end.
 
 use std::collections::BTreeSet;
 
@@ -78,7 +78,7 @@ impl Expectation {
         })
     }
 
-    /// What did not come: the member, and what there is instead.
+    /// Returns one error for each unmet expectation, with the member's path and the actual value.
     pub(super) fn failures(&self, tally: &Tally, state: &State, shortfalls: u64) -> Vec<Refused> {
         let mut failures = Vec::new();
         let mut compare = |path: [&str; 2], wanted: u64, is: u64, what: String| {
@@ -121,12 +121,12 @@ fn kind(node: Node<'_>) -> Result<ActionKind, Refused> {
     })
 }
 
-/// How many actions of each kind there were up to the end of each cycle.
+/// The cumulative number of actions of each kind at the end of each cycle.
 #[derive(Debug, Default)]
 pub(super) struct Tally(Vec<[u64; 5]>);
 
 impl Tally {
-    /// The next cycle had these.
+    /// Records the actions of the next cycle.
     pub(super) fn cycle(&mut self, kinds: impl Iterator<Item = ActionKind>) {
         let mut sums = self.0.last().copied().unwrap_or_default();
         for kind in kinds {
@@ -135,7 +135,7 @@ impl Tally {
         self.0.push(sums);
     }
 
-    /// From and to are cycles, counted from 1, both included.
+    /// Counts the actions of `kinds` in the cycles `from..=to`, numbered from 1.
     fn count(&self, kinds: &BTreeSet<ActionKind>, from: u64, to: u64) -> u64 {
         let up_to = |cycle: u64| {
             let cycle = usize::try_from(cycle).unwrap_or(usize::MAX).min(self.0.len());

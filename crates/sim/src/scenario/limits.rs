@@ -1,34 +1,34 @@
-//! Bounds on what a file may ask for, so that a few bytes cannot keep a machine busy or fill it for ever.
+//! Limits on the size of a scenario, so that a small file cannot use unbounded time, memory or disk space.
 
 use bigfleet_input::Refused;
 
 use super::Scenario;
 use super::steps::{Fault, Step, Target};
 
-/// Machines of the fleet.
+/// The maximum number of machines.
 pub(super) const MACHINES: u64 = 1_000_000;
-/// Bytes of all machine records together.
+/// The maximum total size of the machine records, in bytes.
 pub(super) const RECORDS: u64 = 512 << 20;
-/// Steps, with every repeat written out and every cycle counted.
+/// The maximum number of steps and cycles, with all repeats expanded.
 const STEPS: u64 = 1_000_000;
-/// Cycles times machines and rows.
+/// The maximum of cycles times machines and rows.
 const WORK: u64 = 10_000_000_000;
-/// Bytes of the names in all faults, with every repeat written out.
+/// The maximum total size of the names in faults, in bytes, with all repeats expanded.
 const FAULTS: u64 = 64 << 20;
 
-/// What steps amount to.
+/// The total size of a list of steps.
 #[derive(Debug, Clone, Copy, Default)]
 struct Total {
     steps: u64,
     cycles: u64,
-    /// Rows, units and reported nodes of the roll-ups, each time that they are sent.
+    /// The rows, units and reported nodes of the roll-ups, with all repeats expanded.
     sent: u64,
-    /// Rows and clusters of the roll-ups as they are written: an upper bound of the demand at any time.
+    /// The same without expanding repeats: an upper bound on the demand at any time.
     rows: u64,
     faults: u64,
 }
 
-/// Refuses steps that do not come to an end soon.
+/// Rejects a scenario that exceeds a limit.
 pub(super) fn check(scenario: &Scenario) -> Result<(), Refused> {
     let total = Total::of(&scenario.steps);
     let refuse = |member: &str, is: u64, what: &str, most: u64| {
@@ -81,7 +81,7 @@ impl Total {
             Step::Repeat { times, steps } => {
                 let inner = Self::of(steps);
                 Self {
-                    // An empty repeat still takes its turns.
+                    // Each iteration counts as a step, so that an empty repeat is bounded too.
                     steps: inner.steps.saturating_add(1).saturating_mul(*times).saturating_add(1),
                     cycles: inner.cycles.saturating_mul(*times),
                     sent: inner.sent.saturating_mul(*times),
@@ -93,7 +93,8 @@ impl Total {
     }
 }
 
-/// How long the note on a fault is beyond what the fleet bounds: a machine is Configured only once before it fails.
+/// Estimates the bytes of a fault's trace note. Faults that target a cluster count without names: each
+/// machine fails only once, so the fleet size bounds them.
 fn named(fault: &Fault) -> u64 {
     let name = match fault {
         Fault::Ends(_, machine)

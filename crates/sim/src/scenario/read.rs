@@ -1,4 +1,4 @@
-//! The file `bigfleet.scenario/v1`.
+//! Reads `bigfleet.scenario/v1`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ const FORMAT: &str = "bigfleet.scenario/v1";
 /// Reads a file, YAML or JSON.
 ///
 /// # Errors
-/// The first field that is unknown, repeated or breaks a rule of the format, a reference to what is not there, and a
-/// scenario that is too large to be played.
+/// The first field that is unknown, repeated, breaks a rule of the format or refers to something that does
+/// not exist; or the scenario is too large to run.
 pub fn read(bytes: &[u8]) -> Result<Scenario, Refused> {
     let read = |root: Node<'_>| file(root).and_then(|scenario| limits::check(&scenario).map(|()| scenario));
     Ok(bigfleet_input::parse(&bigfleet_input::decode(bytes)?, Limits::FLEET, read)?)
@@ -60,7 +60,7 @@ fn file(root: Node<'_>) -> Result<Scenario, Refused> {
     })
 }
 
-/// How large the fleet has become.
+/// The size of the fleet read so far.
 #[derive(Debug, Default)]
 struct Size {
     machines: u64,
@@ -86,7 +86,7 @@ impl Size {
     }
 }
 
-/// Machines that are alike, and for whom they work.
+/// The machines made from one template, and the Need that they are assigned to.
 #[derive(Debug)]
 struct Group {
     machines: Vec<Machine>,
@@ -133,7 +133,7 @@ fn assigned(node: Node<'_>) -> Result<(String, usize), Refused> {
 }
 
 impl Group {
-    /// The machines with the stamps of their row.
+    /// Returns the machines, attributed to their assigned row.
     fn stamped(mut self, steps: &[Step]) -> Result<Vec<Machine>, Refused> {
         let Some((cluster, row)) = self.assigned else { return Ok(self.machines) };
         let refuse = |member: &str, reason: String| Refused::at(member, reason).within("assigned");

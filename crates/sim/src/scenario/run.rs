@@ -1,4 +1,4 @@
-//! The loop: what a cycle does, in order.
+//! Runs a scenario's steps and cycles.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,8 +17,8 @@ use super::world::{Now, State, World};
 use super::{Refused, Scenario};
 
 impl Scenario {
-    /// Plays the scenario and writes its trace. The answer is what it expected and did not get, by the path of the
-    /// expectation; the trace is complete all the same.
+    /// Runs the scenario and writes its trace. Returns the unmet expectations with their paths; the trace is
+    /// complete in either case.
     ///
     /// # Errors
     /// The trace cannot be written.
@@ -50,9 +50,9 @@ struct Run<'s> {
     trace: Trace<'s>,
     world: World,
     engine: Engine,
-    /// The process has not run a cycle yet.
+    /// Whether the shard has run no cycle since its last start.
     fresh: bool,
-    /// Some process has loaded the inventory.
+    /// Whether the shard has ever loaded the inventory.
     seen: bool,
     cycle: u64,
     /// The roll-ups that the engine has not seen yet.
@@ -64,7 +64,7 @@ struct Run<'s> {
     tally: Tally,
 }
 
-/// A shortfall that is there since `age` cycles.
+/// A shortfall that has lasted for `age` cycles.
 #[derive(Debug)]
 struct Entry {
     age: u64,
@@ -90,7 +90,7 @@ impl<'s> Run<'s> {
         }
     }
 
-    /// Writes a line, with the notes that have come together.
+    /// Writes a trace line with the pending notes.
     fn line(&mut self, kind: Kind<'_>) -> io::Result<()> {
         let notes = std::mem::take(&mut self.notes);
         let state = if self.seen { self.world.state() } else { &State::default() };
@@ -195,7 +195,7 @@ impl<'s> Run<'s> {
             }
             (ActionKind::Reclaim, ..) => self.world.drain(id, None, now),
             (ActionKind::Delete, ..) => self.world.delete(id, now),
-            // An engine that acquires or preempts for nobody has lost its way: better no trace than a wrong one.
+            // This would be a bug in the engine. Panic, because no trace is better than a wrong one.
             (ActionKind::Bootstrap | ActionKind::Provision | ActionKind::Preempt, ..) => {
                 unreachable!("an action for a Need names the Need: {action:?}")
             }
@@ -235,7 +235,7 @@ impl<'s> Run<'s> {
         self.notes.push(text);
     }
 
-    /// A shortfall is one cycle older if it was there before; what is no shortfall any more is dropped.
+    /// Increments the age of continuing shortfalls, adds new ones and drops resolved ones.
     fn age(&mut self, shortfalls: &[Shortfall]) {
         let before = std::mem::take(&mut self.ledger);
         self.ledger = shortfalls

@@ -1,4 +1,4 @@
-//! What happens in a scenario, in order.
+//! The steps of a scenario, and their parser.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,18 +9,18 @@ use bigfleet_types::{ClusterId, MachineId, Need};
 
 use super::transition::{Transition, count};
 
-/// How deep repeats may nest.
+/// The maximum nesting depth of repeats.
 const DEPTH: u8 = 16;
 
 #[derive(Debug, Clone)]
 pub(super) enum Step {
-    /// A cluster says what it wants. The rows have no arrival.
+    /// A cluster sends a roll-up. Its rows have no arrival times.
     Rollup(Arc<Rollup>),
-    /// So many cycles pass.
+    /// This number of cycles runs.
     Cycles(u64),
-    /// Something breaks.
+    /// A fault occurs.
     Fault(Fault),
-    /// The same again and again.
+    /// `steps` run `times` times.
     Repeat { times: u64, steps: Vec<Step> },
 }
 
@@ -150,7 +150,7 @@ impl Step {
         })
     }
 
-    /// Faults strike machines that there are.
+    /// Checks that every machine named in a fault is in the fleet.
     pub(super) fn check(steps: &[Self], fleet: &BTreeSet<&MachineId>) -> Result<(), Refused> {
         let check = |step: &Self| match step {
             Self::Fault(

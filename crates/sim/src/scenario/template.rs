@@ -1,11 +1,12 @@
-//! Machine records with a number in them: `{i}`, `{i%N}` and `{i/N}` in any text.
+//! Templates for machine records, with the placeholders `{i}`, `{i%N}` and `{i/N}` in any string.
 
 use bigfleet_input::{Node, Refused, shown};
 
-/// Nothing in a machine record nests this deep; what does is refused by whoever reads the record.
+/// The maximum depth at which placeholders are filled in. No valid record is this deep, so deeper values are
+/// copied unchanged for the record's reader to reject.
 const DEPTH: u8 = 8;
 
-/// A record to be filled in.
+/// A machine record with placeholders.
 #[derive(Debug, Clone)]
 pub(super) struct Template(Vec<Piece>);
 
@@ -23,17 +24,17 @@ enum Form {
 }
 
 impl Template {
-    /// Finds the numbers to fill in.
+    /// Parses the placeholders of a record.
     ///
     /// # Errors
-    /// What looks like one and is none, and a name that is there twice.
+    /// A placeholder is malformed, or an object has a duplicate key.
     pub(super) fn new(record: Node<'_>) -> Result<Self, Refused> {
         let mut template = Self(Vec::new());
         template.value(record, DEPTH)?;
         Ok(template)
     }
 
-    /// The JSON text of the record with this number.
+    /// Returns the JSON text of record number `i`.
     pub(super) fn fill(&self, i: i64) -> String {
         let mut text = String::new();
         for piece in &self.0 {
@@ -52,7 +53,7 @@ impl Template {
         text
     }
 
-    /// How long the text may become.
+    /// Returns an upper bound on the length of the filled-in text, in bytes.
     pub(super) fn longest(&self) -> usize {
         let length = |piece: &Piece| match piece {
             Piece::Json(json) => json.len(),
@@ -130,7 +131,7 @@ impl Template {
     }
 }
 
-/// N of `{i%N}` or `{i/N}` at the beginning of a text, and the length of the whole.
+/// Parses the `{i%N}` or `{i/N}` at the start of `text`. Returns N and the length of the placeholder.
 fn divisor(text: &str) -> Result<(i64, usize), Refused> {
     let end = text.find('}').unwrap_or(text.len());
     let digits = &text[3..end];

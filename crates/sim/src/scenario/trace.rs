@@ -1,4 +1,4 @@
-//! The trace: one JSON object a line, members in the order of the structs, no blanks outside strings.
+//! Writes the trace: one compact JSON object per line, with members in the order of the structs.
 
 use std::io::{self, Write};
 
@@ -29,11 +29,11 @@ struct ActionView<'a> {
     cluster: &'a str,
 }
 
-/// What a line is about.
+/// The kind of a trace line.
 pub(super) enum Kind<'a> {
     Start,
     Rollup(&'a ClusterId),
-    /// What was executed, in any order.
+    /// A cycle with its executed actions, in any order.
     Cycle(&'a [Done]),
     End,
 }
@@ -46,7 +46,7 @@ pub(super) struct Done {
     pub(super) cluster: Option<ClusterId>,
 }
 
-/// Where the lines go.
+/// Writes and numbers the trace lines.
 pub(super) struct Trace<'w> {
     out: &'w mut dyn Write,
     step: u64,
@@ -57,7 +57,7 @@ impl<'w> Trace<'w> {
         Self { out, step: 0 }
     }
 
-    /// Writes the next line. `state` is how things are after the step.
+    /// Writes the next line. `state` is the state after the step.
     pub(super) fn line(&mut self, kind: Kind<'_>, state: &State, notes: &[String]) -> io::Result<()> {
         let (name, cluster, actions) = match kind {
             Kind::Start => ("scenario_start", None, None),

@@ -4,7 +4,7 @@ use bigfleet_input::{Node, Refused};
 use bigfleet_types::{MachineId, MachineState};
 use sha2::{Digest as _, Sha256};
 
-/// What a provider does with a machine.
+/// A provider operation that changes a machine's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Transition {
     Create,
@@ -25,7 +25,7 @@ impl Transition {
         }
     }
 
-    /// The fault that lets it fail.
+    /// Returns the name of the fault that makes this transition fail.
     pub(super) fn failure(self) -> &'static str {
         match self {
             Self::Create => "create-fails",
@@ -39,7 +39,7 @@ impl Transition {
         Self::ALL.into_iter().find(|transition| transition.failure() == name)
     }
 
-    /// The state of a machine that is on its way; the inverse of [`Self::under_way`].
+    /// Returns a machine's state during this transition; the inverse of [`Self::under_way`].
     pub(super) fn state(self) -> MachineState {
         match self {
             Self::Create => MachineState::Creating,
@@ -49,13 +49,13 @@ impl Transition {
         }
     }
 
-    /// What is going on in a state, if anything.
+    /// Returns the transition that is in progress in `state`, if any.
     pub(super) fn under_way(state: MachineState) -> Option<Self> {
         Self::ALL.into_iter().find(|transition| transition.state() == state)
     }
 }
 
-/// How many cycles each transition takes, from the least to the most.
+/// The minimum and maximum number of cycles that each transition takes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Dwell([(u64, u64); 4]);
 
@@ -72,7 +72,8 @@ impl Dwell {
         Ok(dwell)
     }
 
-    /// How long a transition takes that begins in this cycle. Nothing but what is given decides it.
+    /// Returns the duration in cycles of a transition that starts in `cycle`. It depends only on the
+    /// arguments.
     pub(super) fn draw(&self, seed: i64, machine: &MachineId, transition: Transition, cycle: u64) -> u64 {
         let (least, most) = self.0[transition as usize];
         if least == most {
@@ -97,7 +98,7 @@ fn range(node: Node<'_>) -> Result<(u64, u64), Refused> {
     }
 }
 
-/// A whole number of 0 or more.
+/// Reads a non-negative integer.
 pub(super) fn count(node: Node<'_>) -> Result<u64, Refused> {
     node.integer(0, i64::MAX).map(i64::unsigned_abs)
 }
@@ -107,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_draw_is_the_hash_of_what_is_drawn_for() {
+    fn a_draw_is_the_hash_of_seed_machine_transition_and_cycle() {
         let dwell = Dwell([(3, 3), (2, 9), (0, 0), (0, i64::MAX.unsigned_abs())]);
         let machine = MachineId::trusted("gpu-7");
         assert_eq!(dwell.draw(1, &machine, Transition::Create, 5), 3);

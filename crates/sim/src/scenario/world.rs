@@ -1,4 +1,4 @@
-//! The machines: what state each is in, and what is going on with it.
+//! The simulated machines, with their states and pending transitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::steps::Target;
 use super::transition::{Dwell, Transition};
 
-/// What a trace says of the machines. Nothing in it is 0 but perhaps the total.
+/// The machine counts in a trace line. The maps omit counts of 0.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(super) struct State {
     total: u64,
@@ -18,7 +18,7 @@ pub(super) struct State {
     pub(super) configured_per_cluster: BTreeMap<ClusterName, u64>,
 }
 
-/// A cluster's id as the name of a member.
+/// A cluster id that serializes as a JSON object key.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ClusterName(pub(super) ClusterId);
 
@@ -34,7 +34,7 @@ impl std::borrow::Borrow<str> for ClusterName {
     }
 }
 
-/// When something happens.
+/// A cycle's number and time.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Now {
     pub(super) cycle: u64,
@@ -45,7 +45,7 @@ pub(super) struct Now {
 struct Unit {
     machine: Arc<Machine>,
     facts: Facts,
-    /// The cycle in whose beginning its transition completes.
+    /// The cycle at whose start the machine's transition completes.
     due: Option<u64>,
 }
 
@@ -55,17 +55,18 @@ pub(super) struct World {
     seed: i64,
     dwell: Dwell,
     units: BTreeMap<MachineId, Unit>,
-    /// By cycle: whose transitions complete.
+    /// The machines whose transitions complete in each cycle.
     due: BTreeMap<u64, BTreeSet<MachineId>>,
     /// Transitions that will fail.
     failing: BTreeSet<(MachineId, Transition)>,
-    /// What the engine has not been told yet.
+    /// The machines whose changes have not been applied to the engine yet.
     changed: BTreeSet<MachineId>,
     state: State,
 }
 
 impl World {
-    /// Machines as a scenario begins. What is under way began in cycle 0, before there was anybody to see why.
+    /// Creates the initial fleet. Transitions in progress count as started in cycle 0, for an unknown
+    /// purpose.
     pub(super) fn new(fleet: &[Arc<Machine>], seed: i64, dwell: Dwell) -> Self {
         let mut world = Self {
             seed,
@@ -111,14 +112,14 @@ impl World {
         }
     }
 
-    /// The first look of a process: Idle machines that nobody stamped are stamped now.
+    /// Models the first List after a start: Idle machines without an idle time count as idle since `now`.
     pub(super) fn load(&mut self, now: Now) {
         for unit in self.units.values_mut().filter(|unit| unit.machine.state == MachineState::Idle) {
             unit.facts.idle_since = unit.facts.idle_since.or(Some(now.time));
         }
     }
 
-    /// What changed since the last call.
+    /// Returns events for the machines that changed since the last call.
     pub(super) fn changes(&mut self) -> Vec<Event> {
         let change = |id: MachineId| match self.units.get(&id) {
             Some(unit) => Event::Machine { machine: unit.machine.clone(), facts: unit.facts.clone() },
@@ -144,7 +145,7 @@ impl World {
         });
     }
 
-    /// A machine that is there in this very cycle goes on to the Need that it was made for.
+    /// Creates a machine and, if that completes immediately, bootstraps it for the same Need.
     pub(super) fn provision(&mut self, id: &MachineId, key: &NeedKey, need: &Need, now: Now) {
         self.begin(id, Transition::Create, now, |unit| unit.facts.created_for = Some(key.clone()));
         if self.units.get(id).is_some_and(|unit| unit.machine.state == MachineState::Idle) {
@@ -162,12 +163,12 @@ impl World {
         self.begin(id, Transition::Delete, now, |_| {});
     }
 
-    /// The next such transition of the machine ends in Failed.
+    /// Makes the machine's next transition of this kind end in Failed.
     pub(super) fn let_fail(&mut self, id: &MachineId, transition: Transition) {
         self.failing.insert((id.clone(), transition));
     }
 
-    /// The machines that a fault strikes, by id.
+    /// Returns the machines that a fault affects, sorted by id.
     pub(super) fn targets(&self, target: &Target) -> Vec<MachineId> {
         match target {
             Target::Machine(id) => vec![id.clone()],
@@ -241,7 +242,8 @@ impl World {
 }
 
 impl Unit {
-    /// Facts are of one state only, and a machine that serves nobody bears nobody's stamps.
+    /// Changes the state. Resets the facts, which apply to one state only, and clears an unbound machine's
+    /// attribution.
     fn enter(&mut self, state: MachineState, now: UnixNanos) {
         let machine = Arc::make_mut(&mut self.machine);
         machine.state = state;
@@ -257,7 +259,7 @@ impl Unit {
 }
 
 impl State {
-    /// One machine more or less.
+    /// Adds (`change` is 1) or removes (-1) a machine in the counts.
     fn count(&mut self, machine: &Machine, change: i64) {
         fn tally<K: Ord>(map: &mut BTreeMap<K, u64>, name: K, change: i64) {
             let entry = map.entry(name);

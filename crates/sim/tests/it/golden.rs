@@ -4,10 +4,10 @@ use std::path::Path;
 
 use bigfleet_sim::closed_loop::ClosedLoop;
 
-/// Set to 1, it rewrites the traces instead of comparing them; `cargo xtask traces` does.
+/// If this variable is 1, traces are rewritten instead of compared. `cargo xtask traces` sets it.
 const UPDATE: &str = "BIGFLEET_UPDATE_TRACES";
 
-/// Compares a trace with the committed one, or makes it the committed one.
+/// Compares a trace with the committed one, or overwrites that if `UPDATE` is set.
 pub(crate) fn compare(path: &Path, trace: &str) {
     if std::env::var_os(UPDATE).is_some_and(|value| value == "1") {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();

@@ -19,7 +19,8 @@ fn configured(world: &ClosedLoop) -> usize {
     world.machines().filter(|machine| machine.state == MachineState::Configured).count()
 }
 
-/// Whether the last cycles did nothing and missed nothing, with nearly all pods in their places.
+/// Asserts that the last `window` cycles had no actions and no shortfalls, and at least 99% of the pods
+/// bound.
 pub(crate) fn rests(world: &ClosedLoop, window: usize) {
     let window = world.history().last(window);
     assert_eq!(churn(window), 0, "{:?}", window.iter().find(|cycle| !cycle.actions.is_empty()));
@@ -42,7 +43,7 @@ fn steady() {
             let world = run(&Base { serving: [22, 4], stamped, ..Base::default() }, knobs.clone(), 300);
             rests(&world, 100);
             assert_eq!(configured(&world), 74);
-            // Two machines too many and one too few in each cluster: no more than that ever moves.
+            // Each cluster has two machines too many and one too few, and no other machine may move.
             let all = &world.history().0;
             assert_eq!((count(all, "Reclaim"), count(all, "Bootstrap")), (4, 2), "knobs {n}");
             assert_eq!(churn(all), 6);
@@ -157,7 +158,7 @@ fn supply_exhaustion() {
         world
             .run(200, |world, cycle| {
                 if cycle == 20 {
-                    // 5 machines of each kind are to spare, 30 are wanted.
+                    // There are 5 spare machines of each kind, and 30 are needed.
                     for name in ["cluster-00", "cluster-01"] {
                         world.cluster_mut(name).unwrap().resize("tiny", 350);
                     }

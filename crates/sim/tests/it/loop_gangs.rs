@@ -1,4 +1,4 @@
-//! Gangs whose machines take their time, get lost, or have neighbours.
+//! Gangs with slow transitions, lost machines and siblings.
 
 use std::collections::BTreeSet;
 
@@ -141,7 +141,7 @@ fn a_gang_stays_beside_its_siblings() {
         for seed in 0..4 {
             let gangs = [gang("a", 3), gang("b", 3), gang("c", 3)];
             let mut pool = Pool::holding(&gangs[0], 1).racks_of(6);
-            // In the first rack a and b, in the second c and what is to spare.
+            // The first rack has a and b; the second has c and the spare machines.
             gangs.iter().for_each(|gang| pool.serving("cluster-00", gang, 3));
             pool.idle(3);
             let knobs = Knobs { drawn_arrivals, order, seed, ..Knobs::default() }.dwelling(dwell);
@@ -155,7 +155,7 @@ fn a_gang_stays_beside_its_siblings() {
                 world.machines().filter(stamped).map(|m| rack_of(m).unwrap().to_string()).collect()
             };
             let before: Vec<_> = ["a", "b", "c"].map(|name| racks(&world, name)).into();
-            // A machine to spare comes and goes.
+            // A spare machine is lost.
             let spare = world.machines().find(|m| m.state == MachineState::Idle).unwrap().id.clone();
             world
                 .run(60, |world, cycle| {

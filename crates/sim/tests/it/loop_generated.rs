@@ -112,7 +112,7 @@ impl Draw {
         ClosedLoop::new(knobs, machines, clusters.collect::<Vec<_>>())
     }
 
-    /// Something that happens to machines or demand.
+    /// Applies a random change to the machines or the demand.
     fn event(&mut self, world: &mut ClosedLoop) {
         let ids: Vec<MachineId> = world.machines().map(|machine| machine.id.clone()).collect();
         let names: Vec<String> = world.clusters().map(|cluster| cluster.id().to_string()).collect();
@@ -174,7 +174,7 @@ fn check(world: &ClosedLoop, seed: u64) {
     }
 }
 
-/// A random world comes to rest when nothing happens any more.
+/// A random world converges once the events stop.
 fn comes_to_rest(seed: u64) {
     let mut draw = Draw(Seeded::new(seed));
     let mut world = draw.world(seed);
@@ -197,7 +197,7 @@ fn comes_to_rest(seed: u64) {
     }
     world.idle(50).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
     for cycle in world.history().last(50) {
-        // Releases wait for their holds.
+        // Deletes wait for their idle holds, so they may still occur.
         let restless: Vec<_> = cycle.actions.iter().filter(|action| action.kind != "Delete").collect();
         assert!(restless.is_empty(), "seed {seed}, cycle {}: {restless:?}", cycle.number);
     }
@@ -207,7 +207,7 @@ fn comes_to_rest(seed: u64) {
     assert_eq!(world.shard().machines().count(), world.machines().count(), "seed {seed}");
 }
 
-/// One workload on exactly its machines: as many machines are acquired as get lost.
+/// With one workload and no excess, exactly as many machines are acquired as are lost.
 fn one_for_one(seed: u64) {
     let mut draw = Draw(Seeded::new(!seed));
     let knobs = draw.knobs(seed);
@@ -259,14 +259,15 @@ fn random_fleets_keep_the_invariants() {
     });
 }
 
-/// A lagging List still showed machines of which a Get had said that they are gone: the ghosts were credited beside
-/// their replacements, which were reclaimed as excess and bought again.
+/// Regression test: a lagging List still showed machines that a Get had reported as gone. They were credited,
+/// so their replacements were reclaimed as excess and then bought again.
 #[test]
-fn a_lagging_list_brings_no_ghosts_back() {
+fn a_lagging_list_does_not_restore_removed_machines() {
     [733, 5252].into_iter().for_each(one_for_one);
 }
 
-/// A gang that its siblings' machines served followed the smaller rack, which its own coming and going changed.
+/// Regression test: a gang on its siblings' machines kept moving to the smaller rack, and each move changed
+/// which rack that was.
 #[test]
 fn a_gang_at_its_siblings_machines_comes_to_rest() {
     [2324, 4689, 5843, 6678, 7951, 8248].into_iter().for_each(comes_to_rest);

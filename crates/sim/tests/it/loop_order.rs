@@ -1,11 +1,11 @@
-//! The same seed gives the same story, whatever the order in which things of one moment arrive and however requests
+//! The same seed gives the same history, regardless of the order of simultaneous events and of how requests
 //! become rows.
 
 use bigfleet_sim::closed_loop::fleet::Base;
 use bigfleet_sim::closed_loop::{ClosedLoop, History, Knobs, Through};
 use bigfleet_types::MachineState;
 
-/// A story in which much happens: machines get lost and break, workloads grow and shrink.
+/// Runs an eventful scenario: machines are lost and fail, and workloads grow and shrink.
 fn story(knobs: Knobs) -> History {
     let (machines, clusters) = Base { serving: [22, 4], ..Base::default() }.build().unwrap();
     let mut world = ClosedLoop::new(knobs, machines, clusters);
@@ -56,7 +56,7 @@ fn order_of_arrival_changes_nothing() {
 }
 
 #[test]
-fn rows_are_the_operators_whichever_way() {
+fn multiplied_rows_equal_the_operators_rows() {
     assert_eq!(story(hard()), story(Knobs { through: Through::Multiplied, ..hard() }));
 }
 

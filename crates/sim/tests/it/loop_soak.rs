@@ -1,4 +1,4 @@
-//! The soak: thousands of cycles of churn on three thousand machines.
+//! A soak test: thousands of cycles of churn on three thousand machines.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -16,16 +16,16 @@ thread_local! {
 }
 
 fn count(by: i64) {
-    // Threads that are about to end allocate, too; nobody asks them any more.
+    // A thread can still allocate after its counter is destroyed; the count no longer matters then.
     let _gone = LIVE.try_with(|live| live.set(live.get() + by));
 }
 
-// SAFETY: every call goes to the system's allocator as it came; the count beside it allocates nothing.
+// SAFETY: every call is forwarded unchanged to the system allocator, and counting does not allocate.
 #[allow(unsafe_code, reason = "an allocator cannot be written without")]
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(1);
-        // SAFETY: the caller's promise is the one that is needed.
+        // SAFETY: the caller upholds the same contract that `System` requires.
         unsafe { System.alloc(layout) }
     }
 
@@ -39,7 +39,7 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// Units of one machine each, for a cluster's only workload of the moment.
+/// A workload whose pods each need a whole machine.
 fn units(priority: i32, pods: usize) -> Workload {
     let unit = gang("units", 0);
     let request: Vec<(&str, &str)> =
@@ -48,7 +48,7 @@ fn units(priority: i32, pods: usize) -> Workload {
         .penalties("64", "64")
 }
 
-/// Runs the soak and gives the actions and the units that were asked for.
+/// Runs the soak test, and returns the numbers of actions and of requested units.
 fn soak(cycles: u32, clusters: usize, knobs: Knobs) -> (usize, usize) {
     let mut pool = Pool::holding(&units(0, 1), 1);
     pool.idle(1000);
@@ -91,7 +91,7 @@ fn soak(cycles: u32, clusters: usize, knobs: Knobs) -> (usize, usize) {
         assert_eq!(last.fleet.by_state.get(state), None, "{state}");
     }
     assert_eq!(last.bound, last.pods);
-    // What lives after the first third is what lives at the end, but for what demand happens to be.
+    // After the first third, the number of live allocations must stay level, apart from variations in demand.
     if let [.., then, _, _] = live[..] {
         let settled = live[live.len() / 3].max(then);
         let end = live[live.len() - 1];

@@ -11,7 +11,7 @@ use crate::golden::golden;
 
 const POD: &[(&str, &str)] = &[("cpu", "8")];
 
-/// In which cycles each machine was in an action of a kind.
+/// Returns, for each machine, the cycles in which it had an action of this kind.
 fn times(world: &ClosedLoop, kind: &str) -> BTreeMap<MachineId, Vec<u32>> {
     let mut times: BTreeMap<MachineId, Vec<u32>> = BTreeMap::new();
     for cycle in &world.history().0 {
@@ -25,7 +25,7 @@ fn times(world: &ClosedLoop, kind: &str) -> BTreeMap<MachineId, Vec<u32>> {
 #[test]
 fn idle_release() {
     for dwell in [0, 2] {
-        // Machines that nobody ever wants are released once, when their hold is over.
+        // Machines that are never needed are deleted once, when their idle hold ends.
         for (capacity, hold) in [(CapacityType::OnDemand, 60), (CapacityType::Spot, 6)] {
             let mut pool = Pool::holding(&Workload::new("any", "c7", POD, 0, 1), 1).priced(capacity, 1000, 5);
             pool.idle(5);

@@ -1,4 +1,4 @@
-//! The closed loop from outside.
+//! Tests of the closed loop and of scenarios through the public API.
 #![allow(clippy::unwrap_used, reason = "helpers of tests, too, may fail a test")]
 
 mod golden;
@@ -16,7 +16,7 @@ mod scenario_same_bytes;
 mod scenario_traces;
 mod scenario_units;
 
-/// A number from the environment: how much more than usual the long runs do.
+/// Reads a size for the long runs from the environment, with `usual` as its default.
 fn env_number(name: &str, usual: u64) -> u64 {
     std::env::var(name)
         .map_or(usual, |text| text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")))
@@ -31,7 +31,7 @@ fn run(text: &str) -> (String, Vec<String>) {
     (String::from_utf8(trace).unwrap(), failures.iter().map(ToString::to_string).collect())
 }
 
-/// The trace of a scenario that comes out as it expects.
+/// Returns the trace of a scenario whose expectations must all hold.
 fn played(text: &str) -> String {
     let (trace, failures) = run(text);
     assert_eq!(failures, Vec::<String>::new(), "{trace}");

@@ -1,4 +1,4 @@
-//! The example of the format, byte for byte, and the same scenario written otherwise.
+//! Compares the trace of the format's example with a golden file.
 
 use crate::played;
 

@@ -1,8 +1,8 @@
-//! Every rule by which a scenario is refused, with the field that is named.
+//! Every reason for rejecting a scenario, with the field that the error names.
 
 use bigfleet_sim::scenario;
 
-/// A scenario with these members beside its format, in the flow style that JSON is, too.
+/// Returns the error for a scenario with these members, written in YAML flow style.
 fn refused(members: &str) -> String {
     let text = format!("{{format: bigfleet.scenario/v1, {members}}}");
     match scenario::read(text.as_bytes()) {
@@ -184,9 +184,9 @@ fn expectations() {
     ]);
 }
 
-/// A few bytes that ask for too much are refused before anything is played.
+/// A small file that exceeds a limit is rejected before anything runs.
 #[test]
-fn what_would_never_end_or_fill_the_memory() {
+fn scenarios_that_exceed_a_limit() {
     let nested = |times: &str, depth: usize, inner: &str| {
         let open = format!("{{repeat: {{times: {times}, steps: [");
         format!("steps: [{}{inner}{}]", open.repeat(depth), "]}}".repeat(depth))

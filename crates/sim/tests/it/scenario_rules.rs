@@ -1,10 +1,10 @@
-//! One small scenario a rule of the format, with what it must come to worked out by hand.
+//! One small scenario for each rule of the format, with its expected result.
 //!
 //! `b` bootstraps, `p` provisions, `x` preempts, `r` reclaims and `d` deletes a machine.
 
 use crate::{lines, played, run};
 
-/// A scenario of machines of 4 cpu `fleet` and `steps`, both as lines of YAML, and other members.
+/// Builds a scenario from `other` members and the YAML lines of `fleet` and `steps`.
 fn scenario(other: &str, fleet: &str, steps: &str) -> String {
     format!("format: bigfleet.scenario/v1\n{other}\nfleet:\n{fleet}\nsteps:\n{steps}\n")
 }
@@ -17,7 +17,7 @@ fn machines(count: u32, id: &str, state: &str) -> String {
     )
 }
 
-/// A roll-up of a cluster that wants so many cpu, nothing for 0.
+/// A roll-up that requests `cpu` cores, or an empty roll-up for 0.
 fn wants(cluster: &str, cpu: u32, priority: i32) -> String {
     let row =
         format!("{{aggregateResources: {{cpu: '{cpu}'}}, minUnit: {{cpu: '4'}}, priority: {priority}}}");
@@ -29,7 +29,7 @@ fn cycles(cycles: u32) -> String {
     format!("- cycles: {cycles}\n")
 }
 
-/// What the cycles did, one entry a cycle: `actions: states`.
+/// Summarises each cycle as `actions: states`.
 fn story(text: &str) -> Vec<String> {
     let cycles = lines(&played(text)).into_iter().filter(|line| line["kind"] == "cycle");
     cycles
@@ -50,7 +50,7 @@ fn story(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Notes of the lines that have any, by kind of line.
+/// Returns the kind and the notes of each trace line that has notes.
 fn notes(text: &str) -> Vec<(String, Vec<String>)> {
     let noted = lines(&played(text)).into_iter().filter(|line| !line["notes"].is_null());
     let texts = |value: &serde_json::Value| {
@@ -59,12 +59,12 @@ fn notes(text: &str) -> Vec<(String, Vec<String>)> {
     noted.map(|line| (line["kind"].as_str().unwrap().to_owned(), texts(&line["notes"]))).collect()
 }
 
-/// Without a dwell a bought machine joins at once; and Provision is the only action that is told.
+/// Without a dwell, a provisioned machine joins immediately, and the trace shows only the Provision.
 #[test]
 fn a_provision_without_dwell_goes_on_as_a_bootstrap_at_once() {
     let text = scenario("", &machines(2, "s-{i}", "SPECULATIVE"), &(wants("a", 4, 1) + &cycles(2)));
     assert_eq!(story(&text), ["p s-0: Configured 1, Speculative 1", ": Configured 1, Speculative 1"]);
-    // With a dwell of configuring it is Configuring when the cycle ends.
+    // With a dwell for `configure`, it is Configuring at the end of the cycle.
     let text = scenario(
         "dwell: {configure: 2}",
         &machines(1, "s-{i}", "SPECULATIVE"),
@@ -78,7 +78,7 @@ fn a_provision_without_dwell_goes_on_as_a_bootstrap_at_once() {
     assert_eq!(configured, [r#"{"Configuring":1}"#, r#"{"Configuring":1}"#, r#"{"Configured":1}"#]);
 }
 
-/// With a dwell it comes back as an Idle machine of nobody: whoever goes first then takes it.
+/// With a dwell, the machine becomes Idle and unassigned, and the first Need in precedence order takes it.
 #[test]
 fn a_provision_with_dwell_leaves_an_idle_machine_that_belongs_to_nobody() {
     let fleet = machines(1, "s-{i}", "SPECULATIVE");
@@ -91,7 +91,8 @@ fn a_provision_with_dwell_leaves_an_idle_machine_that_belongs_to_nobody() {
     );
 }
 
-/// A transition that begins in cycle t with dwell d is over in step 1 of t + d, so the decision of that cycle sees it.
+/// A transition that starts in cycle t with dwell d completes at the start of cycle t + d, before its
+/// decision.
 #[test]
 fn drains_are_over_before_the_cycle_in_which_they_are_due_decides() {
     let steps = wants("a", 4, 1) + &cycles(1) + &wants("b", 4, 9) + &cycles(4);
@@ -101,8 +102,8 @@ fn drains_are_over_before_the_cycle_in_which_they_are_due_decides() {
     assert_eq!(story(&text), moved);
 }
 
-/// What a restart forgets: the machine on its way is not known to be of `a` any more, so `b`, which goes first, is
-/// credited with it and waits, and `a` buys. Without the restart `b` buys.
+/// A restart loses the fact that the machine is being created for `a`. So `b`, which has precedence, is
+/// credited with it, and `a` buys another. Without the restart, `b` buys.
 #[test]
 fn a_restart_drops_created_for() {
     let told = |fault: &str| {
@@ -121,9 +122,9 @@ fn a_restart_drops_created_for() {
     assert_eq!(bought(&told("- fault: {kind: restart}\n")), provision("a"));
 }
 
-/// Before every cluster has spoken again, nothing is taken from those that have not.
+/// After a restart, nothing is reclaimed from a cluster until it has reported again.
 #[test]
-fn a_restart_closes_the_gate_and_forgets_roll_ups_and_the_ledger() {
+fn a_restart_blocks_reclaims_and_forgets_roll_ups_and_shortfall_ages() {
     let fleet = machines(1, "m-{i}", "IDLE");
     let steps = wants("a", 8, 1)
         + &cycles(3)
@@ -138,7 +139,7 @@ fn a_restart_closes_the_gate_and_forgets_roll_ups_and_the_ledger() {
     assert_eq!(told[3..5], [": Configured 1", ": Configured 1"], "nobody spoke, nothing is reclaimed");
     assert_eq!(told[5..], [": Configured 1", "r m-0: Idle 1", ": Idle 1"]);
     assert_eq!(notes(&text), [("cycle".to_owned(), vec!["restart".to_owned()])]);
-    // The ledger began again, too.
+    // The shortfall ages restart too.
     let aged = scenario(
         "",
         &fleet,
@@ -148,7 +149,7 @@ fn a_restart_closes_the_gate_and_forgets_roll_ups_and_the_ledger() {
     assert!(end.0 == "scenario_end" && end.1[0].ends_with(" - age 2 cpu=4"), "{end:?}");
 }
 
-/// The fault waits for the transition; the machine of the second try is another one.
+/// The fault takes effect at the next transition, and the second attempt uses another machine.
 #[test]
 fn configure_fails_ends_in_failed_once() {
     let steps =
@@ -161,7 +162,7 @@ fn configure_fails_ends_in_failed_once() {
     assert_eq!(notes(&text), [("rollup".to_owned(), vec!["configure-fails m-0".to_owned()])]);
 }
 
-/// Each of the four fails where it would have come to its end.
+/// Each transition fails at the time at which it would have completed.
 #[test]
 fn creates_drains_and_deletes_fail_when_they_are_due() {
     let fails = |kind: &str| format!("- fault: {{kind: {kind}-fails, machine: m-0}}\n");
@@ -191,9 +192,9 @@ fn creates_drains_and_deletes_fail_when_they_are_due() {
     assert_eq!(story(&delete), [": Idle 1", "d m-0: Failed 1"]);
 }
 
-/// By cluster and number: the first Configured ones by id, and ids are texts.
+/// A fault with a cluster and a count affects the first Configured machines, with ids sorted as strings.
 #[test]
-fn remove_and_fail_strike_the_first_configured_machines_by_id() {
+fn remove_and_fail_affect_the_first_configured_machines_by_id() {
     let fleet = machines(12, "m-{i}", "IDLE");
     let steps = wants("a", 44, 1)
         + &cycles(1)
@@ -201,7 +202,7 @@ fn remove_and_fail_strike_the_first_configured_machines_by_id() {
         + "- fault: {kind: fail, cluster: nobody, count: 1}\n- fault: {kind: remove, machine: m-9}\n"
         + &cycles(1);
     let text = scenario("", &fleet, &steps);
-    // All but m-9 are bootstrapped: it comes last in the order of texts.
+    // All but m-9 are bootstrapped, because it sorts last as a string.
     let struck = ["remove m-0 m-1 m-10", "fail m-11", "fail", "remove m-9"].map(str::to_owned).to_vec();
     let all = notes(&text);
     assert_eq!(all[0], ("cycle".to_owned(), struck));
@@ -209,7 +210,7 @@ fn remove_and_fail_strike_the_first_configured_machines_by_id() {
     assert!(all[1].1[0].ends_with(" - age 1 cpu=16"), "{all:?}");
 }
 
-/// A lost roll-up changes nothing: the last one stays. One that comes twice is the same as one that comes once.
+/// If a roll-up is lost, the previous one stays in force. A duplicate has no further effect.
 #[test]
 fn lost_and_repeated_roll_ups_change_no_decision() {
     let fleet = machines(3, "m-{i}", "IDLE");
@@ -242,9 +243,10 @@ fn lost_and_repeated_roll_ups_change_no_decision() {
     assert_eq!(story(&sent(&(one.clone() + &one))), told, "twice");
 }
 
-/// 1 when it appears, one more in every cycle, and from the start again when it was away.
+/// A shortfall's age starts at 1, grows by one per cycle, and restarts if the shortfall was resolved in
+/// between.
 #[test]
-fn the_ledger_ages_by_the_cycle() {
+fn shortfalls_age_by_the_cycle() {
     let fleet = machines(1, "m-{i}", "IDLE");
     let end = |steps: &str| {
         let last = notes(&scenario("", &fleet, steps)).pop();
@@ -263,20 +265,21 @@ fn the_ledger_ages_by_the_cycle() {
     assert_eq!(end(&(more.clone() + &cycles(7) + &less + &cycles(1))), None);
     let away = more.clone() + &cycles(7) + &less + &cycles(1) + &more + &cycles(2);
     assert_eq!(end(&away).as_deref(), Some("age 2 cpu=4"));
-    // The amount is of now, the age of the whole time; without a cycle nothing is decided.
+    // The amount is the current one, and the age covers the whole shortfall. Without a cycle there is no
+    // shortfall.
     assert_eq!(
         end(&(more.clone() + &cycles(2) + &wants("a", 24, 1) + &cycles(1))).as_deref(),
         Some("age 3 cpu=20")
     );
     assert_eq!(end(&more), None);
-    // Higher priorities first, then older ones, whatever the clusters are called.
+    // Sorted by higher priority, then by age, regardless of the cluster names.
     let many = wants("a", 8, 1) + &cycles(2) + &wants("c", 4, 5) + &wants("b", 8, 1) + &cycles(2);
     let last = notes(&scenario("", &fleet, &many)).pop().unwrap().1;
     let shown: Vec<_> = last.iter().map(|note| note.replace(note.split(' ').nth(2).unwrap(), "F")).collect();
     assert_eq!(shown, ["shortfall a F - age 4 cpu=8", "shortfall b F - age 2 cpu=8"]);
 }
 
-/// A repeat in a repeat, and the numbers of the fleet.
+/// Nested repeats, and the placeholders in machine templates.
 #[test]
 fn repeats_nest_and_machines_are_numbered() {
     let fleet =
@@ -300,9 +303,9 @@ fn repeats_nest_and_machines_are_numbered() {
     assert_eq!(end["step"], 1 + 2 + 14);
 }
 
-/// Machines of a scenario are stamped as if they had been bound for a row.
+/// Assigned machines are attributed as if they had been bound for their row.
 #[test]
-fn assigned_machines_bear_the_stamps_of_their_row() {
+fn assigned_machines_are_attributed_to_their_row() {
     let bound = |assigned: &str| {
         let machine = "machine: {id: 'm-{i}', state: 5, cluster: a, resources: {resources: {cpu: '4'}}}";
         scenario(
@@ -311,13 +314,13 @@ fn assigned_machines_bear_the_stamps_of_their_row() {
             &(wants("a", 4, 50) + &wants("b", 4, 40) + &cycles(1) + &wants("b", 4, 60) + &cycles(1)),
         )
     };
-    // A machine without stamps is nobody's victim of a lower priority, either: its Need is of priority 50.
+    // The machine has the priority of its Need, 50, so priority 40 cannot preempt it and 60 can.
     assert_eq!(story(&bound(", assigned: {cluster: a, row: 0}")), [": Configured 1", "x m-0: Idle 1"]);
 }
 
-/// The dearest go first, at most half of four at a time, at least one.
+/// The most expensive machines are reclaimed first: at most half of them per cycle, and at least one.
 #[test]
-fn the_reclaim_cap_holds_back_what_comes_later() {
+fn the_reclaim_cap_defers_later_reclaims() {
     let fleet = machines(4, "m-{i}", "IDLE");
     let steps = wants("a", 16, 1) + &cycles(1) + &wants("a", 0, 1) + &cycles(4);
     let text = scenario("policy: {reclaimCapFraction: 0.5}", &fleet, &steps);
@@ -327,18 +330,18 @@ fn the_reclaim_cap_holds_back_what_comes_later() {
     );
 }
 
-/// What is under way as a scenario begins was begun in cycle 0 by somebody who is gone.
+/// Transitions in progress at the start count as started in cycle 0 by an earlier shard process.
 #[test]
-fn machines_that_are_under_way_at_the_start_come_to_their_end() {
+fn transitions_in_progress_at_the_start_complete() {
     let fleet = [machines(1, "c", "CREATING"), machines(1, "d", "DELETING")].join("\n")
         + "\n- machine: {id: q, state: MACHINE_STATE_DRAINING, cluster: a, resources: {resources: {cpu: '4'}}}";
     let text = scenario("dwell: {create: 2, drain: 1}", &fleet, &cycles(2));
     assert_eq!(story(&text), [": Creating 1, Idle 1, Speculative 1", ": Idle 2, Speculative 1"]);
 }
 
-/// What is expected is compared, and the trace is complete all the same.
+/// The trace is complete even if expectations fail.
 #[test]
-fn expectations_that_fail_are_told_by_their_path() {
+fn failed_expectations_are_reported_by_their_path() {
     let expect = "expect:
 - {actions: 3}
 - {from: 2, actions: 1, kinds: [Reclaim]}

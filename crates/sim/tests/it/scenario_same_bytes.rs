@@ -1,18 +1,18 @@
-//! The same scenario gives the same bytes: again, in JSON, with the members of every object in another order, under the
-//! other spelling of their names, and with the fleet in another order.
+//! A scenario gives the same trace when it is rerun, written as JSON, or has its members reordered or in
+//! snake case, or its fleet reordered.
 
 use proptest::prelude::*;
 use serde_json::Value;
 
 use crate::{run, scenario_example::INVERSION};
 
-/// Two scenarios with all kinds of steps, dwell ranges and faults, beside the example of the format.
+/// Scenarios with all kinds of steps, dwell ranges and faults, in addition to the format's example.
 const BUSY: &str = include_str!("../fixtures/busy.yaml");
 const GANGS: &str = include_str!("../../../../examples/scenarios/gang-in-a-rack.yaml");
 const RESTART: &str = include_str!("../../../../examples/scenarios/restart-during-creation.yaml");
 const LOST: &str = include_str!("../../../../examples/scenarios/lost-machines.yaml");
 
-/// Names whose values may be written under the snake_case spelling.
+/// Member names and their `snake_case` spellings.
 const RESPELT: [(&str, &str); 5] = [
     ("aggregateResources", "aggregate_resources"),
     ("clusterId", "cluster_id"),
@@ -72,7 +72,7 @@ fn block(value: &Value, depth: usize) -> String {
     }
 }
 
-/// The scenarios as values. YAML is read here by another reader than the one under test.
+/// Parses the scenarios with a YAML deserializer other than the one under test.
 fn scenarios() -> Vec<Value> {
     let value = |text: &&str| -> Value { serde_saphyr::from_str(text).unwrap() };
     [INVERSION, BUSY, GANGS, RESTART, LOST].iter().map(value).collect()
@@ -89,7 +89,7 @@ proptest! {
             usize::try_from(state >> 33).unwrap()
         };
         let mut scenario = scenarios().swap_remove(which);
-        // Another course each time; whether it comes out as expected is not asked here.
+        // Vary the seed. Whether the expectations hold does not matter here.
         scenario["seed"] = dwell.into();
         let original = scenario.to_string();
         let first = run(&original);
@@ -101,7 +101,7 @@ proptest! {
 }
 
 #[test]
-fn the_seed_is_what_moves_the_ends_of_transitions() {
+fn the_seed_changes_when_transitions_complete() {
     let mut busy = scenarios().swap_remove(1);
     let mut traces = std::collections::BTreeSet::new();
     for seed in 0..8 {

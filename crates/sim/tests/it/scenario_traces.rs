@@ -1,4 +1,4 @@
-//! The scenarios that come with the repository: each comes out as it expects, with the trace that is committed.
+//! Each example scenario meets its expectations and produces its committed trace.
 
 use std::path::{Path, PathBuf};
 
@@ -33,7 +33,7 @@ fn every_example_comes_out_as_it_expects_with_its_trace() {
     assert_eq!(files(&traces, "jsonl"), expected, "a trace without a scenario");
 }
 
-/// What the document shows can be typed off.
+/// The scenario in `docs/simulate.md` works as printed.
 #[test]
 fn the_scenario_of_the_document_comes_out_as_it_expects() {
     let document = std::fs::read_to_string(folder("../../docs/simulate.md")).unwrap();

@@ -2,7 +2,7 @@
 
 use crate::run;
 
-/// Plays steps on six machines of 8 CPUs and expects something of the end.
+/// Runs `steps` on six machines of 8 CPUs and checks `expect`.
 fn play(steps: &str, expect: &str) {
     let (trace, failures) = run(&format!(
         "format: bigfleet.scenario/v1
