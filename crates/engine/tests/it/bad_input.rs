@@ -32,7 +32,7 @@ fn a_hundred_thousand_racks_of_one() {
     let half = effort(&racks(50_000), &[("a", &wants)]);
     let whole = effort(&racks(100_000), &[("a", &wants)]);
     assert!(whole <= 2 * half + 1000, "{half}, then {whole}");
-    // Every gang may look at every rack, but no more than a few times.
+    // Each gang may examine each rack only a few times.
     assert!(whole <= 100_000 * 4 * 9, "{whole}");
 }
 

@@ -16,7 +16,7 @@ fn all(case: &Case) -> (Decisions, Explanation) {
     case.engine().decide_explained(NOW, &Question::default())
 }
 
-/// How many machines shared a fate that `is` picks.
+/// Counts the machines whose fate satisfies `is`.
 fn count(need: &NeedExplanation, is: impl Fn(&Fate) -> bool) -> u32 {
     let fates = need.classes.iter().flat_map(|class| &class.fates);
     fates.filter(|fate| is(fate)).map(|fate| fate.machines).sum()
@@ -39,8 +39,8 @@ proptest! {
         prop_assert_eq!(case.engine().decide_explained(NOW, &nobody), (decisions, Explanation::default()));
     }
 
-    /// Every machine of the fleet is in one class of every Need and has one fate there, and the fates of those that
-    /// serve are what the verdict counts.
+    /// For each Need, every machine is in one class and has one fate, and the fates add up to the verdict's
+    /// counts.
     #[test]
     fn fates_add_up(case in any_case(24)) {
         let (decisions, explanation) = all(&case);
@@ -135,7 +135,8 @@ proptest! {
         }
     }
 
-    /// The first runner-up of an acquisition is what the engine takes when the machine is not there.
+    /// The first alternative of an acquisition is the machine that the engine takes if the chosen one is
+    /// removed.
     #[test]
     fn a_runner_up_steps_in(case in any_single_need()) {
         let (decisions, explanation) = all(&case);
@@ -234,7 +235,7 @@ fn each_rule_by_its_name() {
 }
 
 #[test]
-fn gangs_spreads_and_priorities_say_why_not() {
+fn gangs_spreads_and_priorities_explain_unused_machines() {
     let zone = |id: &str, zone: &str| gpu(id).zone(zone);
     let gang = gpu_need(1000, 3).requires(keys::ZONE, Operator::Same, &[]);
     let two = [zone("a0", "a").speculative(), zone("a1", "a").speculative(), zone("b0", "b").speculative()];
@@ -307,7 +308,7 @@ fn ex42_the_next_victims_are_the_next_in_the_order_of_scores() {
 
 /// Which drains count for a Need, and why the others do not.
 #[test]
-fn drains_count_or_say_why_not() {
+fn drains_are_counted_or_explained() {
     let of = |key: NeedKey, priority| Purpose::Preemption(PreemptedFor { need: key, priority });
     let drains = |id: &str, purpose: Purpose| {
         gpu(id)
@@ -369,7 +370,7 @@ fn victims(machines: &[M], demands: &[(&str, &[N])]) -> Vec<String> {
 }
 
 #[test]
-fn the_next_victim_stands_in_for_one_among_several() {
+fn the_next_victim_replaces_one_of_several() {
     let batch = gpu_need(0, 5);
     let fleet = gpus(5, "v", |m| m.configured("batch").of(&batch.build()));
     let demands: &[(&str, &[N])] = &[("batch", &[batch]), ("train", &[gpu_need(1_000_000, 2)])];
@@ -378,7 +379,7 @@ fn the_next_victim_stands_in_for_one_among_several() {
 
 /// The next victims of a gang are in its domain, as many as leave it complete.
 #[test]
-fn the_next_victim_stands_in_for_one_of_a_gangs() {
+fn the_next_victim_replaces_one_of_a_gangs() {
     let batch = gpu_need(0, 6);
     let held = |zone: &'static str| gpus(3, zone, |m| m.zone(zone).configured("batch").of(&batch.build()));
     let fleet: Vec<M> = held("a").into_iter().chain(held("b")).collect();
@@ -389,7 +390,7 @@ fn the_next_victim_stands_in_for_one_of_a_gangs() {
 
 /// A moving gang's machines in the new domain are reserved, and those in the old one stay credited.
 #[test]
-fn what_waits_for_a_gang_that_moves_says_so() {
+fn machines_reserved_for_a_moving_gang_are_explained() {
     let gang = gpu_need(1_000_000, 4).requires(keys::ZONE, Operator::Same, &[]);
     let batch = gpu_need(0, 4);
     let own = |id: &str, zone: &str| gpu(id).zone(zone).configured("c").of(&gang.build());

@@ -76,7 +76,7 @@ fn a_decision_that_changes_no_verdict_shares_the_list() {
 
 /// `Verdicts::changes` yields exactly the changed verdicts, each with its predecessor.
 #[test]
-fn verdicts_tell_what_changed_since_a_decision_before() {
+fn verdicts_list_the_changes_since_an_earlier_decision() {
     let own = |id: &str, name: &str| gpu(id).configured(name);
     let fleet = [own("m", "a"), own("n", "b")];
     let rows = [gpu_need(0, 1), gpu_need(10, 1)];
@@ -215,7 +215,7 @@ fn own_machines_that_a_row_of_the_same_key_gives_back_are_credited() {
 
 /// A handle survives a rebuild, and does not pass to the next machine in its slot.
 #[test]
-fn a_handle_stands_for_its_machine_and_for_no_later_one() {
+fn a_handle_refers_to_its_machine_and_never_to_a_later_one() {
     let (stays, goes) = (gpu("stays"), gpu("goes"));
     let mut engine = engine(Policy::default(), &[stays.clone(), goes.clone()], &[]);
     let mut given_back = Transitions::default();
@@ -234,7 +234,7 @@ fn a_handle_stands_for_its_machine_and_for_no_later_one() {
 
 /// A batch of hundreds: with and without an owner, with unknown clusters and Needs, and for removed machines.
 #[test]
-fn many_transitions_at_once_say_what_their_records_say() {
+fn a_batch_of_transitions_equals_applying_their_records() {
     let fleet: Vec<_> = (0..300).map(|at| gpu(&format!("m{at}"))).collect();
     let [mut by_handle, mut by_record] = [(); 2].map(|()| engine(Policy::default(), &fleet, &[]));
     let mut all = Transitions::default();

@@ -61,8 +61,8 @@ proptest! {
         prop_assert!(decisions.actions.iter().all(|action| machines.contains_key(action.machine.as_str())));
     }
 
-    /// Credit comes from the cluster's own bound machines and from purchases, never from what drains, goes or failed; a
-    /// machine that is free is claimed by acquiring it and in no other way.
+    /// Credit comes from the cluster's bound machines and from Creating ones, never from Draining, Deleting
+    /// or Failed ones. A free machine is claimed only by acquiring it.
     #[test]
     fn i04_who_counts_as_supply(case in any_case(24)) {
         let decisions = pass(&mut case.engine(), NOW);
@@ -97,7 +97,7 @@ proptest! {
         }
     }
 
-    /// Without gangs nothing is reserved, so what goes is exactly what nobody claims.
+    /// Without gangs nothing is reserved, so exactly the unclaimed machines are reclaimed.
     #[test]
     fn i05_excess_is_what_no_need_claims(case in any_plain_case(24)) {
         let decisions = pass(&mut case.engine(), NOW);
@@ -143,7 +143,7 @@ proptest! {
         prop_assert_eq!(pass(&mut engine, NOW), pass(&mut case.engine(), NOW));
     }
 
-    /// More supply is never worse for whoever comes first, if that is a plain Need.
+    /// More supply never harms the first Need in precedence order, if it is a plain Need.
     #[test]
     fn i08_supply_never_hurts_the_first(
         case in any_case(24),
@@ -195,7 +195,8 @@ proptest! {
         }
     }
 
-    /// A gang stays where it is served, whatever comes and goes elsewhere; and where it is not, until there is more.
+    /// A satisfied gang stays in its domain whatever changes elsewhere. An unsatisfied one stays until
+    /// another domain offers more.
     #[test]
     fn i10_a_gang_stays_in_its_domain(
         racks in proptest::collection::vec(1..6usize, 2..6),
@@ -237,7 +238,8 @@ proptest! {
         }
     }
 
-    /// Victims are below their preemptor, elsewhere, and of use to it; a gang's are in one domain and suffice.
+    /// Victims have a lower priority, are in another cluster and help their preemptor. A gang's victims share
+    /// a domain and cover its deficit.
     #[test]
     fn i11_who_may_be_preempted(case in any_case(24)) {
         let decisions = pass(&mut case.engine(), NOW);
@@ -261,7 +263,7 @@ proptest! {
         }
     }
 
-    /// If a plain Need's victims do not suffice, no other machine that nobody claims would have helped.
+    /// If a plain Need's victims do not suffice, no other unclaimed machine would have helped.
     #[test]
     fn i11_a_plain_need_takes_all_victims_there_are(case in any_plain_case(24)) {
         let decisions = pass(&mut case.engine(), NOW);
@@ -283,7 +285,7 @@ proptest! {
         }
     }
 
-    /// Of two machines that differ in price and risk alone, the formula chooses; ids break ties.
+    /// Between two machines that differ only in price and risk, the effective cost decides; ids break ties.
     #[test]
     fn i12_the_formula_orders(
         offers in proptest::array::uniform2((0..3_000_000u32, 0..=20u32)),
@@ -400,7 +402,7 @@ proptest! {
                     counts.entry(value).or_default();
                 }
             }
-            // What is claimed without having the key is in no domain.
+            // A claimed machine without the label is in no domain.
             for value in claimed(&decisions).into_iter().filter_map(|id| domain(&machines[id].machine, label)) {
                 if let Some(count) = counts.get_mut(value) {
                     *count += 1;

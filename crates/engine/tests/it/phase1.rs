@@ -144,7 +144,7 @@ fn ex24_min_unit_ratchet() {
 }
 
 #[test]
-fn ex25_trim_drops_what_the_last_machine_made_superfluous() {
+fn ex25_trim_releases_machines_that_the_last_one_made_unnecessary() {
     let fleet = [
         machine("s2").has("cpu=2").price(0.1).speculative(),
         machine("s8").has("cpu=8").price(0.3).speculative(),
@@ -155,7 +155,7 @@ fn ex25_trim_drops_what_the_last_machine_made_superfluous() {
 }
 
 #[test]
-fn what_a_trim_gives_back_serves_the_next_need() {
+fn machines_released_by_a_trim_serve_the_next_need() {
     let fleet = [
         machine("s2").has("cpu=2").price(0.1).speculative(),
         machine("s8").has("cpu=8").price(0.3).speculative(),
@@ -165,7 +165,7 @@ fn what_a_trim_gives_back_serves_the_next_need() {
 }
 
 #[test]
-fn ex26_a_stale_stamp_does_not_restrict() {
+fn ex26_a_stale_attribution_does_not_restrict() {
     let dead = gpu_need(77, 1).build();
     let fleet = [gpu("c").configured("a").of(&dead)];
     assert!(decide(&fleet, &[("a", &[need(0, "nvidia.com/gpu=8")])]).actions.is_empty());
@@ -281,15 +281,16 @@ fn eligibility_is_obeyed_and_withheld_machines_are_not_seen() {
 }
 
 #[test]
-fn a_need_of_nothing_is_content() {
+fn an_empty_need_is_satisfied() {
     let decisions = decide(&gpus(2, "i", |m| m), &[("a", &[need(0, "").floor("nvidia.com/gpu=8")])]);
     assert!(decisions.actions.is_empty() && decisions.verdicts[0].satisfied);
     assert_eq!(decisions.verdicts[0].claimed, 0);
 }
 
 #[test]
-fn what_a_floor_gives_back_serves_the_next_need() {
-    // `hungry` looks at the cluster's machines while `floored` holds them all; `small` must see what came back.
+fn machines_released_for_the_minimum_unit_serve_the_next_need() {
+    // `hungry` examines the cluster's machines while `floored` holds them all; `small` must see the released
+    // ones.
     let hungry = need(10, "example.com/foo=1").group("h").arrival(secs(1));
     let floored = need(10, "cpu=8").floor("cpu=4").arrival(secs(2));
     let small = need(1, "cpu=4");
@@ -304,7 +305,8 @@ fn what_a_floor_gives_back_serves_the_next_need() {
 
 #[test]
 fn the_machines_of_a_need_that_left_are_orphans() {
-    // Orphans come before own purchases, siblings after them: the order tells which of the two `c` is.
+    // Orphans are credited before a Need's Creating machines and siblings after them, so the claims show
+    // which `c` is.
     let (stays, leaves) = (gpu_need(0, 1), gpu_need(0, 1).group("leaves"));
     let fleet = [gpu("c").configured("a").of(&leaves.build()), gpu("cr").creating_for(stays.key("a"))];
     let mut engine = engine(Policy::default(), &fleet, &[("a", &[stays.clone(), leaves])]);

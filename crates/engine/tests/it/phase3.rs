@@ -11,7 +11,7 @@ use crate::dsl::{
 };
 
 #[test]
-fn ex51_excess_goes_once_the_cluster_has_spoken() {
+fn ex51_excess_is_reclaimed_once_the_cluster_has_reported() {
     let fleet = gpus(4, "c", |m| m.configured("a"));
     let open = decide(&fleet, &[("a", &[])]);
     assert_eq!(open.actions.len(), 4);
@@ -29,7 +29,7 @@ fn ex51_excess_goes_once_the_cluster_has_spoken() {
 }
 
 #[test]
-fn ex52_the_dearest_and_least_valuable_go_first() {
+fn ex52_the_most_expensive_and_least_valuable_are_reclaimed_first() {
     let want = gpu_need(0, 3);
     let dear = |id: &str| gpu(id).price(6.0).configured("a");
     let free = |id: &str| gpu(id).configured("a");
@@ -153,7 +153,7 @@ fn excess_that_is_preempted_has_no_deadline() {
 }
 
 #[test]
-fn what_may_not_be_released_stays() {
+fn machines_that_are_not_releasable_stay() {
     let stuck = Eligibility { releasable: false, ..Eligibility::ALL };
     let fleet = [
         gpu("c").configured("a").facts(|f| f.eligibility = stuck),

@@ -5,7 +5,7 @@ use bigfleet_types::{MachineId, MachineState, Operator};
 
 use crate::dsl::{M, N, cluster, demand, machine, need, secs};
 
-/// A gang of so many machines.
+/// A gang that needs `size` machines.
 fn gang(size: i64) -> N {
     let one = need(100, "cpu=8").floor("cpu=8").group("g").requires("rack", Operator::Same, &[]);
     let one = one.requires("odd", Operator::DoesNotExist, &[]);

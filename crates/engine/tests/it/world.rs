@@ -7,7 +7,7 @@ use bigfleet_types::{Attribution, MachineState, NeedKey, UnixNanos};
 
 use crate::dsl::{M, N, cluster, demand, secs};
 
-/// Ten seconds a cycle.
+/// The length of a cycle in seconds.
 const CYCLE: i64 = 10;
 
 pub(crate) struct World {
@@ -46,7 +46,7 @@ impl World {
         secs(i64::try_from(self.cycle).unwrap() * CYCLE)
     }
 
-    /// One cycle: what is due happens, the engine decides, the actions are carried out.
+    /// Runs one cycle: due Creates complete, the engine decides, and the actions are executed.
     pub(crate) fn step(&mut self) -> Decisions {
         self.cycle += 1;
         let due: Vec<_> = self.creating.extract_if(.., |(at, _)| *at <= self.cycle).collect();
@@ -60,7 +60,7 @@ impl World {
         decisions
     }
 
-    /// Actions of `cycles` cycles, summed by a count.
+    /// Runs `cycles` cycles and sums `count` over their decisions.
     pub(crate) fn total(&mut self, cycles: usize, count: impl Fn(&Decisions) -> usize) -> usize {
         (0..cycles).map(|_| count(&self.step())).sum()
     }

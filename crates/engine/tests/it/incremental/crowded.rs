@@ -90,7 +90,7 @@ impl Life {
             }
             3 => rows[at] = other,
             4 => rows[at].min_unit = other.min_unit,
-            // It has the key of a fold.
+            // Give the row the key of a fold.
             5 if let Some((profile, group)) = rows.iter().find_map(fold_key) => {
                 rows[at] = Need { profile: profile.into(), group, ..other };
             }

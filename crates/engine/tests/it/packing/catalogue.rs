@@ -6,7 +6,7 @@ use bigfleet_types::placement::Unit;
 use super::scene::pods;
 use crate::dsl::{M, machine};
 
-/// Three families in five sizes, `each` machines a type, alternating between the zones `x` and `y`.
+/// Three families in five sizes, with `each` machines per type, alternating between the zones `x` and `y`.
 pub(super) fn catalogue(each: usize) -> Vec<M> {
     let mut fleet = Vec::new();
     for (family, memory, price) in [("c", 2, 0.0425), ("m", 4, 0.048), ("r", 8, 0.063)] {
@@ -40,7 +40,7 @@ pub(super) fn deployment(replicas: u64, (cpu, memory): (u32, u32)) -> Unit {
     pods(replicas, &format!("cpu={cpu}m memory={memory}Mi"))
 }
 
-/// So many Deployments of up to `most` replicas.
+/// Random Deployments with up to `most` replicas each.
 pub(super) fn mix(chance: &mut Seeded, deployments: u64, most: u64) -> Vec<Unit> {
     let shape = |chance: &mut Seeded| SHAPES[usize::try_from(chance.below(9)).unwrap()];
     (0..deployments).map(|_| deployment(1 + chance.below(most), shape(chance))).collect()

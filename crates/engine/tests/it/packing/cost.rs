@@ -1,4 +1,4 @@
-//! What plans cost, against first-fit decreasing on the best single type.
+//! Compares the cost of plans with first-fit decreasing on the best single instance type.
 
 use std::cmp::Reverse;
 
@@ -9,7 +9,7 @@ use super::catalogue::{SHAPES, catalogue, deployment, mix};
 use super::scene::{Scene, row};
 use crate::dsl::{M, secs};
 
-/// Nano-dollars an hour, pod by pod.
+/// The cost of first-fit decreasing on the best single type, in nano-dollars per hour.
 fn best_single_type(types: &[M], units: &[Unit]) -> i64 {
     let request = |unit: &Unit| [unit.resources.get("cpu"), unit.resources.get("memory"), 1];
     let mut pods: Vec<[i64; 3]> =

@@ -1,4 +1,4 @@
-//! Whom rows preempt, by whole pods and by what is reported.
+//! Preemption by rows with units, and how node reports affect the choice of victims.
 
 use bigfleet_engine::{Purpose, UnmetReason, Unserved};
 use bigfleet_types::placement::NodeUse::{Busy, Empty, Failed, Movable};
@@ -86,7 +86,7 @@ fn a_victim_is_preempted_once_shared_by_small_rows_and_goes_to_the_preemptor() {
     scene.carry_out(&action, MachineState::Draining);
     assert_eq!(scene.want("b", &row(0, ""), &[pods(8, "cpu=1")]).decide(), QUIET);
     assert_eq!([scene.placed("a", &rows[0], 0), scene.placed("a", &rows[1], 0)], [["m0:1!"], ["m0:1!"]]);
-    // After a restart nobody knows for whom it drains.
+    // After a restart, the purpose of the drain is unknown.
     scene.set(scene.machines[&action.machine].clone().facts(|facts| facts.preempted_for = Purpose::Unknown));
     assert_eq!(scene.decide(), QUIET);
     scene.carry_out(&action, MachineState::Idle);

@@ -1,4 +1,4 @@
-//! What node reports change about credit and reclaim.
+//! How node reports affect credit and reclaim.
 
 use bigfleet_engine::Event;
 use bigfleet_types::placement::NodeUse::{self, Busy, Drained, Empty, Failed, Movable};
@@ -52,7 +52,7 @@ fn empty_machines_are_released_before_movable_ones() {
 }
 
 #[test]
-fn plain_rows_credit_machines_with_pods_only_by_their_own_stamp() {
+fn plain_rows_credit_machines_with_pods_only_if_attributed_to_them() {
     let small = need(0, "cpu=8");
     let gang = need(0, "cpu=16").requires(keys::ZONE, Operator::Same, &[]);
     for (plain, others) in [(small, 0), (gang, 1)] {

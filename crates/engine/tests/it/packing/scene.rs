@@ -1,4 +1,4 @@
-//! An engine with units and reports whose every decision is checked against a fresh one.
+//! An engine with units and node reports whose every decision is checked against a full decision.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub(super) fn slot(id: &str, cores: u32, price: f64) -> M {
     machine(id).kind(&format!("c{cores}")).has(&format!("cpu={cores}")).price(price).speculative()
 }
 
-/// So many of them: `prefix0`, `prefix1`, ...
+/// `count` such machines: `prefix0`, `prefix1`, ...
 pub(super) fn slots(count: usize, prefix: &str, cores: u32, price: f64) -> Vec<M> {
     (0..count).map(|at| slot(&format!("{prefix}{at}"), cores, price)).collect()
 }
@@ -115,7 +115,7 @@ impl Scene {
         self.decide()
     }
 
-    /// Moves the machine of an acquisition or a preemption to a state on its way.
+    /// Simulates an acquisition or a preemption by moving its machine to `state`.
     pub(super) fn carry_out(&mut self, action: &Action, state: MachineState) {
         let mut m = self.machines[&action.machine].clone().state(state);
         (m.machine.cluster, m.machine.attribution, m.facts) = Default::default();

@@ -1,4 +1,5 @@
-//! What the next decision buys and drops after one was carried out, in any order or in part.
+//! Plans are stable: executing a decision in any order, or in part, hardly changes what the next one buys and
+//! drops.
 
 use bigfleet_engine::ActionKind;
 use bigfleet_types::chance::{Rng, Seeded};
@@ -23,7 +24,7 @@ fn want(scene: &mut Scene, chance: &mut Seeded, rows: u64) {
     }
 }
 
-/// Decides, and gives the machines claimed.
+/// Decides, and returns the claimed machines.
 fn decide(scene: &mut Scene) -> Vec<String> {
     scene.last = scene.engine.decide(secs(0));
     assert!(scene.last.shortfalls.is_empty());
@@ -36,7 +37,7 @@ const SEEDS: u64 = 100;
 #[derive(Debug, Clone, Copy)]
 struct Case {
     rows: u64,
-    /// Machines for other units are on their way already.
+    /// Machines for earlier demand are already joining.
     has_changed: bool,
     /// Only about half of the actions are carried out.
     is_partial: bool,
@@ -55,12 +56,12 @@ fn carry_out(scene: &mut Scene, chance: &mut Seeded, case: Case) {
     }
 }
 
-/// What the decisions after the first ones do, over all seeds.
+/// How later decisions deviate from the first ones, summed over all seeds.
 #[derive(Debug, Default)]
 struct Sequel {
-    /// In how many other machines are claimed.
+    /// The number of cases in which different machines are claimed.
     differs: u64,
-    /// In how many a machine is dropped that was just bought.
+    /// The number of cases in which a machine that was just bought is dropped.
     drops: u64,
     /// By how much the remaining purchases cost more than those planned first, in millionths of all first plans.
     extra: i64,
@@ -110,7 +111,7 @@ fn several_rows_keep_their_machines_in_any_mix_of_states() {
     assert_eq!(sequel(Case { rows: 4, ..WHOLE }).differs, 0);
 }
 
-/// They may buy less, because room on machines that are coming cancels a purchase.
+/// They may buy less, because free room on joining machines cancels a purchase.
 #[test]
 fn several_rows_buy_no_more_and_drop_nothing_when_only_some_machines_are_coming() {
     for case in [Case { is_partial: true, ..WHOLE }, Case { has_changed: true, ..WHOLE }] {
@@ -119,9 +120,10 @@ fn several_rows_buy_no_more_and_drop_nothing_when_only_some_machines_are_coming(
     }
 }
 
-/// An Idle machine does not say for which row it was bought, and a plan that adds to joining machines depends on which are there.
+/// An Idle machine does not record the row that it was bought for, and a plan that adds to joining machines
+/// depends on which ones exist.
 #[test]
-fn where_the_remainder_is_planned_anew_it_costs_at_most_two_percent_more() {
+fn replanning_the_remainder_costs_at_most_two_percent_more() {
     let (partial, changed) = (Case { is_partial: true, ..WHOLE }, Case { has_changed: true, ..WHOLE });
     let both = Case { has_changed: true, ..partial };
     for case in [both, Case { rows: 4, ..partial }, Case { rows: 4, ..changed }, Case { rows: 4, ..both }] {
