@@ -1,4 +1,5 @@
-//! Audits of decisions, without threads and files. Every test of the core audits every decision: see `core_world`.
+//! Decision audits in the core, without threads or files. `core_world` also audits every decision of the
+//! other core tests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,9 +22,9 @@ fn counted(world: &World, name: &str) -> f64 {
     world.metric(&format!("decision_{name}_total"))
 }
 
-/// A roll-up that the engine overlooks is decided on once an audit has noticed, and not before.
+/// A roll-up that the engine misses takes effect once an audit has detected that, and not before.
 #[test]
-fn what_was_overlooked_is_noticed_and_everything_looked_at_anew() {
+fn an_audit_detects_a_missed_change_and_forces_a_full_decision() {
     let mut world = World::new(Config { overlook: true, decision_audit_cycles: 4, ..config() }, idle(2));
     world.faulty = true;
     world.connect("a");
@@ -48,7 +49,7 @@ fn what_was_overlooked_is_noticed_and_everything_looked_at_anew() {
     assert!(audits >= 2.0, "{audits}: they go on");
 }
 
-/// An engine that overlooked what became of a machine takes whatever comes then, and is right again.
+/// An engine that missed a machine's change accepts later events and becomes correct again.
 #[test]
 fn an_engine_that_overlooked_a_machine_goes_on() {
     let mut engine = Engine::new(Policy::default());
@@ -66,7 +67,7 @@ fn an_engine_that_overlooked_a_machine_goes_on() {
     assert!(engine.decide(UnixNanos(1)).verdicts.is_empty());
 }
 
-/// That nothing changed is what the engine believes, and has to be checked like all else.
+/// The engine may be wrong about nothing having changed, so that is audited too.
 #[test]
 fn a_quiet_shard_is_audited_too() {
     let mut world = World::new(Config::default(), idle(1));
@@ -76,9 +77,9 @@ fn a_quiet_shard_is_audited_too() {
     assert!(counted(&world, "audits") > before);
 }
 
-/// An audit that dies is told and counted, and the next one comes.
+/// An audit that fails is logged and counted, and the next one still runs.
 #[test]
-fn an_audit_without_an_answer_is_no_end() {
+fn a_failed_audit_does_not_stop_later_ones() {
     let mut world = World::new(config(), idle(1));
     world.connect("a");
     world.run(Duration::from_secs(1));
@@ -90,7 +91,7 @@ fn an_audit_without_an_answer_is_no_end() {
     assert!(counted(&world, "audits") > before);
 }
 
-/// Nothing asks for a second audit while one is under way.
+/// No second audit is requested while one is running.
 #[test]
 fn one_audit_at_a_time() {
     let mut world = World::new(config(), idle(1));

@@ -27,7 +27,7 @@ fn rollup(world: &mut World, name: &str, machines: i64, hours: i64) {
 }
 
 #[test]
-fn a_restart_begins_the_idle_hold_again_wherever_the_wall_clock_then_stands() {
+fn a_restart_restarts_the_idle_hold_whatever_the_wall_clock_shows() {
     for hours in [0, 1, -1] {
         let mut world = World::new(config(), Model::with([on_demand()]));
         world.seconds(500);

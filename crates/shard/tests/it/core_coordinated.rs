@@ -1,4 +1,4 @@
-//! A shard core with a disk, and a coordinator that the test plays.
+//! A shard core with a simulated disk, for tests that act as the coordinator.
 
 use std::ops::{Deref, DerefMut};
 
@@ -100,7 +100,7 @@ impl Coordinated {
         Self::start(self.world.restart(config()), self.disk)
     }
 
-    /// Lets time pass, and writes what the core wants written.
+    /// Advances the time and performs the writes that the core requests.
     pub(crate) fn wait(&mut self, seconds: u64) {
         for _ in 0..seconds {
             if let Some((version, bytes)) = self.world.core.take_ownership_write() {
@@ -154,7 +154,7 @@ impl Coordinated {
         self.world.core.machines().map(|machine| machine.id.as_str()).collect()
     }
 
-    /// What readers are told about the Needs that are held up.
+    /// The published causes of the Needs that are held up.
     pub(crate) fn causes(&self) -> String {
         self.world.published.iter().flat_map(|cycle| cycle.notes.values()).map(|note| &*note.cause).collect()
     }

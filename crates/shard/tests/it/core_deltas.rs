@@ -1,4 +1,4 @@
-//! Deltas that lose a change or come at a bad time.
+//! Delta Lists that miss a change or arrive at an awkward time.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::core_model::{Model, Op, gpu, id, need};
 use crate::core_reporter::{self, Reporter, listed, machine};
 use crate::core_world::{Lists, World, config};
 
-/// A provider whose deltas are empty but for those in `deltas`.
+/// A provider whose deltas are empty unless the test sets `Lists::Deltas`.
 fn lossy(dwell: u64) -> World {
     let mut model = Model::with([gpu("m0", MachineState::Idle), gpu("m1", MachineState::Idle)]);
     model.dwell = Some(Duration::from_secs(dwell));
@@ -45,7 +45,7 @@ fn a_transition_completes_although_its_only_delta_came_while_it_was_under_way() 
 }
 
 #[test]
-fn the_periodic_full_list_finds_what_no_delta_told() {
+fn the_periodic_full_list_finds_what_the_deltas_missed() {
     let mut world = lossy(2);
     world.model.machines.remove(&id("m1"));
     world.seconds(290);

@@ -51,7 +51,7 @@ fn the_first_rollup_of_a_burst_starts_a_cycle_at_once_and_the_rest_share_the_nex
 
 #[test]
 fn actions_above_the_limit_of_a_cycle_follow_after_the_minimum_gap() {
-    // Joins take long, so that nothing but the deferred actions asks for the next cycle.
+    // Joins are slow, so only the deferred actions trigger the next cycle.
     let mut model = Model::with(idle(12));
     model.dwell = Some(Duration::from_secs(60));
     let mut world = World::new(Config { max_actions_per_cycle: 3, ..config() }, model);
@@ -144,7 +144,7 @@ fn every_action_is_counted_under_exactly_one_outcome() {
     }
 }
 
-/// Lets time pass in steps of 10 ms until `done`; the seconds that it took.
+/// Advances the time in steps of 10 ms until `done`, and returns the elapsed seconds.
 fn seconds_until(world: &mut World, done: impl Fn(&World) -> bool) -> f64 {
     let start = world.now;
     while !done(world) {

@@ -1,4 +1,4 @@
-//! Creates and joins that fail again and again.
+//! Creates and joins that fail repeatedly.
 
 use std::time::Duration;
 

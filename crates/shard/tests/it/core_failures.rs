@@ -33,7 +33,7 @@ fn slow(machines: Vec<Machine>, seconds: u64) -> Model {
     model
 }
 
-/// Fails with this mutation: treat a silent Configure as not done (roll back without a Get): a second machine is taken.
+/// Fails with this mutation: roll back an unanswered Configure without a Get. A second machine is then taken.
 #[test]
 fn a_configure_whose_ack_is_lost_takes_no_second_machine() {
     let mut world = World::new(config(), slow(idle(3), 20));
@@ -95,14 +95,14 @@ fn an_empty_list_does_not_remove_the_fleet_at_once() {
     world.lists = Lists::Truth;
     world.seconds(10);
     assert_eq!((world.metric("removals_quarantined"), world.core.machines().count()), (0.0, 60));
-    // Three Lists that agree are believed.
+    // Three Lists that agree are accepted.
     world.lists = Lists::Fixed(Vec::new());
     world.seconds(30);
     assert_eq!(world.core.machines().count(), 0);
     assert_eq!(world.model.calls, []);
 }
 
-/// A few removals are believed at once, and the former owner hears of the end.
+/// A few removals are accepted immediately, and the former cluster is notified.
 #[test]
 fn a_vanished_machine_is_removed_and_its_cluster_is_notified() {
     let mut world = World::new(config(), slow([held(20, "a"), idle(1)].concat(), 2));
@@ -188,7 +188,7 @@ fn one_fenced_machine_does_not_stop_the_shard() {
     assert_eq!(world.metric("self_fenced"), 0.0);
     let fenced = r#"action_execute_outcomes_total{kind="Bootstrap",outcome="fenced"}"#;
     assert_eq!(world.metric(fenced), 1.0);
-    // It rests for ten minutes.
+    // The fenced machine is not used for ten minutes.
     world.rollup("a", vec![need(10, 3)]);
     world.seconds(540);
     assert_eq!(world.state("m00"), Idle);
@@ -196,7 +196,7 @@ fn one_fenced_machine_does_not_stop_the_shard() {
     assert_eq!(world.state("m00"), Configured);
 }
 
-/// Three in a row are no mistake of the provider: this process is superseded.
+/// Three fenced calls in a row are not a provider mistake: another process has superseded this one.
 #[test]
 fn three_fenced_machines_in_a_row_stop_all_actions() {
     let mut world = World::new(config(), slow(idle(6), 2));
@@ -214,8 +214,9 @@ fn three_fenced_machines_in_a_row_stop_all_actions() {
     assert_eq!(world.acks().last().unwrap().0, "rollup", "but operators are heard");
 }
 
-/// Fails with this mutation: credit Creating machines found at the start to nobody: ten are bought twice
-/// (engine). Here: forget to watch what is found in transition: the machines never settle.
+/// Fails with either mutation:
+/// - The engine credits Creating machines found at start-up to no Need, so they are bought twice.
+/// - The shard does not poll machines found in transition, so they never settle.
 #[test]
 fn a_restart_resumes_every_transition_without_buying_twice() {
     let wanted = need(10, 4);
@@ -261,7 +262,7 @@ fn a_restart_resumes_every_transition_without_buying_twice() {
     }
 }
 
-/// Fails with this mutation: ask for the pause only at dispatch: the blobs that arrive later are used.
+/// Fails with this mutation: check the pause only at dispatch, so that blobs that arrive later are used.
 #[test]
 fn the_pause_file_stops_a_burst_of_actions() {
     let mut shard = config();
@@ -330,7 +331,7 @@ fn a_dry_run_changes_no_machine() {
     assert_eq!((world.count(Configured), world.count(Deleting)), (10, 0));
 }
 
-/// A shape that promises more than its hosts deliver is bought by what is delivered.
+/// If hosts have less capacity than their slots advertise, purchases follow the actual capacity.
 #[test]
 fn over_advertised_slots_count_for_what_their_hosts_deliver() {
     let mut world = World::new(config(), Model::with(slots(6)));
@@ -414,7 +415,7 @@ fn a_stock_out_backs_off_the_whole_offering() {
     assert_eq!(world.count(Failed), 0);
 }
 
-/// What is said twice is one record; a machine known only as Configuring without a cluster is refused.
+/// A Configuring record without a cluster is rejected, unless this shard started the Configure.
 #[test]
 fn a_configuring_record_without_a_cluster_is_refused_unless_it_is_ours() {
     let mut lost = gpu("lost", Configuring);
@@ -426,7 +427,7 @@ fn a_configuring_record_without_a_cluster_is_refused_unless_it_is_ours() {
     assert_eq!(world.metric(r#"machines_rejected_total{reason="structural"}"#), 1.0);
 }
 
-/// The mark at the end of a replay comes behind the machines, and not before the inventory is known.
+/// The end-of-replay marker follows the machines, and is not sent before the inventory is loaded.
 #[test]
 fn the_end_of_a_replay_is_marked_once_the_inventory_is_there() {
     let mut world = World::new(config(), Model::with(held(3, "a")));

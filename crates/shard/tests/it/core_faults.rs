@@ -1,4 +1,4 @@
-//! Faults that were found and must not come back, each under its name.
+//! Regression tests, one for each fault.
 
 use std::time::Duration;
 
@@ -90,7 +90,7 @@ fn an_unchanged_hint_is_sent_again_every_five_minutes() {
     assert_eq!(hints(&world).len(), 6);
 }
 
-/// The last answer of InspectNeeds: for each row whether it counts as unmet by a note, its age and the cause.
+/// The published note of each row that has one, with the row's unmet age.
 fn notes(world: &World) -> Vec<(Note, u32)> {
     let published = world.published.as_ref().unwrap();
     published
@@ -111,7 +111,7 @@ fn a_refused_bootstrap_is_no_satisfied_need() {
     world.rollup("a", vec![need(10, 2)]);
     let cause = "the operator refuses to bootstrap it: the template does not render";
     let mut last = 0;
-    // Also while the operator is asked again, at 60 s and at 180 s.
+    // This also holds while the operator is asked again, at 60 s and at 180 s.
     for _ in 0..300 {
         world.seconds(1);
         let noted = notes(&world);
@@ -186,17 +186,18 @@ fn decided_machines_that_nobody_asked_for_have_a_note() {
 }
 
 #[test]
-fn a_pause_tells_once_that_the_drain_is_off() {
+fn a_pause_reports_once_that_the_drain_is_cancelled() {
     let (mut world, name) = instructed();
     world.frames.clear();
-    // What changes in between for show only says nothing: it would read as the end of the drain.
+    // A display-only change sends no update now, because the operator would read it as the end of the drain.
     world.model.machines.get_mut(&id(&name)).unwrap().labels.insert("team".into(), "blue".into());
     world.seconds(8);
     assert_eq!(world.update_states(&name), [0; 0]);
     world.handle(Input::Paused(true));
     world.seconds(60);
     assert_eq!(world.calls(Op::Drain), 0);
-    // One says it in the lane of the instruction, behind it; the other is the label that comes with the next List.
+    // One update cancels the drain, in the FIFO lane behind the instruction. The other carries the label from
+    // the next List.
     let key = format!("node:{name}");
     let told: Vec<bool> = world.lanes.iter().filter(|(of, _)| *of == key).map(|(_, fifo)| *fifo).collect();
     assert_eq!(told.iter().filter(|fifo| **fifo).count(), 1, "{told:?}");
@@ -267,7 +268,7 @@ fn counters_with_known_labels_begin_at_zero() {
 }
 
 #[test]
-fn an_absurd_patience_overflows_nothing() {
+fn a_huge_timeout_overflows_nothing() {
     let mut shard = config();
     shard.stuck.configure = Duration::MAX;
     shard.stuck.drain = Duration::MAX;
@@ -282,7 +283,7 @@ fn an_absurd_patience_overflows_nothing() {
     assert!(world.now > UnixNanos(0));
 }
 
-/// Example 10 of the engine.
+/// A roll-up with an invalid row is rejected and changes nothing.
 #[test]
 fn ex10_bad_row_changes_nothing() {
     let mut world = World::new(config(), Model::with(held(3, "a")));
@@ -296,7 +297,7 @@ fn ex10_bad_row_changes_nothing() {
         }
         world.seconds(300);
     };
-    // The gate stays closed: the cluster has not spoken.
+    // Reclaims stay blocked, because the cluster has not reported.
     refused(&mut world);
     assert_eq!((world.metric("unreported_clusters"), world.metric("demand_rows")), (1.0, 0.0));
     world.rollup("a", rows(3));
@@ -307,7 +308,7 @@ fn ex10_bad_row_changes_nothing() {
     assert_eq!((world.model.calls.len(), world.count(Configured)), (0, 3));
 }
 
-/// Example 56 of the engine, its last sentence.
+/// Clusters that share a fingerprint have separate shortfalls.
 #[test]
 fn ex56_two_clusters_with_one_fingerprint_fall_short_apart() {
     let mut world = World::new(config(), Model::with(Vec::new()));

@@ -1,5 +1,5 @@
-//! What users of neighbouring systems met in the field, sections 4 and 5: capacity errors, spot and price; registration
-//! and repair. Each name carries the number of its report.
+//! Problems that users have reported for similar systems: capacity errors, spot and prices, registration and
+//! repair.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ fn wanting(requirements: &[(&str, &str)], units: i64) -> Need {
     need_of(Arc::new(Profile::new(all, Vec::new(), 10, interruption, reclamation)), units)
 }
 
-/// Machines whose name begins so and of which a Create was asked.
+/// Counts the Create calls for machines whose id starts with `prefix`.
 fn created(world: &World, prefix: &str) -> usize {
     let creates = world.model.calls.iter().filter(|(_, op)| *op == Op::Create);
     creates.filter(|(machine, _)| machine.as_str().starts_with(prefix)).count()
@@ -57,7 +57,7 @@ fn fr33_a_stock_out_does_not_starve_the_fallback() {
     world.rollup("a", vec![need(10, 1)]);
     world.run(Duration::from_millis(500));
     assert_eq!((created(&world, "cheap"), world.state("dear-0")), (1, Creating), "in the next cycle");
-    // More demand does not lead back to what is out of stock.
+    // More demand does not cause a retry of the offering that is out of stock.
     world.rollup("a", vec![need(10, 2)]);
     world.seconds(25);
     assert_eq!((created(&world, "cheap"), world.state("dear-1")), (1, Configured));
@@ -165,7 +165,7 @@ fn fr38_a_provider_that_is_down_is_not_one_that_is_out_of_stock() {
 }
 
 #[test]
-fn fr39_spot_that_is_dearer_is_never_chosen() {
+fn fr39_spot_that_costs_more_is_never_chosen() {
     for bucket in 1..=27 {
         let mut stepper = stepper(Model::with([
             priced(gpu("a-spot", Speculative), CapacityType::Spot, 1.2, 0.05),
@@ -190,7 +190,7 @@ fn fr40_without_a_list_the_last_good_prices_stay_and_their_age_shows() {
     let price = |world: &World| world.core.machine(&id("m0")).unwrap().price;
     assert_eq!(price(&world), NanoDollars::from_dollars(2.5).unwrap());
     assert!(world.metric("inventory_age_seconds") >= 590.0, "{}", world.metric("inventory_age_seconds"));
-    // A List that answers again, with prices that are none: refused, and the old ones stay.
+    // List works again but has invalid prices. They are rejected, and the old ones stay.
     world.lists = Lists::Fixed((0..4).map(|n| refused(Some(&format!("m{n}")), "price")).collect());
     world.seconds(60);
     assert_eq!((world.metric(dollars), price(&world)), (10.0, NanoDollars::from_dollars(2.5).unwrap()));
@@ -250,7 +250,7 @@ fn fr46_the_cells_of_the_cost_metric_add_up_and_are_few() {
     assert!((3..=40).contains(&cells), "{cells} cells: states by kinds, however many machines");
 }
 
-/// Its budget never lets the machine go, so that its drain never ends.
+/// A disruption budget blocks the drain for ever.
 #[test]
 fn fr47_a_drain_that_never_ends_costs_one_replacement_at_most() {
     let mut model = slow((0..6).map(|n| gpu(&format!("m{n}"), Idle)).collect(), 2);
@@ -289,7 +289,7 @@ fn fr51_a_node_that_is_late_is_waited_for_and_never_deleted() {
         assert!(world.model.calls.iter().all(|(machine, _)| *machine == id("s0")), "{:?}", world.model.calls);
         assert_eq!((world.calls(Op::Delete), world.calls(Op::Drain)), (0, 0));
     }
-    // One that comes even later finds a machine in its place, and is kept or given back, but not killed on its way.
+    // A node that is even later has been replaced. It is kept or released, but not deleted while it joins.
     let mut model = slow((0..3).map(|n| gpu(&format!("m{n}"), Idle)).collect(), 900);
     model.fault("m1", Op::Configure, Fault::Hang);
     let mut world =
@@ -353,7 +353,7 @@ fn fr56_demand_that_comes_and_goes_in_one_millisecond_leaves_nothing_stuck() {
     world.seconds(60);
     assert_eq!((world.count(Configured), world.core.in_flight().count()), (1, 0));
     assert_eq!((world.core.shortfalls().count(), world.metric("demand_rows")), (0, 1.0));
-    // The cycle after it is like any other.
+    // The next cycle works normally.
     world.rollup("a", vec![need(10, 2)]);
     world.seconds(10);
     assert_eq!(world.count(Configured), 2);

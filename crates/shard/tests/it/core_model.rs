@@ -1,4 +1,4 @@
-//! A small provider for tests of the core: the contract in a few lines, with faults by the spoonful.
+//! A minimal provider for tests of the core, with fault injection.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -14,18 +14,18 @@ use bigfleet_types::{
 pub(crate) const GPU: &str = "nvidia.com/gpu";
 pub(crate) const RACK: &str = "example.com/rack";
 
-/// What goes wrong with the next call.
+/// A fault to inject into a call.
 #[derive(Clone)]
 pub(crate) enum Fault {
-    /// Refused, and not done.
+    /// The call is rejected and has no effect.
     Refuse(CallError),
-    /// Done, but the answer is lost.
+    /// The call succeeds, but the response is lost.
     LoseAck,
-    /// Accepted; the machine is FAILED instead of where it was to go.
+    /// The call is accepted, but the machine ends in Failed.
     Fail,
-    /// Accepted; it never ends.
+    /// The call is accepted, but the transition never ends.
     Hang,
-    /// Done, but acknowledged with this record.
+    /// The call succeeds, but is acknowledged with this record.
     Answer(Reported),
 }
 
@@ -56,7 +56,7 @@ pub(crate) struct Model {
     due: BTreeMap<MachineId, (UnixNanos, MachineState)>,
     /// How long a transition takes; `None`: it is done at once.
     pub(crate) dwell: Option<Duration>,
-    /// How long a Create takes, if not as long as the others.
+    /// How long a Create takes, if it differs from `dwell`.
     pub(crate) create_dwell: Option<Duration>,
     /// Faults of the next calls on one machine.
     pub(crate) faults: BTreeMap<(MachineId, Op), VecDeque<Fault>>,
@@ -128,7 +128,8 @@ pub(crate) fn need_of(profile: Arc<Profile>, units: i64) -> Need {
     Need { profile, aggregate: gpus(8 * units), min_unit: gpus(8), group: Group::NONE, arrival: None }
 }
 
-/// `units` machines of 8 GPUs; $8192 and pinned.
+/// A Need for `units` machines of 8 GPUs, with an interruption penalty of $8192 and a pinned reclamation
+/// penalty.
 pub(crate) fn need(priority: i32, units: i64) -> Need {
     need_of(profile(priority, 16, PenaltyBucket::PINNED), units)
 }
@@ -162,7 +163,7 @@ impl Model {
         self.faults.entry((id(name), op)).or_default().push_back(fault);
     }
 
-    /// Moves the clock and completes what is due.
+    /// Advances the clock and completes the due transitions.
     pub(crate) fn advance(&mut self, now: UnixNanos) {
         self.now = now;
         let due: Vec<_> = self.due.iter().filter(|(_, (at, _))| *at <= now).map(|(m, _)| m.clone()).collect();
@@ -178,7 +179,7 @@ impl Model {
         self.due.values().map(|(at, _)| *at).min()
     }
 
-    /// The machine is in a state from now on, with all that goes with it.
+    /// Puts a machine in `state` and updates the fields that depend on the state.
     pub(crate) fn arrive(&mut self, machine: &MachineId, state: MachineState) {
         self.due.remove(machine);
         let Some(record) = self.machines.get_mut(machine) else { return };

@@ -40,7 +40,7 @@ fn a_restart_reclaims_nothing_from_clusters_that_have_not_reported() {
     world.seconds(300);
     assert_eq!(world.model.calls, []);
     assert_eq!(world.metric("unreported_clusters"), 2.0);
-    // One speaks and asks for less than it has; the other stays silent.
+    // One cluster reports less demand than it has machines; the other does not report.
     world.rollup("a", rows(40));
     world.seconds(600);
     assert_eq!(world.metric("unreported_clusters"), 1.0);
@@ -53,7 +53,8 @@ fn a_restart_reclaims_nothing_from_clusters_that_have_not_reported() {
     assert_eq!((world.model.calls.len(), world.metric("unreported_clusters")), (10, 0.0));
 }
 
-/// Fails with this mutation: judge no roll-up without a baseline: the first empty one drains the cluster.
+/// Fails with this mutation: skip the guard if there is no previous roll-up. The first empty one then drains
+/// the cluster.
 #[test]
 fn an_empty_first_rollup_after_a_restart_is_held() {
     for early in [false, true] {
@@ -191,7 +192,7 @@ fn a_second_session_replaces_the_first() {
     assert_eq!((world.update_states("m000"), world.update_states("m001")), (vec![5], vec![5]), "resync");
     let lifecycle = |event| world.metric(&format!(r#"session_lifecycle_total{{event="{event}"}}"#));
     assert_eq!([lifecycle("installed"), lifecycle("replaced"), lifecycle("removed")], [1.0, 1.0, 0.0]);
-    // The end of the old stream comes late and evicts nobody.
+    // The old stream closes late, which must not remove the new session.
     world.handle(Input::SessionClosed { session: old });
     world.seconds(30);
     assert_eq!(world.metric("active_sessions"), 1.0);

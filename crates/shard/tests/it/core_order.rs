@@ -1,4 +1,4 @@
-//! What a cycle decides does not depend on the order in which it heard of things, nor on what came and went before.
+//! A cycle's decision depends neither on the order of its inputs nor on demand that was withdrawn earlier.
 
 use bigfleet_shard::control::Control;
 use bigfleet_shard::io::{Input, Output, SessionId};
@@ -29,7 +29,7 @@ fn row(
     Need { group: Group::new(group), ..need_of(profile.into(), units) }
 }
 
-/// Idle, bought and offered machines in racks and zones, and some that serve one cluster for little.
+/// Idle and Speculative machines in racks and zones, and some that serve one cluster at a low priority.
 fn machines() -> Vec<Machine> {
     let mut machines = Vec::new();
     for n in 0..48 {
@@ -47,7 +47,7 @@ fn machines() -> Vec<Machine> {
     machines
 }
 
-/// More than there is, of every kind, with ties.
+/// Demand of every kind that exceeds the supply and has ties.
 fn demand(name: &str) -> Vec<Need> {
     let even = SpreadTerm {
         topology_key: keys::ZONE.into(),
@@ -67,7 +67,8 @@ fn demand(name: &str) -> Vec<Need> {
     }
 }
 
-/// One core that hears of everything before its first cycle, in an order of its own; `seed` 0 is the plain one.
+/// Runs a core that gets all inputs before its first cycle, in an order given by `seed`. Seed 0 does not
+/// shuffle.
 fn decided(seed: u64) -> (String, Vec<bigfleet_shard::control::WorkKey>) {
     let mut chance = Seeded::new(seed);
     let mut core =
@@ -101,7 +102,7 @@ fn decided(seed: u64) -> (String, Vec<bigfleet_shard::control::WorkKey>) {
         core.handle(now, Input::listed(call, known, result));
     };
     if seed > 0 {
-        // Somebody with keys and values of its own comes and goes.
+        // A cluster with its own label keys and values adds demand and withdraws it.
         open(&mut core, "passer-by");
         let odd = |n: u64| {
             let (key, value) = (format!("odd.example/{n}"), format!("v{}", chance.below(9)));
@@ -116,7 +117,7 @@ fn decided(seed: u64) -> (String, Vec<bigfleet_shard::control::WorkKey>) {
             open(core, name);
             let mut rows = demand(name);
             if seed > 0 {
-                // Something else first, which is taken back.
+                // Send other demand first, which is then replaced.
                 say(core, name, vec![need(2_000, 1)], now);
                 shuffle(&mut rows, chance);
             }
@@ -144,7 +145,7 @@ fn decided(seed: u64) -> (String, Vec<bigfleet_shard::control::WorkKey>) {
 
 /// Fails with this mutation: order Needs by intern numbers, or by arrival of their roll-ups within a cycle.
 #[test]
-fn two_cores_that_hear_the_same_in_other_orders_decide_the_same() {
+fn two_cores_with_the_same_inputs_in_different_orders_decide_the_same() {
     let (plain, posted) = decided(0);
     let kinds: std::collections::BTreeSet<_> = posted.iter().map(|(_, kind, _)| kind.name()).collect();
     assert!(kinds.is_superset(&["Bootstrap", "Preempt", "Provision"].into()), "{kinds:?}");

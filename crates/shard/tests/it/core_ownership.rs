@@ -66,7 +66,7 @@ fn a_domain_is_not_reported_as_released_while_a_call_on_it_is_open() {
     shard.release();
     shard.wait(2);
     assert_eq!((shard.report().assignment_revision, shard.state("m1")), (2, Configured));
-    // It is ours until it is drained, and then the new owner's.
+    // The machine stays with this shard until it is drained, and then belongs to the new owner.
     shard.rollup("c", Vec::new());
     shard.wait(20);
     assert_eq!((shard.model.machines[&id("m1")].state, shard.inventory().len()), (Idle, 0));

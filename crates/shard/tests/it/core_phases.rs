@@ -1,4 +1,4 @@
-//! The time of cycles: every moment belongs to a phase.
+//! Cycle timing: all of a cycle's time is assigned to a phase.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::core_world::{config, start};
 fn the_phases_of_a_cycle_sum_to_the_cycle() {
     let mut registry = Registry::default();
     let metrics = Metrics::register(&mut registry);
-    // Each look at the clock finds it a millisecond later.
+    // Each reading of the clock is one millisecond later.
     let looks = Arc::new(AtomicU64::new(0));
     let clock = Arc::clone(&looks);
     let stopwatch = Box::new(move || Duration::from_millis(clock.fetch_add(1, Ordering::Relaxed)));

@@ -1,5 +1,5 @@
-//! Preemption through the whole core: the victim's operator, the provider, and the machine's way to its preemptor. Each
-//! test names the mutation that makes it fail.
+//! Preemption through the whole core: the victim's operator, the provider, and the handover to the preemptor.
+//! Each test names the mutation that makes it fail.
 
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use crate::core_world::{Lists, World, config};
 
 use MachineState::{Configured, Draining, Failed, Idle};
 
-/// What the victims serve, and what is worth more: a gap of 199,000, which gives two minutes.
+/// The victims' Need. Its priority is 199,000 below that of `train`, which gives a grace period of two
+/// minutes.
 fn batch(units: i64) -> Need {
     need(1_000, units)
 }
@@ -27,7 +28,7 @@ fn held(n: usize) -> Vec<Machine> {
     (0..n).map(|n| bound(&format!("m{n}"), Configured, "batch", &batch(1))).collect()
 }
 
-/// All machines serve batch, every transition takes `seconds`, and train has not spoken yet.
+/// All machines serve `batch`, every transition takes `seconds`, and `train` has not reported yet.
 fn serving_batch(n: usize, seconds: u64) -> World {
     let mut model = Model::with(held(n));
     model.dwell = Some(Duration::from_secs(seconds));
@@ -49,7 +50,7 @@ fn serve(world: &World, name: &str) -> Vec<String> {
     world.core.machines().filter(serving).map(|machine| machine.id.to_string()).collect()
 }
 
-/// What an operator was told of one machine: instructions and states, in order.
+/// The instructions and states that an operator received for one machine, in order.
 fn told(world: &World, session: SessionId, name: &str) -> Vec<String> {
     let line = |payload: &Payload| match payload {
         Payload::ReclaimInstruction(i) if i.machine_ids == [name] => {
@@ -67,8 +68,9 @@ fn told(world: &World, session: SessionId, name: &str) -> Vec<String> {
     theirs.filter_map(|(_, payload)| line(payload)).collect()
 }
 
-/// Fails with this mutation: give every drain the grace of a Reclaim: 600 s. Clear the binding with the
-/// DRAINING acknowledgement: the preemptor's Bootstrap begins on a machine that still drains.
+/// Fails with either mutation:
+/// - Give every drain a Reclaim's grace period of 600 s.
+/// - Clear the binding on the Draining acknowledgement, so the preemptor's Bootstrap starts during the drain.
 #[test]
 fn preempt_goes_from_instruction_over_drain_to_the_preemptors_bootstrap() {
     let mut world = serving_batch(2, 20);
@@ -96,8 +98,9 @@ fn preempt_goes_from_instruction_over_drain_to_the_preemptors_bootstrap() {
     assert_eq!((preempt.cluster.as_str(), preempt.grace_seconds), ("batch", GRACE.as_secs()));
 }
 
-/// Fails with this mutation: drop the roll-back to Configured: the node stays cordoned for ever. Drop the
-/// strike: the same machine is tried again at once.
+/// Fails with either mutation:
+/// - Drop the roll-back to Configured, so the node stays cordoned for ever.
+/// - Drop the strike, so the same machine is retried immediately.
 #[test]
 fn preempt_that_the_provider_refuses_is_called_off_and_another_machine_goes() {
     let mut world = serving_batch(2, 5);
@@ -144,9 +147,10 @@ fn preempt_is_not_repeated_while_the_provider_is_slow_or_silent() {
     }
 }
 
-/// The provider answers nothing, and did nothing. Control: take silence for success: m0 is taken for Draining for ever.
+/// The call times out without any effect. Fails with this mutation: treat a timeout as success, so m0 counts
+/// as Draining for ever.
 #[test]
-fn preempt_that_the_provider_never_heard_of_is_called_off_and_decided_anew() {
+fn preempt_that_never_reached_the_provider_is_cancelled_and_decided_again() {
     let mut world = serving_batch(2, 5);
     world.hold = true;
     world.rollup("train", vec![train(1)]);
@@ -171,7 +175,8 @@ fn preempt_goes_on_without_an_operator_that_does_not_answer() {
     assert_eq!(serve(&world, "train"), ["m0"]);
 }
 
-/// The preemptor goes away while its victim drains. Control: cancel the drain: the machine never becomes Idle.
+/// The preemptor withdraws its demand while its victim drains. Fails with this mutation: cancel the drain, so
+/// the machine never becomes Idle.
 #[test]
 fn preempt_ends_even_if_nobody_wants_the_machine_any_more() {
     let mut world = serving_batch(2, 20);
@@ -183,14 +188,16 @@ fn preempt_ends_even_if_nobody_wants_the_machine_any_more() {
     assert_eq!((world.calls(Op::Drain), world.calls(Op::Configure)), (1, 1));
 }
 
-/// Fails with this mutation: credit Draining machines of unknown purpose to nobody: two more are preempted
-/// after the restart. Forget to watch what is found in transition: the machine never becomes Idle.
+/// Fails with either mutation:
+/// - Credit Draining machines of unknown purpose to no Need, so two more are preempted after the restart.
+/// - Do not poll machines found in transition, so the machine never becomes Idle.
 #[test]
 fn a_preempt_survives_a_restart() {
-    // Who speaks first after the restart, and whether the victims' cluster speaks at all.
+    // Which cluster reports first after the restart, and whether the victims' cluster reports at all.
     let orders: [&[&str]; 3] = [&["batch", "train"], &["train", "batch"], &["train"]];
     for order in orders {
-        // Before the operator has acknowledged, in the drain, at its end, in the bootstrap, at its end, and at rest.
+        // Restart before the operator's acknowledgement, during and after the drain and the bootstrap, and
+        // when all is done.
         for (acks, at) in [
             (false, 0),
             (false, 9),
@@ -210,7 +217,8 @@ fn a_preempt_survives_a_restart() {
             let drained = world.model.drains.clone();
             assert_eq!(drained.len(), if acks { 2 } else { 0 }, "{context}");
             let mut world = world.restart(config());
-            // All speak before the first decision: a machine that is Idle before train has spoken is free for batch.
+            // All report before the first decision. Otherwise `batch` could take a machine that is Idle
+            // before `train` reports.
             world.lists = Lists::Fail;
             for name in order {
                 world.rollup(name, vec![if *name == "train" { train(2) } else { batch(5) }]);
@@ -237,8 +245,8 @@ fn a_preempt_survives_a_restart() {
     }
 }
 
-/// A kill of the provider's memory and of ours at once: it still shows the machine Draining, and the drain is not sent
-/// again before the watchdog's time.
+/// After a shard restart the provider still shows the machine Draining. The drain is not sent again before
+/// the watchdog's timeout.
 #[test]
 fn a_drain_that_outlives_the_shard_is_watched_and_not_repeated() {
     let mut world = serving_batch(3, 500);

@@ -13,8 +13,8 @@ use crate::core_world::{World, config};
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, cases: cases(), ..ProptestConfig::default() })]
 
-    /// Whatever happens, states change along legal edges, and host and cluster fit the state. Answers come in time
-    /// here, so that each change can be told from a late report.
+    /// States change only along legal edges, and host and cluster match the state. Responses are not delayed
+    /// here, so that a change cannot be confused with a late report.
     #[test]
     fn states_change_along_legal_edges(seed in any::<u64>()) {
         let mut chance = Seeded::new(seed);
@@ -26,7 +26,8 @@ proptest! {
         }
     }
 
-    /// After a kill nothing is drained before the cluster spoke, and while paused nothing is called at all.
+    /// After a restart nothing is drained before the cluster reports, and a paused shard makes no lifecycle
+    /// calls.
     #[test]
     fn silence_and_pause_call_nothing(seed in any::<u64>()) {
         let mut chance = Seeded::new(seed);
@@ -48,7 +49,8 @@ proptest! {
         prop_assert_eq!(world.model.calls.len(), calls);
     }
 
-    /// A deficit is one entry a Need, one older with every cycle interval that it lasts, and gone when it is met.
+    /// Each unmet Need has one shortfall entry, which ages by one per cycle interval and is removed when the
+    /// Need is met.
     #[test]
     fn deficits_age_by_intervals(
         supply in 0..6usize,
@@ -62,7 +64,7 @@ proptest! {
         }
         let mut ages = BTreeMap::new();
         for (who, units, priority, seconds) in history {
-            // Two rows of one cluster that nothing but the priority tells apart.
+            // Two rows of one cluster that differ only in priority.
             let rows = vec![need(priority, units), need(priority + 5, 1)];
             let keys: Vec<_> = rows.iter().map(|row| row.key(&cluster(CLUSTERS[who]))).collect();
             world.rollup(CLUSTERS[who], rows);
@@ -75,7 +77,8 @@ proptest! {
                 let mut found = BTreeMap::new();
                 for (key, entry) in world.core.shortfalls() {
                     prop_assert!(key.cluster != cluster(CLUSTERS[who]) || keys.contains(key), "withdrawn");
-                    // The intervals are those of the shard, not of the entry, so one more or less may have ended.
+                    // Intervals are aligned to the shard's clock, not to the entry's start, so the count may
+                    // be off by one.
                     let whole = u32::try_from(now.since(entry.since).as_nanos() / interval.as_nanos()).unwrap();
                     prop_assert!((whole.max(1)..=whole + 2).contains(&entry.age), "{} after {whole}", entry.age);
                     let before: Option<u32> = ages.get(key).copied();
@@ -94,14 +97,15 @@ proptest! {
     }
 }
 
-/// 24, as each is a history of many events; `PROPTEST_CASES` says otherwise.
+/// `PROPTEST_CASES`, or only 24 by default, because each case is a long history.
 fn cases() -> u32 {
     let wanted = std::env::var("PROPTEST_CASES").ok();
     wanted.map_or(24, |text| text.parse().expect("PROPTEST_CASES is a number"))
 }
 
-/// Deficits of a profile add up over clusters, with the age of the oldest; the most important
-/// come first, of these the oldest, and no more than 100 are told. After more than 5 intervals somebody should look.
+/// The report sums a profile's deficits over clusters and gives the oldest age.
+///
+/// It lists at most 100 entries, by priority and then by age. An entry older than 5 intervals is escalated.
 #[test]
 fn the_report_of_shortfalls_is_by_profile_and_ends_at_100() {
     let mut world = World::new(config(), Model::with(vec![]));
@@ -119,7 +123,7 @@ fn the_report_of_shortfalls_is_by_profile_and_ends_at_100() {
     let priorities: Vec<i32> = report.iter().map(|entry| entry.need.profile.priority()).collect();
     assert_eq!(priorities, (20..120).rev().collect::<Vec<_>>(), "the 20 least important are left out");
 
-    // That little after that much has to be said three times.
+    // After such a large drop, the guard accepts the roll-up only the third time.
     for _ in 0..3 {
         world.rollup(CLUSTERS[1], vec![need(7, 1), need(4, 1)]);
         world.seconds(1);

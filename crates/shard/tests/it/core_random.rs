@@ -93,7 +93,7 @@ fn scenario(seed: u64) {
             assert_eq!(world.calls(Op::Drain), before, "seed {seed}: a Reclaim before the first roll-up");
         }
     }
-    // A last kill lifts a latch that the faults may have closed, as in life.
+    // A final restart clears the self-fencing latch that the faults may have set, as it would in production.
     calm(&mut world);
     world = world.restart(config());
     for name in CLUSTERS {
@@ -117,7 +117,7 @@ fn random_faults_break_no_invariant_and_everything_converges() {
     }
 }
 
-/// Equal inputs, equal outputs: the core reads no clock, no chance of its own and no random order.
+/// The core is deterministic: it reads no clock and has no unseeded randomness or iteration order.
 #[test]
 fn equal_runs_are_equal() {
     let run = || {

@@ -1,4 +1,4 @@
-//! Faults that were there once, each by what it did.
+//! Regression tests. Each comment describes the former fault.
 
 use std::time::Duration;
 
@@ -21,10 +21,10 @@ fn slow(machines: Vec<Machine>, seconds: u64) -> Model {
     model
 }
 
-/// A provider whose reads lag behind its writes does not know a machine for a moment: it was removed at once,
-/// and another one bought.
+/// A provider whose reads lag behind its writes briefly answers `NotFound`. The machine used to be removed
+/// immediately, and another one bought.
 #[test]
-fn one_get_that_knows_nothing_of_a_machine_removes_nothing() {
+fn one_not_found_from_get_removes_nothing() {
     for (machines, state, serves) in [
         (slots(3), Creating, "s0"),
         ((0..3).map(|n| gpu(&format!("s{n}"), Idle)).collect(), Configuring, "s0"),
@@ -40,9 +40,9 @@ fn one_get_that_knows_nothing_of_a_machine_removes_nothing() {
     }
 }
 
-/// A machine that is gone is gone at the second look, which comes soon.
+/// A machine that is really gone is removed after the second Get, which follows soon.
 #[test]
-fn two_gets_that_know_nothing_of_a_machine_remove_it() {
+fn two_not_founds_from_get_remove_the_machine() {
     let mut world = World::new(config(), slow(slots(2), 20));
     world.rollup("a", vec![need(10, 1)]);
     assert_eq!(world.state("s0"), Creating);
@@ -53,24 +53,24 @@ fn two_gets_that_know_nothing_of_a_machine_remove_it() {
     assert_eq!(world.state("s1"), Creating, "and has another one");
 }
 
-/// A look in between that finds it begins the count anew.
+/// A Get that finds the machine resets the count.
 #[test]
-fn gets_that_know_nothing_now_and_then_remove_nothing() {
+fn occasional_not_founds_from_get_remove_nothing() {
     let mut world = World::new(config(), slow(slots(2), 60));
     world.rollup("a", vec![need(10, 1)]);
     for _ in 0..6 {
         world.gets_unknown = 1;
-        // The slowest rhythm of Gets: at least one that knows, after the one that does not.
+        // Long enough for a successful Get after the failed one, even at the slowest polling rate.
         world.seconds(20);
     }
     world.seconds(60);
     assert_eq!((world.state("s0"), world.calls(Op::Create)), (Configured, 1));
 }
 
-/// A List contradicts what has just settled, and the Get that is to decide knows nothing of the machine that the List
-/// shows: the machine was removed at once. The next List decides.
+/// A List contradicts a transition that just settled, and the Get that rechecks it answers `NotFound`. The
+/// machine used to be removed immediately; now the next List decides.
 #[test]
-fn a_recheck_that_knows_nothing_of_a_listed_machine_removes_nothing() {
+fn a_not_found_on_the_recheck_of_a_listed_machine_removes_nothing() {
     let mut world = World::new(config(), slow(vec![gpu("m0", Idle)], 5));
     world.rollup("a", vec![need(10, 1)]);
     world.seconds(12);
@@ -86,7 +86,8 @@ fn a_recheck_that_knows_nothing_of_a_listed_machine_removes_nothing() {
     assert!(world.core.machine(&id("m0")).is_none());
 }
 
-/// A Configure that hangs is sent again with a fresh blob; when that blob does not come, its request was kept for ever.
+/// A Configure that hangs is sent again with a new blob. If that blob never arrived, its request used to be
+/// kept for ever.
 #[test]
 fn a_request_of_a_reissued_configure_that_nobody_answers_is_forgotten() {
     let stuck = StuckAfter { configure: Duration::from_secs(60), ..StuckAfter::default() };

@@ -23,7 +23,7 @@ pub(crate) fn machine(name: &str, state: MachineState) -> Machine {
     machine
 }
 
-/// Such a machine in a cluster, without stamps.
+/// Such a machine, Configured in a cluster, without attribution.
 pub(crate) fn node(name: &str, of: &str) -> Machine {
     Machine { cluster: Some(cluster(of)), ..machine(name, MachineState::Configured) }
 }

@@ -1,4 +1,4 @@
-//! Roll-ups as differences: whoever hears only what changed knows, judges and answers as one who hears everything.
+//! Incremental roll-ups: a shard that gets only the changes behaves like one that gets complete roll-ups.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,17 +19,17 @@ use crate::core_world::{World, config};
 enum Step {
     /// Sends these rows.
     Say(Vec<CapacityNeed>),
-    /// Sends what it sent last, in another order.
+    /// Sends the previous rows again, in another order.
     Again(usize),
-    /// Says the first row of that twice, and leaves out the last.
+    /// Sends the previous rows with the first one duplicated and the last one omitted.
     Twice,
-    /// Dials once more; the session before ends.
+    /// Reconnects, which ends the previous session.
     Dial,
     /// Lets time pass.
     Wait(u64),
 }
 
-/// One of few rows, so that they meet; perhaps a gang, perhaps one thin validation refuses.
+/// A row from a small set, so that keys collide. It may be a gang, and may be invalid.
 fn row() -> impl Strategy<Value = CapacityNeed> {
     (0..4i32, 0..3u8, 1..4u32, 0..40u8).prop_map(|(priority, group, gpus, odd)| {
         let gang = group > 0;
@@ -69,14 +69,14 @@ struct Pair {
     differing: World,
     ingest: Ingest,
     sent: Vec<CapacityNeed>,
-    /// Whether anything went on as a difference.
+    /// Whether any roll-up was passed on as a difference.
     differed: bool,
 }
 
 impl Pair {
     fn new(before_inventory: bool) -> Self {
         let machines = (0..6).map(|n| gpu(&format!("m{n}"), MachineState::Idle));
-        // Enough for the guard to be wary of an empty first word.
+        // Enough bound machines for the guard to hold an empty first roll-up.
         let held = (0..10).map(|n| bound(&format!("h{n}"), MachineState::Configured, "a", &need(100, 1)));
         let model = |machines: Vec<_>| World::new(config(), Model::with(machines));
         let machines: Vec<_> = machines.chain(held).collect();
@@ -204,7 +204,7 @@ fn wanted(n: u32, priority: i32) -> CapacityNeed {
     }
 }
 
-/// Only what is not as it was goes on: a row that is spelt otherwise or stands elsewhere is as it was.
+/// A difference contains only changed rows. Another spelling or position is not a change.
 #[test]
 fn a_difference_holds_no_more_than_what_changed() {
     let mut ingest = Ingest::default();
@@ -235,9 +235,10 @@ fn a_difference_holds_no_more_than_what_changed() {
     assert_eq!(say(vec![wanted(3, 30), wanted(3, 30)]).unwrap(), (6, false, vec![], 0));
 }
 
-/// A difference from something that never came is not guessed at: the session ends, and its successor begins whole.
+/// A difference against a roll-up that never arrived ends the session. The next session starts with a
+/// complete roll-up.
 #[test]
-fn a_difference_from_nothing_known_ends_the_session() {
+fn a_difference_against_an_unknown_rollup_ends_the_session() {
     let mut world = World::new(config(), Model::with([gpu("m0", MachineState::Idle)]));
     world.run(Duration::from_secs(1));
     world.connect("a");

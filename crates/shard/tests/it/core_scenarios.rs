@@ -1,4 +1,4 @@
-//! The decision scenarios that need no trace, one cycle a step.
+//! Decision scenarios without a golden trace. Each step is one cycle.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -84,7 +84,7 @@ fn a_machine_that_a_need_wants_is_not_released() {
 }
 
 #[test]
-fn nothing_is_reclaimed_before_the_cluster_speaks() {
+fn nothing_is_reclaimed_before_the_cluster_reports() {
     let wanted = need(10, 6);
     let machines = (0..10).map(|n| bound(&format!("gpu-{n}"), MachineState::Configured, "a", &wanted));
     let mut stepper = stepper(Model::with(machines));

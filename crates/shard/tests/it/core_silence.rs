@@ -1,4 +1,5 @@
-//! Clusters that do not report, operators that do not read, and a provider that is away or empty.
+//! Clusters that do not report, operators that do not read, and a provider that is unavailable or lists
+//! nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -138,7 +139,7 @@ fn a_provider_that_is_briefly_empty_during_a_ramp_loses_no_machine() {
         let mut model = machines(MachineState::Speculative, 120);
         model.dwell = Some(Duration::from_secs(2));
         let mut world = World::new(config(), model);
-        // Nearly all are in transition, so that a List alone would lack few.
+        // Nearly all machines are in transition, so few would count as missing from a List alone.
         world.rollup("a", vec![need(1000, 115)]);
         world.seconds(1);
         let away: BTreeMap<_, _> = std::mem::take(&mut world.model.machines);

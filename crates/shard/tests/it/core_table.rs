@@ -1,4 +1,4 @@
-//! What becomes of each answer of the provider and of the operator, row by row.
+//! How the core handles each kind of response from the provider and the operator.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ fn slow(machines: Vec<Machine>) -> Model {
     model
 }
 
-/// One Bootstrap of `m0` with a fault; gives the world right after the answer was settled.
+/// Runs one Bootstrap of `m0` with a fault, and returns the world just after the response was handled.
 fn bootstrap(fault: Option<Fault>) -> World {
     let mut world = World::new(config(), slow(vec![gpu("m0", Idle)]));
     if let Some(fault) = fault {
@@ -35,7 +35,7 @@ fn outcome(world: &World) -> (&'static str, String) {
     (record.outcome, record.detail.clone())
 }
 
-/// Calls within the next seconds: tells a cool-down of 5 s from none and from a long one.
+/// Returns whether a call is made within `seconds`, to distinguish a 5 s cool-down from none or a long one.
 fn retried_within(world: &mut World, seconds: u64) -> bool {
     let before = world.model.calls.len();
     world.seconds(seconds);
@@ -98,7 +98,7 @@ fn ack_that_makes_no_sense_is_not_believed() {
 }
 
 #[test]
-fn fenced_rests_ten_minutes() {
+fn a_fenced_machine_is_not_used_for_ten_minutes() {
     let mut world = bootstrap(Some(Fault::Refuse(CallError::Fenced("old token".to_owned()))));
     assert_eq!((outcome(&world).0, world.state("m0")), ("fenced", Idle));
     assert!(!retried_within(&mut world, 598));
@@ -118,7 +118,7 @@ fn not_found_is_confirmed_by_get_and_removed() {
     world.seconds(1);
     assert_eq!(world.state("m1"), Configuring);
 
-    // A Get that knows it better: nothing is removed.
+    // If the Get finds the machine, nothing is removed.
     let mut world = bootstrap(Some(Fault::Refuse(CallError::NotFound)));
     assert_eq!(world.state("m0"), Idle);
     assert!(retried_within(&mut world, 11));
@@ -178,7 +178,7 @@ fn rejected_is_rolled_back_with_a_strike() {
     assert!(!retried_within(&mut world, 4));
     assert!(retried_within(&mut world, 2));
 
-    // A drain that is refused is off: the node is told to stay.
+    // A rejected drain is cancelled, and the operator gets a Configured update.
     let mut world = World::new(config(), slow(vec![bound("m0", Configured, "a", &need(10, 1))]));
     world.model.fault("m0", Op::Drain, Fault::Refuse(CallError::Rejected("busy".to_owned())));
     world.rollup("a", Vec::new());

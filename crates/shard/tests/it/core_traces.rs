@@ -1,4 +1,5 @@
-//! The decision scenarios that have a trace: first those that were handed to us, then ours.
+//! Decision scenarios with a golden trace: first those with a provided trace, then those with a generated
+//! one.
 
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ fn idle(n: usize) -> Model {
     Model::with((0..n).map(|n| gpu(&format!("gpu-{n}"), Idle)))
 }
 
-/// No row for no units.
+/// A row for `units` machines, or no row for 0.
 fn wants(units: i64) -> Vec<Need> {
     if units == 0 { Vec::new() } else { vec![need(1_000_000, units)] }
 }
@@ -214,14 +215,14 @@ fn an_enforced_spread_waits_for_its_shortest_zone() {
     trace.end();
 }
 
-/// Gaps on both sides of every border of the grace table, and what grace they give.
+/// Priority gaps on both sides of each threshold, with their grace periods in seconds.
 const GAPS: [(i32, u64); 7] =
     [(900_001, 10), (900_000, 30), (500_001, 30), (500_000, 120), (100_001, 120), (100_000, 600), (1, 600)];
 
 #[test]
 fn the_cheapest_victim_and_the_grace_of_its_gap() {
-    // By gap a kind of machine of its own: one serves what is cheap to disturb, one what is dear, and one what
-    // matters a little more.
+    // Each gap has its own instance type, with three machines: one with low penalties, one with high
+    // penalties, and one with a slightly higher priority.
     let kind = |gap: i32| format!("kind-{gap:06}");
     let row = |gap: i32, priority: i32, interruption: i32, reclamation: PenaltyBucket| {
         let only = requires(keys::INSTANCE_TYPE, Operator::In, &[&kind(gap)]);
@@ -261,7 +262,7 @@ fn the_cheapest_victim_and_the_grace_of_its_gap() {
     assert_eq!(graces, expected);
     assert!(trace.cycle().iter().all(|(kind, _)| *kind == "Bootstrap"));
     trace.quiet(1);
-    // What is given back because nobody wants it has ten minutes.
+    // Reclaims have a grace period of ten minutes.
     trace.rollup(BATCH, Vec::new());
     assert_eq!(trace.cycle().len(), 2 * GAPS.len());
     assert!(given(&mut trace)[GAPS.len()..].iter().all(|(_, grace)| *grace == 600));
@@ -320,11 +321,12 @@ fn equals_are_served_in_the_order_of_their_arrival_and_stay_served() {
     trace.cycle();
     assert_eq!(trace.machines_of("cluster-b"), ["gpu-0", "gpu-1"]);
     assert_eq!(trace.machines_of("cluster-a"), ["gpu-2"]);
-    // Said again in another order, nothing changes.
+    // Sending the same demand in another order changes nothing.
     trace.rollup("cluster-a", row());
     trace.rollup("cluster-b", row());
     trace.quiet(2);
-    // A machine that fails is missed by whom it served; who came first does not rob who came later.
+    // The Need whose machine fails goes short. It does not take the machine of an equal Need that arrived
+    // later.
     trace.stepper.provider().arrive(&id("gpu-0"), MachineState::Failed);
     trace.quiet(2);
     assert_eq!(trace.machines_of("cluster-a"), ["gpu-2"]);

@@ -1,4 +1,4 @@
-//! A whole shard core in a bottle: a provider model, operators that answer, and a clock that is moved by hand.
+//! A test harness for the shard core: a provider model, operators that answer, and a manual clock.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(crate) enum Blobs {
 /// How Lists are answered.
 pub(crate) enum Lists {
     Truth,
-    /// As the fleet was so long ago.
+    /// With the state of the fleet this long ago.
     Lag(Duration),
     /// With these records.
     Fixed(Vec<Reported>),
@@ -49,7 +49,7 @@ pub(crate) struct World {
     pub(crate) lists: Lists,
     /// Gets fail.
     pub(crate) gets_fail: bool,
-    /// So many of the next Gets know nothing of their machine.
+    /// The number of upcoming Gets that answer `NotFound`.
     pub(crate) gets_unknown: usize,
     history: Vec<(UnixNanos, Vec<Machine>)>,
     pub(crate) blobs: BTreeMap<ClusterId, Blobs>,
@@ -59,12 +59,12 @@ pub(crate) struct World {
     next_session: u64,
     pub(crate) audit: Vec<AuditRecord>,
     pub(crate) frames: Vec<(SessionId, Payload)>,
-    /// Node updates by key, and whether each travelled in the lane in which nothing is lost.
+    /// The key of each node update, and whether it was sent in the lossless FIFO lane.
     pub(crate) lanes: Vec<(String, bool)>,
     pub(crate) published: Option<Arc<Published>>,
     pub(crate) closed: Vec<(SessionId, CloseReason)>,
     pub(crate) epoch_checks: usize,
-    /// Decisions may be wrong.
+    /// Whether audits may find wrong decisions without failing the test.
     pub(crate) faulty: bool,
     pub(crate) divergences: Vec<Divergence>,
     /// Lifecycle calls that are not answered yet: set `hold` to collect them.
@@ -74,9 +74,9 @@ pub(crate) struct World {
     pub(crate) chaos: Option<Seeded>,
     later: BTreeMap<(UnixNanos, u64), Input>,
     sequence: u64,
-    /// Lifecycle calls on their way, by machine: never more than one.
+    /// The lifecycle call in flight for each machine. There is never more than one.
     open: BTreeMap<MachineId, CallId>,
-    /// As of the last look.
+    /// The machine states at the last check.
     states: BTreeMap<MachineId, MachineState>,
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn start() -> UnixNanos {
     UnixNanos(0).after(Duration::from_secs(1_000_000))
 }
 
-/// The shard's defaults, with Reclaims at once and an audit of every decision.
+/// The shard's defaults, but with no reclaim delay and an audit of every decision.
 pub(crate) fn config() -> Config {
     let mut config = Config { decision_audit_cycles: 1, ..Config::default() };
     config.policy.reclaim_after = Duration::ZERO;
@@ -139,7 +139,7 @@ impl World {
         self
     }
 
-    /// Kills the core and starts a new one over the same provider. Answers on their way are lost.
+    /// Replaces the core with a new one over the same provider. Responses in flight are lost.
     pub(crate) fn restart(self, config: Config) -> Self {
         let mut model = self.model;
         model.calls.clear();
@@ -170,7 +170,7 @@ impl World {
     pub(crate) fn rollup(&mut self, name: &str, rows: Vec<Need>) {
         let known = self.sessions.get(&cluster(name)).copied();
         let session = known.unwrap_or_else(|| self.connect(name));
-        // So that the cycle that it causes runs at once.
+        // Wait out the minimum gap, so that the roll-up's cycle runs immediately.
         self.run(Duration::from_millis(100));
         self.handle(Input::Rollup { session, timestamp_unix_nanos: self.now.0, rows: Ok(rows.into()) });
         self.settle();
@@ -180,7 +180,7 @@ impl World {
         self.run(Duration::from_secs(seconds));
     }
 
-    /// Lets time pass, waking the core whenever it asked for it.
+    /// Advances the time, waking the core whenever it asks to be woken.
     pub(crate) fn run(&mut self, time: Duration) {
         let end = self.now.after(time);
         loop {
@@ -203,7 +203,7 @@ impl World {
         self.settle();
     }
 
-    /// Carries out everything until the core wants nothing more at this time.
+    /// Executes the core's outputs until there are no more at the current time.
     pub(crate) fn settle(&mut self) {
         loop {
             while let Some(entry) = self.later.first_entry().filter(|entry| entry.key().0 <= self.now) {
@@ -231,8 +231,8 @@ impl World {
         self.follow();
     }
 
-    /// Looks at every change of state since the last look: it is an edge that may be commanded, a step back from
-    /// one that was not accepted, or what the provider has meanwhile.
+    /// Checks that each state change since the last check is a legal command, the roll-back of a rejected
+    /// one, or the provider's current state.
     fn follow(&mut self) {
         let states: BTreeMap<MachineId, MachineState> =
             self.core.machines().map(|machine| (machine.id.clone(), machine.state)).collect();
@@ -365,7 +365,7 @@ impl World {
         self.settle();
     }
 
-    /// Answers one held call with an error that the provider never saw.
+    /// Fails all held calls with `error`, without passing them to the provider.
     pub(crate) fn fail_held(&mut self, error: &CallError) {
         self.hold = false;
         for (call, _, _) in std::mem::take(&mut self.held) {
@@ -374,7 +374,7 @@ impl World {
         self.settle();
     }
 
-    /// What must hold at any time.
+    /// Asserts the invariants that must hold at all times.
     pub(crate) fn check(&self) {
         let flying: Vec<&MachineId> = self.core.in_flight().collect();
         assert!(self.core.pending_requests() <= flying.len(), "questions of actions that are over are kept");

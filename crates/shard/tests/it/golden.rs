@@ -1,8 +1,8 @@
-//! Golden traces: what a scenario decides and leaves, step by step, in files that a person can review.
+//! Golden traces: the actions and resulting state of each step of a scenario, in files that can be reviewed.
 //!
-//! One JSON object a line: `step`, `kind` (scenario_start, rollup, cycle, scenario_end) and, where there is something
-//! to say, `cluster`, `actions` sorted by kind and machine, `state` and `notes`. The notes of a cycle tell the grace of
-//! every drain and what stays short.
+//! Each line is a JSON object with `step`, `kind` (`scenario_start`, `rollup`, `cycle`, `scenario_end`) and,
+//! where applicable, `cluster`, `actions` sorted by kind and machine, `state` and `notes`. A cycle's notes
+//! list the grace period of every drain and the shortfalls.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -18,7 +18,7 @@ use serde::Serialize;
 
 use crate::core_model::{Model, cluster, id};
 
-/// Set to 1, it rewrites our traces instead of comparing them.
+/// If this variable is 1, generated traces are rewritten instead of compared.
 const UPDATE: &str = "BIGFLEET_UPDATE_TRACES";
 
 #[derive(Serialize)]
@@ -68,7 +68,7 @@ impl From<&StepAction> for ActionLine {
 /// A scenario under way, with its trace so far.
 pub(crate) struct Trace {
     name: &'static str,
-    /// Made by others: never rewritten, and silent about what they are silent about.
+    /// Whether the trace was provided from outside. Such a trace is never rewritten and has no cycle notes.
     given: bool,
     pub(crate) stepper: Stepper<Model>,
     text: String,
@@ -76,19 +76,19 @@ pub(crate) struct Trace {
     drains: usize,
 }
 
-/// Rails off, every delay zero, a provider that is instant unless it is told to dwell.
+/// A stepper with no safety limits and no delays. The provider is instant unless the model has a dwell.
 pub(crate) fn stepper(model: Model) -> Stepper<Model> {
     let metrics = Metrics::register(&mut Registry::default());
     Stepper::new(Config::bare(), model, metrics, UnixNanos(0).after(Duration::from_secs(1000)))
 }
 
 impl Trace {
-    /// A trace of ours.
+    /// Starts a scenario whose trace this suite generates.
     pub(crate) fn ours(name: &'static str, machines: impl IntoIterator<Item = Machine>) -> Self {
         Self::start(name, false, Model::with(machines))
     }
 
-    /// A trace that was handed to us.
+    /// Starts a scenario with a provided trace.
     pub(crate) fn given(name: &'static str, model: Model) -> Self {
         Self::start(name, true, model)
     }
@@ -115,14 +115,14 @@ impl Trace {
         self.steps += 1;
     }
 
-    /// A cluster's complete demand.
+    /// Sends a cluster's complete demand.
     pub(crate) fn rollup(&mut self, name: &str, rows: Vec<Need>) {
         let notes = format!("needs={}", rows.len());
         self.stepper.rollup(&cluster(name), rows);
         self.line("rollup", Some(name.to_owned()), Vec::new(), None, notes);
     }
 
-    /// One cycle. Gives its actions.
+    /// Runs one cycle and returns its actions.
     pub(crate) fn cycle(&mut self) -> Vec<(&'static str, String)> {
         let now = self.stepper.now();
         self.stepper.provider().advance(now);
@@ -133,7 +133,7 @@ impl Trace {
         actions.iter().map(|action| (action.kind, action.machine.to_string())).collect()
     }
 
-    /// Cycles in which nothing is to be done.
+    /// Runs cycles and asserts that they have no actions.
     pub(crate) fn quiet(&mut self, cycles: usize) {
         for _ in 0..cycles {
             assert_eq!(self.cycle(), [], "{}: step {}", self.name, self.steps - 1);

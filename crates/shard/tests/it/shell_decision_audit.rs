@@ -1,4 +1,4 @@
-//! Audits of decisions in a running shard: a planted mistake, and all that is to be seen of it.
+//! Decision audits in a running shard: an injected error, and its metrics, logs and files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use crate::shell_logs;
 use crate::shell_operator::Operator;
 use crate::shell_shard::{eventually, metric, options, ready, start, stop};
 
-/// A shard that overlooks what changes after its first cycle, until an audit notices.
+/// A shard that ignores changes after its first cycle, until an audit detects that.
 async fn faulty(mut options: Options) -> Handle {
     options.control.overlook = true;
     options.control.decision_audit_cycles = 2;
@@ -29,7 +29,7 @@ fn kept(dir: &Path) -> Vec<PathBuf> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_decision_is_counted_told_kept_and_followed_by_a_right_one() {
+async fn a_wrong_decision_is_counted_logged_saved_and_followed_by_a_correct_one() {
     shell_logs::keep();
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(hosts(3)).await);
     let handle = faulty(options(dir.path(), cloud.dial_addr())).await;
@@ -70,7 +70,7 @@ async fn a_wrong_decision_is_counted_told_kept_and_followed_by_a_right_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_that_cannot_be_written_are_said_to_be_lost() {
+async fn files_that_cannot_be_written_are_reported_as_lost() {
     shell_logs::keep();
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(hosts(1)).await);
     fs::write(dir.path().join("decision-audit"), "in the way").unwrap();

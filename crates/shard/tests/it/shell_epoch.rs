@@ -23,7 +23,7 @@ fn epochs_follow_the_clock_and_never_fall() {
     assert_eq!(Epoch::take(dir.path(), NOW).unwrap().value(), NOW_MILLIS);
     assert_eq!(fs::read_to_string(file(&dir)).unwrap().trim(), NOW_MILLIS.to_string());
     assert_eq!(fs::metadata(file(&dir)).unwrap().permissions().mode() & 0o777, 0o600);
-    // A clock that stands still or went back.
+    // A clock that has stopped or gone back.
     assert_eq!(Epoch::take(dir.path(), NOW).unwrap().value(), NOW_MILLIS + 1);
     assert_eq!(Epoch::take(dir.path(), UnixNanos(5)).unwrap().value(), NOW_MILLIS + 2);
     assert!(!dir.path().join("epoch.new").exists(), "the temporary file stayed");
@@ -154,7 +154,7 @@ fn a_higher_epoch_in_the_file_means_a_successor() {
     fs::write(file(&dir), (NOW_MILLIS + 7).to_string()).unwrap();
     let superseded = epoch.check().unwrap_err();
     assert_eq!((superseded.found, superseded.ours), (NOW_MILLIS + 7, NOW_MILLIS));
-    // What cannot be read proves nothing.
+    // An unreadable file is no evidence of a successor.
     fs::write(file(&dir), "?").unwrap();
     assert!(matches!(epoch.check().unwrap(), Some(Error::Garbage { .. })));
     fs::remove_file(file(&dir)).unwrap();

@@ -1,4 +1,4 @@
-//! Failure tests of the core once more through the whole shard, against the kit's cloud and its knobs.
+//! The core's failure tests, repeated through the whole shard against the fake cloud's fault injection.
 
 use bigfleet_proto::v1alpha1::MachineState as Wire;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Heard;
@@ -25,7 +25,7 @@ async fn start(
     machines: impl IntoIterator<Item = bigfleet_provider_kit::Instance>,
 ) -> Fixture {
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(machines).await);
-    // A spoilt record or List does not move the revision, so only full Lists show it.
+    // A corrupted record or List does not change the revision, so only full Lists show it.
     let mut settings = Settings::default();
     settings.control.incremental_reconcile = false;
     let shard = Shard::start_with(options(dir.path(), cloud.dial_addr()), settings).await.unwrap();
@@ -106,14 +106,15 @@ async fn an_interrupted_spot_machine_is_replaced() {
     fixture.stop().await;
 }
 
-/// Fails with this mutation: believe the first List: everything is removed and bought again.
+/// Fails with this mutation: accept the first empty List, so everything is removed and bought again.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_empty_list_does_not_remove_the_fleet_at_once() {
     shell_logs::keep();
     let mut fixture = start("empty-list", hosts(23)).await;
     fixture.operator.rollup(rows(2)).await;
     fixture.operator.work_until_all(2, Wire::Configured, b"blob").await;
-    // Held from the first one on; three that agree would be believed, so it heals as soon as it is seen.
+    // The first empty List starts the quarantine. Three would be accepted, so clear the fault as soon as it
+    // shows.
     fixture.cloud.control().spoil_list(Some(ListFault::Empty));
     eventually("the quarantine", async || {
         (fixture.metric("removals_quarantined", &[]).await > 0.5).then_some(())

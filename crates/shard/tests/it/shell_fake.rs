@@ -1,4 +1,4 @@
-//! A provider that answers as it is told and remembers what it was asked.
+//! A scripted provider that records its requests.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use bigfleet_proto::v1alpha1::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Response, Status};
 
-/// A change as it arrived.
+/// A recorded lifecycle request.
 #[derive(Debug, Clone)]
 pub(crate) enum Asked {
     Create(CreateRequest),
@@ -24,7 +24,7 @@ pub(crate) enum Asked {
 }
 
 impl Asked {
-    /// Who asked, in which epoch, with which number.
+    /// The fencing token: shard id, epoch and sequence number.
     pub(crate) fn token(&self) -> (String, i64, i64) {
         macro_rules! token {
             ($request:expr) => {
@@ -44,7 +44,7 @@ impl Asked {
 struct State {
     machines: Vec<Machine>,
     asked: Vec<Asked>,
-    /// Answers to the next changes; none left: accepted.
+    /// Errors for the next lifecycle calls. Once they run out, calls are accepted.
     refusals: VecDeque<Status>,
     /// Deletes are never answered.
     silent: bool,
@@ -56,7 +56,7 @@ struct State {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Fake(Arc<Mutex<State>>);
 
-/// A fake that is served; ends with it.
+/// A running fake provider, which stops when this is dropped.
 pub(crate) struct Served {
     pub(crate) fake: Fake,
     pub(crate) addr: SocketAddr,
@@ -89,7 +89,7 @@ impl Fake {
         fake
     }
 
-    /// Refuses the next change.
+    /// Rejects the next lifecycle call.
     pub(crate) fn refuse(&self, status: Status) {
         self.0.lock().unwrap().refusals.push_back(status);
     }

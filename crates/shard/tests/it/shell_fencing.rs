@@ -103,7 +103,7 @@ async fn provider(prefix: &str, holds_first_call: bool) -> (fakecloud::Handle, S
     (cloud, addr, stop.drop_guard())
 }
 
-/// Starts a shard whose cluster asks for so many machines.
+/// Starts a shard whose cluster asks for `machines` machines.
 async fn asking(options: Options, cluster: &str, machines: u32) -> (Handle, Operator) {
     let shard = start(options).await;
     ready(&shard).await;

@@ -18,7 +18,7 @@ use crate::shell_shard::{eventually, get, inspect, metric, options, ready, start
 
 const MUTATIONS: [Method; 4] = [Method::Create, Method::Configure, Method::Drain, Method::Delete];
 
-/// A host of 2 cores and 8 GiB that costs nothing and is never given back.
+/// A free bare-metal host of 2 cores and 8 GiB, which is never deleted.
 pub(crate) fn host(id: &str) -> Instance {
     Instance {
         host: Some(Host { provider: "test".into(), reference: format!("host-{id}") }),
@@ -28,7 +28,7 @@ pub(crate) fn host(id: &str) -> Instance {
     }
 }
 
-/// A slot for such a machine, by the hour.
+/// An on-demand slot for such a machine.
 pub(crate) fn slot(id: &str) -> Instance {
     let vector = [("cpu".to_owned(), "2".to_owned()), ("memory".to_owned(), "8Gi".to_owned())];
     Instance {
@@ -58,7 +58,7 @@ pub(crate) fn hosts(n: usize) -> impl Iterator<Item = Instance> {
     (0..n).map(|n| host(&format!("m-{n:02}")))
 }
 
-/// `n` rows that a host each is needed for: they differ in priority.
+/// `n` rows of different priorities that each need one host.
 pub(crate) fn rows(n: i32) -> Vec<bigfleet_proto::v1alpha1::CapacityNeed> {
     (0..n).map(|n| row(2, 100 + n)).collect()
 }
@@ -118,7 +118,7 @@ async fn a_machine_comes_with_demand_and_goes_with_it() {
     assert_eq!((header.total_needs, limited.len()), (10, 3));
     assert_eq!(inspect(addr, "another", 0).await.unwrap().0.total_needs, 0);
 
-    // The demand vanishes: held twice, believed the third time.
+    // The demand disappears. The guard holds the roll-up twice and accepts it the third time.
     for held in [1.0, 2.0] {
         assert_eq!(operator.rollup(Vec::new()).await.echo, "rollup");
         cycles(addr, 2).await;
@@ -141,7 +141,7 @@ async fn a_machine_comes_with_demand_and_goes_with_it() {
     assert_eq!((machine.state(), machine.cluster.as_str()), (Wire::Idle, ""));
     assert!(metric(&handle, "action_execute_outcomes_total", &["Bootstrap", "success"]).await > 9.5);
 
-    // The blob is nowhere but with the provider.
+    // The blob must reach only the provider.
     let (_, metrics) = get(handle.metrics_addr().unwrap(), "/metrics").await;
     stop(handle).await;
     let audited = fs::read_to_string(&audit).unwrap();
@@ -221,7 +221,7 @@ async fn a_lower_epoch_is_fenced_and_latches_after_three_machines() {
     );
     assert_eq!(cloud.control().all_actions(), before, "a fenced call had an effect");
     assert_eq!(count(&cloud, MachineState::Configured).await, 3);
-    // It goes on reading: Lists, sessions, readers, probes.
+    // Reads still work: Lists, sessions, inspection and probes.
     cycles(second.grpc_addr(), 2).await;
     assert_eq!(get(second.metrics_addr().unwrap(), "/readyz").await.0, 200);
     assert!(tokio::time::timeout(Duration::from_millis(50), second.wait()).await.is_err(), "it ended");
@@ -284,7 +284,7 @@ async fn the_pause_file_stops_a_burst_of_actions() {
     cycles(handle.grpc_addr(), 3).await;
     assert_eq!(calls(), before, "a paused shard changed machines");
     assert!(metric(&handle, "actions_suppressed_total", &["Bootstrap"]).await > 0.5);
-    // What is in flight settles.
+    // Transitions in flight still complete.
     cloud.control().stage(Kind::Configure, false);
     operator.until_state(2, Wire::Configured).await;
     assert_eq!(calls(), before);
@@ -339,7 +339,7 @@ async fn a_dry_run_changes_no_machine() {
             .any(|heard| matches!(heard, Heard::BootstrapRequest(_) | Heard::ReclaimInstruction(_)));
         assert!(!told, "{operator:?} was told to act: {:?}", operator.passed);
     }
-    // What is observed reaches operators all the same.
+    // Observed states still reach the operators.
     let observed = leaves.passed.iter().any(|heard| {
         matches!(heard, Heard::NodeStateUpdate(u) if u.machine_id == "bound-00" && u.state() == Wire::Configured)
     });

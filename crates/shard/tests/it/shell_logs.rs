@@ -18,7 +18,7 @@ impl Write for Sink {
     }
 }
 
-/// From now on all that the process logs is kept.
+/// Starts capturing the process's log.
 pub(crate) fn keep() {
     LINES.get_or_init(|| {
         let lines = Arc::new(Mutex::new(Vec::new()));
@@ -32,7 +32,7 @@ pub(crate) fn keep() {
     });
 }
 
-/// The lines so far that hold every one of `parts`.
+/// Returns the captured lines that contain all of `parts`.
 pub(crate) fn with(parts: &[&str]) -> Vec<String> {
     let lines = LINES.get().expect("keep() first").lock().unwrap();
     let text = String::from_utf8_lossy(&lines);

@@ -1,4 +1,4 @@
-//! An operator that says what the test says, and hears what the shard says.
+//! An operator that a test controls message by message.
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 
-/// Longer than anything here takes; only a hang reaches it.
+/// A timeout that only a hang can reach.
 pub(crate) const LONG: Duration = Duration::from_secs(60);
 
 /// One stream to a shard.
@@ -24,13 +24,13 @@ pub(crate) struct Operator {
     cluster: String,
     say: mpsc::Sender<OperatorMessage>,
     hear: Streaming<ShardMessage>,
-    /// Everything that was passed over while something else was waited for.
+    /// The frames that were received while waiting for a specific one.
     pub(crate) passed: Vec<Heard>,
     next_timestamp: i64,
 }
 
 impl Operator {
-    /// Opens a stream and says nothing yet.
+    /// Opens a stream without sending anything.
     pub(crate) async fn dial(addr: SocketAddr) -> Self {
         let channel = channel::connect_lazy(&addr.to_string(), &channel::Options::default()).unwrap();
         let mut client = ShardClient::new(channel)
@@ -63,7 +63,7 @@ impl Operator {
         Ok(message.map(|m| m.payload.expect("a frame without content")))
     }
 
-    /// Waits for the first frame that `wanted` turns into something.
+    /// Waits for the first frame for which `wanted` returns `Some`.
     pub(crate) async fn until<T>(&mut self, what: &str, mut wanted: impl FnMut(&Heard) -> Option<T>) -> T {
         loop {
             let heard = match self.next().await {
@@ -106,7 +106,7 @@ impl Operator {
         }
     }
 
-    /// Works until each of `machines` was reported in `state`.
+    /// Answers requests until `machines` machines were reported in `state`.
     pub(crate) async fn work_until_all(
         &mut self,
         machines: usize,
@@ -126,7 +126,7 @@ impl Operator {
         .await
     }
 
-    /// Waits, idle, until `machines` were reported in `state`.
+    /// Waits, without answering requests, until `machines` machines were reported in `state`.
     pub(crate) async fn until_state(&mut self, machines: usize, state: MachineState) {
         let mut seen = std::collections::BTreeSet::new();
         self.until("node states", |heard| {
@@ -140,7 +140,7 @@ impl Operator {
         .await;
     }
 
-    /// Reads to the end; the code and message of the status.
+    /// Reads to the end of the stream, and returns the status code and message.
     pub(crate) async fn end(mut self) -> (Code, String) {
         loop {
             match self.next().await {
@@ -151,13 +151,13 @@ impl Operator {
         }
     }
 
-    /// Sends a roll-up of its own cluster and gives back what it is answered with.
+    /// Sends a roll-up for the operator's own cluster and returns the acknowledgement.
     pub(crate) async fn rollup(&mut self, needs: Vec<CapacityNeed>) -> Acknowledgement {
         let cluster_id = self.cluster.clone();
         self.rollup_of(&cluster_id, needs).await
     }
 
-    /// As [`Self::rollup`], with the cluster that the message names.
+    /// As [`Self::rollup`], but the message names `cluster_id`.
     pub(crate) async fn rollup_of(&mut self, cluster_id: &str, needs: Vec<CapacityNeed>) -> Acknowledgement {
         let timestamp_unix_nanos = self.next_timestamp;
         self.next_timestamp += 1;
@@ -175,7 +175,7 @@ impl Operator {
         .await
     }
 
-    /// Waits for a bootstrap request; its id and machine.
+    /// Waits for a bootstrap request, and returns its id and machine.
     pub(crate) async fn bootstrap_request(&mut self) -> (String, String) {
         self.until("a bootstrap request", |heard| match heard {
             Heard::BootstrapRequest(r) => Some((r.request_id.clone(), r.machine_id.clone())),

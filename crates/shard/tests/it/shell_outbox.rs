@@ -1,4 +1,4 @@
-//! The two lanes to an operator.
+//! The outbox to an operator, with its FIFO lane and its coalescing lane.
 
 use std::time::{Duration, Instant};
 
@@ -19,7 +19,7 @@ fn keyed(key: impl Into<String>) -> Lane {
     Lane::Coalescing(key.into())
 }
 
-/// What can be read now, without waiting.
+/// Returns the frames that are available without waiting.
 fn read(outgoing: &mut Outgoing) -> Vec<String> {
     let mut out = Vec::new();
     while let Some(Some(item)) = outgoing.next().now_or_never() {
@@ -119,7 +119,7 @@ fn it_is_stuck_while_frames_wait_and_none_is_read() {
     let minute = start + Duration::from_secs(60);
     assert_eq!(outbox.stuck_for(minute), Duration::ZERO);
     outbox.push(keyed("a"), frame("a1"), start).unwrap();
-    // A newer frame of the key is no progress.
+    // Replacing a key's frame does not count as progress.
     outbox.push(keyed("a"), frame("a2"), start + Duration::from_secs(59)).unwrap();
     assert_eq!(outbox.stuck_for(minute), Duration::from_secs(60));
     assert_eq!(read(&mut outgoing), ["a2"]);

@@ -52,7 +52,7 @@ async fn a_second_shard_leaves_the_machines_of_the_first_alone() {
     let b = start("b", dirs[1].path(), &cloud, None).await;
     let mut important = Operator::hello(b.grpc_addr(), "second").await;
     important.rollup(vec![row(8, 1_000_000)]).await;
-    // Not even when their cluster tells it that it needs nothing.
+    // It leaves them alone even if their cluster reports empty demand to it.
     let mut misrouted = Operator::hello(b.grpc_addr(), "first").await;
     misrouted.rollup(Vec::new()).await;
     cycles(b.grpc_addr(), 4).await;

@@ -89,7 +89,7 @@ async fn every_attempt_carries_a_fresh_token_and_all_its_fields() {
 }
 
 #[tokio::test]
-async fn answers_are_sorted_and_never_asked_for_twice() {
+async fn errors_are_classified_and_calls_are_never_retried() {
     let served = served(vec![idle("a")]).await;
     let (client, registry) = client(options(served.addr));
     for (status, want) in [
@@ -126,7 +126,7 @@ async fn answers_are_sorted_and_never_asked_for_twice() {
 }
 
 #[tokio::test]
-async fn records_pass_the_gate_one_by_one() {
+async fn records_are_validated_one_by_one() {
     let mut nan = idle("nan");
     nan.price_per_hour = f64::NAN;
     let mut again = idle("a");
@@ -147,7 +147,7 @@ async fn records_pass_the_gate_one_by_one() {
     let refused = listed[0].record.as_ref().unwrap_err();
     assert!(refused.message.starts_with("machines[1].price_per_hour: "), "{refused:?}");
     assert_eq!(listing.violations, ["duplicate_id"]);
-    // An acknowledgement without a machine is refused, not an error of the call.
+    // An acknowledgement without a machine is an invalid record, not a failed call.
     let acked = client.mutate(&id("ghost"), Mutation::Create).await.unwrap();
     assert_eq!(acked.machine.record.unwrap_err().reason, "structural");
 }
@@ -192,7 +192,7 @@ async fn a_provider_that_is_away_is_ambiguous_and_found_again() {
 }
 
 #[tokio::test]
-async fn an_address_that_is_none_is_refused_at_once() {
+async fn an_invalid_address_is_rejected_at_once() {
     let mut registry = Registry::default();
     let error = ProviderClient::new(options("nowhere"), Metrics::register(&mut registry)).unwrap_err();
     assert!(error.to_string().contains("\"nowhere\""), "{error}");
@@ -203,7 +203,7 @@ async fn a_call_that_is_never_answered_meets_its_own_deadline() {
     let served = served(vec![idle("a")]).await;
     served.fake.fall_silent();
     let (client, _registry) = client(options(served.addr));
-    // Connected before the clock is taken over, so that the deadline is all that is left to wait for.
+    // Connect before pausing the clock, so that the deadline is the only timer left.
     client.get(&id("a")).await.unwrap();
     tokio::time::pause();
     let begun = tokio::time::Instant::now();

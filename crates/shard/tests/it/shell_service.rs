@@ -1,4 +1,4 @@
-//! Start, readiness, readers and the end of a shard.
+//! Start-up, readiness, inspection and shutdown of a shard.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -73,7 +73,7 @@ async fn a_negative_limit_and_a_bad_cluster_are_invalid_arguments() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_keeps_a_shard_from_starting_is_said() {
+async fn start_errors_name_their_cause() {
     let dir = tempfile::tempdir().unwrap();
     let good = options(dir.path(), "127.0.0.1:1");
 

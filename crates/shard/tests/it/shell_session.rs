@@ -134,7 +134,7 @@ async fn undecodable_rollup_is_refused_whole() {
     let after = inspect(addr, "c-1", 0).await.unwrap().1;
     assert_eq!(after.len(), 1);
     assert_eq!(after[0].need, before[0].need, "the old demand changed");
-    // The session is as good as before.
+    // The session still works.
     assert_eq!(operator.rollup(vec![pods(4)]).await.echo, "rollup");
     stop(stage.handle).await;
 }
@@ -211,7 +211,7 @@ async fn newest_session_wins_and_pending_bootstraps_roll_back() {
     let replaced = Instant::now();
     let (code, message) = old.end().await;
     assert_eq!((code, message.as_str()), (Code::Aborted, "session replaced"));
-    // An answer under the old number means nothing on the new stream.
+    // A response with the old request id is ignored on the new stream.
     new.answer_bootstrap(request.clone(), b"stale").await;
     let (again, machine) = new.bootstrap_request().await;
     assert_eq!(machine, "m-1");
@@ -283,7 +283,7 @@ async fn flapping_operators_wait_from_the_fourth_replacement_on() {
     stop(stage.handle).await;
 }
 
-/// What an operator does not read waits in its own queue, complete, and disturbs nobody.
+/// Frames that an operator does not read wait in its own queue without loss, and block no other operator.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_that_does_not_read_stalls_nobody() {
     const MACHINES: usize = 600;
@@ -294,7 +294,7 @@ async fn an_operator_that_does_not_read_stalls_nobody() {
         machine.labels = (0..60).map(|l| (format!("label-{l}"), "x".repeat(250))).collect();
         machine
     });
-    // About 10 MB of states, more than the transport takes for a reader that does not read.
+    // About 10 MB of node states, more than the transport buffers.
     let stage = stage_with(machines.collect(), |_| {}).await;
     let addr = stage.handle.grpc_addr();
     let mut asleep = Operator::dial(addr).await;
@@ -306,7 +306,7 @@ async fn an_operator_that_does_not_read_stalls_nobody() {
     eventually("frames that wait", waits).await;
     let mut other = Operator::hello(addr, "unread-other").await;
     assert_eq!(other.rollup(vec![pods(1)]).await.echo, "rollup");
-    // It wakes up, and nothing is missing.
+    // The operator resumes reading, and no frame is missing.
     asleep.until_state(MACHINES, MachineState::Configured).await;
     stop(stage.handle).await;
 }

@@ -1,4 +1,4 @@
-//! A shard as tests start it, and what it shows to the outside.
+//! Helpers that start a shard and read its HTTP and gRPC endpoints.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -30,7 +30,7 @@ pub(crate) async fn start(options: Options) -> Handle {
     Shard::start(options).await.unwrap()
 }
 
-/// Stops it and asserts that this is the whole story.
+/// Stops the shard and asserts that it ends in time and without an error.
 pub(crate) async fn stop(mut handle: Handle) {
     handle.shutdown();
     tokio::time::timeout(LONG, handle.wait()).await.expect("the shard does not stop").unwrap();
@@ -40,7 +40,7 @@ pub(crate) async fn ready(handle: &Handle) {
     tokio::time::timeout(LONG, handle.readiness().wait_ready()).await.expect("never ready");
 }
 
-/// Waits until `probe` finds what it looks for.
+/// Waits until `probe` returns `Some`.
 pub(crate) async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
     let begun = Instant::now();
     loop {
@@ -62,7 +62,7 @@ pub(crate) async fn get(addr: SocketAddr, path: &str) -> (u16, String) {
     tokio::task::spawn_blocking(call).await.unwrap()
 }
 
-/// The sum of all samples of a series whose labels hold every one of `labels`; 0 when there is none.
+/// Sums the samples of a metric whose lines contain all of `labels`, or returns 0 if there are none.
 pub(crate) async fn metric(handle: &Handle, name: &str, labels: &[&str]) -> f64 {
     let (code, text) = get(handle.metrics_addr().expect("no metrics listener"), "/metrics").await;
     assert_eq!(code, 200);
@@ -75,7 +75,7 @@ pub(crate) async fn metric(handle: &Handle, name: &str, labels: &[&str]) -> f64 
         .sum()
 }
 
-/// What InspectNeeds shows.
+/// Returns the response of `InspectNeeds`.
 pub(crate) async fn inspect(
     addr: SocketAddr,
     cluster_id: &str,
