@@ -12,7 +12,7 @@ const PARTS: [&str; 4] = ["Cargo.toml", "build.rs", "proto", "src"];
 fn main() -> io::Result<()> {
     let root = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default()).join("../..");
     let mut files = Vec::new();
-    // A packaged crate has no neighbours. Its kit is then in the same registry.
+    // A packaged crate has no sibling crates. The kit is then available from the same registry.
     if root.join("crates/provider-kit/Cargo.toml").is_file() {
         let parts = CRATES.iter().flat_map(|name| PARTS.map(|part| format!("crates/{name}/{part}")));
         for part in parts.chain(["Cargo.toml", "Cargo.lock", "LICENSE"].map(String::from)) {

@@ -13,7 +13,7 @@ const ALIASES: [(&str, &[&str]); 4] = [
 ];
 const PROVIDER_PREFIX: &str = "bigfleet-provider-";
 
-/// Gives the arguments as if `bigfleet SUBCOMMAND` had been typed, with two dashes before every long flag.
+/// Rewrites the arguments as if `bigfleet SUBCOMMAND` had been typed, with two dashes before every long flag.
 pub(crate) fn normalise(arguments: impl Iterator<Item = OsString>) -> Result<Vec<String>, String> {
     let mut texts = arguments.map(|argument| {
         argument.into_string().map_err(|bytes| format!("argument {} is not UTF-8", bytes.to_string_lossy()))

@@ -66,7 +66,7 @@ impl Context {
     }
 }
 
-/// `doctor` reports an expired certificate itself.
+/// Loads the TLS files. An expired certificate is an error, except for `doctor`, which reports it as a check.
 fn tls(matches: &ArgMatches) -> Result<Option<Tls>, bigfleet_net::tls::Error> {
     let path = |flag: &str| {
         let from_environment = || std::env::var(crate::config::variable(flag)).ok();

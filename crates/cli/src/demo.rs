@@ -37,10 +37,10 @@ use world::World;
 pub(crate) use scenario::Scenario;
 pub(crate) use world::{Pace, Stage};
 
-/// The largest size of a class.
+/// The maximum number of machines in a class.
 pub(crate) const MOST_MACHINES: u32 = 100;
 
-/// What is real and what is not.
+/// The note on which parts of the demo are real and which are simulated.
 const HONESTY: [&str; 3] = [
     "Real: the decisions and their costs, the wire (gRPC on loopback), operators, safety limits, durable files, metrics.",
     "Simulated: the cloud, its machines, prices, probabilities and latencies; the clusters, their nodes and pods.",
@@ -49,7 +49,7 @@ const HONESTY: [&str; 3] = [
 /// How often the fleet is sampled and the view is redrawn.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What a demo is started with.
+/// The demo's configuration.
 #[derive(Debug, Clone)]
 pub(crate) struct Settings {
     pub(crate) stage: Stage,
@@ -63,20 +63,20 @@ pub(crate) struct Settings {
     pub(crate) plain: bool,
 }
 
-/// What comes after the scenario.
+/// The behaviour after the scenario ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Afterwards {
-    /// The demo goes on until it is ended.
+    /// The demo runs until the user stops it.
     Stay,
-    /// The same, and commands for inspecting it are printed at the start.
+    /// As `Stay`, and commands for inspecting the demo are printed at the start.
     Keep,
     /// The demo exits.
     Exit,
 }
 
-/// How a show ended.
+/// The reason why the demo ended.
 enum End {
-    /// A key or a signal.
+    /// The user stopped it with this key or signal.
     Left(&'static str),
     Played(Report),
 }
@@ -144,7 +144,7 @@ async fn in_folder(
     }
 }
 
-/// The timers that differ from those of a real shard, which are in parentheses.
+/// Lists the timers that differ from a real shard's, with the defaults in parentheses.
 fn shortened(config: &Config) -> Option<String> {
     let values = |config: &Config| {
         let seconds = |time: Duration| format!("{}s", time.as_secs_f64());
@@ -163,7 +163,7 @@ fn shortened(config: &Config) -> Option<String> {
         .map(|list| format!("shortened: {list}"))
 }
 
-/// Shows the world until the show ends. `notices` stay on the screen.
+/// Displays the running demo until it ends. `notices` stay on the screen.
 async fn shown(
     settings: &Settings,
     world: &Arc<World>,
@@ -194,7 +194,7 @@ async fn shown(
     end
 }
 
-/// Where the picture goes.
+/// The output mode: plain lines or the live view.
 enum Surface {
     Plain,
     Live(Live),
@@ -254,7 +254,7 @@ async fn perform(
     }
 }
 
-/// Prints lines, each at once.
+/// Prints lines and flushes them.
 fn say(lines: impl IntoIterator<Item = String>) -> anyhow::Result<()> {
     use std::io::Write as _;
     let mut out = std::io::stdout().lock();
@@ -280,7 +280,7 @@ fn hints(world: &World, log: &Path) -> Vec<String> {
     hints
 }
 
-/// The first lines without a live view.
+/// Prints the opening lines in plain mode.
 fn introduce(world: &World, log: &Path, hints: &[String], afterwards: Afterwards) -> anyhow::Result<()> {
     let places = world.places();
     for (name, address) in

@@ -28,7 +28,7 @@ impl File {
         }
     }
 
-    /// The value of `key` as typed, and its place for messages. A key without a value is unset.
+    /// The value of `key` as typed, and its location for error messages. A key without a value is unset.
     pub(super) fn get(&self, key: &str) -> Option<(&str, String)> {
         let entry = self.entries.iter().find(|entry| entry.key == key)?;
         Some((entry.value.as_deref()?, self.place(entry)))

@@ -24,7 +24,7 @@ pub(crate) struct Sources<'a> {
     environment: Environment<'a>,
     file: File,
     pub(super) effective: Effective,
-    /// One line each.
+    /// The problems found so far, one line each.
     pub(super) problems: Vec<String>,
 }
 

@@ -15,11 +15,11 @@ use super::output::{List, notice};
 use super::{Context, names, time};
 use crate::outcome::Outcome;
 
-/// Records printed at once.
+/// The number of records printed per page.
 const PAGE: usize = 1000;
 /// A longer line cannot be a record, and is not read into memory.
 const LINE_BYTES: u64 = 1 << 20;
-/// Cluster names kept to correct a misspelt `--cluster`.
+/// The maximum number of cluster names kept as suggestions for a misspelt `--cluster`.
 const NAMES: usize = 10_000;
 
 pub(super) fn run(context: &Context, matches: &ArgMatches) -> Outcome {

@@ -13,9 +13,9 @@ use super::call_error::{plain, timed_out};
 use super::{Context, names};
 use crate::outcome::Failure;
 
-/// Rows to ask for at once; the shard's maximum.
+/// The page size; it is the shard's maximum.
 const PAGE_ROWS: u32 = 5000;
-/// The pause before a busy shard is asked again.
+/// The delay before retrying a call to a busy shard.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) const NOT_COMPUTED: &str =
@@ -26,15 +26,15 @@ pub(super) fn page_size(wanted: usize) -> i32 {
     u32::try_from(wanted).unwrap_or(u32::MAX).min(PAGE_ROWS).cast_signed()
 }
 
-/// `--limit`; without it, all rows.
+/// The value of `--limit`, or no limit if it is not given.
 pub(super) fn limit(matches: &clap::ArgMatches) -> usize {
     matches.get_one::<u32>("limit").map_or(usize::MAX, |limit| *limit as usize)
 }
 
-/// The shard's time.
+/// Returns the shard's current time, in Unix nanoseconds.
 ///
 /// # Errors
-/// It has not run a cycle yet.
+/// The shard has not run a cycle yet.
 pub(super) fn computed(freshness: Option<Freshness>) -> Result<i64, Failure> {
     let freshness = freshness.filter(|freshness| freshness.computed).ok_or_else(|| anyhow!(NOT_COMPUTED))?;
     Ok(freshness.now_unix_nanos)
@@ -46,7 +46,7 @@ pub(super) struct Shard<'a> {
 }
 
 impl<'a> Shard<'a> {
-    /// Connects at the first call.
+    /// Creates a client that connects on its first call.
     pub(super) fn new(context: &'a Context) -> anyhow::Result<Self> {
         let channel =
             channel::connect_lazy(&context.shard, &context.to_shard().options).context("--shard")?;
@@ -56,7 +56,7 @@ impl<'a> Shard<'a> {
         })
     }
 
-    /// Makes one call within `--timeout`, and repeats it while the shard has too many readers.
+    /// Makes one call within `--timeout`, and retries it while the shard has too many readers.
     pub(super) async fn call<T>(
         &self,
         call: impl AsyncFn(&mut ShardInspectClient<Channel>) -> Result<Response<T>, Status>,
@@ -75,7 +75,8 @@ impl<'a> Shard<'a> {
         answer.unwrap_or(Err(last))
     }
 
-    /// As [`Self::call`]. `what` and `cluster` say what was asked for.
+    /// As [`Self::call`], with an error for the user. `what` and `cluster` describe the request in that
+    /// error.
     pub(super) async fn ask<T>(
         &self,
         what: &str,
@@ -88,7 +89,7 @@ impl<'a> Shard<'a> {
         }
     }
 
-    /// What to tell the user about a failed call. For an unknown cluster, that includes the nearest names.
+    /// Builds the user's error for a failed call. For an unknown cluster, it suggests the most similar names.
     pub(super) async fn failure(&self, what: &str, cluster: &str, status: Status) -> Failure {
         if status.code() == Code::NotFound
             && !cluster.is_empty()

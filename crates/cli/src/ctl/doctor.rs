@@ -25,9 +25,9 @@ use crate::outcome::{Failure, Outcome};
 /// A certificate should be renewed when its remaining time is below both this and a fifth of its lifetime.
 const RENEW_WITHIN: Duration = Duration::from_hours(14 * 24);
 const CLOCK_WARNS: Duration = Duration::from_secs(5);
-/// Tokens and new certificates stop working at about this difference.
+/// Tokens and new certificates stop working at about this clock skew.
 const CLOCK_FAILS: Duration = Duration::from_secs(60);
-/// How old a shard's last List may be, beyond three cycle intervals.
+/// How old a shard's last List may be beyond three cycle intervals, in seconds.
 const LIST_SLACK: f64 = 30.0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -59,11 +59,11 @@ struct Check {
 #[derive(Default)]
 struct Report {
     checks: Vec<Check>,
-    /// What the next checks are about.
+    /// The component that the next checks apply to.
     target: String,
 }
 
-/// `given` says whether a flag is on the command line.
+/// `given` returns whether a flag is on the command line.
 pub(super) async fn run(context: &Context, given: impl Fn(&'static str) -> bool) -> Outcome {
     let mut report = Report { target: "ctl".to_owned(), ..Report::default() };
     match &context.tls {
@@ -105,7 +105,7 @@ impl Report {
         self.checks.push(Check { result, target: self.target.clone(), check, message: message.into() });
     }
 
-    /// Whether calls can be made.
+    /// Checks the connection and the server's certificate. Returns whether calls can be made.
     async fn connect(&mut self, kind: &str, mut target: Target<'_>) -> bool {
         self.target = format!("{kind} {}", target.address);
         target.options.connect_timeout = target.timeout;
@@ -156,7 +156,7 @@ impl Report {
         }
     }
 
-    /// The peer read its clock between `asked` and now.
+    /// Checks clock skew. The peer read `unix_nanos` from its clock between `asked` and now.
     fn clock(&mut self, asked: SystemTime, unix_nanos: i64) {
         let theirs = SystemTime::UNIX_EPOCH + Duration::from_nanos(unix_nanos.try_into().unwrap_or(0));
         let (skew, direction) = match asked.duration_since(theirs) {

@@ -19,7 +19,7 @@ use super::output::{self, field, fields};
 use super::{Context, actions, machines, names, sessions, text, time};
 use crate::outcome::{Failure, Outcome};
 
-/// Needs explained at once. Each unmet one costs the shard a scan of its machines.
+/// The maximum number of Needs to explain. Each unmet one costs the shard a scan of its machines.
 const NEEDS: usize = 10;
 /// Machines, audit records and facet values shown for one subject.
 const SHOWN: usize = 5;
@@ -29,7 +29,7 @@ struct Report<'a> {
     cluster: &'a str,
     /// `None` from a shard without the inspection service.
     session: Option<sessions::Row>,
-    /// The Needs asked about, of which `needs` has the most important.
+    /// The number of matching Needs. `needs` holds only the most important ones.
     total: i64,
     needs: Vec<Need<'a>>,
 }
@@ -41,7 +41,7 @@ struct Need<'a> {
     cause: String,
     remedies: Vec<&'static str>,
     domains: Vec<String>,
-    /// Where the machines are that would fit.
+    /// Lines that summarize the machines that would fit the Need.
     fitting: Vec<String>,
     machines: Vec<machines::Row>,
     actions: Vec<Line>,
@@ -117,7 +117,7 @@ async fn add_machines_and_actions(shard: &Shard<'_>, need: &mut Need<'_>, now: i
         let request =
             ListMachinesRequest { page_size, filter: Some(filter), facets_only, ..Default::default() };
         match shard.call(async |client| client.list_machines(request.clone()).await).await {
-            // The Need has gone since it was listed.
+            // The Need was removed after it was listed.
             Err(status) if status.code() == Code::NotFound => Ok(ListMachinesResponse::default()),
             answer => answer.map_err(|status| shard.error("the machines of a Need", status)),
         }
@@ -156,7 +156,7 @@ fn fitting(answer: &ListMachinesResponse) -> Vec<String> {
     lines.into_iter().flatten().collect()
 }
 
-/// One audit record on a line.
+/// Formats one audit record on a line.
 fn action(line: &Line) -> String {
     let detail = if line.detail.is_empty() { String::new() } else { format!(": {}", line.detail) };
     format!("{} {} {}: {}{detail}", actions::clock(line), line.kind, line.machine, line.outcome)

@@ -26,7 +26,7 @@ impl<'a> Target<'a> {
     }
 }
 
-/// What a shard last decided.
+/// The result of a shard's last decision cycle.
 pub(crate) struct Needs {
     /// The cycle and the number of Needs.
     pub(crate) header: InspectNeedsHeader,
@@ -34,7 +34,7 @@ pub(crate) struct Needs {
     pub(crate) views: Vec<NeedView>,
 }
 
-/// Asks a shard for the status of the Needs of one cluster, or of all for the empty id.
+/// Asks a shard for the status of one cluster's Needs, or of all Needs if `cluster` is empty.
 pub(crate) async fn needs(shard: Target<'_>, cluster: &str) -> anyhow::Result<Needs> {
     let Target { address: shard, options, timeout } = shard;
     let ask = async {
@@ -66,7 +66,7 @@ pub(crate) async fn machines(provider: Target<'_>) -> anyhow::Result<Vec<Machine
     machines_in(provider, Vec::new()).await
 }
 
-/// Asks a provider for its machines in these states, or in all for none; sorted by id.
+/// Asks a provider for its machines in `states`, or in any state if it is empty. The result is sorted by id.
 pub(super) async fn machines_in(provider: Target<'_>, states: Vec<i32>) -> anyhow::Result<Vec<Machine>> {
     let Target { address: provider, options, timeout } = provider;
     let ask = async {
@@ -89,13 +89,13 @@ async fn within<T>(timeout: Duration, ask: impl Future<Output = anyhow::Result<T
         .map_err(|error| error.downcast().map_or_else(|other| other, plain))
 }
 
-/// The name of a machine's state; the number where it is unknown.
+/// The name of a machine's state, or its number if the state is unknown.
 pub(crate) fn state(machine: &Machine) -> String {
     MachineState::from_number(machine.state)
         .map_or_else(|| machine.state.to_string(), |s| s.name().to_owned())
 }
 
-/// Dollars an hour for machines that exist: everything but quota slots.
+/// The hourly price of all machines except Speculative slots, in dollars.
 pub(crate) fn dollars_per_hour(machines: &[Machine]) -> f64 {
     machines.iter().filter(|m| state(m) != "Speculative").map(|m| m.price_per_hour).sum()
 }

@@ -37,12 +37,12 @@ pub(super) struct Row {
     allocatable: BTreeMap<String, String>,
     labels: BTreeMap<String, String>,
     pub(super) last_error: String,
-    /// `None` from a provider.
+    /// `None` if the row came from a provider.
     #[serde(flatten)]
     pub(super) standing: Option<Standing>,
 }
 
-/// What only the shard knows of a machine.
+/// The fields of a machine that only the shard knows.
 #[derive(Serialize)]
 pub(super) struct Standing {
     since: Option<String>,
@@ -137,12 +137,13 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     from_provider(context, matches, &filter).await
 }
 
-/// `--cluster ""` selects the machines without a cluster, which the shard's filter cannot say.
+/// `--cluster ""` selects the machines without a cluster, which the shard's filter cannot express.
 fn is_of_cluster(matches: &ArgMatches, cluster: &str) -> bool {
     matches.get_one::<String>("cluster").is_none_or(|wanted| wanted == cluster)
 }
 
-/// A provider filters by state only, and may ignore even that.
+/// Lists machines from the provider and filters them here. A provider filters only by state, and may ignore
+/// even that.
 async fn from_provider(context: &Context, matches: &ArgMatches, filter: &MachineFilter) -> Outcome {
     let machines = fleet::machines_in(context.to_provider(), filter.states.clone()).await?;
     let cluster = &filter.cluster_id;

@@ -29,7 +29,7 @@ pub(super) fn fingerprint_prefix(matches: &ArgMatches) -> Result<String, Failure
     Ok(digits.to_ascii_lowercase())
 }
 
-/// `problem` says where `cluster` was not found.
+/// Builds the error for an unknown cluster, with similar names. `problem` describes where it was not found.
 pub(super) fn unknown_cluster<'a>(
     cluster: &str,
     problem: &str,

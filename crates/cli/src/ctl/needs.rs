@@ -50,7 +50,7 @@ pub(super) struct Row<'a> {
     pub(super) explanation: String,
     pub(super) shape: String,
     pub(super) status: String,
-    /// Of `claimed`; `None` from a shard that does not say.
+    /// How many of the `claimed` machines are delivered; `None` if the shard does not report it.
     pub(super) delivered: Option<i32>,
     pub(super) pending_pods: i64,
     blocked_pods: i64,
@@ -81,7 +81,8 @@ struct UnitRow<'a> {
     machines: Vec<&'a str>,
 }
 
-/// The Needs that match a request, page by page. A shard without `ShardInspect` gives one page, filtered here.
+/// Pages through the Needs that match a request. A shard without `ShardInspect` returns one page, which is
+/// filtered here.
 pub(super) struct Pages<'a> {
     context: &'a Context,
     shard: &'a Shard<'a>,
@@ -96,7 +97,7 @@ pub(super) struct Page {
     pub(super) from_old_shard: bool,
     /// The shard's time.
     pub(super) now: i64,
-    /// The Needs that match, on all pages.
+    /// The number of matching Needs on all pages.
     pub(super) total: i64,
     pub(super) rows: Vec<NeedRow>,
 }
@@ -196,7 +197,7 @@ fn cells(row: &Row<'_>) -> [String; HEADERS.len()] {
     ]
 }
 
-/// The status that a shard without `ShardInspect` does not send.
+/// Derives a Need's status, which a shard without `ShardInspect` does not send.
 fn status(view: &NeedView) -> NeedStatus {
     if units::is_replacement(view) {
         NeedStatus::Replacement

@@ -33,7 +33,7 @@ fn is_unsafe(c: char) -> bool {
         || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Writes unsafe characters as JSON does, which leaves the meaning of a JSON string as it is.
+/// Escapes unsafe characters in JSON's `\uXXXX` form, so that a JSON string keeps its value.
 fn escape(text: &str, keep: impl Fn(char) -> bool) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -47,17 +47,17 @@ fn escape(text: &str, keep: impl Fn(char) -> bool) -> String {
     out
 }
 
-/// The text on one line, safe for a terminal.
+/// Escapes text so that it is on one line and safe for a terminal.
 pub(crate) fn printable(text: &str) -> String {
     escape(text, |_| false)
 }
 
-/// A remark on standard error.
+/// Prints a note on standard error.
 pub(super) fn notice(text: &str) {
     say(&format!("bigfleet: {}", printable(text)));
 }
 
-/// An empty cell.
+/// Replaces an empty cell with a dash.
 pub(crate) fn or_dash(text: &str) -> String {
     if text.is_empty() { "\u{2014}".to_owned() } else { text.to_owned() }
 }
@@ -87,7 +87,7 @@ pub(crate) fn document(
     }
 }
 
-/// Prints one value of an endless series: a line of JSON, or a YAML document.
+/// Prints one value of a stream: a line of JSON, or a YAML document.
 pub(super) fn event(format: Format, value: &impl Serialize) -> Outcome {
     match format {
         Format::Yaml => print(&format!("---\n{}", encode(format, value)?)),
@@ -95,7 +95,7 @@ pub(super) fn event(format: Format, value: &impl Serialize) -> Outcome {
     }
 }
 
-/// `Label:  value`, aligned; nothing for an empty value.
+/// Formats an aligned `Label:  value` line. Returns `None` for an empty value.
 pub(super) fn field(label: &str, value: impl AsRef<str>) -> Option<String> {
     let label = if label.is_empty() { String::new() } else { format!("{label}:") };
     (!value.as_ref().is_empty()).then(|| format!("{label:<12}{}", value.as_ref()))
@@ -107,10 +107,11 @@ pub(crate) fn fields(label: &str, values: impl IntoIterator<Item = String>) -> V
     labels.zip(values).filter_map(|(label, value)| field(label, value)).collect()
 }
 
-/// Prints a list without holding it. Table columns are left-aligned and two spaces apart; a later page may widen them.
+/// Prints a list page by page, without buffering all of it. Table columns are left-aligned and two spaces
+/// apart; a later page may widen them.
 pub(super) struct List<const N: usize> {
     format: Format,
-    /// Until they are printed.
+    /// `None` once they are printed, or with `--no-headers`.
     headers: Option<[&'static str; N]>,
     widths: [usize; N],
     is_empty: bool,

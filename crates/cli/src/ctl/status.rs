@@ -11,7 +11,7 @@ use super::output::{self, field, fields};
 use super::{Context, time};
 use crate::outcome::Outcome;
 
-/// The status as JSON or YAML. What is not known yet is `None`.
+/// The status as JSON or YAML. Values that are not known yet are `None`.
 #[derive(Serialize)]
 struct Status {
     shard: String,

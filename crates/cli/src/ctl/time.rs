@@ -14,17 +14,17 @@ pub(super) fn timestamp(unix_nanos: i64) -> Option<String> {
     (unix_nanos != 0).then(|| time.to_string())
 }
 
-/// Whole seconds from `since` to `now`; `None` for 0, which means unset.
+/// Whole seconds from `since` to `now`; `None` if `since` is 0, which means unset.
 pub(super) fn seconds_since(since: i64, now: i64) -> Option<u64> {
     (since != 0).then(|| UnixNanos(now).since(UnixNanos(since)).as_secs())
 }
 
-/// `2m10s`; from an hour on without the seconds.
+/// Formats a duration such as `2m10s`. From one hour up, the seconds are omitted.
 pub(super) fn span(seconds: u64) -> String {
     duration::print(Duration::from_secs(if seconds < 3600 { seconds } else { seconds / 60 * 60 }))
 }
 
-/// An RFC 3339 time in Unix nanoseconds, saturating.
+/// Parses an RFC 3339 time to Unix nanoseconds, saturating.
 pub(super) fn parse(text: &str) -> Option<i64> {
     text.parse().ok().map(nanos)
 }

@@ -79,7 +79,7 @@ async fn look(context: &Context) -> anyhow::Result<Look> {
     })
 }
 
-/// One line for each thing that differs, machines first.
+/// Returns one line for each changed machine, then one for each changed Need.
 fn changes(before: &Look, after: &Look) -> Vec<String> {
     let of = |what: &str, before: &BTreeMap<String, String>, after: &BTreeMap<String, String>| {
         let mut keys: Vec<_> = before.keys().chain(after.keys()).collect();

@@ -7,26 +7,26 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use serde::Deserialize;
 
-/// One action.
+/// The audit record of one action.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(crate) struct Entry {
-    /// When it ended, RFC 3339.
+    /// The time at which the action ended, in RFC 3339.
     pub(crate) time: String,
     pub(crate) shard: String,
     pub(crate) kind: String,
     pub(crate) machine: String,
     /// The destination, or for a Reclaim the source; empty for none.
     pub(crate) cluster: String,
-    /// The tag of the engine's phase.
+    /// A tag that names the engine phase that decided the action.
     pub(crate) reason: String,
-    /// The grace of a drain; 0 for other actions.
+    /// The grace period of a drain; 0 for other actions.
     pub(crate) grace_seconds: u64,
     pub(crate) outcome: String,
     pub(crate) detail: String,
 }
 
 impl Entry {
-    /// The reason in words.
+    /// Describes the reason for the user.
     pub(crate) fn why(&self) -> &str {
         match self.reason.as_str() {
             "phase1.idle" => "the cheapest Idle machine that fits an unmet Need",
@@ -38,12 +38,12 @@ impl Entry {
         }
     }
 
-    /// The hour, minute and second of its end.
+    /// The end time as `HH:MM:SS`.
     pub(crate) fn clock(&self) -> &str {
         self.time.get(11..19).unwrap_or(&self.time)
     }
 
-    /// `Bootstrap onprem-3 for cluster-a`.
+    /// Summarizes the action, such as `Bootstrap onprem-3 for cluster-a`.
     pub(crate) fn headline(&self) -> String {
         let Self { kind, machine, cluster, .. } = self;
         match (kind.as_str(), cluster.as_str()) {
@@ -62,20 +62,20 @@ pub(crate) struct Tail {
 }
 
 impl Tail {
-    /// Reads from the byte `at` on.
+    /// Creates a reader that starts at byte offset `at`.
     pub(crate) fn new(path: &Path, at: u64) -> Self {
         Self { path: path.to_owned(), at }
     }
 
-    /// What is new in several logs, one log after the other.
+    /// Reads the new records of several logs, one log after the other.
     pub(crate) fn read_all(tails: &mut [Self]) -> anyhow::Result<Vec<Entry>> {
         Ok(tails.iter_mut().map(Self::read).collect::<anyhow::Result<Vec<_>>>()?.concat())
     }
 
-    /// The whole lines that came since the last call.
+    /// Reads the complete lines that were appended since the last call.
     ///
     /// # Errors
-    /// When the file cannot be read or a line is no record of an action.
+    /// The file cannot be read, or a line is not an audit record.
     pub(crate) fn read(&mut self) -> anyhow::Result<Vec<Entry>> {
         let context = || format!("cannot read the audit log {}", self.path.display());
         let mut file = File::open(&self.path).with_context(context)?;

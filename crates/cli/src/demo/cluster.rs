@@ -17,9 +17,10 @@ use bigfleet_provider_kit::{Blob, Operation};
 use bigfleet_types::{CapacityType, Clock, ClusterId, keys};
 use tokio_util::sync::CancellationToken;
 
-/// Pods of one level. Together they fill a machine of the catalogue: 7 of its 7.5 cores, all of its memory.
+/// The number of pods in one level of demand. Together they fill a machine: 7 of its 7.5 cores and all its
+/// memory.
 pub(crate) const PODS_PER_LEVEL: u32 = 7;
-/// The largest level of one deployment.
+/// The maximum level of one deployment.
 pub(crate) const MOST_LEVELS: u32 = 40;
 /// How long a bootstrap blob may be used.
 const BLOB_TTL: Duration = Duration::from_secs(600);
@@ -67,7 +68,7 @@ impl fmt::Display for Tier {
     }
 }
 
-/// A cluster and how much of each tier it wants.
+/// A simulated cluster and its demand in each tier.
 pub(crate) struct Cluster {
     memory: MemoryCluster,
     opening: BTreeMap<Tier, u32>,
@@ -75,7 +76,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster with these tiers, which wants so many levels of each. Nobody serves it yet.
+    /// Creates a cluster with the initial levels in `opening`. Its operator is not started yet.
     pub(crate) fn start(
         name: &str,
         opening: &[(Tier, u32)],
@@ -97,7 +98,7 @@ impl Cluster {
         Ok(Self { memory, levels: Mutex::new(opening.clone()), opening })
     }
 
-    /// Starts its operator, which dials the shard.
+    /// Starts the cluster's operator, which connects to the shard.
     pub(crate) fn operate(
         &self,
         shard: &str,
@@ -124,17 +125,17 @@ impl Cluster {
         self.levels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Its tiers and how much of each it wants.
+    /// The current level of each tier.
     pub(crate) fn demand(&self) -> Vec<(Tier, u32)> {
         self.levels().iter().map(|(tier, level)| (*tier, *level)).collect()
     }
 
-    /// How much of a tier it wants; nothing of one that it does not have.
+    /// The current level of a tier; 0 if the cluster does not have that tier.
     pub(crate) fn level(&self, tier: Tier) -> u32 {
         self.levels().get(&tier).copied().unwrap_or(0)
     }
 
-    /// Changes that; at most [`MOST_LEVELS`]. Gives the level in force.
+    /// Sets a tier's level, capped at [`MOST_LEVELS`]. Returns the level that was set.
     pub(crate) fn set_level(&self, tier: Tier, level: u32) -> anyhow::Result<u32> {
         let level = level.min(MOST_LEVELS);
         let mut levels = self.levels();
@@ -143,7 +144,7 @@ impl Cluster {
         Ok(level)
     }
 
-    /// Back to what it wanted at first.
+    /// Restores the initial levels.
     pub(crate) fn reset(&self) -> anyhow::Result<()> {
         for (tier, level) in &self.opening {
             self.set_level(*tier, *level)?;
@@ -151,19 +152,19 @@ impl Cluster {
         Ok(())
     }
 
-    /// How many pods it wants.
+    /// The desired number of pods.
     pub(crate) fn pods_wanted(&self) -> usize {
         let levels: u32 = self.levels().values().sum();
         usize::try_from(levels * PODS_PER_LEVEL).unwrap_or(usize::MAX)
     }
 
-    /// Whether exactly the pods that it wants exist and run.
+    /// Whether exactly the desired number of pods exist and all are running.
     pub(crate) fn is_content(&self, view: &View) -> bool {
         view.pods.len() == self.pods_wanted() && view.pods_in(PodPhase::Running) == view.pods.len()
     }
 }
 
-/// What happens on a simulated host when it joins or leaves its cluster.
+/// Simulates hosts joining and leaving their clusters.
 pub(crate) struct Hosts(pub(crate) BTreeMap<String, MemoryCluster>);
 
 impl Hosts {
@@ -192,13 +193,13 @@ impl NodeHook for Hosts {
         joined.map(|_node| ()).map_err(|error| Error::new(error.to_string()))
     }
 
-    /// Waits for the operator's evictions, at most the grace, and takes the node away.
+    /// Waits up to the grace period for the operator's evictions, then removes the node.
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error> {
         let cluster = self.cluster(operation)?;
         let grace = Duration::from_secs(u64::try_from(operation.grace_seconds).unwrap_or(0));
         let empty = cluster
             .wait_for(|view| view.nodes.iter().all(|node| node.machine != *operation.id || node.pods == 0));
-        // Pods that outlive the grace go down with their host.
+        // Pods that remain after the grace period are lost with their host.
         let _ = tokio::time::timeout(grace, empty).await;
         cluster.remove_node(operation.id);
         Ok(())

@@ -28,7 +28,7 @@ pub(crate) struct Coordinators {
     /// The value of `--coordinator`.
     pub(crate) addresses: String,
     pub(crate) client: Client,
-    /// Those that have not been killed, with their ids.
+    /// The replicas that have not been killed, with their ids.
     replicas: Mutex<Vec<(String, Handle)>>,
 }
 
@@ -60,7 +60,7 @@ impl Coordinators {
         self.replicas.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Calls the leader over the wire.
+    /// Calls the leader over gRPC.
     pub(crate) async fn call<T, F>(
         &self,
         request: impl Fn(CoordinatorAdminClient<Channel>) -> F,
@@ -76,7 +76,7 @@ impl Coordinators {
         self.replicas().iter().find(|(_, handle)| handle.is_leader()).map(|(id, _)| id.clone())
     }
 
-    /// Stops a replica abruptly: it hands nothing over.
+    /// Stops a replica abruptly, without a leadership handover.
     pub(crate) fn kill(&self, id: &str) {
         self.replicas().retain(|(other, _)| other != id);
     }

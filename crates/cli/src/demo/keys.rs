@@ -4,17 +4,17 @@ use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyEventKind, KeyModif
 
 use super::scenario::Scenario;
 
-/// What lies over the view and takes the keys.
+/// A pop-up that covers the view and receives key presses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum Overlay {
     #[default]
     None,
     Help,
-    /// Which scenario?
+    /// The scenario menu.
     Scenarios,
 }
 
-/// What a key asks for.
+/// The action that a key triggers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Command {
     Previous,
@@ -43,7 +43,7 @@ pub(crate) const HELP: [(&str, &str); 9] = [
     ("q", "quit"),
 ];
 
-/// Reads a terminal event; `None` when it means nothing here.
+/// Maps a terminal event to a command; `None` if it has no binding.
 pub(crate) fn command(event: &Event, overlay: Overlay) -> Option<Command> {
     let Event::Key(KeyEvent { code, modifiers, kind: KeyEventKind::Press, .. }) = event else { return None };
     if modifiers.contains(KeyModifiers::CONTROL) {

@@ -13,9 +13,9 @@ use tokio::sync::mpsc;
 use super::picture::Picture;
 use super::view::{self, Choice};
 
-/// How long the reader of keys waits before it looks whether to end.
+/// How long the input thread polls before it checks whether to exit.
 const PATIENCE: Duration = Duration::from_millis(100);
-/// Keys that may wait.
+/// The capacity of the input event queue.
 const KEYS: usize = 64;
 
 /// A terminal that is in live mode. Dropping it restores the terminal.
@@ -26,9 +26,10 @@ pub(crate) struct Live {
 }
 
 impl Live {
-    /// Takes the terminal over, and gives its events. A panic restores it before its message is printed.
+    /// Switches the terminal to live mode, and returns a receiver of its events. A panic restores the
+    /// terminal before its message is printed.
     pub(crate) fn start() -> io::Result<(Self, mpsc::Receiver<Event>)> {
-        // What fails half way may have left the terminal in another mode.
+        // A partly failed initialization may have changed the terminal's mode.
         let terminal = ratatui::try_init().inspect_err(|_| ratatui::restore())?;
         let mut live = Self { terminal, ended: Arc::default(), reader: None };
         let (send, events) = mpsc::channel(KEYS);

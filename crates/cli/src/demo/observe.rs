@@ -17,27 +17,27 @@ use super::world::{World, state};
 use crate::ctl::fleet;
 use crate::outcome::one_line;
 
-/// How many actions a picture shows at most.
+/// The maximum number of actions in a picture.
 const ACTIONS: usize = 40;
-/// How many told lines it shows at most.
+/// The maximum number of messages in a picture.
 const STORY: usize = 60;
 /// How often the shard is asked about its Needs.
 const ASK_EVERY: Duration = Duration::from_millis(1000);
 
-/// What the shard said last about its Needs.
+/// The shard's latest response about its Needs.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Answer {
     cycle: Option<i64>,
     unmet: Vec<UnmetLine>,
 }
 
-/// Looks at one world again and again.
+/// Samples a running demo repeatedly.
 pub(crate) struct Observer {
     world: Arc<World>,
     audit: Vec<Tail>,
     answers: watch::Receiver<Answer>,
     asker: tokio::task::JoinHandle<()>,
-    /// State and cluster of every machine at the last look.
+    /// The state and cluster of every machine in the last sample.
     places: BTreeMap<String, (String, String)>,
     last: Picture,
 }
@@ -49,14 +49,14 @@ impl Drop for Observer {
 }
 
 impl Observer {
-    /// Begins; nothing has changed before the first look. Must run on a tokio runtime.
+    /// Starts polling the shard in the background. Must run on a tokio runtime.
     pub(crate) fn new(world: Arc<World>, hints: Vec<String>, notices: Vec<String>) -> Self {
         let (answer, answers) = watch::channel(Answer::default());
         let asker = tokio::spawn({
             let world = Arc::clone(&world);
             async move {
                 loop {
-                    // An unanswered question shows as a missing cycle; the reason is in the log.
+                    // A failed call shows as a missing cycle, and its error is logged.
                     let told = world.needs().await.inspect_err(|error| tracing::warn!("{}", one_line(error)));
                     answer.send_replace(told.map(|needs| understood(&needs)).unwrap_or_default());
                     tokio::time::sleep(ASK_EVERY).await;
@@ -74,19 +74,19 @@ impl Observer {
         }
     }
 
-    /// The picture of the last look.
+    /// The latest sample.
     pub(crate) fn picture(&self) -> &Picture {
         &self.last
     }
 
-    /// Adds a line to the scenario.
+    /// Adds a line to the message panel.
     pub(crate) fn tell(&mut self, line: String) {
         self.last.story.push(line);
         let surplus = self.last.story.len().saturating_sub(STORY);
         self.last.story.drain(..surplus);
     }
 
-    /// Looks, and gives a line for each change since the last look.
+    /// Takes a sample, and returns a line for each change since the previous one.
     ///
     /// # Errors
     /// When the audit log cannot be read.
@@ -200,7 +200,7 @@ impl Observer {
     }
 }
 
-/// `cluster-a 154 of 154, ...`: running pods by cluster.
+/// Formats the running pods of each cluster: `cluster-a 154 of 154, ...`.
 pub(crate) fn pods(world: &World) -> String {
     let lines = world.clusters().iter().map(cluster_line);
     lines.map(|c| format!("{} {} of {}", c.name, c.running, c.wanted)).collect::<Vec<_>>().join(", ")

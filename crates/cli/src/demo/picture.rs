@@ -9,28 +9,28 @@ use super::cluster::Tier;
 /// The states in the order of their columns.
 pub(crate) const STATES: [MachineState; 8] = MachineState::ALL;
 
-/// The whole moment.
+/// One sample of the demo's state.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Picture {
-    /// Since the start.
+    /// The time since the start.
     pub(crate) uptime: Duration,
     /// How long after the start the first machine was Configured.
     pub(crate) first_bound: Option<Duration>,
     pub(crate) clusters: Vec<ClusterLine>,
     pub(crate) classes: Vec<ClassLine>,
-    /// Declared prices of the machines that exist.
+    /// The sum of the declared prices of all machines except Speculative slots.
     pub(crate) dollars_per_hour: f64,
-    /// The newest actions, the newest last.
+    /// The most recent actions, newest last.
     pub(crate) actions: Vec<ActionLine>,
-    /// Needs without enough machines: whose, what is missing, why.
+    /// The Needs that lack machines.
     pub(crate) unmet: Vec<UnmetLine>,
-    /// The shard's last cycle, as it told; `None` while it does not answer.
+    /// The last cycle that the shard reported; `None` while it does not respond.
     pub(crate) cycle: Option<i64>,
     pub(crate) paused: bool,
     pub(crate) broken: bool,
-    /// What was told last: scenario, keys, problems.
+    /// The most recent messages about scenarios, key presses and problems.
     pub(crate) story: Vec<String>,
-    /// Where to reach the parts and read more.
+    /// Example commands for inspecting the components and their logs.
     pub(crate) hints: Vec<String>,
     /// Always on the screen: the shortened timers and the dashboard's address.
     pub(crate) notices: Vec<String>,
@@ -40,25 +40,25 @@ pub(crate) struct Picture {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ClusterLine {
     pub(crate) name: String,
-    /// Its tiers and the levels of each, in the order of their rows.
+    /// The level of each tier, in row order.
     pub(crate) demand: Vec<(Tier, u32)>,
     pub(crate) wanted: usize,
     pub(crate) running: usize,
     pub(crate) pending: usize,
     /// Nodes that are Ready.
     pub(crate) nodes: usize,
-    /// Pods that ended because a machine was drained or lost under them.
+    /// Pods that were evicted by a drain. `lost` counts those whose machine was lost.
     pub(crate) evicted: u64,
     pub(crate) lost: u64,
 }
 
-/// Machines of one offer.
+/// The machines of one class.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct ClassLine {
     pub(crate) name: String,
     pub(crate) capacity_type: &'static str,
     pub(crate) price: f64,
-    /// How many in each of [`STATES`].
+    /// The number of machines in each of [`STATES`].
     pub(crate) counts: [usize; 8],
 }
 

@@ -19,19 +19,19 @@ use super::audit::Entry;
 use super::world::{World, is_bought, state};
 use crate::ctl::fleet;
 
-/// How often a scenario looks whether what it waits for has come.
+/// How often a scenario polls the condition that it is waiting for.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Sums of declared prices may differ by their rounding, in dollars.
+/// The rounding tolerance when comparing sums of prices, in dollars.
 const CENT_FRACTION: f64 = 1e-6;
 
-/// Which scenario.
+/// The available scenarios.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scenario {
-    /// Machines travel from one cluster to another.
+    /// Machines move from one cluster to another.
     Move,
     /// More demand than owned machines.
     Saturate,
-    /// What matters most, when no more machines can be had.
+    /// High-priority pods preempt batch work when no more machines can be bought.
     Critical,
     /// One shard borrows from another, while the coordinator's leader is killed.
     Rebalance,
@@ -48,7 +48,7 @@ impl fmt::Display for Scenario {
     }
 }
 
-/// One thing that a scenario says, and what was found.
+/// One assertion of a scenario, with the observed result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Claim {
     pub(crate) what: &'static str,
@@ -61,7 +61,7 @@ impl Claim {
         Self { what, holds, found: found.into() }
     }
 
-    /// Amounts of dollars that should be the same.
+    /// A claim that two amounts of dollars are equal.
     fn same_dollars(what: &'static str, one: (&str, f64), other: (&str, f64)) -> Self {
         let found = format!("{} ${:.2}, {} ${:.2}", one.0, one.1, other.0, other.1);
         Self::new(what, (one.1 - other.1).abs() < CENT_FRACTION, found)
@@ -75,7 +75,7 @@ impl fmt::Display for Claim {
     }
 }
 
-/// What a scenario found.
+/// The results of a scenario.
 #[derive(Debug)]
 pub(crate) struct Report {
     pub(crate) scenario: Scenario,
@@ -88,7 +88,7 @@ impl Report {
         self.claims.iter().all(|claim| claim.holds)
     }
 
-    /// One line a claim, and a last one that sums up.
+    /// One line for each claim, followed by a summary.
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines: Vec<String> = self.claims.iter().map(|claim| format!("claim {claim}")).collect();
         let failed = self.claims.iter().filter(|claim| !claim.holds).count();
@@ -105,11 +105,11 @@ impl Report {
     }
 }
 
-/// Plays a scenario. What happens meanwhile is told to `say`.
+/// Runs a scenario, and sends progress messages to `say`.
 ///
 /// # Errors
-/// When it cannot be played to its end: the fleet is not at rest, something did not happen within `limit`, or a
-/// question was not answered. Its claims are not known then.
+/// The scenario could not finish: the fleet is not in a suitable state, `limit` passed, or a call failed. Its
+/// claims are then unchecked.
 pub(crate) async fn play(
     scenario: Scenario,
     world: &World,
@@ -130,7 +130,7 @@ pub(crate) async fn play(
     Ok(Report { scenario, took: began.elapsed(), claims })
 }
 
-/// What a scenario works with.
+/// The context and helpers of a running scenario.
 struct Director<'a> {
     scenario: Scenario,
     world: &'a World,
@@ -140,13 +140,14 @@ struct Director<'a> {
 }
 
 impl Director<'_> {
-    /// Tells the audience.
+    /// Sends a progress message.
     fn say(&self, what: impl fmt::Display) {
-        // Without an audience the scenario goes on.
+        // The scenario continues even if the receiver is gone.
         let _ = self.say.send(format!("scenario {}: {what}", self.scenario));
     }
 
-    /// Waits until `there` gives something; `missing` says what it lacks in the meantime. Each new lack is told.
+    /// Polls until `there` returns a value. `missing` describes the current state, which is reported whenever
+    /// it changes.
     async fn wait<T>(
         &self,
         what: &str,
@@ -169,7 +170,7 @@ impl Director<'_> {
         }
     }
 
-    /// Fails once the scenario takes too long; `what` has not come true by then.
+    /// Fails if the scenario has timed out. `what` is the condition that it was waiting for.
     fn check_time(&self, what: &str) -> anyhow::Result<()> {
         if self.began.elapsed() >= self.limit {
             let seconds = self.limit.as_secs_f64();
@@ -178,7 +179,7 @@ impl Director<'_> {
         Ok(())
     }
 
-    /// Waits until every pod runs and no machine is on its way.
+    /// Waits until every pod is running and no machine is in a transitional state.
     async fn rest(&self) -> anyhow::Result<()> {
         let world = self.world;
         self.wait(
@@ -196,7 +197,7 @@ impl Director<'_> {
         .await
     }
 
-    /// Fails unless everything that runs is owned.
+    /// Fails if any on-demand or spot machine has been bought.
     fn insist_on_owned_machines(&self) -> anyhow::Result<()> {
         let machines = self.world.control().machines();
         if machines.iter().any(|m| is_bought(m) && state(m) != Some(MachineState::Speculative)) {
@@ -208,7 +209,7 @@ impl Director<'_> {
         Ok(())
     }
 
-    /// The provider's machines over the wire, which a broken provider would not answer.
+    /// Lists the provider's machines over gRPC. Fails while the provider is broken.
     async fn list(&self) -> anyhow::Result<Vec<Machine>> {
         self.world.list().await
     }
@@ -224,8 +225,8 @@ fn bound_to(machines: &[Machine], cluster: &str) -> BTreeSet<String> {
     machines.iter().filter(configured).map(|m| m.id.clone()).collect()
 }
 
-/// Whether the log has, for this machine, the drain of this kind from the one cluster and after it a Bootstrap for the
-/// other.
+/// Whether the audit log shows that `machine` was drained from `from` by an action of kind `drain`, and later
+/// bootstrapped for `to`.
 fn changed_hands(audit: &[Entry], machine: &str, drain: &str, from: &str, to: &str) -> bool {
     let done = |entry: &Entry, kind: &str, cluster: &str| {
         entry.machine == machine
@@ -237,7 +238,7 @@ fn changed_hands(audit: &[Entry], machine: &str, drain: &str, from: &str, to: &s
     drained.is_some_and(|at| audit[at..].iter().any(|entry| done(entry, "Bootstrap", to)))
 }
 
-/// What the existing machines of a List cost by their declared prices.
+/// The hourly cost of the machines in a List at their declared prices, excluding Speculative slots.
 fn declared(machines: &[Machine]) -> f64 {
     fleet::dollars_per_hour(machines)
 }
@@ -284,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_journey_needs_both_entries_in_order() {
+    fn changed_hands_needs_a_drain_and_then_a_bootstrap() {
         let (away, there) = (entry("Reclaim", "a", "success"), entry("Bootstrap", "b", "success"));
         let changed_hands = |audit: &[Entry], machine| changed_hands(audit, machine, "Reclaim", "a", "b");
         assert!(changed_hands(&[away.clone(), there.clone()], "m"));

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sums_leave_out_what_they_are_told_to() {
+    fn sum_excludes_the_series_that_match_the_filter() {
         let page = "# HELP dollars x\ndollars{state=\"Idle\"} 1.5\ndollars{state=\"Speculative\"} 9\n\
                     dollars{state=\"Configured\"} 2\ndollars_more 4\n# EOF\n";
         let total = sum(page, "dollars", |labels| labels.contains("Speculative"));

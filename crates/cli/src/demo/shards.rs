@@ -21,7 +21,7 @@ pub(crate) const SHARDS: [&str; 2] = ["shard-0", "shard-1"];
 pub(crate) struct Files {
     pub(crate) pause: PathBuf,
     pub(crate) audit_log: PathBuf,
-    /// The byte at which this demo's records begin: a file of `--audit-log` may hold older ones.
+    /// The byte offset at which this demo's records begin. An `--audit-log` file may hold older ones.
     pub(crate) audit_from: u64,
 }
 
@@ -39,8 +39,8 @@ impl RunningShard {
     }
 }
 
-/// Starts the shards, which run until `stop`. `failed` is told why one ended by itself. The listeners and the audit
-/// log of `options` are the first shard's.
+/// Starts the shards, which run until `stop`. If one stops unexpectedly, the reason is sent to `failed`. The
+/// listeners and the audit log in `options` apply to the first shard.
 pub(crate) async fn start(
     mut options: Options,
     data_dir: &Path,
@@ -54,7 +54,7 @@ pub(crate) async fn start(
     {
         (options.id, options.data_dir) = (ShardId::parse(id)?, data_dir.join(folder));
         let audit_log = options.audit_log.get_or_insert_with(|| data_dir.join(log)).clone();
-        // What cannot be looked at now is reported by the shard, which opens it.
+        // Ignore errors here: the shard reports them when it opens the file.
         let audit_from = std::fs::metadata(&audit_log).map_or(0, |file| file.len());
         let files = Files { pause: options.data_dir.join("PAUSE"), audit_log, audit_from };
         let (shard, reporter) =

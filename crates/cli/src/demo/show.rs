@@ -34,9 +34,9 @@ impl Drop for Show {
 }
 
 impl Show {
-    /// A show of a world; a scenario may take `limit`.
+    /// `limit` is the timeout of each scenario.
     pub(crate) fn new(world: Arc<World>, hints: Vec<String>, notices: Vec<String>, limit: Duration) -> Self {
-        // As many lines as a scenario tells, and it is read at every beat.
+        // Unbounded is safe: a scenario sends few lines, and the channel is drained on every refresh.
         let (teller, told) = mpsc::unbounded_channel();
         let observer = Observer::new(Arc::clone(&world), hints, notices);
         Self { world, observer, choice: Choice::default(), limit, teller, told, playing: None }
@@ -50,7 +50,7 @@ impl Show {
         self.choice
     }
 
-    /// Looks at the world, and gives a line for everything new.
+    /// Samples the demo, and returns a line for each change and each queued message.
     pub(crate) fn look(&mut self) -> anyhow::Result<Vec<String>> {
         let mut lines = self.observer.look()?;
         while let Ok(line) = self.told.try_recv() {
@@ -60,13 +60,13 @@ impl Show {
         Ok(lines)
     }
 
-    /// Has something told at the next look.
+    /// Queues a message for the next sample.
     pub(crate) fn tell(&self, line: impl Into<String>) {
-        // The receiver lives as long as the show.
+        // Sending cannot fail, because `self` owns the receiver.
         let _ = self.teller.send(line.into());
     }
 
-    /// Begins a scenario; one that plays already ends.
+    /// Starts a scenario, and cancels the running one, if any.
     pub(crate) fn play(&mut self, scenario: Scenario) {
         self.cancel();
         let (world, say, limit) = (Arc::clone(&self.world), self.teller.clone(), self.limit);
@@ -81,7 +81,7 @@ impl Show {
         }
     }
 
-    /// Waits until the scenario that plays has ended; for ever while none does.
+    /// Waits for the running scenario to end. Never resolves if none is running.
     pub(crate) async fn played(&mut self) -> anyhow::Result<Report> {
         let Some(playing) = &mut self.playing else { return std::future::pending().await };
         let ended = playing.await;
@@ -89,7 +89,7 @@ impl Show {
         ended?
     }
 
-    /// Does what a key asks for; whether the show goes on. What does not work is told.
+    /// Executes a key's command, and returns whether the demo continues. A failure is shown as a message.
     pub(crate) async fn obey(&mut self, command: Command) -> bool {
         if command == Command::Quit {
             return false;

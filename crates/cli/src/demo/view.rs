@@ -12,7 +12,7 @@ use ratatui::widgets::{Block, Clear, Paragraph, Wrap};
 use super::keys::{HELP, Overlay};
 use super::picture::Picture;
 
-/// What the person at the keys has chosen.
+/// The user's current selection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Choice {
     /// A row of the demand table: one for each tier of a cluster.
@@ -31,7 +31,7 @@ const MACHINES_HEIGHT: u16 = 10;
 const FULL_HEIGHT: u16 = 38;
 const FULL_HEIGHT_SIDE_BY_SIDE: u16 = 28;
 
-/// Where everything goes.
+/// The screen area of each panel.
 struct Areas {
     demand: Rect,
     machines: Rect,
@@ -39,7 +39,8 @@ struct Areas {
     honesty: Rect,
 }
 
-/// On a narrow terminal the tables are below each other. What is simulated is always there; the lists get what is left.
+/// Lays out the panels. On a narrow terminal the tables are stacked. The note on what is simulated always
+/// gets its rows, and the lists get the remaining space.
 fn areas(screen: Rect) -> Areas {
     let honest_lines = if screen.width < 112 { 7 } else { 5 };
     let room = screen.height.saturating_sub(honest_lines);
@@ -55,7 +56,7 @@ fn areas(screen: Rect) -> Areas {
     Areas { demand, machines, lists, honesty }
 }
 
-/// Draws everything. It fits 80 columns and 24 rows; smaller terminals see a part.
+/// Draws the whole view. It fits 80 columns and 24 rows, and is clipped on smaller terminals.
 pub(crate) fn render(frame: &mut Frame<'_>, picture: &Picture, choice: Choice) {
     let screen = frame.area();
     let notices = Vec::from_iter(picture.notices.iter().map(|notice| Line::from(notice.as_str())));
@@ -152,7 +153,7 @@ fn scenarios(frame: &mut Frame<'_>) {
     over(frame, "Which scenario?", lines.map(Line::from).into());
 }
 
-/// Draws lines in a box over the middle.
+/// Draws lines in a centred pop-up.
 fn over(frame: &mut Frame<'_>, title: &'static str, lines: Vec<Line<'_>>) {
     let area = frame.area();
     let widest = lines.iter().map(Line::width).max().unwrap_or(0);

@@ -25,26 +25,26 @@ use super::scrape;
 use super::shards::{self, RunningShard};
 use crate::ctl::fleet;
 
-/// The clusters, with their tiers and how many levels they want of each at first.
+/// The clusters, with the initial level of each of their tiers.
 const CLUSTERS: [(&str, &[(Tier, u32)]); 3] = [
     ("cluster-a", &[(Tier::Batch, 6), (Tier::Production, 16)]),
     ("cluster-b", &[(Tier::Batch, 6), (Tier::Production, 0)]),
     ("cluster-c", &[(Tier::Batch, 6), (Tier::Production, 0), (Tier::Critical, 0)]),
 ];
-/// How long one question over the wire may take.
+/// The timeout of one gRPC call.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// How slow the simulated cloud is. Each machine has its own time within a quarter around these.
+/// The simulated cloud's latencies. Each machine has its own values, within 25% of these.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
     pub(crate) create: Duration,
     pub(crate) join: Duration,
     pub(crate) drain: Duration,
-    /// Until a machine that broke has been replaced; exact.
+    /// The time until a failed machine is replaced. It does not vary.
     pub(crate) repair: Duration,
 }
 
-/// What a world is made of.
+/// The configuration of a `World`.
 #[derive(Debug, Clone)]
 pub(crate) struct Stage {
     /// The cloud's catalogue.
@@ -57,7 +57,7 @@ pub(crate) struct Stage {
     pub(crate) has_two_shards: bool,
 }
 
-/// Where the parts of a world can be reached. The shard is the first one.
+/// The addresses and files of the demo's components. `metrics` is the first shard's.
 #[derive(Debug, Clone)]
 pub(crate) struct Places {
     pub(crate) provider: SocketAddr,
@@ -68,12 +68,12 @@ pub(crate) struct Places {
     pub(crate) files: Vec<shards::Files>,
 }
 
-/// A running world. Dropping it stops everything without waiting.
+/// The running components of the demo. Dropping it stops them without waiting.
 pub(crate) struct World {
     clusters: Vec<Cluster>,
     control: Control,
     places: Places,
-    /// Told why a part ended unexpectedly.
+    /// Receives the reason when a component stops unexpectedly.
     failed: watch::Receiver<Option<String>>,
     coordinators: Option<Coordinators>,
     repaired_after: Duration,
@@ -83,7 +83,7 @@ pub(crate) struct World {
     parts: Mutex<Option<Parts>>,
 }
 
-/// What has to be waited for at the end.
+/// The components to wait for at shutdown.
 struct Parts {
     operators: Vec<operator::Handle>,
     shards: Vec<RunningShard>,
@@ -94,7 +94,7 @@ impl World {
     /// Starts everything; durable state goes to `data_dir`. Must run on a tokio runtime.
     ///
     /// # Errors
-    /// The part that does not start, and why. Nothing is left running.
+    /// A component failed to start; the error names it. Nothing is left running.
     pub(crate) async fn start(stage: Stage, data_dir: &Path) -> anyhow::Result<Self> {
         let began = Instant::now();
         let stop = CancellationToken::new();
@@ -153,7 +153,7 @@ impl World {
     /// Stops operators, shards, coordinators and provider, in this order, and waits for them.
     ///
     /// # Errors
-    /// When a part had failed by itself.
+    /// A shard failed, or the provider could not be stopped.
     pub(crate) async fn stop(&self) -> anyhow::Result<()> {
         let parts = self.parts.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(Parts { operators, shards, provider }) = parts else { return Ok(()) };
@@ -167,7 +167,7 @@ impl World {
         ended.into_iter().collect()
     }
 
-    /// Waits until a part ends unexpectedly; gives which and why.
+    /// Waits until a component stops unexpectedly, and returns a message that names it and the reason.
     pub(crate) async fn failed(&self) -> String {
         let mut failed = self.failed.clone();
         match failed.wait_for(Option::is_some).await {
@@ -189,7 +189,7 @@ impl World {
             .ok_or_else(|| anyhow!("there is no cluster {name}"))
     }
 
-    /// The cloud's knobs, and its machines before any fault.
+    /// The simulated cloud's controls. They also list its machines, bypassing injected faults.
     pub(crate) fn control(&self) -> &Control {
         &self.control
     }
@@ -206,17 +206,18 @@ impl World {
         self.began.elapsed()
     }
 
-    /// The provider's machines, asked for over the wire.
+    /// Lists the provider's machines over gRPC.
     pub(crate) async fn list(&self) -> anyhow::Result<Vec<Machine>> {
         fleet::machines(fleet::Target::plaintext(&self.places.provider.to_string(), PATIENCE)).await
     }
 
-    /// What the shard says about every Need, asked for over the wire.
+    /// Asks the shard for the status of every Need over gRPC.
     pub(crate) async fn needs(&self) -> anyhow::Result<fleet::Needs> {
         fleet::needs(fleet::Target::plaintext(&self.places.shard.to_string(), PATIENCE), "").await
     }
 
-    /// What the shard says its machines cost, in dollars an hour, quota slots aside.
+    /// The hourly cost of the shard's machines according to its metrics, in dollars, excluding Speculative
+    /// slots.
     pub(crate) async fn dollars_told_by_shard(&self) -> anyhow::Result<f64> {
         let page = scrape::metrics(self.places.metrics).await?;
         let slot = |labels: &str| labels.contains(MachineState::Speculative.name());
@@ -230,7 +231,7 @@ impl World {
         Ok(scrape::sum(&page, "bigfleet_shard_inventory_machines", |labels| !labels.contains(&idle)))
     }
 
-    /// A reader of this world's part of each shard's audit log.
+    /// Readers of each shard's audit log, starting at this demo's first record.
     pub(crate) fn tails(&self) -> Vec<Tail> {
         self.places.files.iter().map(|files| Tail::new(&files.audit_log, files.audit_from)).collect()
     }
@@ -240,24 +241,25 @@ impl World {
         Tail::read_all(&mut self.tails())
     }
 
-    /// Whether every cluster has exactly the pods that it wants, all running, and no machine is on its way.
+    /// Whether every cluster has exactly its desired pods, all running, and no machine is in a transitional
+    /// state.
     pub(crate) fn at_rest(&self) -> bool {
         let on_its_way = |m: &Arc<Machine>| state(m).is_some_and(MachineState::is_transitional);
         self.all_run() && !self.control.machines().iter().any(on_its_way)
     }
 
-    /// Whether every cluster has exactly the pods that it wants, all running.
+    /// Whether every cluster has exactly its desired pods, all running.
     pub(crate) fn all_run(&self) -> bool {
         self.clusters.iter().all(|cluster| cluster.is_content(&cluster.memory().view()))
     }
 
-    /// How many of the provider's machines are in such a state.
+    /// Counts the provider's machines whose state matches `is`.
     pub(crate) fn count(&self, is: impl Fn(MachineState) -> bool) -> usize {
         self.control.machines().iter().filter(|machine| state(machine).is_some_and(&is)).count()
     }
 
-    /// Breaks a machine of the cluster as a spot reclaim would: spot ones first. Gives which; `None` when the cluster
-    /// has none. The cloud replaces it after a while.
+    /// Fails one of the cluster's machines, like a spot interruption, preferring spot machines. Returns its
+    /// id, or `None` if the cluster has none. The cloud replaces it after the repair latency.
     pub(crate) async fn kill(&self, cluster: &Cluster) -> anyhow::Result<Option<String>> {
         let machines = self.control.machines();
         let of_cluster =
@@ -275,7 +277,7 @@ impl World {
                 () = tokio::time::sleep(repaired_after) => {}
                 () = stop.cancelled() => return,
             }
-            // Nobody waits for the repair; a store that refuses has been logged by the kit.
+            // Nothing awaits the repair. The provider kit has already logged any failure of its store.
             let replaced = match control.remove_machine(&instance.id).await {
                 Ok(_) => control.add(instance).await.map(|_| ()),
                 Err(error) => Err(error),
@@ -292,7 +294,7 @@ impl World {
         self.places.files.iter().any(|files| files.pause.exists())
     }
 
-    /// Makes or removes the PAUSE file of each shard.
+    /// Creates or removes the PAUSE file of each shard.
     pub(crate) fn pause(&self, pause: bool) -> anyhow::Result<()> {
         self.places.files.iter().map(|files| &files.pause).try_for_each(|path| {
             let changed = match (pause, path.exists()) {
@@ -304,24 +306,25 @@ impl World {
         })
     }
 
-    /// Back to the demand of the beginning.
+    /// Restores the initial demand.
     pub(crate) fn reset(&self) -> anyhow::Result<()> {
         self.clusters.iter().try_for_each(Cluster::reset)
     }
 }
 
-/// The state of a provider's record; `None` for a number that no state has.
+/// The state of a provider's machine; `None` for an unknown state number.
 pub(crate) fn state(machine: &Machine) -> Option<MachineState> {
     MachineState::from_number(machine.state)
 }
 
-/// Whether it is paid for by the hour.
+/// Whether the machine is paid for by the hour.
 pub(crate) fn is_bought(machine: &Machine) -> bool {
     let kind = CapacityType::from_number(machine.capacity_type);
     matches!(kind, Some(CapacityType::OnDemand | CapacityType::Spot))
 }
 
-/// The slot of a machine as the cloud described it at first: owned machines with a host, the others without.
+/// Builds the replacement of a machine in its initial form: an owned machine has a host, and the others have
+/// none.
 fn instance(machine: &Machine) -> Instance {
     let of = |vector: &Option<bigfleet_proto::v1alpha1::Resources>| {
         vector.as_ref().map(|vector| vector.resources.clone()).unwrap_or_default()

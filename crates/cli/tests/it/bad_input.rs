@@ -1,5 +1,5 @@
-//! Bad input, line by line: each gets its exit code or status, a message that names the field, its counter, and leaves
-//! in force what was in force.
+//! Invalid input. Each case must give the right exit code or status, name the field, increment its counter,
+//! and leave the previous state in place.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -113,8 +113,8 @@ async fn after_two_cycles(shard: SocketAddr) -> Vec<NeedView> {
     tokio::time::timeout(PATIENCE, wait).await.expect("the shard decides no more")
 }
 
-/// Refused roll-ups over one session: each is answered with the path of its field, the old demand stays, and so does
-/// the session.
+/// Sends invalid roll-ups over one session. Each rejection names the field's path, and the old demand and the
+/// session are kept.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_rollup_changes_nothing_and_keeps_the_session() {
     let folder = tempfile::tempdir().unwrap();
@@ -163,7 +163,7 @@ async fn a_refused_rollup_changes_nothing_and_keeps_the_session() {
         );
     }
 
-    // The same session goes on.
+    // The same session still works.
     operator.rollup(rollup("east", 9, vec![need("no-such-type", "5")])).await;
     assert_eq!(operator.acknowledged("rollup").await.rollup_timestamp_unix_nanos, 9);
     assert_eq!(metric(admin, "bigfleet_shard_active_sessions"), Some(1.0));
@@ -172,7 +172,7 @@ async fn a_refused_rollup_changes_nothing_and_keeps_the_session() {
     stops_well(program);
 }
 
-/// One record of the provider has a price that is no number; the other machine is used all the same.
+/// One machine has a NaN price. The other machine is still used.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_machine_with_a_nan_price_is_refused_alone() {
     let folder = tempfile::tempdir().unwrap();
@@ -186,7 +186,7 @@ async fn a_machine_with_a_nan_price_is_refused_alone() {
     assert!(metric(admin, refused).is_some_and(|n| n >= 1.0), "{:?}", metric(admin, refused));
     assert!(program.logged().lines().any(|line| line.contains("bad-0")), "{}", program.logged());
 
-    // Two machines' worth is wanted; exactly the good one is there to be claimed.
+    // Demand is for two machines, but only the valid one can be claimed.
     let mut operator = RawOperator::connect(shard, "east").await;
     operator.rollup(rollup("east", 1, vec![need("metal", "8")])).await;
     operator.acknowledged("rollup").await;
@@ -206,8 +206,8 @@ async fn a_machine_with_a_nan_price_is_refused_alone() {
     stops_well(program);
 }
 
-/// An operator whose template asks for what no request has: the shard is told why, the machine stays free and the Need
-/// short; the operator and its session live on.
+/// The operator's template uses an unknown field. The shard logs the reason, the machine stays Idle and the
+/// Need is a shortfall. The operator and its session keep running.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broken_template_is_a_shortfall_with_its_reason() {
     let folder = tempfile::tempdir().unwrap();
@@ -244,7 +244,7 @@ async fn a_broken_template_is_a_shortfall_with_its_reason() {
     stops_well(program);
 }
 
-/// A broken inventory stops the start, and says where it is broken.
+/// An invalid inventory prevents start-up, and the error gives its location.
 #[test]
 fn a_broken_inventory_is_refused_at_start_with_file_line_and_field() {
     let folder = tempfile::tempdir().unwrap();
@@ -260,9 +260,10 @@ fn a_broken_inventory_is_refused_at_start_with_file_line_and_field() {
     assert!(stderr(&refused).contains(&place), "{place} not in {}", stderr(&refused));
 }
 
-/// What a crash cut short is cut off and said; damage before the end stops the start and says what to do.
+/// A write that a crash truncated is removed and logged. Corruption earlier in the log prevents start-up,
+/// with a remedy in the error.
 #[tokio::test]
-async fn a_torn_log_is_cut_and_said_so_and_a_damaged_one_refuses_to_start() {
+async fn a_torn_log_is_truncated_and_a_corrupt_one_prevents_start_up() {
     let folder = tempfile::tempdir().unwrap();
     let (state, log) = (folder.path().join("state"), folder.path().join("log"));
     let flag = format!("--state={}", state.display());

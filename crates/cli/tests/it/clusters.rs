@@ -1,5 +1,5 @@
-//! Simulated clusters with real operators, and their hosts, which are run by the provider's boot command and live
-//! through its death.
+//! Simulated clusters with real operators. Their hosts are driven by the provider's boot command, and survive
+//! a provider crash.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,8 +17,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-/// What the provider runs at each Configure and each Drain: it hands everything to the listener of this process and waits
-/// for its word.
+/// The script that the provider runs for each Configure and Drain. It forwards the request to a listener in
+/// this process and waits for the result.
 const BOOT: &str = r#"#!/usr/bin/env bash
 set -euo pipefail
 exec 3<>"/dev/tcp/127.0.0.1/$1"
@@ -35,7 +35,8 @@ if [ "$answer" != ok ]; then
 fi
 "#;
 
-/// A drain's grace is ten minutes; a host that is not empty after so long shows that nobody empties it.
+/// A drain's grace period is ten minutes, but a node that is not empty after this long is not being drained
+/// at all.
 const LONGEST_DRAIN: Duration = Duration::from_secs(60);
 
 /// One cluster and its operator.
@@ -44,16 +45,16 @@ pub(crate) struct Cluster {
     pub(crate) operator: service::Handle,
 }
 
-/// What plays the hosts.
+/// Simulates the hosts.
 struct Hosts {
     clusters: BTreeMap<String, MemoryCluster>,
     chance: Mutex<Seeded>,
-    /// How often each machine has joined: a late drain of an earlier life must not touch a later one.
+    /// How often each machine has joined, so that a late drain does not remove the node of a later join.
     lives: Mutex<BTreeMap<MachineId, u64>>,
 }
 
 impl Cluster {
-    /// Starts an empty cluster whose operator dials `shard` until somebody answers.
+    /// Starts an empty cluster, whose operator retries until it connects to `shard`.
     pub(crate) fn start(name: &str, shard: u16, seed: u64, stop: &CancellationToken) -> Self {
         let (id, clock) = (ClusterId::parse(name).unwrap(), Arc::new(SystemClock::start()));
         let config = memory::Config { seed, ..memory::Config::default() };
@@ -78,7 +79,7 @@ fn operate(memory: &MemoryCluster, shard: u16, stop: &CancellationToken) -> serv
     service::start(options, Arc::new(blobs), Arc::new(memory.clone()), clock, stop).unwrap()
 }
 
-/// Plays the hosts of `clusters`, each with 4 cores. Returns the provider's `--boot-command`.
+/// Simulates the hosts of `clusters`, each with 4 cores. Returns the provider's `--boot-command`.
 pub(crate) async fn start_hosts(
     folder: &Path,
     clusters: &[Cluster],
@@ -107,20 +108,20 @@ async fn run_hosts(listener: TcpListener, hosts: Arc<Hosts>) {
         let (stream, _) = listener.accept().await.unwrap();
         let hosts = Arc::clone(&hosts);
         tokio::spawn(async move {
-            // A script that died with half of its words said wants nothing.
+            // Ignore the incomplete request of a script that was killed.
             if let Ok((mut stream, order)) = Order::read(stream).await {
                 let answer = match hosts.obey(order).await {
                     Ok(()) => "ok\n".to_owned(),
                     Err(error) => format!("{error}\n"),
                 };
-                // Nobody listens any more when the script was killed meanwhile; the host has done it all the same.
+                // The write fails if the script was killed meanwhile. The host has still done the work.
                 let _ = stream.write_all(answer.as_bytes()).await;
             }
         });
     }
 }
 
-/// What a script says.
+/// A request from the boot script.
 struct Order {
     joins: bool,
     machine: MachineId,

@@ -1,4 +1,5 @@
-//! `bigfleet conformance` as people run it: a command that it starts and kills, files that it leaves, its status.
+//! `bigfleet conformance` as a process: how it starts and kills a provider, its report files and its exit
+//! status.
 
 use std::path::Path;
 use std::process::Output;
@@ -6,7 +7,7 @@ use std::time::Duration;
 
 use crate::process::{Program, bigfleet, finish, finish_within, run, stderr, stdout};
 
-/// The command line of a provider of ours.
+/// The command line of a built-in provider.
 fn provider(name: &str) -> String {
     format!("'{}' provider {name}", env!("CARGO_BIN_EXE_bigfleet"))
 }
@@ -34,7 +35,7 @@ fn fakecloud_survives_being_killed_and_reports_say_so() {
     assert!(out.path().join("provider-0.log").exists(), "what providers print is kept");
 }
 
-/// The whole suite against a command; how long it takes must not decide.
+/// Runs the whole suite against a command, with timeouts long enough for a slow machine.
 pub(crate) fn certified(exec: &str, profiles: &str) -> serde_json::Value {
     let out = tempfile::tempdir().unwrap();
     let folder = out.path().to_str().unwrap();
@@ -59,7 +60,7 @@ fn with_outcome(report: &serde_json::Value, outcome: &str) -> Vec<String> {
 fn baremetal_is_certified() {
     let report = certified(&provider("baremetal"), "core,bare-metal");
     assert_eq!(with_outcome(&report, "skipped"), [""; 0]);
-    // What needs Delete, and what needs TLS.
+    // These behaviours need Delete and TLS.
     assert_eq!(with_outcome(&report, "not-applicable"), ["DeleteIdempotent", "N308"]);
 }
 
@@ -74,7 +75,7 @@ fn a_program_as_back_end_is_certified() {
 }
 
 #[test]
-fn a_broken_clause_fails_and_says_how_it_is_mended() {
+fn a_violated_clause_fails_and_suggests_a_fix() {
     let out = tempfile::tempdir().unwrap();
     let slow = provider("fakecloud --create-latency 5m");
     let done =
@@ -95,7 +96,7 @@ fn a_broken_clause_fails_and_says_how_it_is_mended() {
 }
 
 #[test]
-fn a_part_is_incomplete_and_so_is_an_address_without_its_command() {
+fn a_partial_run_and_durable_without_exec_are_incomplete() {
     let out = tempfile::tempdir().unwrap();
     let folder = out.path().to_str().unwrap();
     let mut program = Program::start(

@@ -1,4 +1,4 @@
-//! The stages of `cargo xtask bench coordinator` at a tiny size. No test looks at a time.
+//! The stages of `cargo xtask bench coordinator` at a tiny size. No test asserts on timing.
 
 use std::time::Duration;
 

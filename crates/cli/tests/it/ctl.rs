@@ -27,7 +27,7 @@ pub(crate) fn assert_has(text: &str, parts: &[&str]) {
     }
 }
 
-/// A loopback address of ours at which connections are refused.
+/// Reserves a loopback address that refuses connections.
 pub(crate) fn refusing() -> (String, tokio::net::TcpSocket) {
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -196,7 +196,7 @@ async fn follow_prints_new_records_and_ends_with_the_shard() {
     ]);
     let files = [&out, &err].map(|path| std::fs::File::create(path).unwrap());
     let [stdout, stderr] = files;
-    // It ends with the shard, also when this test fails.
+    // The child exits with the shard, even if this test fails.
     let mut follow = follow.stdout(stdout).stderr(stderr).spawn().unwrap();
     let printed =
         |id: &str| eventually(id, || std::fs::read_to_string(&out).ok().filter(|text| text.contains(id)));

@@ -76,7 +76,7 @@ async fn the_state_filter_reaches_the_provider() {
         labels: Default::default(),
     };
     assert!(cloud.control().add_configured(machine, "east").await.unwrap());
-    // `ctl` makes this remark only when the provider's answer has no machine of the cluster.
+    // `ctl` prints this note only if the provider's response has no machine of the cluster.
     let provider = cloud.dial_addr().to_string();
     let output = run(&[
         "ctl",

@@ -1,4 +1,4 @@
-//! What the coordinator commands of `bigfleet ctl` print, against a real coordinator.
+//! The output of the coordinator commands of `bigfleet ctl`, against a real coordinator.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,7 @@ use crate::ctl::{assert_has, ctl, refusing};
 use crate::process::{PATIENCE, eventually, run, stderr, stdout};
 use crate::quorum::Quorum;
 
-/// No shard becomes suspect however slow the machine is.
+/// Long timeouts, so that no shard becomes suspect on a slow machine.
 const FLAGS: &[&str] = &["--rebalance-interval=0", "--shard-suspect-after=1h", "--shard-dead-after=2h"];
 
 /// A shard's first report.
@@ -61,7 +61,8 @@ fn start(replicas: usize) -> (Quorum, TempDir) {
     (quorum, folder)
 }
 
-/// Plays a transcript: `$ COMMAND`, its standard output, its standard error, and `exit N` unless that is 0.
+/// Replays a transcript. Each step is `$ COMMAND`, its standard output, its standard error, and `exit N`
+/// unless N is 0.
 ///
 /// `$ADDR` is the coordinator's address and `$DIR` the folder. Where a `*` stands for a word that varies, the widths
 /// of the columns vary too, and are not compared.

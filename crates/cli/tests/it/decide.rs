@@ -1,4 +1,4 @@
-//! `bigfleet decide`: a file in, bytes out, and the two ways to end.
+//! `bigfleet decide`: its input, output and exit statuses.
 
 use std::fs::File;
 
@@ -127,7 +127,7 @@ fn explain_prints_why_and_refuses_what_is_not_there() {
     let need = run(&["decide", "--explain", &format!("db/{digits}"), name]);
     assert!(page.starts_with(&stdout(&need)), "{}", stdout(&need));
 
-    // The example of the documents.
+    // The example from the documentation.
     let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/decide/short-of-machines.json");
     let page = stdout(&run(&["decide", "--explain", "web", example]));
     assert_eq!(page, include_str!("../../../decide/tests/fixtures/short.web.txt"));
@@ -146,7 +146,7 @@ fn explain_prints_why_and_refuses_what_is_not_there() {
     }
 }
 
-/// Numbers that look like chance; the same on every machine.
+/// A pseudo-random generator that gives the same numbers on every machine.
 struct Dice(u64);
 
 impl Dice {
@@ -162,9 +162,9 @@ impl Dice {
     }
 }
 
-/// A fleet with machines in every state that matters and racks, zones and owners, and more demand than it can meet.
-/// `seed` 0 lists it plainly; any other one in another order, behind machines that the engine never sees and clusters that
-/// want nothing, with labels and names of their own.
+/// Builds a fleet with machines in every relevant state, in several racks, zones and clusters, and more
+/// demand than it can meet. `seed` 0 gives the plain order. Any other seed shuffles the input, and adds
+/// withheld machines with unrelated labels and clusters without demand.
 fn busy_file(seed: u64) -> String {
     let mut dice = Dice(seed);
     let machine = |n: usize| {
@@ -196,7 +196,7 @@ fn busy_file(seed: u64) -> String {
         let priority = 100 * i32::try_from(cluster % 3).unwrap();
         vec![
             row(priority, 100, json!({})),
-            // The two clusters without machines want them the more.
+            // The two clusters without machines ask for more, at a higher priority.
             if cluster > 1 { row(4_000, 120, json!({})) } else { row(priority + 2, 8, json!({})) },
             row(priority + 1, 24, json!({"spread": [spread]})),
             row(5_000, 32, json!({"requirements": [rack], "group": "gang-1"})),
@@ -230,9 +230,9 @@ fn busy_file(seed: u64) -> String {
     json!({"format": "bigfleet.decide/v1", "fleet": fleet, "demand": demand}).to_string()
 }
 
-/// Each run is a process of its own, with hash seeds and addresses of its own.
+/// Each run is a separate process, with different hash seeds and memory addresses.
 #[test]
-fn processes_that_read_the_same_in_other_orders_print_the_same_bytes() {
+fn the_output_does_not_depend_on_the_input_order() {
     let folder = tempfile::tempdir().unwrap();
     let decided = |seed: u64| {
         let file = folder.path().join(format!("{seed}.json"));

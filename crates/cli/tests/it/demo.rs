@@ -1,4 +1,4 @@
-//! `bigfleet demo` as people start it: line by line, live in a terminal, and its stories with their claims.
+//! `bigfleet demo` as a process: plain output, the live terminal view, and the scenarios with their claims.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::process::{bigfleet, get, run, stderr};
 
-/// How long anything may take before a test gives up. A story has a time-out of its own.
+/// The timeout of any wait in these tests. A scenario has its own timeout.
 const PATIENCE: Duration = Duration::from_secs(900);
 
 /// A demo as a child process. Dropping it kills it.
@@ -21,20 +21,20 @@ struct Demo {
     child: Child,
     output: Receiver<String>,
     seen: String,
-    /// Where it makes its temporary folder, which a failure keeps.
+    /// The demo's `TMPDIR`. After a failure the demo leaves its directory there.
     _temporary: TempDir,
 }
 
 impl Drop for Demo {
     fn drop(&mut self) {
-        // One that has ended already is no failure.
+        // Ignore errors: the child may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
 impl Demo {
-    /// Starts it with lines on a pipe.
+    /// Starts the demo with its output on pipes.
     fn plain(args: &[&str]) -> Self {
         let temporary = tempfile::tempdir().unwrap();
         let mut child = bigfleet(&[&["demo"], args].concat())
@@ -50,7 +50,7 @@ impl Demo {
         Self { child, output, seen: String::new(), _temporary: temporary }
     }
 
-    /// Starts it in a terminal of its own; gives the other end of that, for keys.
+    /// Starts the demo in a pseudo-terminal. Also returns the master side, for sending keys.
     fn in_terminal(args: &[&str]) -> (Self, File) {
         let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
         grantpt(&master).unwrap();
@@ -73,7 +73,7 @@ impl Demo {
         let (tell, output) = channel();
         std::thread::spawn(move || {
             let mut bytes = [0; 4096];
-            // Reading fails once the last holder of the other end is gone.
+            // Reading fails once the slave side is closed.
             while let Ok(n @ 1..) = screen.read(&mut bytes) {
                 let _ = tell.send(String::from_utf8_lossy(&bytes[..n]).into_owned());
             }
@@ -81,7 +81,7 @@ impl Demo {
         (Self { child, output, seen: String::new(), _temporary: temporary }, keys)
     }
 
-    /// Waits until it has drawn this; blanks and what moves the cursor or sets colours do not count.
+    /// Waits until the demo has drawn `text`, ignoring whitespace and escape sequences.
     fn draws(&mut self, text: &str) {
         let wanted: String = text.split_whitespace().collect();
         let deadline = Instant::now() + PATIENCE;
@@ -93,7 +93,7 @@ impl Demo {
         }
     }
 
-    /// Waits until it has printed this.
+    /// Waits until the demo has printed `text`.
     fn prints(&mut self, text: &str) {
         let deadline = Instant::now() + PATIENCE;
         while !self.seen.contains(text) {
@@ -104,7 +104,7 @@ impl Demo {
         }
     }
 
-    /// The line that begins so, without its beginning.
+    /// Waits for a line that starts with `beginning`, and returns the rest of it.
     fn line(&mut self, beginning: &str) -> String {
         self.prints(beginning);
         loop {
@@ -122,7 +122,7 @@ impl Demo {
         kill_process(id, Signal::TERM).unwrap();
     }
 
-    /// Waits for its end, and for everything that it printed.
+    /// Waits for the demo to exit, and collects its remaining output.
     fn ends(&mut self) -> ExitStatus {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -158,7 +158,7 @@ fn drawn(bytes: &str) -> String {
 fn forward(from: impl std::io::Read + Send + 'static, to: std::sync::mpsc::Sender<String>) {
     std::thread::spawn(move || {
         for line in BufReader::new(from).lines().map_while(Result::ok) {
-            // A test that is over reads no more.
+            // Sending fails once the test has ended.
             let _ = to.send(format!("{line}\n"));
         }
     });
@@ -186,7 +186,7 @@ fn readme_demo_runs() {
 }
 
 #[test]
-fn keep_tells_how_to_look_from_outside() {
+fn keep_prints_commands_to_inspect_the_demo() {
     let mut demo = Demo::plain(&["--keep"]);
     let metrics = demo.line("ready shard-metrics ");
     let (shard, provider) = (demo.line("ready shard "), demo.line("ready provider "));
@@ -203,7 +203,7 @@ fn keep_tells_how_to_look_from_outside() {
     assert_eq!(demo.ends().code(), Some(0), "{}", demo.seen);
 }
 
-/// Plays a story to its end; it must hold, and tell these things.
+/// Runs a scenario to its end. It must pass, and its output must contain each of `told`.
 fn holds(scenario: &str, told: &[&str]) {
     let mut demo = Demo::plain(&["--scenario", scenario, "--exit", "--scenario-timeout=10m"]);
     let status = demo.ends();
@@ -268,7 +268,7 @@ fn a_claim_that_fails_is_a_failure() {
 }
 
 #[test]
-fn a_story_that_never_ends_is_a_failure() {
+fn a_scenario_that_times_out_is_a_failure() {
     // 34 machines' worth of demand, and room for ten.
     let sizes =
         ["--onprem=10", "--aws-reserved=0", "--aws-od=0", "--gcp-od=0", "--aws-spot=0", "--gcp-spot=0"];
@@ -282,7 +282,7 @@ fn a_story_that_never_ends_is_a_failure() {
 }
 
 #[test]
-fn what_is_not_there_yet_is_refused() {
+fn unsupported_demo_flags_are_refused() {
     for (args, text) in [
         (["--scenario=move", "--dashboard-addr=:0"], "use --dashboard-listen"),
         (["--scenario=move", "--tls-cert=x"], "the demo runs in plaintext"),
@@ -294,7 +294,7 @@ fn what_is_not_there_yet_is_refused() {
 }
 
 #[test]
-fn a_demo_does_not_go_on_from_the_state_of_another() {
+fn a_demo_refuses_the_data_directory_of_an_earlier_one() {
     let folder = tempfile::tempdir().unwrap();
     let flag = format!("--data-dir={}", folder.path().display());
     let mut demo = Demo::plain(&[&flag]);

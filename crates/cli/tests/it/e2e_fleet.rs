@@ -52,7 +52,8 @@ fn a_fleet_of_two_shards_survives_every_failure() {
 
 fn no_coordinator(fleet: &mut Fleet) {
     fleet.run_pods(EAST, "shared", 2);
-    // West matters more, and its shard may preempt from clusters that do not report to it. Only ownership protects east.
+    // West has the higher priority, and its shard may preempt from clusters that do not report to it. Only
+    // ownership protects east.
     fleet.start_shard(WEST, None);
     fleet.scale(WEST, "shared", 3);
     fleet.holds_at(WEST, "shared", 2);
@@ -215,7 +216,7 @@ fn restore(fleet: &mut Fleet) {
         json!([["east", "shard-a"], ["west", "shard-b"]]),
     );
 
-    // The shards obey the restored leader, although they have seen a later one than the backup has.
+    // The shards accept the restored leader, although they have seen a later leader epoch than the backup's.
     fleet.run_pods(EAST, "local", 7);
     assert_eq!(fleet.zones(EAST, "local"), "aaaabbd");
     assert_eq!([fleet.disruptions(EAST), fleet.disruptions(WEST)], [0, 1]);

@@ -1,4 +1,4 @@
-//! A shard beside a `fakecloud` whose work fails, as real processes.
+//! A shard with a `fakecloud` whose operations fail, as real processes.
 
 use crate::ctl::{assert_has, ctl, json};
 use crate::peers::{RawOperator, need, rollup};
@@ -33,7 +33,7 @@ async fn the_cause_of_failing_joins_is_in_the_log_the_audit_and_ctl() {
             .filter(|needs| needs[0]["obstacle"]["cause"] == "joins_failing")
     });
     let failed = json(&[at, &["machines", "--state", "Failed"]]);
-    // A probe may have followed on a slow machine.
+    // On a slow machine, the breaker may already have let a probe through.
     assert!((3..=5).contains(&failed.as_array().unwrap().len()), "{failed}");
     let cause = failed[0]["last_error"].as_str().unwrap().rsplit(": ").next().unwrap();
     assert_has(&needs[0]["obstacle"].to_string(), &[cause]);

@@ -1,4 +1,4 @@
-//! The stages of `cargo xtask bench fleet` and `bench dashboard` on a tiny fleet. No test looks at a time.
+//! The stages of `cargo xtask bench fleet` and `bench dashboard` on a tiny fleet. No test asserts on timing.
 
 use std::time::Duration;
 

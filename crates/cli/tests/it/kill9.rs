@@ -1,12 +1,13 @@
-//! Kill -9 of the shard and of the provider while demand moves.
+//! Kills the shard and the provider with SIGKILL while demand changes.
 //!
-//! Both are child processes with durable folders and addresses that outlive them; three clusters with the real operator
-//! core live here ([`world`]). The provider's boot command makes their nodes join and leave. Two clusters fight over one
-//! kind of machine, which one of them has to give to the other piece by piece. At random points a program is
-//! killed and started again. Afterwards demand is held still, and what the fleet comes to is compared with what the demand
-//! asks for; then every program is killed once more, which must change nothing.
+//! Both are child processes with durable directories and fixed addresses. Three clusters with the real
+//! operator core run in this process ([`world`]), and the provider's boot command makes their nodes join and
+//! leave. Two clusters compete for one machine type, which one of them gradually loses to the other. At
+//! random points a program is killed and restarted. Then demand stops changing, and the settled fleet is
+//! compared with it. Finally each program is killed once more, which must change nothing.
 //!
-//! `BIGFLEET_KILL9_POINTS` sets the number of points (5), `BIGFLEET_KILL9_SEED` repeats a run's choices.
+//! `BIGFLEET_KILL9_POINTS` sets the number of kill points (default 5). `BIGFLEET_KILL9_SEED` reproduces a
+//! run's random choices.
 
 mod demand;
 mod fleet;
@@ -20,7 +21,7 @@ use bigfleet_types::chance::{Rng as _, Seeded};
 
 use fleet::{Fleet, Victim};
 
-/// How many points the test command takes.
+/// The default number of kill points.
 const POINTS: u64 = 5;
 
 pub(crate) fn from_environment(name: &str) -> Option<u64> {
@@ -67,7 +68,8 @@ async fn the_fleet_survives_kills_while_demand_moves() {
 
     fleet.settle("after the kills").await;
     fleet.check_history().await;
-    // What the owner of a broken host does about it: its node goes. Whatever ran there has room elsewhere already.
+    // Remove the nodes of Failed hosts, as their owner would. There is already capacity for their pods
+    // elsewhere.
     fleet.clear_failed_hosts().await;
     fleet.settle("after the broken hosts were taken away").await;
 

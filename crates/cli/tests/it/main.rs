@@ -1,4 +1,4 @@
-//! Tests of the executable as a process: what people type, what it prints, how it ends, and what it survives.
+//! Tests of the executable as a process: arguments, output, exit statuses and crash recovery.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "helpers of tests, too, may fail a test")]
 
 mod bad_input;

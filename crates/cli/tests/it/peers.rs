@@ -1,5 +1,4 @@
-//! Peers of a shard that this process plays by hand: an operator that sends whatever it likes, and a provider whose
-//! records are whatever the test says.
+//! Scripted peers of a shard: an operator that sends arbitrary frames, and a provider with fixed machines.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -28,14 +27,14 @@ fn dial(addr: SocketAddr) -> tonic::transport::Channel {
     channel::connect_lazy(&addr.to_string(), &channel::Options::default()).unwrap()
 }
 
-/// A session of one cluster, by hand.
+/// A scripted session of one cluster.
 pub(crate) struct RawOperator {
     frames: mpsc::Sender<OperatorMessage>,
     answers: Streaming<ShardMessage>,
 }
 
 impl RawOperator {
-    /// Says hello and waits for the end of the resync.
+    /// Sends Hello and waits for the resync to finish.
     pub(crate) async fn connect(shard: SocketAddr, cluster: &str) -> Self {
         let (frames, outgoing) = mpsc::channel(16);
         let hello = Hello { cluster_id: cluster.into(), protocol_version: "v1alpha1".into() };
@@ -54,7 +53,7 @@ impl RawOperator {
         self.frames.send(OperatorMessage { payload }).await.unwrap();
     }
 
-    /// Answers in the background; the result sends further frames.
+    /// Responds to the shard in the background. Returns a sender for further frames.
     pub(crate) fn spawn(mut self) -> mpsc::Sender<OperatorMessage> {
         let frames = self.frames.clone();
         tokio::spawn(async move { self.answer_bootstrap_requests().await });
@@ -83,7 +82,7 @@ impl RawOperator {
         }
     }
 
-    /// Waits for an acknowledgement of this kind; other frames are passed over.
+    /// Waits for an acknowledgement of this kind, skipping other frames.
     pub(crate) async fn acknowledged(&mut self, echo: &str) -> Acknowledgement {
         let wait = async {
             loop {
@@ -124,7 +123,7 @@ pub(crate) fn rollup(cluster: &str, timestamp: i64, needs: Vec<CapacityNeed>) ->
     }
 }
 
-/// The shard's verdicts about all Needs, and the cycle in which they were computed. `None` while nobody answers.
+/// The shard's last cycle and its verdicts on all Needs. `None` if the shard does not respond.
 pub(crate) async fn needs(shard: SocketAddr) -> Option<(i64, Vec<NeedView>)> {
     let ask = async {
         let mut client = ShardReadClient::new(dial(shard));
@@ -141,7 +140,7 @@ pub(crate) async fn needs(shard: SocketAddr) -> Option<(i64, Vec<NeedView>)> {
     tokio::time::timeout(Duration::from_secs(10), ask).await.ok()?
 }
 
-/// The provider's machines in id order. `None` while nobody answers.
+/// The provider's machines in id order. `None` if the provider does not respond.
 pub(crate) async fn machines(provider: SocketAddr) -> Option<Vec<Machine>> {
     use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
     let ask = async {
@@ -171,7 +170,7 @@ pub(crate) fn idle(id: &str, instance_type: &str) -> Machine {
 #[derive(Debug, Clone)]
 pub(crate) struct FixedProvider(Vec<Machine>);
 
-/// Serves `machines` until the guard goes.
+/// Serves `machines` until the guard is dropped.
 pub(crate) async fn serve_fixed(machines: Vec<Machine>) -> (SocketAddr, DropGuard) {
     let service = CapacityProviderServer::new(FixedProvider(machines));
     let server = grpc::Server::new(listen::bind("127.0.0.1:0").await.unwrap()).add_service(service);

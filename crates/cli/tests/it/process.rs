@@ -1,4 +1,4 @@
-//! The executable as a child process: started, watched through what it prints, ended or killed by its id.
+//! Helpers to run the executable as a child process, watch its output and stop it.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-/// How long anything may take before a test gives up. Never what decides it.
+/// The timeout of any wait. Only a failing test should reach it.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// How long a program may take to end after SIGTERM.
 pub(crate) const STOP_WITHIN: Duration = Duration::from_secs(15);
 
-/// The executable, in an environment without settings of ours.
+/// A command for the executable, with all `BIGFLEET_` variables removed.
 pub(crate) fn bigfleet(args: &[&str]) -> Command {
     clean(Path::new(env!("CARGO_BIN_EXE_bigfleet")), args)
 }
@@ -30,12 +30,12 @@ fn clean(program: &Path, args: &[&str]) -> Command {
     command
 }
 
-/// Runs a command that ends by itself; one that does not is killed and fails the test.
+/// Runs a command to completion. On timeout, kills it and fails the test.
 pub(crate) fn finish(command: Command) -> Output {
     finish_within(command, PATIENCE)
 }
 
-/// As [`finish`], for what takes longer.
+/// As [`finish`], with a custom timeout.
 pub(crate) fn finish_within(mut command: Command, patience: Duration) -> Output {
     let shown = format!("{command:?}");
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -68,7 +68,7 @@ fn pid(child: &Child) -> Pid {
     Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap()
 }
 
-/// A program that runs until it is ended. Dropping it kills it.
+/// A long-running child process. Dropping it kills the process.
 pub(crate) struct Program {
     child: Child,
     lines: Receiver<String>,
@@ -77,7 +77,7 @@ pub(crate) struct Program {
 }
 
 impl Program {
-    /// Starts it; what it logs is appended to `log`.
+    /// Starts the executable, and appends its standard error to `log`.
     pub(crate) fn start(args: &[&str], log: &Path) -> Self {
         Self::start_as(Path::new(env!("CARGO_BIN_EXE_bigfleet")), args, log)
     }
@@ -90,14 +90,14 @@ impl Program {
         let (tell, lines) = channel();
         std::thread::spawn(move || {
             for line in out.lines().map_while(Result::ok) {
-                // A test that is over reads no more.
+                // Sending fails once the test has ended.
                 let _ = tell.send(line);
             }
         });
         Self { child, lines, printed: Vec::new(), log: log.to_owned() }
     }
 
-    /// Waits for the line `ready NAME ADDRESS` and gives the address.
+    /// Waits for the line `ready NAME ADDRESS` and returns the address.
     pub(crate) fn ready(&mut self, name: &str) -> SocketAddr {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -119,13 +119,13 @@ impl Program {
         }
     }
 
-    /// SIGKILL, and waits for the end.
+    /// Sends SIGKILL and waits for the exit.
     pub(crate) fn kill(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
 
-    /// SIGTERM; gives the status and how long the end took.
+    /// Sends SIGTERM and waits. Returns the exit status and the time that the shutdown took.
     pub(crate) fn terminate(mut self) -> (ExitStatus, Duration) {
         let begin = Instant::now();
         kill_process(pid(&self.child), Signal::TERM).unwrap();
@@ -133,17 +133,17 @@ impl Program {
         (status, begin.elapsed())
     }
 
-    /// SIGTERM, without waiting for the end.
+    /// Sends SIGTERM without waiting.
     pub(crate) fn ask_to_stop(&self) {
         kill_process(pid(&self.child), Signal::TERM).unwrap();
     }
 
-    /// Whether it still runs.
+    /// Whether the process is still running.
     pub(crate) fn runs(&mut self) -> bool {
         self.child.try_wait().unwrap().is_none()
     }
 
-    /// Waits for its end.
+    /// Waits for the process to exit.
     pub(crate) fn ended(&mut self, within: Duration) -> ExitStatus {
         let deadline = Instant::now() + within;
         loop {
@@ -155,12 +155,12 @@ impl Program {
         }
     }
 
-    /// What it has logged so far.
+    /// The log so far.
     pub(crate) fn logged(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap()
     }
 
-    /// The largest file, in bytes, into which the kernel would dump its memory, as the kernel says it.
+    /// The process's soft limit on core file size, as shown in `/proc`.
     pub(crate) fn core_limit(&self) -> String {
         let limits = std::fs::read_to_string(format!("/proc/{}/limits", self.child.id())).unwrap();
         let line = limits.lines().find_map(|line| line.strip_prefix("Max core file size"));
@@ -174,13 +174,13 @@ impl Program {
 
 impl Drop for Program {
     fn drop(&mut self) {
-        // One that has ended already is no failure.
+        // Ignore errors: the child may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Waits until `look` gives something.
+/// Polls until `look` returns a value, and panics on timeout.
 pub(crate) fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -192,7 +192,7 @@ pub(crate) fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> 
     }
 }
 
-/// One plain HTTP request: status and body.
+/// Makes a plain HTTP GET request, and returns the status and body.
 pub(crate) fn get(addr: SocketAddr, path: &str) -> (u16, String) {
     let request = ureq::get(format!("http://{addr}{path}")).config().proxy(None).http_status_as_error(false);
     let mut response = request.timeout_global(Some(PATIENCE)).build().call().unwrap();
@@ -206,8 +206,8 @@ pub(crate) fn metric(addr: SocketAddr, series: &str) -> Option<f64> {
     Some(line.parse().unwrap())
 }
 
-/// A port on loopback that stays ours over restarts: below the range from which the system hands out ports, so that no
-/// connection takes it while its program is down, and different in every process of tests.
+/// Picks a loopback port that stays available across restarts. It is outside the ephemeral range, so no
+/// connection takes it while its program is down, and the choice differs between test processes.
 pub(crate) fn lasting_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let range = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What people type and what they get: programs, flags, exit codes, signals.
+//! The command line: subcommands, flags, exit codes and signals.
 
 use std::path::Path;
 use std::process::Command;
@@ -69,7 +69,7 @@ fn print_config_shows_every_setting_with_its_origin() {
     assert!(is_empty(folder.path()), "--print-config left something behind");
 }
 
-/// The same for the programs of a cluster: every flag by file, variable and command line.
+/// The in-cluster programs also read settings from the file, the environment and the command line.
 #[test]
 fn the_operator_and_the_pod_controller_read_file_environment_and_command_line() {
     let folder = tempfile::tempdir().unwrap();
@@ -164,7 +164,7 @@ fn settings_of_the_operator_and_the_pod_controller_are_refused_whatever_their_or
 }
 
 #[test]
-fn a_single_dash_does_for_long_flags() {
+fn long_flags_accept_a_single_dash() {
     let output = run(&["shard", "-provider-addr=127.0.0.1:1", "-id", "east-1", "-dry-run", "-print-config"]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     for line in ["id = \"east-1\" (flag)", "dry-run = \"true\" (flag)"] {
@@ -195,7 +195,7 @@ fn other_names_of_the_executable_stand_for_subcommands() {
     assert!(stderr(&operator).contains("--cluster-id: is required"), "{}", stderr(&operator));
 }
 
-/// What is typed, and what standard error has to say.
+/// The arguments, and the text expected on standard error.
 type Refused = (&'static [&'static str], &'static str);
 
 fn all_refused(cases: &[Refused]) {
@@ -254,7 +254,7 @@ fn every_unusable_setting_is_named_at_once() {
 }
 
 #[test]
-fn flags_of_later_parts_are_refused_with_the_reason() {
+fn incomplete_and_unsupported_flags_are_refused_with_the_reason() {
     const SHARD: &str = "--provider-addr=127.0.0.1:1";
     const OPERATOR: [&str; 3] = ["operator", "--cluster-id=c", "--shard-addr=127.0.0.1:1"];
     all_refused(&[
@@ -300,7 +300,7 @@ fn ctl(shard: &str, provider: &str, args: &[&str]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_in_one_answers_everybody_and_stops_when_told() {
+async fn all_in_one_serves_every_client_and_stops_on_sigterm() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let mut program = Program::start(
@@ -325,7 +325,7 @@ async fn all_in_one_answers_everybody_and_stops_when_told() {
     assert!(metric(admin, "bigfleet_shard_epoch").is_some_and(|epoch| epoch > 1e12));
     assert_eq!(get(admin, "/no-such-page").0, 404);
 
-    // A session whose Need nothing can serve, which also has to end at the stop.
+    // Open a session with an unsatisfiable Need. It must not block the shutdown.
     let mut operator = RawOperator::connect(shard, "east").await;
     operator.rollup(rollup("east", 7, vec![need("no-such-type", "3")])).await;
     assert_eq!(operator.acknowledged("rollup").await.rollup_timestamp_unix_nanos, 7);
@@ -389,14 +389,14 @@ fn a_data_directory_serves_one_process() {
     assert_eq!(std::fs::read(data.join("epoch")).unwrap(), epoch, "the second process took an epoch");
     assert!(first.runs());
     assert_eq!(first.terminate().0.code(), Some(0));
-    // The lock goes with its process.
+    // The lock is released when its process exits.
     let mut third = Program::start(&args, &folder.path().join("log"));
     third.ready("shard");
     assert_eq!(third.terminate().0.code(), Some(0));
     assert!(std::fs::read(data.join("epoch")).unwrap() != epoch, "an epoch was used twice");
 }
 
-/// Memory holds keys and bootstrap blobs: whatever the limit of the shell, nothing of it gets into a dump.
+/// Memory holds keys and bootstrap data, so core dumps must be disabled whatever the shell's limit is.
 #[test]
 fn no_program_leaves_a_core_dump() {
     let folder = tempfile::tempdir().unwrap();

@@ -68,7 +68,7 @@ impl Client {
     }
 }
 
-/// Starts a provider under its own program name, as the public runner does.
+/// Starts a provider under its own executable name, as the Go conformance runner does.
 fn by_name(folder: &Path, name: &str, args: &[&str]) -> Program {
     let program = folder.join(format!("bigfleet-provider-{name}"));
     if !program.exists() {
@@ -107,7 +107,7 @@ async fn fakecloud_takes_the_flags_of_the_public_runner() {
 }
 
 #[tokio::test]
-async fn fault_fails_what_the_wire_asks_for() {
+async fn the_fault_provider_fails_the_requested_operations() {
     let folder = tempfile::tempdir().unwrap();
     let state = format!("--state={}", folder.path().join("state").display());
     let args = [
@@ -156,7 +156,7 @@ async fn fault_fails_what_the_wire_asks_for() {
     assert!(after.last_error.contains("restart"), "{}", after.last_error);
 }
 
-/// A metrics port that somebody else has must neither stop a provider nor keep it from ending.
+/// A metrics port that is in use must not prevent a provider from starting or stopping.
 #[test]
 fn a_taken_metrics_port_does_not_keep_a_provider_from_ending() {
     let folder = tempfile::tempdir().unwrap();
@@ -173,7 +173,7 @@ pub(crate) fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
-/// Takes a machine through its whole life and back.
+/// Creates, configures and drains a machine, checking each state.
 pub(crate) async fn whole_life(client: &mut Client, id: &str, cluster: &str) {
     client.create(id).await.unwrap();
     assert!(client.settled(id, Idle).await.host.is_some());
@@ -185,7 +185,7 @@ pub(crate) async fn whole_life(client: &mut Client, id: &str, cluster: &str) {
 
 async fn example(script: &str, interpreter: &str) {
     let folder = tempfile::tempdir().unwrap();
-    // A blank in an argument, as paths may have.
+    // The path contains a space, to test quoting.
     let machines = folder.path().join("my machines");
     let script = root().join("examples/providers").join(script);
     let command =
@@ -208,7 +208,7 @@ async fn example(script: &str, interpreter: &str) {
     client.delete("slot-7").await.unwrap();
     client.settled("slot-7", Speculative).await;
     assert!(!machines.join("slot-7").exists());
-    // What it made is there for the next process too.
+    // Machines survive a restart of the provider.
     client.create("slot-8").await.unwrap();
     client.settled("slot-8", Idle).await;
     client.configure("slot-8", "cluster-b").await;
@@ -258,7 +258,7 @@ async fn the_rack_example_is_a_provider() {
 }
 
 #[tokio::test]
-async fn baremetal_pretends_for_those_who_certify_it() {
+async fn baremetal_simulates_machines_with_the_fake_backend() {
     let folder = tempfile::tempdir().unwrap();
     let args = [
         "--addr=127.0.0.1:0",
@@ -330,7 +330,7 @@ async fn only_the_owner_repairs_and_only_what_failed() {
     assert_eq!(mode & 0o777, 0o600);
     assert!(program.terminate().0.success());
     assert!(!state.join("admin.sock").exists());
-    // A file of somebody else is left alone.
+    // An existing file that is not a socket is not overwritten.
     std::fs::write(folder.path().join("mine"), "text").unwrap();
     let socket = format!("--admin-socket={}", folder.path().join("mine").display());
     let refused = run(&["provider", "fault", "--addr=127.0.0.1:0", "--metrics-addr=0", &socket]);
@@ -339,7 +339,7 @@ async fn only_the_owner_repairs_and_only_what_failed() {
 }
 
 #[test]
-fn the_published_schema_is_the_one_that_is_spoken() {
+fn the_committed_exec_schema_matches_the_code() {
     let output = run(&["provider", "exec", "--print-schema"]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     let path = root().join("docs/exec-provider.schema.json");
@@ -350,9 +350,9 @@ fn the_published_schema_is_the_one_that_is_spoken() {
 
 /// Builds the scaffolded provider `name` in the folder `source`. Returns its executable and the compiler's warnings.
 pub(crate) fn build_provider(source: &Path, name: &str) -> (std::path::PathBuf, String) {
-    // The versions that were tested, without asking a registry.
+    // Use the tested dependency versions, without contacting a registry.
     std::fs::copy(root().join("Cargo.lock"), source.join("Cargo.lock")).unwrap();
-    // Where the workspace is built and with its profile, so that what both need is built once.
+    // Share the workspace's target directory and profile, so that common dependencies are built once.
     let target = Path::new(env!("CARGO_BIN_EXE_bigfleet")).ancestors().nth(2).unwrap();
     let mut cargo = std::process::Command::new(env!("CARGO"));
     // Cargo sets these for tests, and the build script of `ring` watches them. Left in place, they make the next build of
@@ -374,7 +374,7 @@ pub(crate) fn build_provider(source: &Path, name: &str) -> (std::path::PathBuf, 
     (target.join(format!("debug/bigfleet-provider-{name}")), stderr(&built))
 }
 
-/// From an empty folder to a provider with a certificate, without editing a line.
+/// A generated provider builds and passes conformance without any edit.
 #[tokio::test]
 async fn a_new_provider_compiles_and_is_certified_unedited() {
     let folder = tempfile::tempdir().unwrap();
@@ -402,7 +402,7 @@ async fn a_new_provider_compiles_and_is_certified_unedited() {
     let mut client = Client::connect(running.ready("provider"));
     assert_eq!(client.list().await.len(), 64);
     whole_life(&mut client, "slot-0", "a").await;
-    // What our own programs do, this one does too: it logs, it is repaired by its owner, it leaves no core dump.
+    // Like the built-in providers, it logs, supports repair and disables core dumps.
     assert!(running.logged().contains("WARN no TLS"), "{}", running.logged());
     let repair = run(&["provider", "repair", &state, "slot-0"]);
     assert!(stderr(&repair).contains("slot-0: not repaired: \"slot-0\" is Idle"), "{}", stderr(&repair));

@@ -1,4 +1,4 @@
-//! The benchmark of providers, as small as it gets. No test looks at a time.
+//! The provider benchmark at its smallest size. No test asserts on timing.
 
 use std::path::PathBuf;
 
@@ -20,7 +20,7 @@ fn every_workload_of_a_provider_runs() {
             }
             "provider-start-500k" => assert_eq!(report.numbers.target_ms, Some(2000.0)),
             "provider-get" => {}
-            // A record that says everything has some 400 bytes.
+            // A fully populated record has about 400 bytes.
             _ => assert!(
                 bytes.is_some_and(|bytes| (machines * 300..machines * 600).contains(&bytes))
                     && first.is_some_and(|first| first <= p50_ms),
@@ -29,7 +29,7 @@ fn every_workload_of_a_provider_runs() {
         }
         assert!(report.lines().unwrap().iter().any(|(name, _)| name == "peak_rss_bytes"));
     }
-    // Nothing is left of the stores.
+    // The benchmark removes its stores.
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
 }
 

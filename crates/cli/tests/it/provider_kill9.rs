@@ -1,6 +1,7 @@
-//! Kill -9 of a provider under load: what it answered before is true after, however often it dies.
+//! Kills a provider under load repeatedly with SIGKILL. Everything that it acknowledged must survive.
 //!
-//! `BIGFLEET_KILL9_POINTS` sets the number of kills (5), `BIGFLEET_KILL9_SEED` repeats a run's choices.
+//! `BIGFLEET_KILL9_POINTS` sets the number of kills (default 5). `BIGFLEET_KILL9_SEED` reproduces a run's
+//! random choices.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -25,20 +26,20 @@ const POINTS: u64 = 5;
 const MACHINES: usize = 16;
 const SHARD: &str = "shard-0";
 
-/// What one worker knows of its machine.
+/// One worker's knowledge of its machine.
 #[derive(Debug, Default)]
 struct Known {
     /// The highest token that was acknowledged.
     mark: i64,
-    /// The next token.
+    /// The last token that was sent.
     sequence: i64,
     /// The latest operation that was acknowledged, and its id.
     acknowledged: Option<(Kind, String)>,
-    /// An operation whose answer never came.
+    /// An operation that got no response, so its outcome is unknown.
     doubtful: Option<Kind>,
 }
 
-/// Every operation id that was told, with the machine and kind that it was told for.
+/// Every operation id that the provider returned, with its machine and kind.
 type Told = Arc<Mutex<BTreeMap<String, (usize, Kind)>>>;
 
 fn client(addr: SocketAddr) -> CapacityProviderClient<Channel> {
@@ -94,7 +95,7 @@ async fn call(
     Ok(answer?.into_inner())
 }
 
-/// Moves a machine on and on until the provider is gone.
+/// Cycles a machine through its states until the provider stops responding.
 async fn work(addr: SocketAddr, machine: usize, mut known: Known, told: Told) -> Known {
     let mut grpc = client(addr);
     loop {
@@ -131,24 +132,24 @@ async fn work(addr: SocketAddr, machine: usize, mut known: Known, told: Told) ->
     }
 }
 
-/// An id is told for one machine and one kind only, ever.
+/// Records an operation id, and checks that it is never reused for another machine or kind.
 fn note(told: &Told, machine: usize, kind: Kind, operation: &str) {
     let mut told = told.lock().unwrap();
     let first = *told.entry(operation.to_owned()).or_insert((machine, kind));
     assert_eq!(first, (machine, kind), "{operation} is told a second time for something else");
 }
 
-/// What must be true of a machine after a restart.
+/// Checks a machine's invariants after a restart.
 async fn check(addr: SocketAddr, machine: usize, known: &mut Known, told: &Told) {
     let mut grpc = client(addr);
     let found = grpc.get(pb::MachineRef { id: id(machine) }).await.unwrap().into_inner();
     if known.mark > 0 {
-        // No mark was lowered: the highest token that was answered is stale.
+        // The fencing mark was not lowered: the highest acknowledged token is rejected as stale.
         let stale = call(&mut grpc, machine, Kind::Create, known.mark).await.unwrap_err();
         assert_eq!(stale.code(), Code::FailedPrecondition, "{machine}: {known:?}: {stale}");
     }
     if known.doubtful.take().is_some() {
-        // It may have happened or not, and whatever was acknowledged before it may be history.
+        // The operation may have been applied, so the last acknowledged one may be superseded.
         known.acknowledged = None;
     }
     let Some((kind, operation)) = known.acknowledged.clone() else { return };
@@ -159,7 +160,7 @@ async fn check(addr: SocketAddr, machine: usize, known: &mut Known, told: &Told)
         assert_eq!(found.cluster, format!("cluster-{machine}"));
         return;
     }
-    // What was acknowledged is under way or done, and a repeat is told the same id.
+    // The acknowledged operation is in progress or complete, and repeating it returns the same id.
     assert!(state == kind.transitional() || state == kind.target(), "{machine}: {known:?}, but {state}");
     known.sequence += 1;
     let repeat = call(&mut grpc, machine, kind, known.sequence).await.unwrap();
@@ -235,7 +236,7 @@ fn start(folder: &Path, state: &Path) -> (Program, SocketAddr) {
     (Program::start(&args, &folder.join("log")), addr)
 }
 
-/// A machine whose Configure was interrupted is brought back by its owner.
+/// Repairs a machine whose Configure was interrupted, as its owner would.
 async fn repair(addr: SocketAddr, state: &Path, machine: usize, known: &mut Known) {
     let found = client(addr).get(pb::MachineRef { id: id(machine) }).await.unwrap().into_inner();
     if MachineState::from_number(found.state) != Some(MachineState::Failed) {

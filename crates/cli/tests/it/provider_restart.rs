@@ -42,7 +42,7 @@ echo '{"host":{"reference":"h"}}'
 enum Backend {
     Fakecloud,
     Exec,
-    /// An `exec` program that says neither `resumes` nor `confirms_ready`.
+    /// An `exec` program that declares neither `resumes` nor `confirms_ready`.
     PlainExec,
     BareMetal,
 }
@@ -105,7 +105,7 @@ impl Site {
         client.settled("seed-1", Configured).await;
         for machine in 0..4 {
             fs::write(self.file(machine, "hold"), "").unwrap();
-            // Only programs that have run left these.
+            // These files exist only if a program has already run for the machine.
             let _ = fs::remove_file(self.file(machine, "begun"));
             let _ = fs::remove_file(self.file(machine, "ended"));
         }
@@ -187,11 +187,11 @@ async fn a_planned_restart_loses_no_work() {
         ask_to_stop(&program);
         assert_eq!(client.create("seed-3").await.unwrap_err().code(), Code::Unavailable, "{backend:?}");
         assert_eq!(client.get("seed-0").await.state, i32::from(Configuring.number()), "reads go on");
-        // Only a back end that cannot resume them is waited for in Drain, Delete and Create.
+        // The provider waits for Drain, Delete and Create only if the back end cannot resume them.
         let waited_for = if matches!(backend, Backend::PlainExec) { 4 } else { 1 };
         site.let_go(0..waited_for);
         drop(client);
-        // Off the runtime, which must close the client's connection meanwhile.
+        // Wait on a blocking thread, because the runtime must close the client's connection meanwhile.
         assert!(tokio::task::spawn_blocking(move || program.ended(PATIENCE)).await.unwrap().success());
         site.let_go(waited_for..4);
         let (_program, mut client) = site.start(&[]);
@@ -239,7 +239,7 @@ async fn a_back_end_that_cannot_resume_is_judged_by_its_description() {
     let (_program, mut client) = site.start(&[]);
     client.settled("seed-2", Speculative).await;
     assert_eq!(client.settled("seed-3", Idle).await.host.unwrap().r#ref, "h");
-    // A description says nothing about clusters.
+    // A description has no cluster information, so the Configure and the Drain cannot be confirmed.
     assert!(client.settled("seed-0", Failed).await.last_error.contains("confirms_ready"));
     client.settled("seed-1", Failed).await;
 }

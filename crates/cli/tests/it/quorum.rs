@@ -92,7 +92,7 @@ impl Quorum {
         format!("snapshot restore --data-dir {data_dir} --node-id {} --raft-advertise {raft} {backup}", id(0))
     }
 
-    /// Loses every disk, restores `backup` and starts all replicas.
+    /// Deletes every data directory, restores `backup` and starts all replicas.
     pub(crate) fn restore(&mut self, backup: &str) {
         self.kill_all();
         (0..self.replicas.len()).for_each(|ordinal| std::fs::remove_dir_all(self.data_dir(ordinal)).unwrap());

@@ -1,4 +1,4 @@
-//! What release 0.1.0 (commit 83f6eb6) stored still opens, and what it offered still works.
+//! Backward compatibility with release 0.1.0 (commit 83f6eb6): its stored data and its interfaces.
 
 mod interfaces;
 mod stored;

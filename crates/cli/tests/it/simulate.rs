@@ -1,4 +1,4 @@
-//! `bigfleet simulate`: a scenario in, a trace out, and the three ways to end.
+//! `bigfleet simulate`: its input, trace and three exit statuses.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ fn the_examples_print_their_traces() {
 }
 
 #[test]
-fn an_expectation_that_fails_exits_1_behind_the_whole_trace() {
+fn a_failed_expectation_exits_1_after_the_whole_trace() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("scenario.yaml");
     let text = std::fs::read_to_string(repository("examples/scenarios/stockout.yaml")).unwrap();

@@ -1,4 +1,4 @@
-//! What every program takes from its command line and environment at the start.
+//! Start-up behaviour: flag syntax, environment variables and process limits.
 
 use std::path::Path;
 

@@ -33,8 +33,8 @@ const FLAGS: [&str; 8] = [
     "--log-level=warn",
 ];
 
-/// What a prediction says, and what can be seen of a live fleet. Idle machines are left out: they are given back only after
-/// ten minutes.
+/// The facts that both a prediction and a live fleet provide. Idle machines are excluded, because they are
+/// released only after ten minutes.
 #[derive(Debug, Default, Clone, PartialEq)]
 struct Facts {
     /// By cluster, type and zone.
@@ -132,7 +132,8 @@ impl Live {
         needs.into_iter().filter_map(|row| row.view).collect()
     }
 
-    /// The shard sees the whole change before it acts, as the prediction does.
+    /// Applies a change while the shard is paused, so that it sees the whole change before it acts, as the
+    /// prediction does.
     async fn apply(&self, change: impl AsyncFnOnce(&fakecloud::Control)) {
         self.set_paused(true).await;
         change(self.cloud.control()).await;
@@ -180,7 +181,8 @@ impl Live {
         self.until("the pause to change", async || self.status().await.paused == paused).await;
     }
 
-    /// Waits for two cycles in a row in which only staged work is under way, and gives its amount.
+    /// Waits for two consecutive cycles in which only staged operations are in flight, and returns their
+    /// number.
     async fn wait_for_provider(&self) -> usize {
         let staged = || STAGED.iter().map(|kind| self.cloud.control().staged(*kind).len()).sum::<usize>();
         let quiet_since = std::cell::Cell::new(None);
@@ -225,7 +227,7 @@ impl Live {
         facts
     }
 
-    /// What `before` becomes by the prediction.
+    /// Runs `what-if` for `change`, and applies its prediction to `before`.
     fn predict(&self, before: &Facts, change: &str) -> Facts {
         let file = self.folder.path().join("fleet.json");
         let file = file.to_str().unwrap();

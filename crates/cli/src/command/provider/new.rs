@@ -18,9 +18,10 @@ const FILES: [(&str, &str); 5] = [
 ];
 /// The kit's manifest, relative to a checkout.
 const KIT: &str = "crates/provider-kit/Cargo.toml";
-/// A workspace with the kit and what it needs, by path. Empty in an executable that was installed from a registry.
+/// The files of a workspace with the kit and its dependencies, by path. Empty if the executable was installed
+/// from a registry.
 const KIT_SOURCES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/kit_sources.rs"));
-/// Where in the new crate [`KIT_SOURCES`] are written.
+/// The directory in the new crate to which [`KIT_SOURCES`] are written.
 const VENDORED: &str = "bigfleet";
 
 pub(super) fn command() -> Command {

@@ -49,7 +49,7 @@ pub(super) fn command() -> Command {
         .group(ArgGroup::new("selection").args(["machine", "all", "cluster", "cause", "list"]).multiple(true).required(true))
 }
 
-/// The default of `--grace`, in seconds: what a shard gives a reclaimed machine.
+/// The default of `--grace`, in seconds. It matches the shard's grace period for a reclaimed machine.
 const GRACE_SECONDS: u32 = 600;
 
 pub(super) fn run(matches: &ArgMatches) -> Outcome {

@@ -109,7 +109,7 @@ fn clusters() -> Vec<Command> {
     ]
 }
 
-/// `SHARD=MACHINES`.
+/// Parses `SHARD=MACHINES`.
 fn slice(text: &str) -> Result<(String, i32), &'static str> {
     let (shard, limit) = text.rsplit_once('=').unwrap_or_default();
     let limit = limit.trim().parse().ok().filter(|limit| *limit >= 0 && !shard.trim().is_empty());

@@ -21,12 +21,12 @@ pub(super) const NOT_FOUND: u8 = 3;
 pub(super) const CONFLICT: u8 = 4;
 pub(super) const UNAVAILABLE: u8 = 5;
 
-/// Rows to ask for at once; the coordinator's maximum.
+/// The page size; it is the coordinator's maximum.
 pub(super) const PAGE_ROWS: u32 = 10_000;
 pub(super) const SEE_SHARDS: &str = "`bigfleet ctl list-shards` shows the registered shards";
 pub(super) const CHECK_REPLICAS: &str = "check --coordinator, and that a majority of the replicas is running";
 
-/// Prints the message and gives the failure that ends `ctl` with `status`.
+/// Prints the message, and returns a failure that makes `ctl` exit with `status`.
 pub(super) fn fail(status: u8, message: &str) -> Failure {
     output::notice(message);
     Failure::Said(status)
@@ -36,10 +36,10 @@ pub(super) fn admin(channel: Channel) -> CoordinatorAdminClient<Channel> {
     CoordinatorAdminClient::new(channel).max_decoding_message_size(limits::CALL_BYTES)
 }
 
-/// What a call is for, in the words of its error messages.
+/// Describes a call for its error messages.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Purpose<'a> {
-    /// Follows "cannot".
+    /// The operation, worded to follow "cannot".
     what: &'a str,
     is_write: bool,
     if_not_found: &'a str,
@@ -92,7 +92,7 @@ pub(super) struct Coordinator<'a> {
 }
 
 impl<'a> Coordinator<'a> {
-    /// Connects at the first call.
+    /// Creates a client that connects on its first call.
     pub(super) fn new(context: &'a Context) -> Result<Self, Failure> {
         let client = Client::new(&context.coordinator).map(|client| client.with_tls(context.tls.as_ref()));
         Ok(Self {
@@ -127,7 +127,7 @@ impl<'a> Coordinator<'a> {
 
     /// `--shard` as a filter; empty when it is not given. A misspelt id fails instead of matching nothing.
     pub(super) async fn shard_filter(&self, matches: &ArgMatches) -> Result<String, Failure> {
-        // Otherwise the value is the default address of the global flag with the same name.
+        // If the flag is not on the command line, its value is the default address of the global `--shard`.
         if matches.value_source("shard") != Some(ValueSource::CommandLine) {
             return Ok(String::new());
         }
@@ -136,7 +136,7 @@ impl<'a> Coordinator<'a> {
         Ok(shard_id)
     }
 
-    /// Prints rows. A table has the first `SHOWN` of the columns.
+    /// Prints rows. Table output shows only the first `SHOWN` columns.
     pub(super) fn print_first<const SHOWN: usize, const N: usize, T: Serialize>(
         &self,
         headers: [&'static str; N],
@@ -166,7 +166,7 @@ impl<'a> Coordinator<'a> {
     }
 }
 
-/// Whole seconds of an age in milliseconds.
+/// Converts an age in milliseconds to whole seconds.
 pub(super) fn seconds(milliseconds: i64) -> u64 {
     u64::try_from(milliseconds / 1000).unwrap_or(0)
 }

@@ -10,7 +10,7 @@ use crate::outcome::Failure;
 /// Kubernetes' limits for a label, in bytes.
 const KEY_BYTES: usize = 317;
 const VALUE_BYTES: usize = 63;
-/// Room for the 500,000 domains that a coordinator can hold.
+/// The maximum file size; enough for the 500,000 domains that a coordinator can hold.
 const FILE_BYTES: usize = 256 << 20;
 
 /// The distinct keys and values in the file. With a `key`, a line may be a value alone.

@@ -16,11 +16,11 @@ use crate::ctl::output::{notice, or_dash};
 use crate::ctl::{names, text};
 use crate::outcome::{Failure, Outcome};
 
-/// The most domains in one call.
+/// The maximum number of domains in one call.
 const BATCH: usize = 1000;
 const SEE_WAITING: &str = "see `bigfleet ctl list-domain-assignments --waiting`";
 
-/// The fields are in the order by which rows are sorted.
+/// The field order determines the sort order of rows.
 #[derive(Serialize, PartialEq, Eq, PartialOrd, Ord)]
 struct Row {
     /// Empty while the domain is being released.
@@ -83,7 +83,7 @@ fn chosen(matches: &ArgMatches) -> Result<Vec<TopologyDomain>, Failure> {
     Ok(domains.into_iter().map(|(key, value)| TopologyDomain { key, value }).collect())
 }
 
-/// `KEY=VALUE`, or how many.
+/// Formats one domain as `KEY=VALUE`, and several as their count.
 fn describe(domains: &[TopologyDomain]) -> String {
     match domains {
         [domain] => format!("{}={}", domain.key, domain.value),
@@ -91,7 +91,8 @@ fn describe(domains: &[TopologyDomain]) -> String {
     }
 }
 
-/// What batch number `batch` does, with what the batches before it have done.
+/// Describes batch number `batch` for an error message, including how many domains earlier batches have
+/// changed.
 fn progress(verb: &str, domains: &[TopologyDomain], batch: usize) -> String {
     match batch * BATCH {
         0 => format!("{verb} {}", describe(domains)),

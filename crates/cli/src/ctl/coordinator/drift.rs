@@ -13,7 +13,7 @@ use crate::ctl::output::or_dash;
 use crate::ctl::text;
 use crate::outcome::Outcome;
 
-/// The most items of a list that a table's cell shows.
+/// The maximum number of list items shown in a table cell.
 const SHOWN: usize = 5;
 
 /// Domains are `KEY=VALUE`, quotas `PROVIDER/REGION=LIMIT`.

@@ -96,7 +96,8 @@ pub(super) async fn move_slice(coordinator: &Coordinator<'_>, matches: &ArgMatch
         from_shard_id: from.clone(),
         to_shard_id: to.clone(),
         count,
-        // The client repeats a call whose answer was lost; this keeps the count from moving twice.
+        // The client retries a call whose response was lost. This precondition prevents moving the quota
+        // twice.
         expected_from_limit: Some(donor.slice),
     };
     let purpose = Purpose::write("move the quota").if_not_found(SEE_QUOTAS).if_conflict(SEE_QUOTAS);

@@ -16,7 +16,8 @@ use crate::ctl::output::{optional, or_dash};
 use crate::ctl::{names, text, time};
 use crate::outcome::Outcome;
 
-/// A shard that has reported more recently may well be running, in seconds.
+/// How long a shard must be silent before it can be removed without `--force`, in seconds. Until then it may
+/// still be running.
 const SILENCE_BEFORE_REMOVAL: u64 = 600;
 
 /// The fields from `restricted` on are `None` until the shard has reported to this leader.

@@ -68,7 +68,7 @@ pub(super) async fn save(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
         .done(format!("saved {} to {}", position(&backup), target.display()), &summary(&backup, target))
 }
 
-/// The metadata and the state.
+/// Receives a snapshot, and returns its metadata and its state.
 async fn receive(mut frames: Streaming<SnapshotSaveChunk>) -> Result<(Vec<u8>, Vec<u8>), String> {
     let (mut meta, mut state) = (None, Vec::new());
     loop {

@@ -38,7 +38,7 @@ pub(super) async fn run(context: &Context, id: &str) -> Outcome {
     output::document(context.format, &report, || lines(&report))
 }
 
-/// `m-1: Configured in web for 5m`.
+/// Summarizes a machine, such as `m-1: Configured in web for 5m`.
 pub(super) fn headline(machine: &Row) -> String {
     let cluster = if machine.cluster.is_empty() { String::new() } else { format!(" in {}", machine.cluster) };
     let age = machine.standing.as_ref().and_then(|standing| standing.age_seconds);

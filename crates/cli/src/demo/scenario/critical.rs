@@ -13,14 +13,14 @@ use crate::demo::audit::Entry;
 use crate::demo::cluster::{Cluster, MOST_LEVELS, PODS_PER_LEVEL, Tier};
 use crate::demo::world::{is_bought, state};
 
-/// How many machines are bought for it, and how many have to be taken from batch.
+/// The number of machines bought for critical demand, and the number then preempted from batch.
 const BOUGHT: u32 = 2;
 const TAKEN: u32 = 6;
-/// Production, batch and critical demand, each in a cluster of its own: then the pods of a machine are of one kind.
+/// Each tier runs in its own cluster, so that all pods on a machine have the same tier.
 const PRODUCTION: &str = "cluster-a";
 const BATCH: &str = "cluster-b";
 const CRITICAL: &str = "cluster-c";
-/// The grace that a drain has when so much more important demand waits, in seconds.
+/// The drain grace period for a priority gap this large, in seconds.
 const GRACE: u64 = 10;
 
 pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> {
@@ -90,7 +90,7 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     ])
 }
 
-/// Gives each kind of demand a cluster of its own, and all owned machines work.
+/// Gives each tier its own cluster, and puts all owned machines to use.
 async fn set_the_stage(
     director: &Director<'_>,
     production: &Cluster,
@@ -102,7 +102,7 @@ async fn set_the_stage(
     if batch.level(Tier::Production) + critical.level(Tier::Production) > 0 {
         anyhow::bail!("scenario critical: production runs outside {PRODUCTION}; press 0 to reset demand");
     }
-    // What ran as batch there is replaced on the same machines.
+    // Replace the batch pods of these clusters, on the same machines.
     become_one_tier(director, production, Tier::Production).await?;
     become_one_tier(director, critical, Tier::Critical).await?;
     director.rest().await?;
@@ -118,7 +118,7 @@ async fn set_the_stage(
     director.rest().await
 }
 
-/// Turns the cluster's batch into levels of the tier.
+/// Converts the cluster's batch demand to the same number of levels of `tier`.
 async fn become_one_tier(director: &Director<'_>, cluster: &Cluster, tier: Tier) -> anyhow::Result<()> {
     let level = cluster.level(tier) + cluster.level(Tier::Batch);
     if level > MOST_LEVELS {
@@ -126,20 +126,20 @@ async fn become_one_tier(director: &Director<'_>, cluster: &Cluster, tier: Tier)
     }
     director.say(format!("{}: what was batch becomes {tier} {level}", cluster.name()));
     cluster.set_level(Tier::Batch, 0)?;
-    // Room first: more demand than before, for a moment, would take machines.
+    // Wait for the old pods to go first. A brief increase in total demand would acquire more machines.
     let gone = || cluster.memory().view().pods.iter().all(|pod| pod.deployment != Tier::Batch.name());
     director.wait("its batch pods are gone", || gone().then_some(()), String::new).await?;
     cluster.set_level(tier, level)?;
     Ok(())
 }
 
-/// Pods that lost their node or were sent away from it.
+/// The number of pods that were evicted, deleted or lost with their node.
 fn disrupted(cluster: &Cluster) -> u64 {
     let disruptions = cluster.memory().view().disruptions;
     disruptions.evicted + disruptions.deleted + disruptions.node_lost
 }
 
-/// What an interruption costs made the higher-priced offer cheaper overall.
+/// Checks that the interruption penalty made on-demand machines cheaper than spot in effective cost.
 fn bought_on_demand(offered: &[Machine], now: &[Machine]) -> anyhow::Result<Claim> {
     let mut bought: BTreeMap<CapacityType, u32> = BTreeMap::new();
     let exists = |m: &&Machine| is_bought(m) && state(m) != Some(MachineState::Speculative);
@@ -165,7 +165,7 @@ fn bought_on_demand(offered: &[Machine], now: &[Machine]) -> anyhow::Result<Clai
     ))
 }
 
-/// Everything that can be bought is out of stock, until this is dropped.
+/// Marks every class that can be bought as out of stock, until dropped.
 struct StockOut {
     control: Control,
     classes: BTreeSet<ClassKey>,

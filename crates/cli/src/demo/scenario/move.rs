@@ -9,9 +9,10 @@ use super::{Claim, Director, bound_to, changed_hands, count, declared};
 use crate::demo::cluster::{MOST_LEVELS, Tier};
 use crate::demo::world::state;
 
-/// How many machines have to travel.
+/// The number of machines that must move.
 const TRAVELLERS: u32 = 6;
-/// How many levels fewer the giving cluster wants: more than have to travel, so that the reclaim cap is the limit.
+/// The number of levels by which the source cluster's demand falls. It exceeds the number of machines that
+/// must move, so that the reclaim cap is the limit.
 const FALL: u32 = 8;
 const FROM: &str = "cluster-a";
 const TO: &str = "cluster-b";
@@ -22,7 +23,8 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     director.rest().await?;
     director.insist_on_owned_machines()?;
 
-    // Every machine is the same size, so every Idle one would serve the other cluster at once.
+    // Use up the Idle machines first. All machines have the same size, so any of them would serve the other
+    // cluster.
     let idle = count(&director.list().await?, MachineState::Idle);
     let room = usize::try_from(MOST_LEVELS - from.level(Tier::Production))?;
     if idle > room {
@@ -59,7 +61,8 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
             || format!("{} are back", returned()),
         )
         .await?;
-    // The shard learns of a drain's end by its next Get. Demand that comes before that is right to buy.
+    // The shard learns that a drain has ended from its next Get. Demand that arrives earlier would rightly
+    // cause a purchase.
     director.say("waiting until the shard knows of them");
     while world.idle_told_by_shard().await? < f64::from(TRAVELLERS) {
         director.check_time("the shard knows of the Idle machines")?;

@@ -110,7 +110,8 @@ async fn assign_zones(director: &Director<'_>, coordinators: &Coordinators) -> a
     }
     let zones = BTreeSet::from_iter(director.list().await?.into_iter().map(|machine| machine.zone));
     let (own, others): (Vec<_>, Vec<_>) = zones.into_iter().partition(|zone| zone == OWN_ZONE);
-    // One call for each shard: with only some of its zones, a shard would buy what it has Idle in another.
+    // Assign all of a shard's zones in one call. With only some of them, it would buy machines although it
+    // has Idle ones in the others.
     for (shard, zones) in SHARDS.into_iter().zip([own, others]) {
         director.say(format!("{shard} is assigned {}", zones.join(" and ")));
         let domains =

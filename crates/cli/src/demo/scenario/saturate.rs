@@ -9,7 +9,7 @@ use super::{Claim, Director, declared};
 use crate::demo::cluster::{Cluster, MOST_LEVELS, Tier};
 use crate::demo::world::{is_bought, state};
 
-/// How many machines beyond everything owned and all spot are wanted: so many have to be bought on demand.
+/// The demand beyond all owned and spot machines, in machines. These must be bought on demand.
 const BEYOND: usize = 6;
 
 pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> {
@@ -26,7 +26,7 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     raise(director, target.saturating_sub(wanted))?;
     director.rest().await?;
 
-    // The shard's gauges are those of its last cycle, and one comes at least every --cycle-interval.
+    // The shard's gauges reflect its last cycle, so they can lag by up to --cycle-interval.
     let list = director.list().await?;
     let listed = declared(&list);
     let mut told = world.dollars_told_by_shard().await?;
@@ -57,12 +57,12 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     ])
 }
 
-/// Raises demand by so many levels, one after the other over all deployments that have room.
+/// Raises the total demand by `by` levels, always adding to the deployment with the lowest level.
 fn raise(director: &Director<'_>, by: u32) -> anyhow::Result<()> {
     let world = director.world;
     let mut levels: BTreeMap<(usize, Tier), u32> = BTreeMap::new();
     for (at, cluster) in world.clusters().iter().enumerate() {
-        // Production of the first cluster only, as in the beginning: the rest of the demand is batch.
+        // As at the start, only the first cluster runs production. All other demand is batch.
         let tiers = if at == 0 { &[Tier::Batch, Tier::Production][..] } else { &[Tier::Batch] };
         levels.extend(tiers.iter().map(|tier| ((at, *tier), cluster.level(*tier))));
     }
@@ -93,10 +93,10 @@ fn of_type(machines: &[Machine], kind: CapacityType) -> impl Iterator<Item = &Ma
     machines.iter().filter(move |m| CapacityType::from_number(m.capacity_type) == Some(kind))
 }
 
-/// The prices declared in `before` of the machines that exist in `now`.
+/// Sums the prices that `before` declared for the machines that exist in `now`.
 fn by_the_catalogue(before: &[Machine], now: &[Machine]) -> f64 {
     let prices: BTreeMap<&str, f64> = before.iter().map(|m| (m.id.as_str(), m.price_per_hour)).collect();
     let known = now.iter().filter(|m| exists(m)).map(|m| prices.get(m.id.as_str()).copied());
-    // A machine that nobody declared makes the sum no number, and so every comparison fail.
+    // A machine without a declared price makes the sum NaN, so every comparison fails.
     known.map(|price| price.unwrap_or(f64::NAN)).fold(0.0, |sum, price| sum + price)
 }

@@ -10,7 +10,7 @@ use super::framed;
 use crate::demo::HONESTY;
 use crate::demo::picture::{ActionLine, Picture, UnmetLine};
 
-/// What the shard did and why, the newest first.
+/// Draws the shard's actions with their reasons, newest first.
 pub(super) fn actions(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     let lines = Vec::from_iter(picture.actions.iter().rev().map(action_line));
     frame.render_widget(Paragraph::new(lines).block(framed("Actions")), area);
@@ -32,7 +32,8 @@ fn unmet_line(line: &UnmetLine) -> Line<'_> {
     Line::from(vec![Span::styled(whose, Style::new().fg(Color::Yellow)), Span::raw(line.why.as_str())])
 }
 
-/// All panels in a few lines: the first shortfall or else the last action, the end of the scenario, and what is simulated.
+/// Draws the compact form of all panels: the first shortfall or else the last action, the latest messages,
+/// and the note on what is simulated.
 pub(super) fn latest(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     let event = picture.unmet.first().map(unmet_line).or_else(|| picture.actions.last().map(action_line));
     let room = usize::from(area.height.saturating_sub(2));
@@ -50,7 +51,7 @@ pub(super) fn latest(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     frame.render_widget(Paragraph::new(lines), area);
 }
 
-/// Demand without machines.
+/// Draws the unmet Needs.
 pub(super) fn unmet(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     let mut lines = Vec::from_iter(picture.unmet.iter().map(unmet_line));
     if lines.is_empty() {
@@ -60,7 +61,7 @@ pub(super) fn unmet(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     frame.render_widget(Paragraph::new(lines).block(framed("Shortfalls")), area);
 }
 
-/// What was told, the newest at the bottom.
+/// Draws the latest messages, newest at the bottom.
 pub(super) fn story(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     let room = usize::from(area.height.saturating_sub(2));
     let newest = picture.story.len().saturating_sub(room);
@@ -68,7 +69,7 @@ pub(super) fn story(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     frame.render_widget(Paragraph::new(lines).block(framed("What happens")), area);
 }
 
-/// What is real and what is not.
+/// Draws the note on what is simulated.
 pub(super) fn honesty(frame: &mut Frame<'_>, area: Rect) {
     let lines: Vec<_> = HONESTY.into_iter().map(Line::from).collect();
     let panel = Paragraph::new(lines).wrap(Wrap { trim: true }).block(framed("What is simulated"));

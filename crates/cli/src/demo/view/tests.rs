@@ -1,4 +1,4 @@
-//! The view over pictures, drawn into memory.
+//! Tests that render pictures into an in-memory terminal.
 
 use std::time::Duration;
 
@@ -122,7 +122,7 @@ fn states_are_summed_in_their_columns() {
 }
 
 #[test]
-fn a_shard_that_does_not_answer_is_said() {
+fn an_unresponsive_shard_is_shown() {
     let silent = Picture { cycle: None, unmet: Vec::new(), ..picture() };
     let screen = drawn(&silent, Choice::default(), (140, 40));
     assert!(screen.contains("the shard does not answer") && screen.contains("not known"), "{screen}");
@@ -131,7 +131,7 @@ fn a_shard_that_does_not_answer_is_said() {
 }
 
 #[test]
-fn overlays_lie_over_the_rest() {
+fn overlays_are_drawn_over_the_view() {
     let help = drawn(&picture(), Choice { row: 0, overlay: Overlay::Help }, (140, 40));
     assert!(
         help.contains("Keys and addresses") && help.contains("curl http://127.0.0.1:1/metrics"),

@@ -1,10 +1,10 @@
-//! A whole world, quick, and what people do to it.
+//! Tests of a whole demo with short latencies, under the actions that users can trigger.
 
 use bigfleet_provider_kit::fakecloud::Profile;
 
 use super::*;
 
-/// How long anything may take before a test gives up.
+/// The timeout of any wait in these tests.
 const PATIENCE: Duration = Duration::from_secs(300);
 
 async fn world(folder: &Path) -> World {
@@ -34,7 +34,7 @@ async fn eventually(what: &str, mut look: impl FnMut() -> bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_killed_machine_is_made_up_for_and_later_replaced() {
+async fn pods_of_a_killed_machine_recover_and_the_machine_is_replaced() {
     let folder = tempfile::tempdir().unwrap();
     let world = world(folder.path()).await;
     let cluster = world.cluster("cluster-b").unwrap();
@@ -45,7 +45,7 @@ async fn a_killed_machine_is_made_up_for_and_later_replaced() {
     assert_eq!(cluster.memory().view().disruptions.node_lost, 7);
     eventually("the cloud has replaced it", || world.control().state(&killed) == Some(MachineState::Idle))
         .await;
-    // The replacement is as good as any: enough demand takes it too.
+    // The replacement is an ordinary machine: enough demand acquires it too.
     world.cluster("cluster-c").unwrap().set_level(Tier::Batch, 6 + 14).unwrap();
     eventually("all 48 owned machines serve", || {
         let machines = world.control().machines();

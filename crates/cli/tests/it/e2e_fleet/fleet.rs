@@ -1,4 +1,4 @@
-//! The processes and clusters of the test, and what it asks of them.
+//! The test's processes and clusters, with helpers to drive and query them.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -53,7 +53,8 @@ const COORDINATOR_TIMERS: [&str; 5] = [
     "--rebalance-drain-age=2s",
     "--rebalance-cooldown=2s",
 ];
-/// Cycles of a shard after which something that has not happened will not: more than the rebalancer waits to drain.
+/// The number of shard cycles to wait before concluding that something will not happen. It exceeds the
+/// rebalancer's wait before a drain.
 const QUIET_CYCLES: i64 = 20;
 
 pub(super) struct Fleet {
@@ -91,7 +92,7 @@ fn catalogue() -> Value {
     CATALOGUE.iter().map(class).collect()
 }
 
-/// `scarce` matters most in east, `shared` in west.
+/// `scarce` has high priority in east, and `shared` in west.
 fn deployment(side: usize, instance_type: &str, replicas: u32) -> Deployment {
     let is_urgent = [(EAST, "scarce"), (WEST, "shared")].contains(&(side, instance_type));
     let pod = PodSpec {
@@ -173,7 +174,7 @@ impl Fleet {
         self.shards[side] = None;
     }
 
-    /// As docs/shards.md describes it.
+    /// Follows the procedure in docs/shards.md.
     pub(super) fn move_west_to_shard_a(&mut self) {
         let addresses = self.coordinators.addresses();
         self.has_west_moved = true;
@@ -226,7 +227,7 @@ impl Fleet {
         disruptions.evicted + disruptions.deleted + disruptions.node_lost
     }
 
-    /// Whether exactly so many pods run, on as many machines.
+    /// Whether exactly `pods` pods are running, on the same number of machines.
     fn is_at(&self, side: usize, instance_type: &str, pods: usize) -> bool {
         self.running(side, instance_type) == pods && self.zones(side, instance_type).len() == pods
     }
@@ -238,7 +239,8 @@ impl Fleet {
         eventually(&what, || self.is_at(side, instance_type, pods as usize).then_some(()));
     }
 
-    /// Waits until so many pods run and the shard knows that more are wanted; then checks that no more come.
+    /// Waits until `pods` pods are running and the shard reports unmet demand. Then checks that the count
+    /// stays the same.
     pub(super) fn holds_at(&self, side: usize, instance_type: &str, pods: usize) {
         let verdicts = || self.runtime.block_on(peers::needs(([127, 0, 0, 1], self.ports[side]).into()));
         let what = format!("{} is short of {instance_type} machines with {pods}", CLUSTERS[side]);
@@ -262,7 +264,7 @@ impl Fleet {
             .count()
     }
 
-    /// One letter for each of the cluster's machines of this type, in order.
+    /// The zone letter of each of the cluster's machines of this type, in id order.
     pub(super) fn zones(&self, side: usize, instance_type: &str) -> String {
         let is_chosen =
             |machine: &Machine| machine.instance_type == instance_type && machine.cluster == CLUSTERS[side];

@@ -1,4 +1,4 @@
-//! A network path that can be opened: until then connections to it get no answer.
+//! A TCP proxy that simulates a network partition. Connections get no response until it is opened.
 
 use std::net::SocketAddr;
 
@@ -13,7 +13,7 @@ pub(super) struct Gate {
 }
 
 impl Gate {
-    /// Leads to `target` once it is open.
+    /// Creates a closed gate, which forwards to `target` once opened.
     pub(super) fn closed(runtime: &Runtime, target: SocketAddr) -> Self {
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
@@ -30,7 +30,7 @@ impl Gate {
         Self { address, opened, _stop: stop.drop_guard() }
     }
 
-    /// Requests that were sent meanwhile arrive late, as they do after a real partition.
+    /// Opens the gate. Requests that were sent meanwhile arrive late, as after a real partition.
     pub(super) fn open(&self) {
         self.opened.cancel();
     }

@@ -14,7 +14,7 @@ pub(super) struct Action {
     outcome: String,
 }
 
-/// What the test has allowed so far, and what the logs have shown.
+/// The ownership that the test has allowed so far, and the state derived from the logs.
 #[derive(Default)]
 pub(super) struct History {
     /// Zone to shard; empty while every shard owns all unbound machines.
@@ -53,7 +53,7 @@ impl History {
         self.checked.iter().sum()
     }
 
-    /// An attempt counts even if it failed: only a success changes the owner.
+    /// Checks one action. Failed attempts are checked too, but only a success changes the owner.
     fn apply(&mut self, action: &Action) {
         let (binder, succeeded) = (self.bound.get(&action.machine), action.outcome == "success");
         assert!(

@@ -1,4 +1,4 @@
-//! What the clusters want, and how that moves.
+//! The clusters' demand, and how it changes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -9,25 +9,25 @@ use bigfleet_types::chance::{Rng as _, Seeded};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// One kind of workload: which machines it takes and how its size moves. Every machine has 4 cores and every type serves
-/// one workload only, so that demand says exactly how many machines of a type a cluster needs; one type is fought over by
-/// two clusters.
+/// A kind of workload. Every machine has 4 cores and each workload has its own instance type, so demand
+/// determines the exact machine count. Only `Yielding` and `Urgent` share a type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Workload {
-    /// Comes and goes on owned machines, two pods on each.
+    /// Scales up and down on owned machines, two pods per machine.
     Moving,
-    /// Only ever grows, on machines that are bought, one pod on each: none of its pods may ever be disturbed, and any
-    /// machine beyond its pods was bought twice.
+    /// Only grows, on bought machines, one pod per machine. No pod may be disrupted, and any surplus machine
+    /// is a duplicate purchase.
     Growing,
-    /// Comes and goes on spot machines, one pod on each.
+    /// Scales up and down on spot machines, one pod per machine.
     Bursting,
-    /// Would take every contested machine, has them all at first, and gives way; in one cluster.
+    /// Runs in one cluster at low priority. It starts with all contested machines, and loses them to
+    /// `Urgent`.
     Yielding,
-    /// Only ever grows, in another cluster, and matters more: every machine of it was preempted.
+    /// Only grows, in another cluster at high priority. It gets every machine by preemption.
     Urgent,
 }
 
-/// The priorities of those two: far enough apart for the shortest grace.
+/// The priorities of `Yielding` and `Urgent`, far enough apart for the shortest grace period.
 pub(super) const YIELDING_PRIORITY: i32 = 100;
 const URGENT_PRIORITY: i32 = 1_000_000;
 
@@ -35,7 +35,7 @@ impl Workload {
     pub(super) const ALL: [Self; 5] =
         [Self::Moving, Self::Growing, Self::Bursting, Self::Yielding, Self::Urgent];
 
-    /// The only cluster in which it is, if there is only one.
+    /// The cluster that runs this workload; `None` if all do.
     pub(super) fn home(self) -> Option<&'static str> {
         match self {
             Self::Yielding => Some("east"),
@@ -68,7 +68,7 @@ impl Workload {
         }
     }
 
-    /// The most pods of it in one cluster; growth has no limit of its own.
+    /// The maximum number of pods in one cluster.
     fn most(self) -> u64 {
         match self {
             Self::Moving => 12,
@@ -77,7 +77,7 @@ impl Workload {
         }
     }
 
-    /// How many machines so many pods need.
+    /// The number of machines needed for `pods` pods.
     pub(super) fn machines(self, pods: u32) -> u32 {
         match self {
             Self::Moving => pods.div_ceil(2),
@@ -109,7 +109,7 @@ impl Workload {
     }
 }
 
-/// How many pods each cluster wants of each workload. Copies are one.
+/// The desired number of pods of each workload in each cluster. Clones share the state.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Demand(Arc<Mutex<BTreeMap<(String, Workload), u32>>>);
 
@@ -129,7 +129,7 @@ impl Demand {
     }
 }
 
-/// Demand that moves until it is held.
+/// A task that changes demand until `hold` is called.
 pub(super) struct Moving {
     stop: CancellationToken,
     task: JoinHandle<()>,

@@ -1,4 +1,4 @@
-//! The programs and the world around them together, and what the fleet has to come to.
+//! The programs and clusters of the test, and the checks of the state that the fleet must reach.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -17,14 +17,14 @@ use crate::clusters::Cluster;
 use crate::peers::{machines, needs};
 use crate::process::{Program, lasting_port};
 
-/// How long a fleet may take to come to rest. Never what decides the test.
+/// The timeout for the fleet to settle. Only a failing test should reach it.
 const REST_WITHIN: Duration = Duration::from_secs(240);
-/// How often a fleet that does not come to rest is talked about.
+/// How often progress is printed while the fleet has not settled.
 const SAY_EVERY: Duration = Duration::from_secs(15);
-/// What the provider says of a machine whose Configure it did not live to see end.
+/// The provider's error for a machine whose Configure was interrupted by a kill.
 const INTERRUPTED: &str = "Configure was interrupted by a restart of the provider";
 
-/// Who is killed.
+/// The programs to kill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Victim {
     Shard,
@@ -42,17 +42,17 @@ impl Victim {
     }
 }
 
-/// A fleet at rest, as far as a kill may not change it.
+/// The state of a settled fleet that a kill must not change.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Standing {
-    /// Machine, state and cluster of everything that is bound or broken.
+    /// The id, state and cluster of every bound or Failed machine.
     bound: BTreeSet<(String, &'static str, String)>,
     bought: BTreeSet<String>,
     /// How many bound pods have ended, by cluster.
     ended: BTreeMap<String, usize>,
 }
 
-/// All of it.
+/// The shard, the provider and the clusters under test.
 pub(super) struct Fleet {
     folder: TempDir,
     seed: u64,
@@ -66,7 +66,7 @@ pub(super) struct Fleet {
 }
 
 impl Fleet {
-    /// Starts everything; nothing is wanted yet but all contested machines, by whom gives way.
+    /// Starts everything. The only initial demand is `Yielding`'s, for all contested machines.
     pub(super) async fn start(points: u64, seed: u64) -> Self {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("catalogue.yaml"), catalogue(points)).unwrap();
@@ -86,7 +86,7 @@ impl Fleet {
         Moving::start(clusters, self.demand.clone(), seed)
     }
 
-    /// One more pod is wanted urgently; no machine is free for it.
+    /// Adds one `Urgent` pod, for which no machine is free.
     pub(super) fn urge(&self) {
         let west = &self.world.home(Workload::Urgent).memory;
         self.demand.set(west, Workload::Urgent, self.demand.total(Workload::Urgent) + 1);
@@ -115,7 +115,7 @@ impl Fleet {
         }
     }
 
-    /// One line about the fleet.
+    /// Summarizes demand and machine states on one line.
     pub(super) fn summary(&self) -> String {
         let pods = |workload| self.demand.total(workload);
         format!(
@@ -128,7 +128,7 @@ impl Fleet {
         )
     }
 
-    /// Waits until the fleet is what the demand asks for, three looks in a row.
+    /// Waits until the fleet matches the demand in three consecutive checks.
     pub(super) async fn settle(&mut self, when: &str) {
         let deadline = Instant::now() + REST_WITHIN;
         let (mut good, mut said) = (0, Instant::now());
@@ -147,7 +147,7 @@ impl Fleet {
         }
     }
 
-    /// What still differs from what the demand asks for; empty for a fleet at rest.
+    /// The differences between the fleet and the demand; empty once it has settled.
     async fn differences(&mut self) -> Vec<String> {
         for (name, runs) in [("shard", self.shard.runs()), ("provider", self.provider.runs())] {
             assert!(runs, "the {name} ended by itself: {}", self.story());
@@ -181,7 +181,7 @@ impl Fleet {
                         views.len()
                     ));
                 }
-                // Whoever gives way goes short, and that is all right.
+                // `Yielding` is expected to be short of machines.
                 let yields = |view: &NeedView| {
                     view.need.as_ref().is_some_and(|need| need.priority == YIELDING_PRIORITY)
                 };
@@ -193,7 +193,7 @@ impl Fleet {
         found
     }
 
-    /// Adds what differs in one cluster; gives how many Needs it states.
+    /// Adds one cluster's differences to `found`. Returns the number of Needs that it should have.
     fn cluster_differences(&self, cluster: &Cluster, machines: &[Machine], found: &mut Vec<String>) -> usize {
         let id = cluster.memory.id().as_str();
         let view = cluster.memory.view();
@@ -205,7 +205,7 @@ impl Fleet {
             let runs = |pod: &&PodView| pod.deployment == workload.name() && pod.phase == PodPhase::Running;
             if workload == Workload::Yielding {
                 let left = self.left_for_yielding(machines);
-                // A host that broke while it joined may have a node all the same, and a pod on it.
+                // A host that failed while joining may still have a node with a pod on it.
                 let broken = view.pods.iter().filter(runs).filter(|pod| on_failed(pod, &view, machines));
                 may_run = wanted.min(left + u32::try_from(broken.count()).unwrap());
                 wanted = wanted.min(left);
@@ -251,7 +251,7 @@ impl Fleet {
         rows
     }
 
-    /// How many contested machines nobody wants more urgently.
+    /// The number of working contested machines that `Urgent` does not need.
     fn left_for_yielding(&self, machines: &[Machine]) -> u32 {
         let sound = |m: &&Machine| {
             m.instance_type == Workload::Yielding.instance_type() && m.state() != MachineState::Failed
@@ -260,7 +260,7 @@ impl Fleet {
         sound.saturating_sub(self.demand.total(Workload::Urgent))
     }
 
-    /// What may not have happened on the way here. Panics with everything that did.
+    /// Checks the invariants over the whole run, and panics with all violations.
     pub(super) async fn check_history(&self) {
         let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
         let mut wrongs: Vec<String> = self.ledger.wrongs().into_iter().collect();
@@ -300,7 +300,7 @@ impl Fleet {
             events.filter(|event| event.reason == "BigFleetReclaim").map(|event| event.about.1).collect();
         let audit = std::fs::read_to_string(self.folder.path().join("audit.jsonl")).unwrap_or_default();
         for line in audit.lines() {
-            // The kill may have cut a line short.
+            // A kill may have truncated a line.
             let record: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
             let drains = record["kind"] == "Reclaim" || record["kind"] == "Preempt";
             if drains && record["cluster"] == cluster.memory.id().as_str() {
@@ -310,7 +310,7 @@ impl Fleet {
         nodes
     }
 
-    /// Takes away the nodes of Failed machines, with whatever runs there.
+    /// Removes the nodes of Failed machines, with their pods.
     pub(super) async fn clear_failed_hosts(&self) {
         let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
         let failed: BTreeSet<&str> =
@@ -324,7 +324,7 @@ impl Fleet {
         }
     }
 
-    /// What a kill may not change.
+    /// Captures the state that a kill must not change.
     pub(super) async fn standing(&self) -> Standing {
         let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
         let bound = machines
@@ -341,7 +341,7 @@ impl Fleet {
         Standing { bound, bought: self.ledger.bought(), ended }
     }
 
-    /// Waits until the shard has decided a few more times, with every operator connected.
+    /// Waits until the shard has run five more cycles, with every operator connected.
     pub(super) async fn some_cycles(&self) {
         let deadline = Instant::now() + REST_WITHIN;
         let mut first = None;
@@ -358,7 +358,7 @@ impl Fleet {
         }
     }
 
-    /// What one needs to look into a failure.
+    /// Diagnostics for a failure: the seed, a summary and the ends of both logs.
     pub(super) fn story(&self) -> String {
         let tail = |name: &str, log: String| {
             let lines: Vec<&str> = log.lines().collect();
@@ -376,7 +376,7 @@ impl Fleet {
         )
     }
 
-    /// Ends everything as people would.
+    /// Stops everything gracefully, and checks the exit statuses.
     pub(super) async fn stop(self) {
         let Self { shard, provider, world, .. } = self;
         for cluster in world.clusters {
@@ -396,19 +396,20 @@ fn on_failed(pod: &PodView, view: &View, machines: &[Machine]) -> bool {
     machine.is_some_and(|m| m.state() == MachineState::Failed)
 }
 
-/// Why a pod should not have ended as it did.
+/// Explains why a pod's termination was not allowed, or returns `None` if it was.
 fn wrongful(end: &Disruption, ordered: &BTreeSet<String>) -> Option<&'static str> {
     if end.name.starts_with(&format!("default/{}-", Workload::Growing.name())) {
         return Some("was ended although its workload only ever grew");
     }
     match (end.reason, &end.order) {
         (DisruptionReason::ScaledDown, _) => None,
-        // A node notes the instruction that its drain follows, and no Node object outlives a machine's life.
+        // A node records the instruction behind its drain, and no Node object outlives its machine's binding.
         (DisruptionReason::Evicted, Order::Instruction(_)) if ordered.contains(&end.node) => None,
         (DisruptionReason::Evicted, Order::Instruction(_)) => {
             Some("was evicted although no instruction asked for it")
         }
-        // A Preempt does not wait for an operator that is away; it hears of the drain by the machine's state.
+        // A Preempt does not wait for a disconnected operator, which learns of the drain from the machine's
+        // state.
         (DisruptionReason::Evicted, Order::Unasked)
             if end.name.starts_with(&format!("default/{}-", Workload::Yielding.name())) =>
         {

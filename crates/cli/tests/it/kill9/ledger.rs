@@ -1,4 +1,4 @@
-//! What the provider's List showed over time.
+//! Polls the provider's List during the run, and records purchases and invariant violations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,23 +11,23 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::demand::{Demand, Workload};
 use crate::peers::machines;
 
-/// How often the provider is looked at.
+/// The polling interval.
 const LOOK: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 struct Book {
     /// Machines that were bought for the workload that only grows.
     bought: BTreeSet<String>,
-    /// What must never happen to them, did.
+    /// The invariant violations seen so far.
     wrongs: BTreeSet<String>,
-    /// Whether there ever were more of them than pods.
+    /// Whether there were ever more bought machines than pods.
     beyond: bool,
-    /// Whether ever more contested machines were taken than are wanted urgently.
+    /// Whether more contested machines were ever taken than `Urgent` needed.
     taken_beyond: bool,
     latest: BTreeMap<&'static str, usize>,
 }
 
-/// Looks at the provider whenever it answers.
+/// Polls the provider in the background.
 pub(super) struct Ledger {
     book: Arc<Mutex<Book>>,
     _stop: DropGuard,
@@ -40,7 +40,8 @@ impl Ledger {
         tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
             loop {
                 if let Some(machines) = machines(provider).await {
-                    // Read after the List: this demand only grows, so that a purchase beyond it was one too many.
+                    // Read demand after the List. It only grows, so any purchase beyond it was a real
+                    // surplus.
                     let mut book = writer.lock().unwrap();
                     book.note(&machines, demand.total(Workload::Growing));
                     book.note_contested(&machines, demand.total(Workload::Urgent));
@@ -56,7 +57,7 @@ impl Ledger {
         self.book.lock().unwrap().bought.clone()
     }
 
-    /// What went wrong with them.
+    /// The invariant violations seen so far.
     pub(super) fn wrongs(&self) -> BTreeSet<String> {
         self.book.lock().unwrap().wrongs.clone()
     }
@@ -88,14 +89,14 @@ impl Book {
             }
         }
         if u32::try_from(useful.len()).unwrap() > wanted && !self.beyond {
-            // Once: the machine stays, and so would the complaint.
+            // Report this once, because the surplus machine appears in every later List.
             self.beyond = true;
             self.wrongs.insert(format!("{} machines were there for {wanted} pods: {useful:?}", useful.len()));
         }
     }
 
-    /// Machines that drain for whom they are wanted urgently, or serve it already: never more than it wants, or one was
-    /// preempted twice over. And what serves it is not taken away again.
+    /// Checks that the machines draining for `Urgent` or serving it never exceed its demand, which would be a
+    /// duplicate preemption. Also checks that it never loses a machine.
     fn note_contested(&mut self, machines: &[Machine], wanted: u32) {
         let mut taken = Vec::new();
         for machine in machines.iter().filter(|m| m.instance_type == Workload::Urgent.instance_type()) {

@@ -1,4 +1,4 @@
-//! The two programs that are killed: what they are started with.
+//! The command lines of the two programs that are killed.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -13,12 +13,13 @@ pub(super) fn local(port: u16) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, port).into()
 }
 
-/// How many machines are contested: one more is wanted urgently at every point, and a kill may break some.
+/// The number of contested machines. `Urgent` needs one more at every kill point, and a kill may fail some.
 pub(super) fn contested(points: u64) -> u64 {
     8 + 2 * points
 }
 
-/// Machines for so many kills: each may break what is Configuring just then.
+/// A catalogue with enough machines for `points` kills, each of which may fail the machines that are
+/// Configuring.
 pub(super) fn catalogue(points: u64) -> String {
     let class = |workload: Workload, count, idle, capacity, price, chance| {
         format!(

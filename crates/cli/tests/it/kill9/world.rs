@@ -1,4 +1,4 @@
-//! The world outside the two programs: three clusters with their workloads and hosts.
+//! The three simulated clusters, with their workloads and hosts.
 
 use std::path::Path;
 
@@ -10,19 +10,19 @@ use crate::clusters::{Cluster, start_hosts};
 /// Everything outside the two programs.
 pub(super) struct World {
     pub(super) clusters: Vec<Cluster>,
-    /// What `--boot-command` is set to.
+    /// The value of `--boot-command`.
     pub(super) boot_command: String,
     _stop: DropGuard,
 }
 
 impl World {
-    /// The one cluster that wants this.
+    /// The only cluster that runs `workload`.
     pub(super) fn home(&self, workload: Workload) -> &Cluster {
         let here = |cluster: &&Cluster| Some(cluster.memory.id().as_str()) == workload.home();
         self.clusters.iter().find(here).unwrap()
     }
 
-    /// Starts three empty clusters whose operators dial `shard` until somebody answers.
+    /// Starts three empty clusters, whose operators retry until they connect to `shard`.
     pub(super) async fn start(folder: &Path, shard: u16, seed: u64) -> Self {
         let stop = CancellationToken::new();
         let mut clusters = Vec::new();

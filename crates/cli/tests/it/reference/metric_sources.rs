@@ -24,7 +24,8 @@ const SOURCES: [(&str, &str); 10] = [
 /// The operator and the pod controller share this file.
 const CLIENT: &str = "crates/kubernetes/src/client.rs";
 
-/// The functions that register a metric, with its type and whether it has labels. `None`: only a scrape tells.
+/// The functions that register a metric, with its type and whether it has labels. With `None`, these come
+/// from a scrape.
 const FUNCTIONS: [(&str, Option<(&str, bool)>); 11] = [
     ("counter", Some(("counter", false))),
     ("counters", Some(("counter", true))),

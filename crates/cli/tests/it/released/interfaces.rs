@@ -45,7 +45,7 @@ fn api_server() -> SocketAddr {
         for mut stream in listener.incoming().flatten() {
             let lines = BufReader::new(&stream).lines().map_while(Result::ok);
             let head: String = lines.take_while(|line| !line.is_empty()).collect();
-            // The client may have gone, and will then ask again.
+            // Ignore errors: a client that has disconnected will retry.
             let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n");
             if head.contains("watch=true") {
                 watches.push(stream);

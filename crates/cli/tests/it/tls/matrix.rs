@@ -13,7 +13,8 @@ use crate::process::{eventually, metric};
 
 const CALLERS: [&str; 7] = ["east", "shard-0", "coordinator-1", "fakecloud", "admin", "readonly", "nameless"];
 
-/// Who gets past the role check with an empty request. No certificate matches the empty id in a report or a mutation.
+/// The callers that pass the role check with an empty request. No certificate matches the empty id in a
+/// report or a mutation.
 fn allowed(service: &str, method: &str) -> &'static [&'static str] {
     let reads = ["List", "Get", "Inspect", "Follow", "ExportState", "CoordinatorStatus"]
         .iter()
@@ -46,7 +47,7 @@ async fn call<T: prost::Message + 'static>(
     status.code()
 }
 
-/// A certificate of the fleet's authority without a URI, as public providers have.
+/// Issues a certificate from the fleet's CA without a URI, like those of third-party providers.
 pub(super) fn issue_nameless(fleet: &Fleet) {
     let read = |name: &str| std::fs::read_to_string(fleet.certs.dir().join(name)).unwrap();
     let issuer =

@@ -1,4 +1,4 @@
-//! Certificates and authorities are replaced while calls go on.
+//! Rotation of certificates and CAs while calls are in progress.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
