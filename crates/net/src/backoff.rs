@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shell_variant_stays_in_its_step() {
+    fn delays_with_os_randomness_stay_in_their_step() {
         let mut b = Backoff::new(8 * MS, 8 * MS);
         for _ in 0..50 {
             let d = b.next_delay_os();

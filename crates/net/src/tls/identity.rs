@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn exactly_one_uri_of_ours_counts() {
+    fn an_identity_needs_exactly_one_bigfleet_uri() {
         for (text, role, id) in [
             ("bigfleet://shard/shard-0", Role::Shard, "shard-0"),
             ("bigfleet://cluster/a.b-c", Role::Cluster, "a.b-c"),
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_follows_no_rule_is_nobody() {
+    fn malformed_uris_give_no_identity() {
         for uri in [
             "BIGFLEET://shard/x",
             "bigfleet://shard/",

@@ -20,7 +20,7 @@ fn request() -> HealthCheckRequest {
 }
 
 #[tokio::test]
-async fn a_channel_waits_for_no_server_and_finds_a_late_one() {
+async fn a_channel_connects_lazily_to_a_server_that_starts_late() {
     let listener = listen::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.dial_addr().to_string();
     drop(listener);

@@ -4,7 +4,7 @@ use bigfleet_net::listen::{Error, bind};
 use tokio::net::TcpStream;
 
 #[tokio::test]
-async fn port_zero_is_bound_to_a_true_port() {
+async fn port_zero_is_bound_to_a_free_port() {
     for addr in ["127.0.0.1:0", "localhost:0", ":0", "0.0.0.0:0"] {
         let listener = bind(addr).await.unwrap();
         assert_ne!(listener.local_addr().port(), 0, "{addr}");
@@ -14,7 +14,7 @@ async fn port_zero_is_bound_to_a_true_port() {
 }
 
 #[tokio::test]
-async fn a_taken_port_is_told_apart() {
+async fn a_port_in_use_has_its_own_error() {
     let first = bind(":0").await.unwrap();
     for host in ["", "127.0.0.1"] {
         let addr = format!("{host}:{}", first.local_addr().port());
@@ -25,7 +25,7 @@ async fn a_taken_port_is_told_apart() {
 }
 
 #[tokio::test]
-async fn foreign_and_unknown_hosts_are_told_apart() {
+async fn non_local_and_unresolvable_hosts_have_their_own_errors() {
     // An address reserved for documentation, and a name that may never resolve.
     let err = bind("192.0.2.1:0").await.unwrap_err();
     assert!(matches!(err, Error::NotLocal { .. }), "{err:?}");

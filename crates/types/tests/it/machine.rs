@@ -12,7 +12,7 @@ fn core() -> Resources {
 }
 
 #[test]
-fn a_machine_is_of_the_same_kind_wherever_it_is_and_of_another_when_it_offers_or_costs_something_else() {
+fn same_kind_compares_the_offering_and_ignores_state_and_binding() {
     let changes: [(Change, bool); 12] = [
         (|m| m.state = MachineState::Configured, true),
         (|m| m.cluster = Some(ClusterId::trusted("a")), true),
