@@ -1,4 +1,5 @@
-//! Text for errors of the Kubernetes client. Its own `Display` dumps the whole `Status` and names its HTTP layers.
+//! Formats Kubernetes client errors. The client's own `Display` dumps the whole `Status` and names its HTTP
+//! layers.
 
 use kube::client::AuthError;
 use kube::core::Status;

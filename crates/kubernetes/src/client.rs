@@ -26,20 +26,20 @@ use tower::Service;
 pub use bucket::Bucket;
 pub use target::{Class, Target};
 
-/// How often one page of a list is repeated, as in client-go. Giving up discards all earlier pages.
+/// The maximum number of retries for one list page, as in client-go. Giving up discards all earlier pages.
 const PAGE_RETRIES: u32 = 10;
 
-/// Calls to the API server by verb, resource and answer.
+/// Counts API server requests by verb, resource and status code.
 pub type Calls = Family<OwnedLabels<3>, Counter>;
 
-/// How much a client may ask of the API server.
+/// Rate limits and the timeout for API server requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Calls a second in the long run, at least 1.
+    /// Sustained requests per second, at least 1.
     pub qps: u32,
-    /// Calls at once after a pause, at least 1.
+    /// The maximum burst of requests, at least 1.
     pub burst: u32,
-    /// How long a call may take in all; a watch, until it begins.
+    /// The timeout for a whole request. For a watch, it covers only the start.
     pub timeout: Duration,
 }
 
@@ -49,13 +49,13 @@ impl Default for Limits {
     }
 }
 
-/// Registers the counter of calls under `PREFIX_api_requests_total`.
+/// Registers the request counter as `PREFIX_api_requests_total`.
 pub fn calls(registry: &mut Registry, prefix: &str) -> Calls {
     let name = format!("{prefix}_api_requests");
     counters(registry, &name, "Requests to the Kubernetes API server, by verb, resource and status code")
 }
 
-/// A client that does what `inner` does within `limits`, and counts it. Must run on a tokio runtime.
+/// Wraps `inner` in a client that enforces `limits` and counts its requests. Must run on a tokio runtime.
 #[must_use]
 pub fn limited(inner: Client, limits: Limits, calls: Calls) -> Client {
     let namespace = inner.default_namespace().to_owned();
@@ -131,7 +131,7 @@ impl Service<Request<Body>> for Limited {
     type Future = Pin<Box<dyn Future<Output = Result<Response<Body>, CallError>> + Send>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), CallError>> {
-        // Whether there is a token is found out per call: an eviction must not wait behind an acknowledgement.
+        // Each call waits for its own token, so that an eviction never queues behind an acknowledgement.
         Poll::Ready(Ok(()))
     }
 

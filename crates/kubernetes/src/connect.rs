@@ -11,21 +11,22 @@ use kube::{Client, Config};
 
 use crate::api_error;
 
-/// How long a connection may take.
+/// The timeout for establishing a connection.
 const CONNECT: Duration = Duration::from_secs(10);
 
-/// Why there is no client.
+/// A failure to create a Kubernetes client.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The file that was named cannot be used.
+    /// The given kubeconfig cannot be used.
     #[error("--kubeconfig {}: {source}", path.display())]
     Kubeconfig {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: kube::config::KubeconfigError,
     },
-    /// Nothing was named, and neither the environment nor a pod says where the API server is.
+    /// No kubeconfig was given, and neither the environment nor the in-cluster configuration names an API
+    /// server.
     #[error("no API server: {0}; give --kubeconfig, set KUBECONFIG, or run in a pod with a service account")]
     Nowhere(kube::config::InferConfigError),
     /// The configuration cannot be turned into a client.
@@ -33,15 +34,16 @@ pub enum Error {
     Client {
         /// The API server.
         url: String,
-        /// Why.
+        /// The underlying error.
         source: Box<kube::Error>,
     },
 }
 
-/// Where the API server is and who we are: from the file if one is named, else from `$KUBECONFIG`, the home
-/// directory, or the pod that this runs in. Nothing is dialled.
+/// Loads the API server's address and the credentials, without connecting.
 ///
-/// The client's own retries are off: they would hide an eviction that a budget refuses, for minutes.
+/// They come from `kubeconfig` if given, else from `$KUBECONFIG`, the home directory or the in-cluster
+/// configuration. The client's built-in retries are disabled: they would hide for minutes that a disruption
+/// budget refuses an eviction.
 ///
 /// # Errors
 /// [`Error::Kubeconfig`] and [`Error::Nowhere`].
@@ -88,7 +90,8 @@ fn proxy(
     let url = either("HTTPS_PROXY")?;
     let url = if url.contains("://") { url } else { format!("http://{url}") };
     let excluded = format!("localhost,127.0.0.0/8,::1,{}", either("NO_PROXY").unwrap_or_default());
-    // Only its verdict is used, because it strips the credentials from the URL.
+    // The matcher only decides whether to use the proxy, because the URL that it returns lacks the
+    // credentials.
     Matcher::builder()
         .https(url.clone())
         .no(excluded)
@@ -97,7 +100,7 @@ fn proxy(
         .and_then(|_| url.parse().ok())
 }
 
-/// A client. Nothing is dialled before its first call.
+/// Creates a client. It does not connect until its first request.
 ///
 /// # Errors
 /// Every variant of [`Error`].
@@ -105,7 +108,7 @@ pub async fn client(kubeconfig: Option<&Path>) -> Result<Client, Error> {
     client_of(config(kubeconfig).await?)
 }
 
-/// A client for a configuration that [`config`] has made.
+/// Creates a client from a configuration returned by [`config`].
 ///
 /// # Errors
 /// [`Error::Client`].

@@ -1,4 +1,4 @@
-//! Nodes and pods as the operator core reads them.
+//! Converts nodes and pods into the operator core's types.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,15 +9,14 @@ use k8s_openapi::api::core::v1;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
 use kube::api::ObjectMeta;
 
-/// Marks the API server's picture of a static pod.
+/// The annotation that marks a mirror pod, the API server's copy of a static pod.
 const MIRROR: &str = "kubernetes.io/config.mirror";
 /// Node annotations of other autoscalers that protect a node from scale-down.
 const PROTECTIONS: [&str; 2] =
     ["karpenter.sh/do-not-disrupt", "cluster-autoscaler.kubernetes.io/scale-down-disabled"];
-/// The grace of a pod that names none.
+/// The termination grace period of a pod that specifies none.
 const DEFAULT_GRACE: Duration = Duration::from_secs(30);
 
-/// A node.
 pub(crate) fn node(object: &v1::Node) -> io::Node {
     let meta = &object.metadata;
     let spec = object.spec.as_ref();
@@ -41,7 +40,7 @@ pub(crate) fn node(object: &v1::Node) -> io::Node {
             .status
             .as_ref()
             .and_then(|status| status.allocatable.as_ref())
-            // A node that says nonsense of itself offers nothing.
+            // A node with an invalid allocatable quantity counts as having no capacity.
             .and_then(|all| amounts(all).ok())
             .unwrap_or_default(),
         ready: conditions.into_iter().flatten().any(|c| c.type_ == "Ready" && c.status == "True"),
@@ -52,10 +51,10 @@ fn taint(taint: &v1::Taint) -> (String, String, String) {
     (taint.key.clone(), taint.value.clone().unwrap_or_default(), taint.effect.clone())
 }
 
-/// The cpu and memory among quantities.
+/// Extracts cpu and memory from a map of quantities.
 ///
 /// # Errors
-/// Which of the two cannot be read, and why.
+/// Returns a message that names the invalid quantity and its problem.
 pub(crate) fn amounts(all: &BTreeMap<String, Text>) -> Result<io::Amounts, String> {
     let of = |name: &str| match all.get(name) {
         None => Ok(0),
@@ -72,7 +71,7 @@ pub(crate) fn is_mirror(meta: &ObjectMeta) -> bool {
         || meta.owner_references.iter().flatten().any(|owner| owner.kind == "Node")
 }
 
-/// A pod on `node`. `own` is the namespace and name of the pod that we run in.
+/// Converts a pod on `node`. `own` is the namespace and name of the operator's own pod.
 pub(crate) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) -> io::Pod {
     let meta = &object.metadata;
     let spec = object.spec.as_ref();

@@ -1,14 +1,14 @@
 //! The custom resources of `bigfleet.lucy.sh/v1alpha1`.
 //!
-//! | Kind | Scope | Who writes | Means |
+//! | Kind | Scope | Written by | Meaning |
 //! |---|---|---|---|
-//! | [`CapacityRequest`] | namespace | users and the pod controller; the operator its status | one pod's demand |
-//! | [`UpcomingNode`] | cluster | the operator | a machine on its way into, in, or out of this cluster |
-//! | [`AvailableCapacity`] | cluster | the operator | a hint of what the fleet could provide |
+//! | [`CapacityRequest`] | namespace | users, pod controller; operator (status) | one pod's demand |
+//! | [`UpcomingNode`] | cluster | operator | a machine that is joining, in or leaving this cluster |
+//! | [`AvailableCapacity`] | cluster | operator | a hint of what the fleet could provide |
 //!
-//! The types read generously (unknown fields and unknown words of newer versions do not fail) and their schema admits
-//! strictly. [`manifest`] makes the CustomResourceDefinitions, [`install`] brings them into a cluster, [`names`] and
-//! [`convert`] lead to and from the operator core.
+//! The types accept unknown fields and enum values from newer versions, whereas the schemas validate
+//! strictly. [`manifest`] generates the CRDs, [`install`] applies them to a cluster, and [`names`] and
+//! [`convert`] map to and from the operator core's types.
 
 #![allow(
     clippy::duplicated_attributes,

@@ -31,7 +31,8 @@ pub(crate) struct Reporter {
 }
 
 impl Reporter {
-    /// An Event that happens now. Events about cluster-scoped objects go into the `default` namespace.
+    /// Builds an Event with the current time. Events about cluster-scoped objects go into the `default`
+    /// namespace.
     pub(crate) fn event(&self, about: ObjectReference, warning: bool, reason: &str, message: &str) -> Event {
         let now = Timestamp::now();
         let prefix = truncate(about.name.as_deref().unwrap_or(self.controller), NAME_PREFIX_BYTES)

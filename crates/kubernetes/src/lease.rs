@@ -13,25 +13,25 @@ use std::time::Duration;
 
 pub use elector::{Elector, Leadership};
 
-/// How an election runs.
+/// The settings of a leader election.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
-    /// Where the Lease is.
+    /// The Lease's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The Lease's name.
     pub name: String,
-    /// Who we are, different for every process.
+    /// This process's holder identity, which must be unique.
     pub identity: String,
-    /// How long a lease holds after its last renewal.
+    /// How long a lease stays valid after its last renewal.
     pub duration: Duration,
     /// How long a leader tries to renew before it gives up; shorter than `duration`.
     pub renew_deadline: Duration,
-    /// How long between two tries.
+    /// The interval between attempts to acquire or renew the lease.
     pub retry: Duration,
 }
 
 impl Options {
-    /// The usual timing: 15 s, 10 s, 2 s.
+    /// Uses the standard timing: a 15 s duration, a 10 s renew deadline and a 2 s retry interval.
     #[must_use]
     pub fn new(namespace: impl Into<String>, name: impl Into<String>, identity: impl Into<String>) -> Self {
         Self {
@@ -45,12 +45,12 @@ impl Options {
     }
 }
 
-/// An identity that no other process has: `prefix` (a pod's or host's name) and random digits.
+/// Returns a unique identity: `prefix` (a pod or host name) followed by random digits.
 #[must_use]
 pub fn identity(prefix: &str) -> String {
     match bigfleet_net::ids::random_u64() {
         Ok(random) => format!("{prefix}_{random:016x}"),
-        // Without random bytes the process id still tells this run from the one before it.
+        // Without randomness, the process id still distinguishes this run from the previous one.
         Err(_) => format!("{prefix}_{}", std::process::id()),
     }
 }

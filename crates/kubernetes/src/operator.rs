@@ -31,9 +31,9 @@ use metrics::Running;
 pub use statics::statics;
 pub use tokens::Minting;
 
-/// How long the session may take to end.
+/// The shutdown timeout for the session with the shard.
 const SESSION_END: Duration = Duration::from_secs(4);
-/// How long the metrics may take to end.
+/// The shutdown timeout for the metrics listener.
 const ADMIN_END: Duration = Duration::from_secs(2);
 /// How often an unready operator logs the reason.
 const LOG_UNREADY_EVERY: Duration = Duration::from_secs(10);
@@ -42,48 +42,48 @@ const FIRST_TOKEN_WITHIN: Duration = Duration::from_secs(5);
 /// The readiness reason until the first call after the election is answered.
 const NO_VERSION: &str = "not read yet: the API server's version";
 
-/// How the operator runs.
+/// The operator's settings.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The core and its session.
+    /// Settings of the operator core and its session with the shard.
     pub service: service::Options,
-    /// The budget at the API server.
+    /// Limits on API server requests.
     pub limits: Limits,
-    /// The election; `None` leads at once and relies on being alone.
+    /// Leader election settings. With `None`, the operator leads immediately and must be the only replica.
     pub lease: Option<lease::Options>,
-    /// The shell.
+    /// Settings of the Kubernetes I/O layer.
     pub shell: shell::Options,
     /// Where metrics and probes are served.
     pub metrics_addr: Addr,
-    /// Makes bootstrap blobs.
+    /// Renders bootstrap data.
     pub bootstrap: Bootstrap,
 }
 
-/// What [`run_with`] does beyond [`run`]. Start from [`Features::default`], which is nothing.
+/// Optional features for [`run_with`]. [`Features::default`] enables none, which is equivalent to [`run`].
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Features {
     /// As in [`run_with_placement`].
     pub placement: Option<placement::Config>,
-    /// Mints bootstrap tokens for `.Token` while it leads.
+    /// Mints bootstrap tokens for `.Token` while this replica is the leader.
     pub tokens: Option<Minting>,
 }
 
-/// Why an operator ended though nobody asked it to.
+/// The reason that the operator exited without being asked to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It cannot start.
+    /// The operator failed to start.
     #[error(transparent)]
     Start(#[from] service::StartError),
-    /// Another process may lead by now.
+    /// The leader lease was lost, so another replica may be the leader.
     #[error(
         "the leader lease {namespace}/{name} was lost; the operator has stopped writing and must be \
          restarted"
     )]
     LeaseLost {
-        /// Where the lease is.
+        /// The Lease's namespace.
         namespace: String,
-        /// Its name.
+        /// The Lease's name.
         name: String,
     },
     /// A watch ended.
@@ -91,8 +91,11 @@ pub enum Error {
     WatchEnded,
 }
 
-/// Runs the operator with plain roll-ups until `stop`: waits for its lease, reads the cluster, speaks with the shard. `client` must not
-/// retry by itself. `listening` is told where metrics are served, once they are. Ends within 10 s after `stop`.
+/// Runs the operator with plain roll-ups until `stop` is cancelled.
+///
+/// It acquires the lease, lists the cluster's objects and connects to the shard. `client` must have its own
+/// retries disabled. `listening` is called with the metrics address once that is bound. Returns within 10 s
+/// after `stop`.
 ///
 /// # Errors
 /// See [`Error`]; the cluster is left as it is.
@@ -231,7 +234,7 @@ struct Leader {
 }
 
 impl Leader {
-    /// Leads once it may, until stopped or something ends it.
+    /// Waits for leadership, then leads until it is stopped or fails.
     async fn run(
         self,
         elector: Option<Elector>,
@@ -241,7 +244,7 @@ impl Leader {
         let leadership = match elector {
             None => None,
             Some(elector) => {
-                // A replica that stands by is as ready as it can be.
+                // A standby replica counts as ready.
                 let stand_by = || self.readiness.set_ready();
                 let Some(leadership) = elector.acquire(&self.stop, stand_by).await else {
                     return Ok(());
@@ -261,7 +264,7 @@ impl Leader {
             tracing::warn!("shutdown timed out waiting for the session with the shard");
         }
         match leadership {
-            // What is lost is not given back.
+            // A lost lease is not released.
             Some(leadership) if !lost.is_cancelled() => Leadership::release(leadership).await,
             _ => {}
         }
@@ -301,7 +304,7 @@ impl Leader {
             token,
             rendering: self.rendering.clone(),
         });
-        // A token of its own: the session ends in `Leader::run`, after writing has.
+        // A separate token, because `Leader::run` ends the session only after writes have stopped.
         let (shell, clock, stop) = (Arc::clone(&self.shell), self.clock.clone(), CancellationToken::new());
         let handle = match self.features.placement.clone() {
             Some(config) => service::start_with_placement(options, config, render, shell, clock, &stop),
@@ -320,7 +323,7 @@ impl Leader {
     }
 }
 
-/// Blobs for the API server as it is now, not as it was at the start.
+/// Renders bootstrap data for the API server's current version, which can change after start-up.
 struct VersionedRender {
     bootstrap: Bootstrap,
     version: watch::Receiver<Option<String>>,

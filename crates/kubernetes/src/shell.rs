@@ -48,26 +48,26 @@ use unreadable::Unreadable;
 
 use crate::api_error;
 
-/// How many watch events may wait for the operator.
+/// The capacity of the channel from the watches to the operator.
 const INPUTS: usize = 4096;
 /// How often the API server is asked for its version.
 const VERSION_EVERY: Duration = Duration::from_secs(5 * 60);
-/// How long until it is asked again when it did not say.
+/// The retry delay after a failed version request.
 const VERSION_RETRY: Duration = Duration::from_secs(5);
 
-/// How the shell behaves.
+/// The shell's settings.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// Namespace and name of the pod that we run in: evicted last. `None` outside a cluster.
+    /// The namespace and name of the operator's own pod, which is evicted last. `None` outside a cluster.
     pub own_pod: Option<(String, String)>,
-    /// Whether DaemonSets are listed, which takes a right of its own.
+    /// Whether to list `DaemonSet` objects, which needs an additional RBAC permission.
     pub daemon_sets: bool,
 }
 
-/// A Kubernetes cluster. Dropping it ends its watches.
+/// The operator's connection to a Kubernetes cluster. Dropping it ends its watches.
 pub struct KubernetesShell {
     inner: Arc<Inner>,
-    /// What has been read of the small kinds, and their watches, until the operator takes them over.
+    /// The caches and watches that `prime` started, kept until the operator starts reading inputs.
     primed: Mutex<Option<small::Small>>,
     first: Mutex<Vec<Input>>,
     /// The nodes among `first`, with the fields that only placement reads.
@@ -83,7 +83,7 @@ impl fmt::Debug for KubernetesShell {
     }
 }
 
-/// What watches and writes share.
+/// State shared by the watches and the writes.
 struct Inner {
     client: Client,
     clock: Arc<dyn Clock>,
@@ -95,16 +95,16 @@ struct Inner {
     metrics: Metrics,
     synced: Synced,
     unreadable: Unreadable,
-    /// No write begins after this.
+    /// No write starts after this is cancelled.
     halt: CancellationToken,
     uids: Mutex<Uids>,
-    /// Counts the watches of pods.
+    /// A counter that gives each pod watch its id.
     watches: AtomicU64,
-    /// UpcomingNodes as the cluster holds them, by name.
+    /// The `UpcomingNode` objects stored in the cluster, by name.
     upcoming: Mutex<HashMap<String, write::Stored>>,
-    /// Cancelled when a watch's task has ended, which none should.
+    /// Cancelled when a watch task ends, which should never happen.
     ended: CancellationToken,
-    /// Where inputs go; the newest reader has them.
+    /// The destination of inputs. Each new reader replaces the previous one.
     sender: Mutex<Option<Sink>>,
     version: watch::Sender<Option<String>>,
 }
@@ -122,19 +122,20 @@ impl Inner {
 #[derive(Debug, Default)]
 struct Uids {
     nodes: HashMap<String, String>,
-    /// Pods of draining nodes, `namespace/name`, and the watch that saw them.
+    /// Pods on draining nodes by `namespace/name`: the uid, and the id of the watch that saw the pod.
     pods: HashMap<String, (String, u64)>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No holder leaves these half-changed, so a panic elsewhere breaks nothing here.
+    // No holder leaves the data half-updated, so a poisoned lock is safe to use.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl KubernetesShell {
-    /// A shell over `client`, whose own retries must be off and whose calls must end in time. Nothing is read yet.
-    /// `halt` ends all writing: a write that has not begun by then is refused. `readiness` follows whether everything
-    /// that is watched has been read. Must run on a tokio runtime.
+    /// Creates a shell without reading anything yet. Must run on a tokio runtime.
+    ///
+    /// `client` must have its own retries disabled and must apply timeouts. Once `halt` is cancelled, new
+    /// writes are refused. `readiness` reflects whether every watched kind has been listed.
     #[must_use]
     pub fn new(
         client: Client,
@@ -181,8 +182,11 @@ impl KubernetesShell {
         }
     }
 
-    /// Reads the API server's version, the nodes, and the UpcomingNodes and AvailableCapacities that are ours, however
-    /// long that takes: a frame of the shard that is judged without them could undo what they say.
+    /// Reads the API server's version, the nodes, and BigFleet's `UpcomingNode` and `AvailableCapacity`
+    /// objects.
+    ///
+    /// There is no timeout: handling a frame from the shard without these objects could overwrite the state
+    /// in them.
     pub async fn prime(&self) {
         let version = first_version(&self.inner).await;
         let mut small = small::Small::new(&self.inner);
@@ -196,7 +200,8 @@ impl KubernetesShell {
         *lock(&self.primed) = Some(small);
     }
 
-    /// Cancelled when a watch has ended for good, which only a defect of ours can do: what follows would be blind.
+    /// Cancelled when a watch has ended permanently. Only a bug can cause that, and the caches would then go
+    /// stale.
     #[must_use]
     pub fn ended(&self) -> &CancellationToken {
         &self.inner.ended
@@ -258,7 +263,7 @@ async fn first_version(inner: &Inner) -> String {
     }
 }
 
-/// Follows the version: a control plane is upgraded under a running operator.
+/// Polls the version, because the control plane can be upgraded while the operator runs.
 async fn follow_version(inner: Arc<Inner>, sender: Sink) {
     loop {
         tokio::time::sleep(VERSION_EVERY).await;
@@ -293,7 +298,7 @@ impl ClusterShell for KubernetesShell {
             return;
         };
         let task = tokio::spawn(pods::follow(Arc::clone(&self.inner), node.to_owned(), sender));
-        // A watch of the node that runs already ends here: the new one sends every pod again.
+        // This aborts any existing watch of the node; the new one sends every pod again.
         lock(&self.pods).insert(node.to_owned(), AbortOnDropHandle::new(task));
     }
 

@@ -15,9 +15,9 @@ use tokio::time::Instant;
 
 use crate::api_error;
 
-/// Pauses after failures: from the first to the last, doubling.
+/// The initial and the maximum delay of the exponential back-off.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(800), Duration::from_secs(30));
-/// This long without a failure, and the pauses begin anew.
+/// The back-off is reset after this long without a failure.
 const HEALTHY: Duration = Duration::from_secs(120);
 /// The server ends every watch after this many seconds, and it is resumed from its last version. The client library
 /// gives a watch up after 5 s more of silence, so a dead connection is noticed within 45 s, as in client-go.
@@ -25,16 +25,16 @@ const WATCH_SECONDS: u32 = 40;
 /// How often a persistent failure is logged.
 const LOG_EVERY: Duration = Duration::from_secs(30);
 
-/// What a watch has to say.
+/// An item returned by a watch.
 #[allow(
     clippy::large_enum_variant,
     reason = "it is taken apart at once; a box for every event would only cost"
 )]
 pub(crate) enum Change<K> {
-    /// As the watcher puts it.
+    /// An event from kube's watcher.
     Event(watcher::Event<DeserializeGuard<K>>),
-    /// The kind cannot be read: forbidden, or there is no such kind. What was read before is out of date from now on.
-    /// Said once; the next list ends it.
+    /// The kind is forbidden or does not exist, so cached objects are now stale. Returned once until a list
+    /// succeeds.
     Denied,
 }
 
@@ -58,7 +58,7 @@ where
     K: Resource + Clone + Debug + DeserializeOwned + Send + 'static,
     K::DynamicType: Default,
 {
-    /// A watch of `kind` through `api`, with everything of it that `config` selects.
+    /// Creates a watch of the objects of `kind` that `config` selects.
     pub(crate) fn new(kind: &'static str, api: Api<DeserializeGuard<K>>, config: watcher::Config) -> Self {
         let config = config.timeout(WATCH_SECONDS);
         let stream = watcher(api.clone(), config.clone()).boxed();
@@ -77,7 +77,7 @@ where
         }
     }
 
-    /// Waits for what happens next.
+    /// Waits for the next change.
     pub(crate) async fn next(&mut self) -> Change<K> {
         loop {
             if let Some(pause) = self.pause.take() {
@@ -105,12 +105,12 @@ where
         self.failed_verb
     }
 
-    /// Begins again, with a list.
+    /// Restarts the watch with a relist.
     pub(crate) fn restart(&mut self) {
         self.stream = watcher(self.api.clone(), self.config.clone()).boxed();
     }
 
-    /// Plans a pause; whether the kind cannot be read at all.
+    /// Logs the error and schedules a back-off delay. Returns whether the kind is forbidden or missing.
     fn failure(&mut self, error: &watcher::Error) -> bool {
         let now = Instant::now();
         if self.failed.is_none_or(|last| now.duration_since(last) > HEALTHY) {
@@ -135,8 +135,8 @@ where
             );
         }
         let denied = matches!(code, Some(403 | 404));
-        // A watch that is refused from its start would be tried again from the same version for ever: a kind that is
-        // there again, or a version that is too old, needs a list.
+        // A watch that fails to start would be retried from the same version forever. A recreated kind, or a
+        // version that is too old, needs a relist.
         if denied || (code == Some(410) && matches!(error, watcher::Error::WatchStartFailed(_))) {
             self.restart();
         }
@@ -154,24 +154,24 @@ fn status(error: &watcher::Error) -> Option<&Status> {
     }
 }
 
-/// Which objects a list has named so far, to find out at its end who is gone.
+/// The keys seen so far in a list, used to detect deleted objects when it ends.
 #[derive(Debug, Default)]
 pub(crate) struct Listing(Option<BTreeSet<String>>);
 
 impl Listing {
-    /// A list begins.
+    /// Starts a list.
     pub(crate) fn begin(&mut self) {
         self.0 = Some(BTreeSet::new());
     }
 
-    /// The list names an object, readable or not.
+    /// Records an object in the list, whether or not it can be parsed.
     pub(crate) fn names(&mut self, key: &str) {
         if let Some(named) = &mut self.0 {
             named.insert(key.to_owned());
         }
     }
 
-    /// The list is complete: gives what it has named.
+    /// Ends the list and returns its keys.
     pub(crate) fn end(&mut self) -> BTreeSet<String> {
         self.0.take().unwrap_or_default()
     }

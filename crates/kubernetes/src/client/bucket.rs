@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::Class;
 
-/// Tokens that come back with time.
+/// A token bucket that refills at a constant rate.
 #[derive(Debug)]
 pub struct Bucket {
     rate: f64,
@@ -22,7 +22,8 @@ struct State {
 }
 
 impl Bucket {
-    /// A full bucket of `burst` tokens to which `rate` a second return; less than one of either counts as one.
+    /// Creates a full bucket of `burst` tokens that refills at `rate` per second. Zero counts as one for
+    /// both.
     #[must_use]
     pub fn new(rate: u32, burst: u32) -> Self {
         let burst = f64::from(burst.max(1));
@@ -30,24 +31,24 @@ impl Bucket {
         Self { rate: f64::from(rate.max(1)), burst, state: Mutex::new(state) }
     }
 
-    /// Takes a token once there is one for this class.
+    /// Waits until a token is available to `class`, and takes it.
     pub async fn take(&self, class: Class) {
         while let Err(wait) = self.try_take(class) {
             tokio::time::sleep(wait).await;
         }
     }
 
-    /// Takes a token if there is one for this class.
+    /// Takes a token if one is available to `class`.
     ///
     /// # Errors
-    /// How long it will take until there is one, if nobody else takes it.
+    /// Returns the time until a token is available, assuming that no other caller takes it.
     pub fn try_take(&self, class: Class) -> Result<(), Duration> {
         let now = Instant::now();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let back = now.saturating_duration_since(state.at).as_secs_f64() * self.rate;
         state.tokens = (state.tokens + back).min(self.burst);
         state.at = now;
-        // A bucket of one token has nothing to keep back.
+        // A bucket with a single token cannot reserve any.
         let floor = (class.reserve() * self.burst).min(self.burst - 1.0);
         let missing = floor + 1.0 - state.tokens;
         if missing <= 0.0 {
@@ -92,7 +93,7 @@ mod tests {
             times.push(eviction.await.unwrap());
         }
         times.sort();
-        // The burst goes at once; of the rest never more than the rate in any second.
+        // The burst is sent at once; the rest never exceeds the rate in any second.
         assert!(times[399] < Duration::from_millis(50), "{:?}", times[399]);
         assert!(times.windows(202).skip(400).all(|w| w[201] - w[0] > Duration::from_millis(990)));
         let all = times[1999];
@@ -100,7 +101,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_can_wait_leaves_the_last_fifth() {
+    async fn lower_classes_leave_a_fifth_of_the_bucket_for_urgent_requests() {
         let bucket = Bucket::new(1, 100);
         let all = |class| std::iter::from_fn(|| bucket.try_take(class).ok()).count();
         assert_eq!(all(Class::Event), 60);

@@ -2,14 +2,14 @@
 
 use http::{Method, Request};
 
-/// How important a call is. Those below [`Class::Urgent`] leave a part of the budget to those above them.
+/// The priority of a request. Each class below [`Class::Urgent`] leaves part of the bucket to higher classes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// Leases, cordons, evictions, and lists, without which nothing is known.
+    /// Leases, cordons, evictions, and the lists that fill the caches.
     Urgent,
     /// UpcomingNodes, and Warnings on pending pods.
     UpcomingNode,
-    /// CapacityRequests: their acknowledgement, and the pod controller's writes.
+    /// `CapacityRequest` acknowledgements, and the pod controller's writes.
     Acknowledgement,
     /// AvailableCapacities.
     Hint,
@@ -18,7 +18,7 @@ pub enum Class {
 }
 
 impl Class {
-    /// The part of the bucket that this class leaves to others.
+    /// The fraction of the bucket that is reserved for higher classes.
     #[must_use]
     pub fn reserve(self) -> f64 {
         match self {
@@ -31,19 +31,19 @@ impl Class {
     }
 }
 
-/// What a call is about.
+/// The verb, resource and priority of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
     /// The Kubernetes verb.
     pub verb: &'static str,
-    /// The resource in the plural, with its subresource after a slash; `other` for what is no resource.
+    /// The plural resource name, followed by `/subresource` if there is one. `other` for a non-resource URL.
     pub resource: String,
-    /// What it costs; `None` is free.
+    /// The rate-limit class; `None` if the request takes no token.
     pub class: Option<Class>,
 }
 
 impl Target {
-    /// Reads it off a request. A [`Class`] among the request's extensions overrides the one that its path implies.
+    /// Classifies a request. A [`Class`] in the request's extensions overrides the one that its path implies.
     #[must_use]
     pub fn of<B>(request: &Request<B>) -> Self {
         let parts: Vec<&str> = request.uri().path().split('/').filter(|part| !part.is_empty()).collect();
@@ -51,7 +51,7 @@ impl Target {
             ["api", _, rest @ ..] | ["apis", _, _, rest @ ..] => rest,
             _ => &[],
         };
-        // `/namespaces/NAME` alone is a namespace itself.
+        // A bare `/namespaces/NAME` refers to the Namespace object itself.
         let rest = match rest {
             ["namespaces", _, rest @ ..] if !rest.is_empty() => rest,
             rest => rest,
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn calls_are_told_apart() {
+    fn requests_are_classified_by_method_and_path() {
         let crs = "/apis/bigfleet.lucy.sh/v1alpha1/capacityrequests";
         let one = "/apis/bigfleet.lucy.sh/v1alpha1/namespaces/a/capacityrequests/x/status";
         let lease = "/apis/coordination.k8s.io/v1/namespaces/a/leases/bigfleet-operator";

@@ -10,12 +10,12 @@ use http::{Response, StatusCode};
 use kube::client::Body;
 use serde_json::{Value, json};
 
-/// The pause after a 429 that names none.
+/// The delay after a 429 response without `Retry-After`.
 const DEFAULT_DELAY: Duration = Duration::from_secs(1);
-/// The longest pause inside one call: a faulty proxy must not stop a list for hours.
+/// Caps the delay before a retry, so that a faulty proxy cannot stall a list for hours.
 const MAX_DELAY: Duration = Duration::from_secs(60);
 
-/// The header's seconds. The API server never sends the date form.
+/// Parses the header as seconds. The API server never sends the date form.
 fn retry_after(headers: &http::HeaderMap) -> Option<u32> {
     headers.get(RETRY_AFTER)?.to_str().ok()?.trim().parse().ok()
 }
@@ -31,7 +31,7 @@ pub(super) fn retry_delay<B>(response: &Response<B>) -> Option<Duration> {
     }
 }
 
-/// For an error with the header: a response whose body is a `Status` with `details.retryAfterSeconds`.
+/// Rewrites an error response that has the header into a `Status` with `details.retryAfterSeconds`.
 pub(super) fn with_delay_in_body(head: &Parts, body: &[u8]) -> Option<Response<Body>> {
     let seconds = retry_after(&head.headers).filter(|_| head.status.as_u16() >= 400)?;
     let parsed = serde_json::from_slice::<Value>(body).ok().filter(|status| status["kind"] == "Status");

@@ -17,7 +17,7 @@ const EARLY: SignedDuration = SignedDuration::from_secs(30);
 /// The least time between two runs of the plugin, which may return its cached certificate until that has expired.
 const MIN_GAP: Duration = Duration::from_secs(5);
 
-/// `first` was made from `config`. It is returned as it is unless it expires.
+/// Wraps `first`, a client built from `config`. Returns it unchanged if its certificate has no expiry.
 pub(super) fn renewing(first: Client, config: Config) -> Client {
     if first.valid_until().is_none() {
         return first;

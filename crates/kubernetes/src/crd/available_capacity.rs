@@ -57,13 +57,13 @@ pub struct AvailableCapacityStatus {}
 /// How quickly capacity can be provided.
 #[derive(Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Availability {
-    /// Nothing matches.
+    /// No matching machine is idle or can be created.
     None,
     /// Reserved.
     Low,
-    /// One can be created.
+    /// A matching machine can be created.
     Medium,
-    /// One is idle.
+    /// A matching machine is idle.
     High,
     /// A value from a newer API version. It is never written.
     #[serde(other)]

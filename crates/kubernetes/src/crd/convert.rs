@@ -15,37 +15,37 @@ use super::{
     Requirement, UpcomingNode, UpcomingNodePhase, UpcomingNodeSpec, UpcomingNodeStatus, names,
 };
 
-/// Most characters of an error in a status.
+/// The maximum length of `status.lastError`, in characters.
 const LAST_ERROR: usize = 1024;
 
-/// Why an object of ours means nothing.
+/// The reason that a custom resource cannot be converted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// It has no uid: it never was in a cluster.
+    /// The object has no uid, so it did not come from an API server.
     #[error("{kind} {name:?}: metadata.uid is missing; the object is ignored")]
     NoUid {
-        /// Its kind.
+        /// The object's kind.
         kind: &'static str,
-        /// Its name.
+        /// The object's name.
         name: String,
     },
-    /// An UpcomingNode without a machine id that can be read.
+    /// An `UpcomingNode` has a missing or invalid machine id.
     #[error("UpcomingNode {name:?}: spec.machineID {id:?} {problem}; the object is ignored")]
     Machine {
-        /// Its name.
+        /// The object's name.
         name: String,
-        /// What it says.
+        /// The value of `spec.machineID`.
         id: String,
-        /// What is wrong with that.
+        /// Why the id is invalid.
         problem: String,
     },
-    /// An AvailableCapacity that does not say which key it stands for.
+    /// An `AvailableCapacity` has a missing or mismatched key annotation.
     #[error(
         "AvailableCapacity {name:?}: annotation bigfleet.lucy.sh/supersedes-key {problem}; the object is \
          ignored"
     )]
     Key {
-        /// Its name.
+        /// The object's name.
         name: String,
         /// What is wrong with the annotation.
         problem: &'static str,
@@ -85,7 +85,7 @@ pub(crate) fn selector(selector: &LabelSelector) -> io::LabelSelector {
     }
 }
 
-/// A CapacityRequest as the operator core reads it.
+/// Converts a `CapacityRequest` into the operator core's type.
 ///
 /// # Errors
 /// [`Error::NoUid`].
@@ -120,7 +120,8 @@ pub fn capacity_request(object: &CapacityRequest) -> Result<io::CapacityRequest,
     })
 }
 
-/// The machine's UpcomingNode as an object; its status goes through the status subresource. `None` without a machine.
+/// Builds the `UpcomingNode` object; `None` if `node` has no machine. Its status must be written through the
+/// status subresource.
 #[must_use]
 pub fn upcoming_node(node: &io::UpcomingNode) -> Option<UpcomingNode> {
     let machine = node.machine.as_ref()?;
@@ -161,7 +162,7 @@ pub fn upcoming_node(node: &io::UpcomingNode) -> Option<UpcomingNode> {
     })
 }
 
-/// An UpcomingNode of the cluster as the operator core reads it. A phase that is absent or unknown reads Provisioning.
+/// Converts an `UpcomingNode` into the operator core's type. A missing or unknown phase becomes Provisioning.
 ///
 /// # Errors
 /// [`Error::Machine`].
@@ -188,7 +189,7 @@ pub fn read_upcoming_node(object: &UpcomingNode) -> Result<io::UpcomingNode, Err
     })
 }
 
-/// A hint as an object.
+/// Builds the `AvailableCapacity` object for a hint.
 #[must_use]
 pub fn available_capacity(hint: &io::AvailableCapacity) -> AvailableCapacity {
     AvailableCapacity {
@@ -214,10 +215,10 @@ pub fn available_capacity(hint: &io::AvailableCapacity) -> AvailableCapacity {
     }
 }
 
-/// A hint of the cluster as the operator core reads it.
+/// Converts an `AvailableCapacity` into the operator core's type.
 ///
 /// # Errors
-/// [`Error::Key`]: the object does not say, or lies about, which key it stands for.
+/// [`Error::Key`]: the key annotation is missing or does not match the object's name.
 pub fn read_available_capacity(object: &AvailableCapacity) -> Result<io::AvailableCapacity, Error> {
     let name = object.metadata.name.clone().unwrap_or_default();
     let key = object.metadata.annotations.as_ref().and_then(|all| all.get(names::SUPERSEDES_KEY)).cloned();
@@ -244,7 +245,7 @@ pub fn read_available_capacity(object: &AvailableCapacity) -> Result<io::Availab
     })
 }
 
-/// The phase as the cluster reads it.
+/// Converts the operator core's phase into the API's.
 #[must_use]
 pub fn phase(phase: io::Phase) -> UpcomingNodePhase {
     match phase {
@@ -276,7 +277,7 @@ pub fn acknowledge_patch(at: UnixNanos) -> serde_json::Value {
     serde_json::json!({ "status": { "phase": CapacityRequestPhase::Acknowledged, "acknowledgedAt": seconds(at) } })
 }
 
-/// The merge patch that makes an UpcomingNode's status what it is in `node`; what it does not have is removed.
+/// The merge patch that sets an `UpcomingNode`'s status to that of `node`. Unset fields are removed.
 #[must_use]
 pub fn upcoming_node_status_patch(node: &UpcomingNode) -> serde_json::Value {
     let status = node.status.clone().unwrap_or_default();
@@ -293,7 +294,7 @@ fn managed() -> BTreeMap<String, String> {
     BTreeMap::from([(names::MANAGED_BY.to_owned(), super::OPERATOR.to_owned())])
 }
 
-/// A point in time, cut to whole seconds as Kubernetes stores it.
+/// Truncates a timestamp to whole seconds, the precision that Kubernetes stores.
 fn seconds(at: UnixNanos) -> Option<Time> {
     Timestamp::from_second(at.0.div_euclid(1_000_000_000)).ok().map(Time)
 }

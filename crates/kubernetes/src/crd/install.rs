@@ -14,55 +14,55 @@ use crate::api_error;
 
 /// The field manager that owns the definitions.
 const MANAGER: &str = "bigfleet-crds";
-/// The first Kubernetes 1.x on which selectable fields may be used.
+/// The first Kubernetes 1.x minor version that supports selectable fields.
 const MINOR: u32 = 31;
 const POLL: Duration = Duration::from_millis(200);
 
-/// What is wanted.
+/// Whether the definitions must already exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// They may be there already.
+    /// Creates missing definitions and updates existing ones.
     Install,
-    /// They must be there already.
+    /// Updates the definitions, and fails if one is missing.
     Upgrade,
 }
 
-/// What became of one definition.
+/// The result of applying one definition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Change {
-    /// It is new.
+    /// The definition was created.
     Created,
-    /// It was there and is different now.
+    /// The definition existed and was changed.
     Updated,
-    /// It was there just so.
+    /// The definition was already up to date.
     Unchanged,
 }
 
-/// Why the definitions are not, or not all, in force.
+/// A failure to install some or all of the definitions.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The API server refused, or was not reached.
+    /// The API server rejected a request or was unreachable.
     #[error(
         "cannot {verb} CustomResourceDefinition {name}: {}; nothing was changed by this step",
         api_error::describe(source)
     )]
     Api {
-        /// What was tried.
+        /// The operation that failed.
         verb: &'static str,
-        /// On which definition.
+        /// The definition's name.
         name: String,
-        /// What came back.
+        /// The underlying error.
         source: Box<kube::Error>,
     },
-    /// The API server does not say what it is.
+    /// The request for the API server's version failed.
     #[error("cannot ask the API server for its version: {}", api_error::describe(.0))]
     Unreachable(Box<kube::Error>),
-    /// The API server lacks what the definitions use.
+    /// The API server is too old for the features that the definitions use.
     #[error(
         "the API server is Kubernetes {0}; the definitions need 1.31 or newer (selectable fields); nothing was changed"
     )]
     TooOld(String),
-    /// There is nothing to upgrade.
+    /// An upgrade was requested, but the definition is not installed.
     #[error(
         "CustomResourceDefinition {0} is not in the cluster; install it with `bigfleet crds install`; \
          nothing was changed"
@@ -75,33 +75,33 @@ pub enum Error {
          the objects first; nothing was changed", versions.join(", ")
     )]
     StoredVersion {
-        /// Which definition.
+        /// The definition's name.
         name: String,
-        /// The versions.
+        /// The stored versions that this build lacks.
         versions: Vec<String>,
     },
-    /// It was applied but does not serve.
+    /// The definition was applied but did not become Established in time.
     #[error(
         "CustomResourceDefinition {name} was applied but is not Established after {seconds} s: {conditions}"
     )]
     NotEstablished {
-        /// Which definition.
+        /// The definition's name.
         name: String,
-        /// How long was waited.
+        /// The timeout, in seconds.
         seconds: u64,
-        /// What the API server says of it.
+        /// The definition's status conditions.
         conditions: String,
     },
-    /// A mistake in this build.
+    /// The definitions cannot be generated, which is a bug.
     #[error(transparent)]
     Manifest(#[from] manifest::Error),
 }
 
-/// Applies the three definitions and waits until each is Established, at most `patience` for one. All are checked
+/// Applies the three definitions and waits up to `patience` for each to become Established. All are checked
 /// before the first is changed.
 ///
 /// # Errors
-/// Every variant of [`Error`]; what was applied before the failure stays.
+/// Every variant of [`Error`]. Definitions applied before the failure are not rolled back.
 pub async fn apply(client: &Client, mode: Mode, patience: Duration) -> Result<Vec<(String, Change)>, Error> {
     let definitions = manifest::all()?;
     let version = client.apiserver_version().await.map_err(|error| Error::Unreachable(Box::new(error)))?;

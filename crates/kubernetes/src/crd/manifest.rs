@@ -1,7 +1,7 @@
-//! The CustomResourceDefinitions as the cluster gets them: derived from the types, then tidied.
+//! Generates the CRDs from the Rust types.
 //!
-//! The derive leaves things that the API server stores oddly or that make differences noisy. [`tidy`] removes them in
-//! one pass; the committed files under `crds/` are its output.
+//! The derive's output has details that the API server stores differently or that make diffs noisy. [`tidy`]
+//! removes them in one pass; the committed files under `crds/` are its output.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt as _;
@@ -9,15 +9,15 @@ use serde_json::{Map, Number, Value, json};
 
 use super::{AvailableCapacity, CapacityRequest, UpcomingNode};
 
-/// Why a definition cannot be made: a mistake in the types, not in any input.
+/// A failure to generate a definition. It indicates a bug in the types, not bad input.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It does not serialise.
+    /// The definition cannot be serialised.
     #[error("the definition of {name} does not serialise: {message}")]
     Serialise {
-        /// Of which kind.
+        /// The definition's name.
         name: String,
-        /// Why.
+        /// The serialiser's error message.
         message: String,
     },
 }
@@ -32,14 +32,14 @@ pub struct Definition {
 }
 
 impl Definition {
-    /// The file that holds it in a repository or chart.
+    /// The definition's file name in a repository or chart.
     #[must_use]
     pub fn file_name(&self) -> String {
         let plural = self.name.split('.').next().unwrap_or_default();
         format!("{}_{plural}.yaml", super::GROUP)
     }
 
-    /// Block YAML that begins a document of its own.
+    /// Renders the definition as a block-style YAML document that starts with `---`.
     ///
     /// # Errors
     /// [`Error::Serialise`].
@@ -50,13 +50,13 @@ impl Definition {
     }
 }
 
-/// All three, in the order of their file names.
+/// Returns all three definitions, sorted by file name.
 ///
 /// # Errors
 /// [`Error::Serialise`].
 pub fn all() -> Result<[Definition; 3], Error> {
     let mut request = one(CapacityRequest::crd())?;
-    // New requests read Pending without a second write by whoever made them.
+    // A schema default makes new requests Pending, so their creator needs no second write.
     pending_by_default(&mut request.object);
     Ok([one(AvailableCapacity::crd())?, request, one(UpcomingNode::crd())?])
 }
@@ -79,8 +79,10 @@ fn pending_by_default(object: &mut Value) {
     sort(object);
 }
 
-/// Makes a derived definition fit to store: a `listKind`, schemas without `nullable`, `title` and null members of
-/// enums, integral bounds as integers, descriptions in one line, keys in order.
+/// Normalises a derived definition.
+///
+/// Adds `listKind`, removes `nullable`, `title` and null enum members, writes whole-number bounds as
+/// integers, joins each description into one line and sorts the keys.
 pub fn tidy(object: &mut Value) {
     let kind = object.pointer("/spec/names/kind").and_then(Value::as_str).map(str::to_owned);
     if let (Some(kind), Some(Value::Object(names))) = (kind, object.pointer_mut("/spec/names")) {
@@ -94,7 +96,7 @@ pub fn tidy(object: &mut Value) {
     sort(object);
 }
 
-/// One schema and all below it. Names of properties are not keywords and stay.
+/// Normalises a schema recursively. Properties that are named like a keyword are kept.
 fn schema(value: &mut Value) {
     let Value::Object(map) = value else { return };
     map.remove("nullable");
@@ -127,13 +129,13 @@ fn schema(value: &mut Value) {
 
 fn integral(value: &mut Value) {
     let Some(float) = value.as_f64().filter(|x| value.as_i64().is_none() && x.fract() == 0.0) else { return };
-    // The text of a whole float has no point when printed without a fraction, so the parse is exact where it succeeds.
+    // A whole float prints exactly with no decimals, so a successful parse loses nothing.
     if let Ok(whole) = format!("{float:.0}").parse::<i64>() {
         *value = Value::Number(Number::from(whole));
     }
 }
 
-/// Keys in byte order, whatever map type other crates made serde_json use.
+/// Sorts keys in byte order, whichever map type other crates' features select for `serde_json`.
 fn sort(value: &mut Value) {
     match value {
         Value::Object(map) => {

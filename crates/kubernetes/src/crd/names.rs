@@ -4,30 +4,33 @@ use sha2::{Digest, Sha256};
 
 pub use bigfleet_operator::core::names::{available_capacity, is_label_value, upcoming_node};
 
-/// CapacityRequest label: the uid of the pod that it stands for.
+/// `CapacityRequest` label: the uid of its pod.
 pub const OWNED_BY_POD: &str = "bigfleet.lucy.sh/owned-by-pod";
-/// CapacityRequest annotation: a hash of the spec that the pod controller wanted.
+/// `CapacityRequest` annotation: a hash of the spec that the pod controller applied.
 pub const SPEC_HASH: &str = "bigfleet.lucy.sh/spec-hash";
-/// Pod annotation: `true` keeps the pod out of the fleet's sight.
+/// Pod annotation: `true` excludes the pod from the cluster's demand.
 pub const IGNORE: &str = "bigfleet.lucy.sh/ignore";
-/// Pod annotation: dollars that an interruption costs.
+/// Pod annotation: the cost of an interruption, in dollars.
 pub const INTERRUPTION_PENALTY: &str = "bigfleet.lucy.sh/interruption-penalty";
-/// Pod annotation: dollars that giving up the machine costs.
+/// Pod annotation: the cost of giving up the pod's machine, in dollars.
 pub const RECLAMATION_PENALTY: &str = "bigfleet.lucy.sh/reclamation-penalty";
-/// A label that no machine has. A CapacityRequest requires it when its pod's node affinity has no form in a request, so
-/// that plain roll-ups buy nothing for the pod. Placement reads the affinity from the pod instead.
+/// A label that no machine has.
+///
+/// A `CapacityRequest` requires it when it cannot express its pod's node affinity, so that plain roll-ups buy
+/// nothing for the pod. Placement reads the affinity from the pod instead.
 pub const NEEDS_PLACEMENT: &str = "bigfleet.lucy.sh/needs-placement";
 /// Label of Nodes and UpcomingNodes: the machine's id, if it is a legal label value.
 pub const MACHINE_ID: &str = "bigfleet.lucy.sh/machine-id";
 /// AvailableCapacity annotation: the key that the name is a hash of.
 pub const SUPERSEDES_KEY: &str = "bigfleet.lucy.sh/supersedes-key";
-/// Label of what the operator owns.
+/// The label on objects that the operator manages.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 
-/// How much of a pod's name a CapacityRequest's name keeps.
+/// The maximum number of characters of a pod's name that appear in its request's name.
 const KEPT: usize = 200;
 
-/// The name of the CapacityRequest of a pod: the same for every try, another for a pod that takes the name over.
+/// The name of a pod's `CapacityRequest`. It is stable across retries, and differs for a new pod with the
+/// same name.
 #[must_use]
 pub fn capacity_request(pod_name: &str, pod_uid: &str) -> String {
     let cut: String = pod_name.chars().take(KEPT).collect();

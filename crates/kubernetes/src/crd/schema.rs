@@ -1,17 +1,17 @@
-//! Pieces of schema that the derive cannot make: quantities, closed sets of words, bounded maps and the standard
-//! types in a form that stays structural.
+//! Schema fragments that the derive cannot generate: quantities, string enums, bounded maps, and structural
+//! schemas for standard Kubernetes types.
 
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::json;
 
-/// What a quantity that is not negative looks like as text.
+/// The pattern of a non-negative quantity string.
 pub(super) const QUANTITY: &str = r"^\+?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$";
 
-/// Most resources of one object.
+/// The maximum number of resources in one object.
 const RESOURCES: u32 = 64;
-/// Most characters of a label key: a DNS prefix, a slash and a name.
+/// The maximum length of a label key: a DNS prefix, a slash and a name.
 const LABEL_KEY: u32 = 317;
-/// Most characters of a label value.
+/// The maximum length of a label value.
 const LABEL_VALUE: u32 = 63;
 
 /// An integer or a quantity string, not negative.
@@ -56,12 +56,12 @@ fn words(words: &[&str]) -> Schema {
     json_schema!({ "type": "string", "enum": words })
 }
 
-/// How a requirement compares. `Same` is for the wire only; `Gt` and `Lt` have no form there.
+/// A requirement's operator. `Same` exists only in the wire protocol, which lacks `Gt` and `Lt`.
 pub(super) fn operator(_: &mut SchemaGenerator) -> Schema {
     words(&["In", "NotIn", "Exists", "DoesNotExist"])
 }
 
-/// What a spread that cannot be met means for the scheduler.
+/// The scheduler's behaviour when a spread constraint cannot be met.
 pub(super) fn when_unsatisfiable(_: &mut SchemaGenerator) -> Schema {
     words(&["DoNotSchedule", "ScheduleAnyway"])
 }
@@ -76,12 +76,12 @@ pub(super) fn node_phase(_: &mut SchemaGenerator) -> Schema {
     words(&["Provisioning", "Launched", "Registered", "Ready", "Draining", "Drained", "Failed"])
 }
 
-/// How near capacity is.
+/// How quickly capacity can be provided.
 pub(super) fn availability(_: &mut SchemaGenerator) -> Schema {
     words(&["None", "Low", "Medium", "High"])
 }
 
-/// A point in time, RFC 3339.
+/// An RFC 3339 timestamp.
 pub(super) fn time(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "string", "format": "date-time" })
 }

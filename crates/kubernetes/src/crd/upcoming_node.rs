@@ -1,4 +1,4 @@
-//! UpcomingNode: a machine on its way into, in, or out of this cluster.
+//! `UpcomingNode`: a machine that is joining, bound to or leaving this cluster.
 #![allow(unreachable_pub, reason = "the schema derive writes a second, unreachable copy of every struct")]
 
 use std::collections::BTreeMap;
@@ -90,15 +90,15 @@ pub enum UpcomingNodePhase {
     Provisioning,
     /// The host exists and is not bound to the cluster yet.
     Launched,
-    /// Joining.
+    /// The machine is joining the cluster.
     Registered,
-    /// Joined.
+    /// The machine has joined the cluster.
     Ready,
-    /// Leaving.
+    /// The machine is leaving the cluster.
     Draining,
-    /// Emptied.
+    /// The machine's node has been drained.
     Drained,
-    /// Broken, or its drain ran out of time.
+    /// The machine failed, or its drain timed out.
     Failed,
     /// A value from a newer API version. It is never written.
     #[serde(other)]

@@ -1,4 +1,4 @@
-//! The election against an API server.
+//! Runs the leader election against an API server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::Options;
 use super::record::{Election, Record, Step};
 use crate::api_error;
 
-/// Takes part in an election.
+/// A candidate in a leader election.
 #[derive(Clone)]
 pub struct Elector {
     api: Api<Lease>,
@@ -24,7 +24,8 @@ pub struct Elector {
     clock: Arc<dyn Clock>,
 }
 
-/// The lease is ours, for as long as it is renewed. Dropping it stops the renewal: the lease then expires.
+/// A held lease that is renewed in the background. Dropping this stops the renewal, and the lease then
+/// expires.
 #[derive(Debug)]
 pub struct Leadership {
     lost: CancellationToken,
@@ -34,15 +35,16 @@ pub struct Leadership {
 }
 
 impl Elector {
-    /// An elector that judges time by `clock`.
+    /// Creates an elector that measures time with `clock`.
     #[must_use]
     pub fn new(client: Client, options: Options, clock: Arc<dyn Clock>) -> Self {
         Self { api: Api::namespaced(client, &options.namespace), options, clock }
     }
 
-    /// Waits until the lease is ours, and keeps it from then on. `None` when `stop` was cancelled before that.
-    /// Whatever the API server answers, it is asked again. `standing_by` is called whenever another process is found
-    /// to lead.
+    /// Waits to acquire the lease, then keeps renewing it. Returns `None` if `stop` is cancelled first.
+    ///
+    /// All API errors are retried. `standing_by` is called whenever another process is found to be the
+    /// leader.
     pub async fn acquire(
         &self,
         stop: &CancellationToken,
@@ -109,7 +111,7 @@ impl Elector {
         Leadership { lost, stop, transitions, renewal: AbortOnDropHandle::new(renewal) }
     }
 
-    /// Renews until the lease is lost (`false`) or to be given back (`true`).
+    /// Renews the lease until it is lost (returns `false`) or released (returns `true`).
     async fn keep(&self, election: &mut Election, stop: &CancellationToken) -> bool {
         loop {
             let left = election.remaining(self.clock.now());
@@ -124,7 +126,7 @@ impl Elector {
             let tried = tokio::time::timeout(left, self.attempt(election));
             match tried.await {
                 Ok(Ok(true)) => {}
-                // It is another's: there is nothing to wait for.
+                // Another replica holds the lease, so retrying is pointless.
                 Ok(Ok(false)) => return false,
                 Ok(Err(error)) => tracing::warn!(
                     lease = self.options.name,
@@ -142,7 +144,7 @@ impl Elector {
         }
     }
 
-    /// Reads the lease and writes it if that is right; whether it is ours now.
+    /// Reads the lease and writes it if the election rules allow. Returns whether this process now holds it.
     async fn attempt(&self, election: &mut Election) -> kube::Result<bool> {
         let name = &self.options.name;
         let began = self.clock.now();
@@ -157,7 +159,7 @@ impl Elector {
             }
             (Step::Renew | Step::Take, Some(mut lease)) => {
                 lease.spec = Some(self.spec(began, lease.spec.as_ref(), step == Step::Take));
-                // The resource version that was read goes along: whoever was quicker wins.
+                // The update carries the resource version that was read, so only the first writer succeeds.
                 self.with_timeout(self.api.replace(name, &PostParams::default(), &lease)).await
             }
         };
@@ -166,7 +168,7 @@ impl Elector {
                 election.written(began, record(&lease));
                 Ok(true)
             }
-            // Somebody else wrote: for a candidate that is the answer, a leader looks again.
+            // On a conflict, a candidate has lost this round, whereas a leader retries.
             Err(kube::Error::Api(status)) if status.code == 409 && !election.leads(began) => Ok(false),
             Err(error) => Err(error),
         }
@@ -230,22 +232,22 @@ impl Elector {
 }
 
 impl Leadership {
-    /// Cancelled when the lease is lost or given back: stop writing at once.
+    /// Cancelled when the lease is lost or released. The caller must then stop writing immediately.
     #[must_use]
     pub fn lost(&self) -> &CancellationToken {
         &self.lost
     }
 
-    /// The fencing number: grows each time that the lease changes hands.
+    /// The fencing token, which increases whenever the lease's holder changes.
     #[must_use]
     pub fn transitions(&self) -> i32 {
         self.transitions
     }
 
-    /// Gives the lease back, so that a successor need not wait for its expiry.
+    /// Releases the lease, so that a successor need not wait for it to expire.
     pub async fn release(self) {
         self.stop.cancel();
-        // A renewal that panicked has nothing left to give back.
+        // If the renewal task panicked, the lease is left to expire.
         let _ = self.renewal.await;
     }
 }

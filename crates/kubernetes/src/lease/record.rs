@@ -6,16 +6,16 @@ use bigfleet_types::UnixNanos;
 
 use super::Options;
 
-/// A Lease, as much of it as decides anything.
+/// The fields of a Lease that the election depends on.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Record {
-    /// Changes with every write.
+    /// The resource version, which changes with every write.
     pub version: String,
-    /// Who holds it; empty when it was given back.
+    /// The holder's identity; empty if the lease was released.
     pub holder: String,
-    /// How long it holds after a renewal; zero when it does not say.
+    /// How long the lease stays valid after a renewal; zero if unspecified.
     pub duration: Duration,
-    /// How often it has changed hands.
+    /// How many times the holder has changed.
     pub transitions: i32,
 }
 
@@ -24,28 +24,28 @@ pub struct Record {
 pub enum Step {
     /// There is no Lease: create it.
     Create,
-    /// It is ours: renew it.
+    /// This process holds the lease: renew it.
     Renew,
-    /// It is free or has expired: take it.
+    /// The lease is free or has expired: acquire it.
     Take,
-    /// Somebody else holds it: wait.
+    /// Another process holds the lease: wait.
     Wait,
 }
 
-/// What one process knows of a lease.
+/// One process's view of a lease.
 #[derive(Debug, Clone)]
 pub struct Election {
     identity: String,
     duration: Duration,
     renew_deadline: Duration,
-    /// The last record that was read or written, and when it first looked like this.
+    /// The last record that was read or written, and when it was first observed.
     observed: Option<(Record, UnixNanos)>,
-    /// When the last renewal that went through was begun.
+    /// The start time of the last successful renewal.
     renewed: Option<UnixNanos>,
 }
 
 impl Election {
-    /// Knows nothing yet and leads nothing.
+    /// Creates the state of a candidate that has not read the lease yet.
     #[must_use]
     pub fn new(options: &Options) -> Self {
         Self {
@@ -57,7 +57,7 @@ impl Election {
         }
     }
 
-    /// Takes what was read at `now` and says what to do.
+    /// Records the lease as read at `now`, and returns the next step.
     pub fn read(&mut self, now: UnixNanos, record: Option<Record>) -> Step {
         let Some(record) = record else {
             self.observed = None;
@@ -69,7 +69,7 @@ impl Election {
             Some((known, since)) if *known == record => *since,
             _ => now,
         };
-        // What the lease says of itself counts: its holder may run with longer times than ours.
+        // Use the lease's own duration: its holder may be configured with a longer one.
         let holds = if record.duration.is_zero() { self.duration } else { record.duration };
         let expired = now.since(since) >= holds;
         self.observed = Some((record, since));
@@ -80,31 +80,31 @@ impl Election {
         }
     }
 
-    /// A write that was begun at `began` made us the holder until it expires.
+    /// Records a successful write, started at `began`, that made this process the holder.
     pub fn written(&mut self, began: UnixNanos, record: Record) {
         self.observed = Some((record, began));
         self.renewed = Some(began);
     }
 
-    /// Whether we may act as the leader: the lease was renewed within the renew deadline.
+    /// Whether this process may act as the leader: the lease was renewed within the renew deadline.
     #[must_use]
     pub fn leads(&self, now: UnixNanos) -> bool {
         self.renewed.is_some_and(|renewed| now.since(renewed) < self.renew_deadline)
     }
 
-    /// How long we may go on leading without another renewal.
+    /// How long this process may keep leading without another renewal.
     #[must_use]
     pub fn remaining(&self, now: UnixNanos) -> Duration {
         let renewed = self.renewed.map_or(self.renew_deadline, |renewed| now.since(renewed));
         self.renew_deadline.saturating_sub(renewed)
     }
 
-    /// Leads no more.
+    /// Gives up leadership.
     pub fn resign(&mut self) {
         self.renewed = None;
     }
 
-    /// How often the lease has changed hands as far as is known: the fencing number of a leader.
+    /// The last observed number of holder changes, which is the leader's fencing token.
     #[must_use]
     pub fn transitions(&self) -> i32 {
         self.observed.as_ref().map_or(0, |(record, _)| record.transitions)
@@ -167,10 +167,10 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_gives_up_before_anybody_may_follow() {
+    fn a_leader_steps_down_before_another_may_take_over() {
         let (mut a, mut b) = (election("a"), election("b"));
         a.written(at(0), held("a", 1));
-        // The other sees the renewal as early as it can.
+        // The other candidate observes the renewal at the earliest possible time.
         assert_eq!(b.read(at(0), Some(held("a", 1))), Step::Wait);
         let end = (0..100).find(|second| !a.leads(at(*second))).unwrap();
         let start = (0..100).find(|s| b.read(at(*s), Some(held("a", 1))) == Step::Take).unwrap();

@@ -29,7 +29,7 @@ const DAEMON_TOLERATIONS: [(&str, &str); 6] = [
     ("node.kubernetes.io/pid-pressure", "NoSchedule"),
     ("node.kubernetes.io/unschedulable", "NoSchedule"),
 ];
-/// One more, for pods on the host network.
+/// An additional toleration for pods on the host network.
 const HOST_NETWORK_TOLERATION: (&str, &str) = ("node.kubernetes.io/network-unavailable", "NoSchedule");
 
 /// A pod, or [`Observation::PodGone`] once it has finished. `operator_itself` is left false.
@@ -107,14 +107,14 @@ fn daemon_template(uid: &str, object: &DaemonSet) -> Option<PodSpec> {
     Some(spec)
 }
 
-/// The requests of a ReplicaSet's pod template; `None` inside when they cannot be read.
+/// The requests of a `ReplicaSet`'s pod template. The observation holds `None` if they are invalid.
 #[must_use]
 pub fn replica_set(object: &ReplicaSet) -> Option<Observation> {
     let requests = object.spec.template.as_ref().and_then(template_requests);
     Some(Observation::Controller(object.metadata.uid.as_deref()?.into(), requests))
 }
 
-/// The requests of a StatefulSet's pod template; `None` inside when they cannot be read.
+/// The requests of a `StatefulSet`'s pod template. The observation holds `None` if they are invalid.
 #[must_use]
 pub fn stateful_set(object: &StatefulSet) -> Option<Observation> {
     let requests = template_requests(&object.spec.template);

@@ -1,4 +1,4 @@
-//! Where machines outside the cluster reach the API server.
+//! Discovers the API server address that machines outside the cluster can reach.
 
 use std::time::Duration;
 
@@ -10,9 +10,11 @@ use kube::{Api, Client, Config};
 /// Each lookup delays the operator's start.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The API server's URL for machines, when `config` has only its Service's address, which works only inside the
-/// cluster. It is the one in `kube-public/cluster-info`, else the first endpoint of the Service `default/kubernetes`.
-/// `None` when `config` has another address, or when nothing is found, which is logged.
+/// Finds an API server URL for machines when `config` has only the in-cluster Service address.
+///
+/// It uses the URL in `kube-public/cluster-info`, else the first endpoint of the Service
+/// `default/kubernetes`. Returns `None` if `config` has another address, or if nothing is found, which is
+/// logged.
 pub async fn external_endpoint(client: &Client, config: &Config) -> Option<String> {
     let host = config.cluster_url.host()?.trim_matches(['[', ']']);
     let is_service = std::env::var("KUBERNETES_SERVICE_HOST").is_ok_and(|service| service == host);

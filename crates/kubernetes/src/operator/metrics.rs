@@ -15,7 +15,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
 
-/// The operator that runs, if one does.
+/// The running operator's handle, if there is one.
 #[derive(Clone)]
 pub(super) struct Running {
     handle: Arc<Mutex<Option<Handle>>>,
@@ -260,7 +260,7 @@ impl Out<'_> {
     }
 }
 
-/// As the registry writes them.
+/// Adds the name prefix, and the full stop that the registry appends to help texts.
 fn full(name: &str, help: &str) -> (String, String) {
     (format!("bigfleet_operator_{name}"), format!("{help}."))
 }

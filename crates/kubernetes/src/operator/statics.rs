@@ -6,11 +6,13 @@ use bigfleet_operator::template::bootstrap::Statics;
 use kube::Config;
 use sha2::{Digest as _, Sha256};
 
-/// Characters in a line of PEM.
+/// The length of a PEM line, in characters.
 const LINE: usize = 64;
 
-/// The values of a template that come from how we reach the API server. `endpoint` is how machines reach it, when that
-/// differs from how we do. Tokens are added at each rendering.
+/// Derives bootstrap template values from the client's configuration.
+///
+/// `endpoint` overrides the API server address if machines need a different one. Tokens are added at each
+/// rendering.
 #[must_use]
 pub fn statics(config: &Config, endpoint: Option<&str>) -> Statics {
     let ours = || config.cluster_url.to_string().trim_end_matches('/').to_owned();

@@ -19,7 +19,7 @@ use crate::api_error;
 const NAMESPACE: &str = "kube-system";
 const ALPHABET: &[u8; 36] = b"abcdefghijklmnopqrstuvwxyz0123456789";
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-/// A token with less life left than this is not handed out.
+/// A token with less remaining lifetime than this is not handed out.
 const MIN_LIFE: Duration = Duration::from_secs(60);
 const GROUP_PREFIX: &str = "system:bootstrappers:";
 
@@ -51,11 +51,11 @@ impl Minting {
     }
 }
 
-/// The newest token, and why the next one is late.
+/// The newest token, and the error if the last attempt to mint one failed.
 #[derive(Default)]
 pub(super) struct Current {
     token: Option<(Arc<str>, Instant)>,
-    /// Until when it is handed out.
+    /// The last moment at which the token may be handed out.
     usable_until: Option<Instant>,
     problem: Option<String>,
 }
@@ -66,7 +66,7 @@ impl Current {
         self.token.is_some() || self.problem.is_some()
     }
 
-    /// The token and its remaining life.
+    /// Returns the token and its remaining lifetime.
     pub(super) fn get(&self) -> Result<(Arc<str>, Duration), String> {
         let now = Instant::now();
         match &self.token {

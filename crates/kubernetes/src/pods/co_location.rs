@@ -1,7 +1,7 @@
-//! Which pods must share a domain with a pod: its own kind, when it requires affinity to itself.
+//! Detects gangs: pods with required affinity to their own workload, which must share a topology domain.
 //!
-//! Required affinity to other workloads is no gang: to put all replicas of a web server into one domain because each
-//! must be near a cache would be an artificial shortage.
+//! Required affinity to other workloads does not form a gang. Forcing all replicas of a web server into one
+//! domain because each must be near a cache would create an artificial shortage.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +10,21 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 use crate::crd::CoLocation;
 
-/// The label that every namespace carries its name in.
+/// The label that holds the name of every namespace.
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
-/// What a pod's required affinity means for the fleet.
+/// The result of analysing a pod's required pod affinity.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Found {
     /// The gang that the pod is in.
     pub gang: Option<CoLocation>,
-    /// Whether a term speaks of another workload and is left out.
+    /// Whether a term was ignored because it selects another workload.
     pub cross_workload: bool,
-    /// Whether a second term speaks of the pod's own kind and is left out.
+    /// Whether a further term that selects the pod's own workload was ignored.
     pub several: bool,
 }
 
-/// Reads the required pod affinity off a pod. Preferred affinity and anti-affinity have no form.
+/// Analyses the pod's required pod affinity. A request cannot express preferred affinity or anti-affinity.
 #[must_use]
 pub fn of(pod: &Pod) -> Found {
     let mut found = Found::default();
@@ -54,7 +54,7 @@ pub fn of(pod: &Pod) -> Found {
     found
 }
 
-/// Whether the term looks into the namespace. Of a namespace selector only the name is known here.
+/// Whether the term applies to `namespace`. A namespace selector is matched against the name label only.
 fn covers(term: &PodAffinityTerm, namespace: &str) -> bool {
     let names = term.namespaces.as_deref().unwrap_or_default();
     if names.iter().any(|name| name == namespace) {

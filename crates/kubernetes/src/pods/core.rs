@@ -13,16 +13,16 @@ use super::facts::{Facts, Problem};
 use super::penalties::Defaults;
 use crate::crd::{CapacityRequest, CapacityRequestPhase, CapacityRequestSpec, names};
 
-/// What holds for all pods.
+/// Settings that apply to all pods.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Rules {
     /// Penalties by PriorityClass.
     pub defaults: Defaults,
-    /// Namespaces whose pods are left alone.
+    /// Namespaces whose pods get no `CapacityRequest`.
     pub excluded_namespaces: BTreeSet<String>,
-    /// How long after its grace a pod that will not go is still counted.
+    /// How long a pod that is stuck terminating still counts after its grace period ends.
     pub terminating_grace: Duration,
-    /// What a pod without any request is counted as; empty is nothing.
+    /// The requests assumed for a pod that has none. May be empty.
     pub default_requests: BTreeMap<String, Quantity>,
 }
 
@@ -37,23 +37,23 @@ impl Default for Rules {
     }
 }
 
-/// The CapacityRequest that the cluster holds under the pod's name for it.
+/// The existing `CapacityRequest` that has the name derived from the pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Current {
-    /// Its uid.
+    /// The request's uid.
     pub uid: String,
-    /// The uid of the pod that it says it stands for.
+    /// The pod uid in the request's owned-by-pod label.
     pub pod: Option<String>,
-    /// The hash of its spec as it is; `None` when the object cannot be read.
+    /// The hash of its current spec; `None` if the object cannot be parsed.
     pub hash: Option<String>,
-    /// Whether the shard has it.
+    /// Whether the shard has acknowledged the request.
     pub acknowledged: bool,
-    /// Whether it is going away.
+    /// Whether the request is being deleted.
     pub deleting: bool,
 }
 
 impl Current {
-    /// Reads it off the object.
+    /// Extracts these fields from the object.
     #[must_use]
     pub fn of(object: &CapacityRequest) -> Self {
         let phase = object.status.as_ref().and_then(|status| status.phase);
@@ -68,38 +68,38 @@ impl Current {
     }
 }
 
-/// What is to be done for a pod.
+/// The write that a pod needs.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
-    /// Nothing.
+    /// No write is needed.
     Nothing,
-    /// Server-side apply of this object: it is new, or other than it should be.
+    /// Creates or corrects the request with server-side apply.
     Apply(Box<CapacityRequest>),
-    /// Delete the CapacityRequest of this name, if it is still this very one.
+    /// Deletes the request, provided that its uid still matches.
     Delete {
-        /// Its name.
+        /// The request's name.
         name: String,
-        /// Its uid.
+        /// The request's uid.
         uid: String,
     },
 }
 
-/// How a reconcile ended, as it is counted.
+/// The outcome of a reconciliation, for metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Outcome {
-    /// A CapacityRequest is made.
+    /// The request was created.
     Created,
-    /// It is there and right.
+    /// The request exists and is up to date.
     Exists,
-    /// It is there and was wrong.
+    /// The request was out of date and was updated.
     Updated,
-    /// The pod is gone; its CapacityRequest goes with its owner.
+    /// The pod is gone; the garbage collector deletes its request.
     PodGone,
-    /// The pod has run to its end.
+    /// The pod has succeeded or failed.
     PodTerminal,
-    /// The pod is not the fleet's business.
+    /// The pod is excluded from the demand.
     PodExcluded,
-    /// It failed.
+    /// The reconciliation failed.
     Error,
 }
 
@@ -119,10 +119,10 @@ impl Outcome {
     }
 }
 
-/// Something that people should hear of, once a pod and reason.
+/// A message for users, reported as an Event once per pod and reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notice {
-    /// Whether something is wrong.
+    /// Whether the Event's type is Warning.
     pub warning: bool,
     /// CamelCase reason.
     pub reason: &'static str,
@@ -130,20 +130,20 @@ pub struct Notice {
     pub message: String,
 }
 
-/// What is to be done and said.
+/// The result of reconciling one pod.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Decision {
-    /// What is to be done.
+    /// The write to perform.
     pub action: Action,
-    /// How it counts when that succeeds.
+    /// The outcome to count if the action succeeds.
     pub outcome: Outcome,
-    /// What is to be said when that has succeeded.
+    /// The notices to report if the action succeeds.
     pub notices: Vec<Notice>,
-    /// When the answer changes by itself.
+    /// When to reconcile again even if no object changes.
     pub again: Option<UnixNanos>,
 }
 
-/// Decides for one pod. `unmanaged` says whether a node's machines are not the fleet's.
+/// Reconciles one pod. `unmanaged` returns whether a node is outside BigFleet's management.
 #[must_use]
 pub fn decide(
     pod: &Facts,
@@ -155,7 +155,7 @@ pub fn decide(
     let mut decision =
         Decision { action: Action::Nothing, outcome: Outcome::Exists, notices: Vec::new(), again: None };
     let name = pod.request_name();
-    // A CapacityRequest that speaks for another pod is not ours to touch; names make that a stranger's doing.
+    // Never modify another pod's request. Names include a hash of the pod's uid, so a third party created it.
     let foreign = current.is_some_and(|current| current.pod.as_ref().is_some_and(|uid| *uid != pod.uid));
     let demand = match eligibility(pod, rules, unmanaged, now) {
         Eligibility::Counts { until } => {
@@ -205,7 +205,7 @@ pub fn decide(
     }
     let wanted = hash(&spec);
     match current {
-        // Its end comes as an event; then the pod gets a new one.
+        // The watch will report the deletion, and the pod then gets a new request.
         Some(current) if current.deleting => {}
         Some(current) if current.hash.as_ref() == Some(&wanted) => {
             if current.acknowledged && pod.unschedulable {
@@ -241,9 +241,9 @@ pub fn decide(
 }
 
 enum Eligibility {
-    /// It counts, until then at most.
+    /// The pod counts as demand, at most until `until`.
     Counts { until: Option<UnixNanos> },
-    /// It does not.
+    /// The pod does not count as demand.
     Out(Outcome),
 }
 
@@ -275,10 +275,10 @@ fn withdraw(name: &str, current: Option<&Current>) -> Action {
     }
 }
 
-/// 16 hex digits that differ when the spec does.
+/// Hashes the spec to 16 hex digits.
 #[must_use]
 pub fn hash(spec: &CapacityRequestSpec) -> String {
-    // A spec is maps with text keys, lists and text: it always serialises.
+    // Serialisation cannot fail: a spec has only string-keyed maps, lists and scalars.
     let text = serde_json::to_vec(spec).unwrap_or_default();
     names::hex(&text, 8)
 }

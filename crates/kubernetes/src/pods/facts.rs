@@ -13,63 +13,63 @@ use crate::crd::{CapacityRequestSpec, TopologySpread, names};
 
 const MIRROR: &str = "kubernetes.io/config.mirror";
 
-/// Why a pod of this kind is never the fleet's business, whatever its state.
+/// The reason that a pod never counts as demand, whatever its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exempt {
-    /// Its DaemonSet puts one on every node: it follows machines and must not attract them.
+    /// A `DaemonSet` pod. One runs on every node, so it must not cause new machines.
     DaemonSet,
-    /// A static pod of its node.
+    /// The mirror of a static pod.
     Mirror,
-    /// Its node affinity names the node.
+    /// The pod's node affinity names a specific node.
     Pinned,
-    /// Its owner says so by annotation.
+    /// The pod opts out with the ignore annotation.
     Ignored,
 }
 
-/// What a pod demands, or why that cannot be said.
+/// The reason that a pod's demand cannot be computed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
-    /// Its node affinity has no form.
+    /// A `CapacityRequest` cannot express the pod's node affinity.
     #[error(transparent)]
     Affinity(requirements::Unsupported),
-    /// One of its quantities cannot be read.
+    /// One of the pod's quantities is invalid.
     #[error(transparent)]
     Quantity(request::BadQuantity),
 }
 
-/// What is kept of a pod.
+/// The cached fields of a pod.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Facts {
-    /// Where it lives.
+    /// The pod's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The pod's name.
     pub name: String,
-    /// Its uid.
+    /// The pod's uid.
     pub uid: String,
-    /// Whether it has run to its end.
+    /// Whether the pod has succeeded or failed.
     pub finished: bool,
-    /// Why it is never ours to provide for.
+    /// Why the pod never counts as demand, if it is exempt.
     pub exempt: Option<Exempt>,
-    /// Whether scheduling gates hold it back.
+    /// Whether the pod has scheduling gates.
     pub gated: bool,
     /// The node that it is bound to.
     pub node: Option<String>,
-    /// When its grace ends, if it is being deleted.
+    /// The end of the pod's grace period, if it is being deleted.
     pub deletion: Option<UnixNanos>,
-    /// Whether the scheduler has said that no node fits.
+    /// Whether the scheduler has marked the pod Unschedulable.
     pub unschedulable: bool,
     /// Its PriorityClass.
     pub priority_class: Option<String>,
-    /// What its annotations say, unchecked.
+    /// The pod's penalty annotations, not yet validated.
     pub annotated: Penalties,
     /// Its demand without penalties.
     pub demand: Result<Arc<CapacityRequestSpec>, Problem>,
-    /// In what ways the demand says less than the pod.
+    /// The kinds of constraint that `demand` omits or narrows, as metric label values.
     pub approximated: Vec<&'static str>,
 }
 
 impl Facts {
-    /// Reads a pod. `None` without a name or uid: such an object never came from an API server.
+    /// Extracts the fields. Returns `None` if the pod lacks a name or uid, which an API server always sets.
     #[must_use]
     pub fn of(pod: &Pod) -> Option<Self> {
         let meta = &pod.metadata;
@@ -171,10 +171,10 @@ fn demand(pod: &Pod, approximated: &mut Vec<&'static str>) -> Result<CapacityReq
     })
 }
 
-/// The `name=quantity,...` of `--default-requests`.
+/// Parses the `name=quantity,...` value of `--default-requests`.
 ///
 /// # Errors
-/// Which part is wrong, and how.
+/// Returns a message that names the invalid part and its problem.
 pub fn parse_requests(text: &str) -> Result<std::collections::BTreeMap<String, Quantity>, String> {
     let mut all = std::collections::BTreeMap::new();
     for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {

@@ -17,21 +17,21 @@ use super::table::{Event, Held, Kind, Seen, key};
 use crate::crd::{CapacityRequest, names};
 use crate::watch::{Change, Watch};
 
-/// Objects of one page of a list.
+/// The number of objects per list page.
 const PAGE: u32 = 500;
 
-/// What a watch brings.
+/// An item from a watch stream.
 #[derive(Debug)]
 pub(super) enum Item {
-    /// Something that decides.
+    /// An event for the table.
     Event(Event),
-    /// An object that cannot be read, and why. What it means for the table comes as an event of its own.
+    /// An object that cannot be parsed, for reporting. The table gets a separate event for it.
     Unreadable { kind: Kind, meta: Box<ObjectMeta>, error: String },
-    /// The kind cannot be read for now; what is known stays.
+    /// The API server refuses to list or watch this kind. The cache is kept.
     Denied(Kind),
 }
 
-/// All pods.
+/// Watches all pods.
 pub(super) fn pods(client: &Client) -> BoxStream<'static, Item> {
     followed::<Pod>("Pod", client, Config::default())
         .flat_map(|change| {
@@ -53,7 +53,7 @@ pub(super) fn pods(client: &Client) -> BoxStream<'static, Item> {
         .boxed()
 }
 
-/// All CapacityRequests.
+/// Watches all `CapacityRequest` objects.
 pub(super) fn requests(client: &Client) -> BoxStream<'static, Item> {
     followed::<CapacityRequest>("CapacityRequest", client, Config::default())
         .flat_map(|change| {
@@ -63,7 +63,8 @@ pub(super) fn requests(client: &Client) -> BoxStream<'static, Item> {
                 }
                 Err(invalid) => Err((Box::new(invalid.metadata), invalid.error)),
             };
-            // One of ours that cannot be read is no longer what we wrote: it gets written again.
+            // An unparseable request differs from the one that was applied. Without a hash it is applied
+            // again.
             let unreadable = |meta: &ObjectMeta| Held {
                 current: Current {
                     uid: meta.uid.clone().unwrap_or_default(),
@@ -79,7 +80,7 @@ pub(super) fn requests(client: &Client) -> BoxStream<'static, Item> {
         .boxed()
 }
 
-/// The nodes that `selector` selects.
+/// Watches the nodes that match `selector`.
 pub(super) fn nodes(client: &Client, selector: &str) -> BoxStream<'static, Item> {
     followed::<PartialObjectMeta<Node>>("Node", client, Config::default().labels(selector))
         .map(|change| {
@@ -117,7 +118,7 @@ where
     futures::stream::unfold(follower, next).boxed()
 }
 
-/// The items of one watch event: an object that cannot be read makes two.
+/// Converts one watch event into items. An unparseable object yields two: a table event and a report.
 fn items<K: Resource, V>(
     kind: Kind,
     change: Change<K>,

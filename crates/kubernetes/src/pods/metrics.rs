@@ -9,7 +9,7 @@ use prometheus_client::registry::Registry;
 use super::core::Outcome;
 use super::table::Kind;
 
-/// What all names begin with.
+/// The prefix of all metric names.
 pub(super) const PREFIX: &str = "bigfleet_unschedulable_pod_controller";
 
 const OUTCOMES: [Outcome; 7] = [
@@ -76,7 +76,7 @@ impl Metrics {
             waiting: gauge(registry, &name("queue_depth"), "Pods waiting to be reconciled"),
             leader: gauge(registry, &name("leader"), "1 if this replica is the leader, otherwise 0"),
         };
-        // Series that alerts ask for are there from the start.
+        // Create the series up front, so that alerts can rely on them.
         for outcome in OUTCOMES {
             drop(metrics.reconciles.get_or_create(&[("outcome", outcome.label())]));
         }

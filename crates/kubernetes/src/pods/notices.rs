@@ -17,28 +17,28 @@ use crate::client::{Bucket, Class};
 use crate::crd::POD_CONTROLLER;
 use crate::events::{self, Reporter};
 
-/// Events a second in the long run, and at once after a pause.
+/// The sustained rate in Events per second, and the burst.
 const RATE: (u32, u32) = (10, 100);
 const WAITING: usize = 256;
 const LOG_EVERY: Duration = Duration::from_secs(60);
 
-/// Objects of which it is remembered what was said. Of one that is forgotten too early, everything is said again.
+/// The maximum number of objects in the history. An evicted object's notices are reported again.
 const OBJECTS: usize = 10_000;
 
-/// What has been said of one object.
+/// The notices already reported for one object.
 #[derive(Debug, Default)]
 struct Reported {
-    /// Its place in [`History::ages`].
+    /// The object's key in [`History::ages`].
     age: u64,
     reasons: BTreeSet<&'static str>,
     logged: Option<UnixNanos>,
 }
 
-/// What has been said, by the object's uid: of the newest [`OBJECTS`] that are not known to be gone.
+/// Reported notices by object uid, for the newest [`OBJECTS`] objects that are not known to be deleted.
 #[derive(Debug, Default)]
 struct History {
     said: BTreeMap<String, Reported>,
-    /// Uids by when something was said first.
+    /// Uids in the order of their first notice.
     ages: BTreeMap<u64, String>,
     next: u64,
 }
@@ -65,7 +65,7 @@ impl History {
     }
 }
 
-/// Remembers what has been said.
+/// Deduplicates, rate-limits and publishes notices.
 #[derive(Debug)]
 pub(super) struct Notices {
     memory: History,
@@ -75,7 +75,7 @@ pub(super) struct Notices {
 }
 
 impl Notices {
-    /// Publishes on a task that ends with this value. Must run on a tokio runtime.
+    /// Starts a publisher task that ends when this value is dropped. Must run on a tokio runtime.
     pub(super) fn start(client: Client, counts: Family<Labels<1>, Counter>) -> Self {
         let (queue, waiting) = mpsc::channel(WAITING);
         tokio::spawn(publish(client, waiting));
@@ -96,13 +96,13 @@ impl Notices {
         }
         self.counts.get_or_create(&[("reason", notice.reason)]).inc();
         if self.budget.try_take(Class::Urgent).is_ok() {
-            // Events are dropped rather than late: the count and the log have them.
+            // Drop the Event if the queue is full; the metric and the log still record it.
             let _ = self.queue.try_send((notice.clone(), about.clone()));
         }
         true
     }
 
-    /// The object is gone.
+    /// Removes a deleted object from the history.
     pub(super) fn forget(&mut self, uid: &str) {
         self.memory.forget(uid);
     }
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_said_is_remembered_of_so_many_objects_and_no_more() {
+    fn the_history_is_bounded_and_evicts_the_oldest_objects() {
         let mut memory = History::default();
         let uid = |n: usize| format!("u-{n}");
         for n in 0..OBJECTS {

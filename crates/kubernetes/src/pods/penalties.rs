@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use bigfleet_input::{Limits, Node, Refused};
 use bigfleet_types::Quantity;
 
-/// Most characters of a penalty.
+/// The maximum length of a penalty, in characters.
 const MAX_LENGTH: usize = 64;
 
 /// Penalties in dollars, as quantity strings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Penalties {
-    /// Of one interruption.
+    /// The cost of one interruption.
     pub interruption: Option<String>,
-    /// Of giving up the machine.
+    /// The cost of giving up the machine.
     pub reclamation: Option<String>,
 }
 
@@ -22,13 +22,13 @@ pub struct Penalties {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Defaults(BTreeMap<String, Penalties>);
 
-/// Why the file with the defaults cannot be used.
+/// An error in the penalty defaults file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// It is no YAML of the right shape.
+    /// The file is not YAML of the expected structure.
     #[error("is not a mapping of PriorityClass names to penalties: {0}")]
     Malformed(String),
-    /// One value cannot be used.
+    /// A field is unknown or has an invalid value.
     #[error("class {class:?}, field {field:?}: {problem}")]
     Value {
         /// The PriorityClass.
@@ -52,8 +52,8 @@ fn scalar_text(node: Node<'_>) -> Option<String> {
 }
 
 impl Defaults {
-    /// Reads the file's text: class names, each with `interruptionPenalty` and `reclamationPenalty`, quantities that
-    /// are not negative. An empty text has no defaults.
+    /// Parses YAML that maps class names to `interruptionPenalty` and `reclamationPenalty`, both non-negative
+    /// quantities. An empty text has no defaults.
     ///
     /// # Errors
     /// Every variant of [`Error`].
@@ -90,7 +90,7 @@ impl Defaults {
         Ok(Self(classes))
     }
 
-    /// The penalties of a pod and what is wrong with its annotations. An annotation that cannot be used counts as
+    /// Returns a pod's penalties, and a message for each invalid annotation. An invalid annotation counts as
     /// absent.
     #[must_use]
     pub fn resolve(&self, annotated: &Penalties, class: Option<&str>) -> (Penalties, Vec<String>) {
@@ -123,7 +123,7 @@ impl Defaults {
     }
 }
 
-/// A penalty in dollars, or what is wrong with the text.
+/// Parses a penalty in dollars. The error describes the problem.
 pub(crate) fn parse(text: &str) -> Result<Quantity, String> {
     match Quantity::parse(text) {
         Err(error) => Err(error.to_string()),

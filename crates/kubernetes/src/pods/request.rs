@@ -1,9 +1,9 @@
-//! What a pod takes of a node, by the scheduler's own arithmetic.
+//! Computes a pod's effective resource request in the same way as the scheduler.
 //!
-//! A pod's request of a resource is the larger of what its containers and sidecars take together and of what any
-//! stage of its start takes, plus its overhead. A stage is one init container beside the sidecars declared before it.
-//! Pod-level requests replace the containers' for the resources that they name. While a pod is being resized, the
-//! largest of what is wanted, promised and in force counts.
+//! For each resource, it is the pod's overhead plus the larger of two amounts: the sum over containers and
+//! sidecars, and the peak of any start-up stage. A stage is one init container plus the sidecars declared
+//! before it. Pod-level requests replace the containers' for the resources that they name. During a resize,
+//! the largest of the desired, allocated and actual requests counts.
 
 use std::collections::BTreeMap;
 
@@ -17,15 +17,15 @@ type Amounts = BTreeMap<String, i128>;
 /// Reads the quantity of a named resource, in nano-units.
 type Parse<E> = fn(&str, &Text) -> Result<i128, E>;
 
-/// A quantity of a pod that cannot be read.
+/// An invalid quantity in a pod.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("resource {name}: quantity {text:?} {problem}; the pod gets no CapacityRequest")]
 pub struct BadQuantity {
     /// The resource.
     pub name: String,
-    /// What it says.
+    /// The quantity as written.
     pub text: String,
-    /// What is wrong with that.
+    /// Why the quantity is invalid.
     pub problem: String,
 }
 
@@ -66,7 +66,7 @@ pub(crate) fn effective<E>(
     Ok(total)
 }
 
-/// The larger of what is wanted, promised and in force, each summed over the containers.
+/// The largest of the desired, allocated and actual requests, each aggregated over the containers.
 fn containers<E>(
     spec: &PodSpec,
     status: Option<&PodStatus>,
@@ -74,7 +74,7 @@ fn containers<E>(
     parse: Parse<E>,
 ) -> Result<Amounts, E> {
     let wanted = |container: &Container| container_request(container, parse);
-    // A resize that the node can never grant will not come.
+    // An infeasible resize is never applied, so its desired requests are ignored.
     let or_wanted = |container: &Container| match infeasible {
         true => Ok(Amounts::new()),
         false => container_request(container, parse),
@@ -93,7 +93,7 @@ fn containers<E>(
         Some(requests) => amounts(requests, parse),
         None => promised(container),
     };
-    // Of the pod as a whole, where the node says so.
+    // Prefer the pod-level totals if the kubelet reports them.
     let whole = status.and_then(|status| {
         Some((status.allocated_resources.as_ref()?, requests(status.resources.as_ref())?))
     });
@@ -107,7 +107,7 @@ fn containers<E>(
     Ok(total)
 }
 
-/// The larger of the running pod and of every stage of its start.
+/// The larger of the running pod's request and the peak of any start-up stage.
 fn staged<E>(spec: &PodSpec, request: &dyn Fn(&Container) -> Result<Amounts, E>) -> Result<Amounts, E> {
     let mut running = Amounts::new();
     for container in &spec.containers {
@@ -131,7 +131,7 @@ fn staged<E>(spec: &PodSpec, request: &dyn Fn(&Container) -> Result<Amounts, E>)
     Ok(running)
 }
 
-/// What the pod asks for as a whole. Only cpu, memory and huge pages can be asked for that way.
+/// The pod-level requests. Kubernetes supports them only for cpu, memory and huge pages.
 fn pod_level<E>(
     wanted: Option<&Texts>,
     status: Option<&PodStatus>,
@@ -152,7 +152,7 @@ fn pod_level<E>(
     Ok(effective)
 }
 
-/// The request of a container; where it has only a limit, that is the request.
+/// A container's requests. A resource that has only a limit defaults to that limit.
 fn container_request<E>(container: &Container, parse: Parse<E>) -> Result<Amounts, E> {
     let Some(resources) = &container.resources else { return Ok(Amounts::new()) };
     let mut all = amounts(resources.limits.iter().flatten(), parse)?;

@@ -1,9 +1,10 @@
-//! Which nodes a pod may run on: its node selector and required node affinity as conditions that must all hold.
+//! Converts a pod's node selector and required node affinity into requirements that must all hold.
 //!
-//! Affinity may offer alternatives, a CapacityRequest may not. Alternatives that differ in the values of one label are
-//! joined; otherwise the first is taken, which is narrower than the pod but never wrong. A condition is never dropped:
-//! that would buy machines which the pod cannot use. Affinity that a request cannot hold (`Gt`, `Lt`, `matchFields` with
-//! `NotIn`, or more than the CRD's limits) is replaced by [`names::NEEDS_PLACEMENT`].
+//! Affinity can have alternative terms, but a `CapacityRequest` cannot. Terms that differ only in the values
+//! of one label are merged; otherwise the first is used, which is stricter than the pod but always safe. A
+//! condition is never dropped, because that would buy machines that the pod cannot use. Affinity that a
+//! request cannot express (`Gt`, `Lt`, `matchFields` with `NotIn`, or more than the CRD's limits) is replaced
+//! by [`names::NEEDS_PLACEMENT`].
 
 use k8s_openapi::api::core::v1::{NodeSelectorTerm, Pod};
 
@@ -16,19 +17,19 @@ const MAX_REQUIREMENTS: usize = 128;
 /// The CRD's limit on a requirement's values.
 const MAX_VALUES: usize = 256;
 
-/// The conditions of a pod.
+/// A pod's node requirements.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Requirements {
-    /// They must all hold.
+    /// The requirements, which must all hold.
     pub all: Vec<Requirement>,
     /// Whether alternatives were left out.
     pub narrowed: bool,
 }
 
-/// Why a pod's node affinity has no form in a CapacityRequest.
+/// The reason that a pod's node affinity cannot be converted into a `CapacityRequest`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unsupported {
-    /// It names its node: no new machine could ever help.
+    /// The affinity names a specific node, so a new machine cannot help.
     #[error("required node affinity names the node by matchFields")]
     Pinned,
     /// Every alternative is empty, and so matches no node.
@@ -38,7 +39,7 @@ pub enum Unsupported {
     Inexpressible,
 }
 
-/// Reads the conditions off a pod. One without any gets a condition that every node meets.
+/// Returns the pod's node requirements. A pod without any gets one that every node meets.
 ///
 /// # Errors
 /// Every variant of [`Unsupported`].
@@ -106,7 +107,7 @@ fn alternatives(terms: &[NodeSelectorTerm]) -> Result<Requirements, Unsupported>
     })
 }
 
-/// The conditions of one alternative in a canonical order; `None` when one has no form.
+/// The conditions of one term in canonical order; `None` if a request cannot express one of them.
 fn expressible(term: &NodeSelectorTerm) -> Option<Vec<Requirement>> {
     if term.match_fields.as_ref().is_some_and(|fields| !fields.is_empty()) {
         return None;
@@ -126,7 +127,7 @@ fn expressible(term: &NodeSelectorTerm) -> Option<Vec<Requirement>> {
     Some(conditions)
 }
 
-/// One set of conditions for alternatives that differ only in the values of one `In`.
+/// Merges terms that differ only in the values of one `In` condition.
 fn joined(first: &[Requirement], others: &[Vec<Requirement>]) -> Option<Vec<Requirement>> {
     (0..first.len()).filter(|at| first[*at].operator == "In").find_map(|at| {
         let mut union = first[at].clone();

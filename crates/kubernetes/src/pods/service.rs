@@ -30,59 +30,59 @@ use crate::lease::{self, Elector, Leadership};
 
 /// How many writes run at once.
 const WORKERS: usize = 16;
-/// How many pods are looked at before watches get their turn again.
+/// The maximum number of pods reconciled before the watches are polled again.
 const SLICE: usize = 512;
 const SWEEP_EVERY: Duration = Duration::from_secs(3600);
-/// Orphans are deleted one in this time: 100 a second.
+/// The interval between orphan deletions: 100 per second.
 const ORPHAN_EVERY: Duration = Duration::from_millis(10);
 const RELOAD_EVERY: Duration = Duration::from_secs(10);
 const LOG_WAITING_EVERY: Duration = Duration::from_secs(30);
 
-/// What a pod controller needs to know.
+/// The pod controller's settings.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Where metrics and probes are served; `None` for nowhere.
+    /// The address for metrics and probes; `None` disables them.
     pub metrics_addr: Option<listen::Addr>,
-    /// How much may be asked of the API server.
+    /// Limits on API server requests.
     pub limits: Limits,
     /// Whether to act only while holding the lease, so that two replicas are safe.
     pub leader_elect: bool,
-    /// What holds for all pods; its penalty defaults come from `defaults_file` when there is one.
+    /// Settings for all pods. If `defaults_file` is set, it replaces their penalty defaults.
     pub rules: Rules,
-    /// Penalties by PriorityClass; read again when it changes.
+    /// The file of penalty defaults by `PriorityClass`. It is reloaded when it changes.
     pub defaults_file: Option<PathBuf>,
-    /// Selects the nodes whose machines are not the fleet's; empty selects none.
+    /// A label selector for nodes that BigFleet does not manage; empty selects none.
     pub unmanaged_node_selector: String,
 }
 
-/// Why a pod controller does not start, or ended.
+/// The reason that the pod controller failed to start or exited.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The defaults cannot be read.
+    /// The penalty defaults file cannot be read.
     #[error("--priority-class-defaults {}: {source}", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// The defaults cannot be used.
+    /// The penalty defaults file is invalid.
     #[error("--priority-class-defaults {}: {source}", path.display())]
     Defaults {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: penalties::Error,
     },
-    /// Another process may act now.
+    /// The leader lease was lost, so another replica may be the leader.
     #[error("the leader lease {0} was lost; another replica has taken over")]
     LeaseLost(&'static str),
-    /// A defect of ours.
+    /// The controller's task failed, which is a bug.
     #[error("the pod controller's task failed: {0}")]
     Task(#[from] tokio::task::JoinError),
 }
 
-/// A pod controller that runs.
+/// A handle to a running pod controller.
 #[derive(Debug)]
 pub struct Handle {
     admin: Option<Supervised>,
@@ -91,7 +91,8 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// Where metrics and probes are served, once they are. `None` when they are switched off.
+    /// Waits until the metrics and probe listener is bound, and returns its address; `None` if it is
+    /// disabled.
     pub async fn metrics_addr(&mut self) -> Option<std::net::SocketAddr> {
         match &mut self.admin {
             Some(admin) => admin.wait_bound().await,
@@ -99,12 +100,13 @@ impl Handle {
         }
     }
 
-    /// Asks for its end.
+    /// Asks the controller to stop.
     pub fn shutdown(&self) {
         self.stop.cancel();
     }
 
-    /// Waits for its end. Safe to drop and call again before it has answered.
+    /// Waits for the controller to exit. The future may be dropped before it completes, and `wait` called
+    /// again.
     ///
     /// # Errors
     /// [`Error::LeaseLost`] and [`Error::Task`].
@@ -118,11 +120,13 @@ impl Handle {
     }
 }
 
-/// Starts a pod controller over `client`, whose own retries must be off. Must run on a tokio runtime. It waits for as
-/// long as it takes until it may act and knows all pods.
+/// Starts a pod controller. Must run on a tokio runtime.
+///
+/// `client` must have its own retries disabled. The controller waits without a timeout for leadership and for
+/// the initial lists.
 ///
 /// # Errors
-/// [`Error::Unreadable`] and [`Error::Defaults`]; nothing runs then.
+/// [`Error::Unreadable`] and [`Error::Defaults`]; nothing is started then.
 pub fn start(client: Client, mut options: Options) -> Result<Handle, Error> {
     let mut text = String::new();
     if let Some(path) = &options.defaults_file {
@@ -176,7 +180,7 @@ struct Controller {
     options: Options,
 }
 
-/// A write that has ended.
+/// The result of a finished write.
 enum Written {
     Job(Box<Job>, Result<Ended, Failure>),
     Orphan(Result<Ended, Failure>),
@@ -188,7 +192,7 @@ impl Controller {
             let identity = lease::identity(&std::env::var("HOSTNAME").unwrap_or_else(|_| "local".to_owned()));
             let options = lease::Options::new(self.namespace.clone(), POD_CONTROLLER, identity);
             let elector = Elector::new(self.client.clone(), options, Arc::new(self.clock));
-            // A replica that stands by is as ready as it can be.
+            // A standby replica counts as ready.
             let readiness = self.readiness.clone();
             match elector.acquire(&self.stop, move || readiness.set_ready()).await {
                 Some(leadership) => Some(leadership),
@@ -213,7 +217,7 @@ impl Controller {
         result
     }
 
-    /// Acts until dropped.
+    /// Reconciles pods until the future is dropped.
     async fn act(self) {
         self.readiness.set_unready("pods and CapacityRequests are being listed");
         let mut acting = ActiveController::new(self);
@@ -230,7 +234,7 @@ impl Controller {
             acting.dispatch();
             let wake = acting.wake();
             tokio::select! {
-                // Watches never end; their back-off makes them begin again.
+                // The watches never end; they restart with back-off.
                 Some(item) = items.next() => acting.take(item),
                 Some(ended) = acting.writes.join_next() => acting.ended(ended),
                 () = tokio::time::sleep_until(wake) => {}
@@ -243,7 +247,7 @@ impl Controller {
     }
 }
 
-/// What a controller has while it acts.
+/// The controller's state while it is the leader.
 struct ActiveController {
     controller: Controller,
     table: Table,
@@ -328,7 +332,7 @@ impl ActiveController {
         }
     }
 
-    /// Gives out as much work as there are workers for.
+    /// Starts jobs until all workers are busy, the queue is empty or `SLICE` jobs have been taken.
     fn dispatch(&mut self) {
         let now = self.now();
         for _ in 0..SLICE {
@@ -366,7 +370,7 @@ impl ActiveController {
                     );
                 }
             }
-            // Its key stays at work for ever, which would be silent: rather end the process with a message.
+            // Otherwise the pod's key would stay in progress forever, unnoticed. Fail with a message instead.
             Err(error) => std::panic::resume_unwind(Box::new(format!("a write panicked: {error}"))),
         }
     }
@@ -417,12 +421,12 @@ impl ActiveController {
         });
     }
 
-    /// When there may be work without anything happening.
+    /// When the loop must wake up even if no event arrives.
     fn wake(&self) -> Instant {
         let more = self.table.waiting() > 0 && self.writes.len() < WORKERS && self.synced;
         let due = if more { Some(self.now()) } else { self.table.wakes() };
         let instant = due.and_then(|at| self.controller.clock.instant(at)).map(Instant::from_std);
-        // While all workers are busy their end is what wakes.
+        // While all workers are busy, a finished write wakes the loop.
         let full = self.writes.len() >= WORKERS || !self.synced;
         instant.filter(|_| !full).unwrap_or_else(|| Instant::now() + LOG_WAITING_EVERY)
     }
@@ -457,7 +461,7 @@ impl ActiveController {
                 tracing::warn!(%error, "cannot reload --priority-class-defaults; the previous defaults stay in use")
             }
         }
-        // Text that cannot be used is told once.
+        // Remember invalid text too, so that it is logged only once.
         self.controller.defaults_text = text;
     }
 

@@ -15,7 +15,7 @@ impl<K: Ord + Clone, V: PartialEq> Store<K, V> {
         Self { live: BTreeMap::new(), fresh: None, listed: false }
     }
 
-    /// Whether that changed what is known.
+    /// Inserts a value. Returns whether the live cache changed, which it never does during a relist.
     pub(super) fn put(&mut self, key: K, value: V) -> bool {
         match &mut self.fresh {
             Some(fresh) => {
@@ -40,7 +40,7 @@ impl<K: Ord + Clone, V: PartialEq> Store<K, V> {
         }
     }
 
-    /// Ends a list: the values that changed, as they were and as they are.
+    /// Completes a relist. Returns each added, changed or removed key with its previous value.
     pub(super) fn listed(&mut self) -> Vec<(K, Option<V>)> {
         self.listed = true;
         let Some(fresh) = self.fresh.take() else { return Vec::new() };

@@ -18,14 +18,15 @@ use super::store::Store;
 
 const FIRST_RETRY: Duration = Duration::from_millis(250);
 const LAST_RETRY: Duration = Duration::from_secs(10);
-/// When what the API server refuses for what it says is tried again: only a change of the pod or of the API server
-/// can help.
+/// The retry delay after the API server rejects a request as invalid. It is long because only a change to the
+/// pod or the API server can help.
 const REFUSED_RETRY: Duration = Duration::from_secs(300);
 
-/// How long nothing is made in a namespace that ends; one of its name that follows is noticed after that.
+/// How long requests are not created in a terminating namespace. A new namespace with the same name is
+/// noticed after this delay.
 const ENDING_RETRY: Duration = Duration::from_secs(30);
 
-/// How long a watch may take to show what an answer has shown.
+/// How long the watch may take to confirm an object that a write returned.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(60);
 
 /// Makes a key.
@@ -41,51 +42,51 @@ pub enum Kind {
     Pod,
     /// CapacityRequests.
     CapacityRequest,
-    /// Nodes whose machines are not the fleet's.
+    /// Nodes that BigFleet does not manage.
     Node,
 }
 
 /// A pod as it was last read.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Seen {
-    /// It can be read.
+    /// The pod was parsed.
     Readable(Arc<Facts>),
-    /// It cannot: nothing is changed for it. Its uid.
+    /// The pod with this uid cannot be parsed, so its request is left unchanged.
     Unreadable(String),
 }
 
 /// A CapacityRequest as it was last read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Held {
-    /// What decides.
+    /// The fields that reconciliation uses.
     pub current: Current,
     /// The name of the pod that owns it, if one does.
     pub pod_name: Option<String>,
 }
 
-/// What a watch says.
+/// An event from a watch.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
-    /// A list begins; what follows up to its end replaces what is known.
+    /// A list begins. Its objects replace the cache when it ends.
     Listing(Kind),
     /// The list has ended.
     Listed(Kind),
-    /// A pod is there.
+    /// A pod was added or updated.
     Pod(Key, Seen),
-    /// A pod is gone.
+    /// A pod was deleted.
     PodGone(Key),
-    /// A CapacityRequest is there.
+    /// A `CapacityRequest` was added or updated.
     Request(Key, Held),
-    /// A CapacityRequest is gone.
+    /// A `CapacityRequest` was deleted.
     RequestGone(Key),
-    /// A node whose machine is not the fleet's is there.
+    /// An unmanaged node was added or updated.
     Node(String),
-    /// It is gone, or is the fleet's now.
+    /// A node was deleted or no longer matches the selector for unmanaged nodes.
     NodeGone(String),
 }
 
 impl Event {
-    /// The kind that it is about.
+    /// The kind of object that the event concerns.
     #[must_use]
     pub fn kind(&self) -> Kind {
         match self {
@@ -100,37 +101,37 @@ impl Event {
 /// How a job ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ended {
-    /// Done; the CapacityRequest as the API server answered with it, if it did.
+    /// The job succeeded. Holds the request that the API server returned, if any.
     Done(Option<Current>),
-    /// The namespace ends, and its pods with it.
+    /// The namespace is terminating, so the pod will be deleted too.
     Moot,
-    /// To be tried again, not before the given time if there is one.
+    /// The job must be retried, after at least the given delay if there is one.
     Retry(Option<Duration>),
-    /// The API server will not have it as it is.
+    /// The API server rejected the request as invalid.
     Refused,
 }
 
-/// Something to do for a pod.
+/// The reconciliation of one pod.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Job {
     /// The pod's key.
     pub key: Key,
     /// The pod; `None` when it is gone.
     pub pod: Option<Arc<Facts>>,
-    /// What to do and say.
+    /// The write to perform and the notices to report.
     pub decision: Decision,
 }
 
-/// A CapacityRequest whose pod is not there.
+/// A `CapacityRequest` whose pod is gone or has another request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Orphan {
-    /// Its own key.
+    /// The request's namespace and name.
     pub key: Key,
-    /// Its uid.
+    /// The request's uid.
     pub uid: String,
 }
 
-/// Everything that is known and everything that waits.
+/// The pod controller's caches, work queue and retry timers.
 #[derive(Debug)]
 pub struct Table {
     rules: Rules,
@@ -141,9 +142,9 @@ pub struct Table {
     later: BTreeSet<(UnixNanos, Key)>,
     failures: BTreeMap<Key, Backoff>,
     orphans: VecDeque<Orphan>,
-    /// CapacityRequests that are known from an answer only, since then.
+    /// Requests known only from a write's response, with the time of that response.
     unconfirmed: BTreeMap<Key, UnixNanos>,
-    /// Namespaces that end, and until when nothing is made in them.
+    /// Terminating namespaces, and until when no request is created in each.
     ending: BTreeMap<String, UnixNanos>,
 }
 
@@ -167,7 +168,7 @@ impl Table {
         }
     }
 
-    /// The kinds that have not been listed yet. While there is one, no job is given out.
+    /// The kinds that have not been listed yet. No job is returned until this is empty.
     #[must_use]
     pub fn missing(&self) -> Vec<Kind> {
         let all = [
@@ -178,32 +179,32 @@ impl Table {
         all.into_iter().filter(|(_, listed)| !listed).map(|(kind, _)| kind).collect()
     }
 
-    /// How many pods and CapacityRequests are known.
+    /// The numbers of cached pods and cached requests.
     #[must_use]
     pub fn sizes(&self) -> (usize, usize) {
         (self.pods.live.len(), self.requests.live.len())
     }
 
-    /// How many pods wait for their turn.
+    /// The length of the work queue.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.queue.len()
     }
 
-    /// Puts new rules in force: every pod is looked at again.
+    /// Replaces the rules and requeues every pod.
     pub fn set_rules(&mut self, rules: Rules) {
         self.rules = rules;
         let keys: Vec<Key> = self.pods.live.keys().cloned().collect();
         keys.into_iter().for_each(|key| self.enqueue(key));
     }
 
-    /// The rules in force.
+    /// The current rules.
     #[must_use]
     pub fn rules(&self) -> &Rules {
         &self.rules
     }
 
-    /// Takes in what a watch says. Gives the uids of pods that are gone.
+    /// Applies a watch event. Returns the uids of pods that are gone.
     pub fn on(&mut self, event: Event) -> Vec<String> {
         let mut gone = Vec::new();
         match event {
@@ -275,7 +276,7 @@ impl Table {
         self.pods.live.get(key).map(uid)
     }
 
-    /// The pod itself changed: what went wrong with it before says nothing any more.
+    /// Requeues a changed pod and resets its back-off, since earlier failures no longer apply.
     fn touched(&mut self, key: Key) {
         self.failures.remove(&key);
         self.enqueue(key);
@@ -302,13 +303,13 @@ impl Table {
         self.queue.push(key, unbound);
     }
 
-    /// When the next pod's time comes, if one waits for it.
+    /// The time of the earliest scheduled requeue, if any.
     #[must_use]
     pub fn wakes(&self) -> Option<UnixNanos> {
         self.later.first().map(|(at, _)| *at)
     }
 
-    /// The next job; its key is at work until [`Self::done`].
+    /// Returns the next job. Its key is in progress until [`Self::done`] is called.
     pub fn next(&mut self, now: UnixNanos) -> Option<Job> {
         if !self.missing().is_empty() {
             return None;
@@ -360,7 +361,7 @@ impl Table {
         }
     }
 
-    /// A job has ended. `chance` is any 64 random bits.
+    /// Records the result of a job. `chance` is 64 random bits for the back-off jitter.
     pub fn done(&mut self, job: &Job, ended: Ended, now: UnixNanos, chance: u64) {
         let key = &job.key;
         self.queue.finish(key);
@@ -392,8 +393,8 @@ impl Table {
         }
     }
 
-    /// What the API server answered is known before the watch says it, so that the pod is not decided twice.
-    /// If the watch never does, the object went away in between.
+    /// Caches a write's response before the watch reports it, so that the write is not repeated. If the watch
+    /// never confirms the object, it was deleted in the meantime.
     fn take_answer(&mut self, job: &Job, answer: Option<Current>, now: UnixNanos) {
         let Some(pod) = &job.pod else { return };
         let request = key(&pod.namespace, &pod.request_name());
@@ -415,8 +416,8 @@ impl Table {
         }
     }
 
-    /// Looks for CapacityRequests of pods that are not there, and for second ones of a pod. Normally the garbage
-    /// collector has been faster.
+    /// Finds orphans: requests whose pod is gone, and duplicate requests of a pod. The garbage collector
+    /// normally deletes the former first.
     pub fn sweep(&mut self) {
         if !self.missing().is_empty() {
             return;
@@ -445,7 +446,7 @@ impl Table {
             .collect();
     }
 
-    /// Whether orphans wait.
+    /// Whether any orphans are waiting to be deleted.
     #[must_use]
     pub fn has_orphans(&self) -> bool {
         !self.orphans.is_empty()

@@ -10,12 +10,12 @@ use super::table::Ended;
 use crate::api_error;
 use crate::crd::{CapacityRequest, POD_CONTROLLER};
 
-/// Why a write did not do what it should, beside how it ended.
+/// A failed write.
 #[derive(Debug)]
 pub(super) struct Failure {
-    /// What it means for the pod.
+    /// How the job ends.
     pub(super) ended: Ended,
-    /// What the API server said; `None` when there is nothing to tell.
+    /// The error message; `None` if there is nothing to report.
     pub(super) message: Option<String>,
 }
 
@@ -34,7 +34,7 @@ pub(super) async fn execute(client: &Client, namespace: &str, action: &Action) -
     }
 }
 
-/// Deletes a CapacityRequest if it is still this very one.
+/// Deletes a `CapacityRequest`, provided that its uid still matches.
 pub(super) async fn delete(api: &Api<CapacityRequest>, name: &str, uid: &str) -> Result<Ended, Failure> {
     let preconditions = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
     match api.delete(name, &DeleteParams::default().preconditions(preconditions)).await {
@@ -54,7 +54,7 @@ fn failure(error: Error) -> Failure {
     let after = status.details.as_ref().map_or(0, |details| details.retry_after_seconds);
     let terminating = causes.iter().any(|cause| cause.reason == "NamespaceTerminating");
     match status.code {
-        // The namespace takes the pod along.
+        // The pod will be deleted with its namespace.
         403 if terminating => Failure { ended: Ended::Moot, message: None },
         400 | 422 => Failure { ended: Ended::Refused, message: Some(status.message.clone()) },
         _ => retry((after > 0).then(|| Duration::from_secs(u64::from(after))), status.message.clone()),
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_mean_retry_refusal_or_nothing() {
+    fn api_errors_map_to_retry_refused_or_moot() {
         let terminating = of(json!({
             "code": 403, "message": "being terminated", "details": { "causes": [{ "reason": "NamespaceTerminating" }] },
         }));

@@ -19,19 +19,19 @@ use crate::observe::constraints;
 use crate::pods::request;
 
 pub(super) const KIND: &str = "DaemonSet";
-/// How often they are listed.
+/// The interval between lists.
 const EVERY: Duration = Duration::from_secs(30);
-/// How long until they are listed again when that failed.
+/// The retry delay after a failed list.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
-/// How many come at once.
+/// The number of objects per list page.
 const PAGE: u32 = 500;
 /// One in this many failed lists is logged.
 const LOG_EVERY_FAILURES: u32 = 12;
 
-/// What could be read last, by uid: a set that cannot be read any more is what it was.
+/// The last valid version of each set, by uid. It stays in use if the set becomes unparseable.
 type Known = BTreeMap<String, io::DaemonSet>;
 
-/// Lists them until nobody reads any more.
+/// Lists the sets periodically until the receiver is dropped.
 pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
     let api: Api<DeserializeGuard<DaemonSet>> = Api::all_with(inner.client.clone(), &());
     let mut known = Known::new();

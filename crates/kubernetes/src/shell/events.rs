@@ -24,7 +24,7 @@ const WAITING: usize = 256;
 /// A repeat within this time raises the count of the earlier Event, as in client-go.
 const SERIES_WINDOW: Duration = Duration::from_secs(6 * 60);
 
-/// Where Events are sent.
+/// A rate-limited queue of Events to publish.
 #[derive(Clone)]
 pub(super) struct Events {
     queue: mpsc::Sender<(Note, Option<String>)>,
@@ -32,23 +32,23 @@ pub(super) struct Events {
 }
 
 impl Events {
-    /// Publishes on a task of its own, which ends with the last clone.
+    /// Starts a publisher task that ends when the last clone is dropped.
     pub(super) fn start(client: Client, reporter: Reporter) -> Self {
         let (queue, waiting) = mpsc::channel(WAITING);
         tokio::spawn(publish(client, reporter, waiting));
         Self { queue, bucket: Arc::new(Bucket::new(RATE, BURST)) }
     }
 
-    /// Queues an Event about an object whose uid may be known. Beyond the budget it is dropped.
+    /// Queues an Event, with the object's uid if known. The Event is dropped if it exceeds the rate limit.
     pub(super) fn send(&self, note: Note, uid: Option<String>) {
         if self.bucket.try_take(Class::Urgent).is_ok() {
-            // A full queue means that the API server is slow; nobody waits for an Event.
+            // A full queue means that the API server is slow. Drop the Event rather than block.
             let _ = self.queue.try_send((note, uid));
         }
     }
 }
 
-/// An Event that later repeats are counted on.
+/// An Event whose count is incremented for repeats.
 struct Series {
     name: String,
     count: i32,

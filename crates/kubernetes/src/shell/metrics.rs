@@ -85,7 +85,7 @@ impl Metrics {
                 "Writes to the API server in progress",
             ),
         };
-        // Series that dashboards ask for are there from the start.
+        // Create the series up front, so that dashboards can rely on them.
         for phase in ["list", "build", "enqueue"] {
             drop(metrics.rollup_phase_seconds.get_or_create(&[("phase", phase)]));
         }
@@ -102,7 +102,7 @@ impl Metrics {
         metrics
     }
 
-    /// A roll-up was built and queued.
+    /// Records the time taken to build and queue a roll-up.
     pub(super) fn rollup(&self, build: Duration, enqueue: Duration) {
         self.rollup_seconds.observe((build + enqueue).as_secs_f64());
         for (phase, took) in [("list", Duration::ZERO), ("build", build), ("enqueue", enqueue)] {
@@ -110,7 +110,7 @@ impl Metrics {
         }
     }
 
-    /// UpcomingNodes that needed no write.
+    /// Counts frames that needed no `UpcomingNode` write.
     pub(super) fn unchanged(&self, frames: u64) {
         self.upcoming_writes.get_or_create(&UNCHANGED).inc_by(frames);
     }

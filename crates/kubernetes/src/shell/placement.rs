@@ -1,7 +1,8 @@
 //! The shell's side of placement: watches of everything that affects scheduling, and placement's writes.
 //!
-//! No such watch starts until all their rights are granted. An operator that lacks one therefore costs the API server
-//! no more than one with plain roll-ups, and cannot flap between the two modes.
+//! None of these watches starts until all of them have their RBAC permissions. An operator that lacks one
+//! therefore puts no more load on the API server than one with plain roll-ups, and cannot flap between the
+//! two modes.
 
 mod kinds;
 mod node_patch;
@@ -57,7 +58,7 @@ impl PlacementShell for KubernetesShell {
         ]);
         watches.push(progress.report(Arc::clone(inner), sink.clone()).map(drop).boxed());
 
-        // The primed nodes go first: a newer version of one must follow it, and so must `Synced`.
+        // Send the primed nodes first, so that their updates and `Synced` arrive after them.
         let nodes = std::mem::take(&mut *lock(&self.primed_nodes));
         let replay = async move {
             for node in nodes {

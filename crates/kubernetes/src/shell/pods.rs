@@ -18,13 +18,13 @@ use super::{Inner, lock};
 use crate::convert;
 use crate::watch::{Change, Listing, Watch};
 
-/// How often the pods are listed anew: a drain must not wait for what a watch has missed.
+/// The interval between relists, so that a drain never waits for an event that the watch missed.
 const RELIST: Duration = Duration::from_secs(10);
 
-/// Names of pods by uid, whose uids are known to Events for as long as this lives.
+/// Pod names by uid. While this value lives, their uids are registered for use in Events.
 struct Known<'a> {
     inner: &'a Inner,
-    /// Tells this watch from one of the same node before it, which may end after this one has begun.
+    /// Distinguishes this watch from an earlier one of the same node, which may end after this one starts.
     watch: u64,
     names: BTreeMap<String, String>,
 }
@@ -35,7 +35,7 @@ impl Known<'_> {
         self.names.insert(uid.to_owned(), name);
     }
 
-    /// Another pod, or another watch, may have taken the name over.
+    /// Unregisters the name, unless another pod or another watch has registered it since.
     fn forget(&self, uid: &str, name: &str) {
         let mut uids = lock(&self.inner.uids);
         if uids.pods.get(name).is_some_and(|(known, watch)| known == uid && *watch == self.watch) {
@@ -60,7 +60,7 @@ impl Drop for Known<'_> {
     }
 }
 
-/// Follows the pods of one node until nobody reads any more.
+/// Watches the pods of one node until the receiver is dropped.
 pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: Sink) {
     let api: Api<DeserializeGuard<v1::Pod>> = Api::all_with(inner.client.clone(), &());
     let config = Config::default().fields(&format!("spec.nodeName={node}"));
@@ -68,7 +68,7 @@ pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: Sink) {
     let watch = inner.watches.fetch_add(1, Ordering::Relaxed);
     let mut known = Known { inner: &inner, watch, names: BTreeMap::new() };
     let mut listing = Listing::default();
-    // None while a list is under way, which may take longer.
+    // `None` during a list, which may take longer than the relist interval.
     let mut relist = None;
     loop {
         let mut inputs = Vec::new();
@@ -84,7 +84,7 @@ pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: Sink) {
             },
         };
         match change {
-            // The drain goes on with what it knows; without a list it cannot end early.
+            // The drain continues with the pods that it knows; without a list it cannot finish early.
             Change::Denied => {}
             Change::Event(Event::Init) => listing.begin(),
             Change::Event(Event::Apply(object) | Event::InitApply(object)) => {
@@ -121,7 +121,7 @@ pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: Sink) {
     }
 }
 
-/// A pod that cannot be read still stands on the node: its metadata tell enough to evict it.
+/// Converts a pod. An unparseable pod still runs on the node, and its metadata is enough to evict it.
 fn read(inner: &Inner, node: &str, object: DeserializeGuard<v1::Pod>) -> bigfleet_operator::io::Pod {
     let own = inner.options.own_pod.as_ref();
     match object.0 {

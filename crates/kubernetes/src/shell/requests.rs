@@ -15,7 +15,7 @@ use crate::watch::{Change, Watch};
 
 const KIND: &str = "CapacityRequest";
 
-/// Follows the requests until nobody reads any more.
+/// Watches the requests until the receiver is dropped.
 pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
     let api = Api::all(inner.client.clone());
     let mut follower: Watch<CapacityRequest> = Watch::new(KIND, api, Config::default());
@@ -49,7 +49,7 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
     }
 }
 
-/// `None` for what cannot be read. If it could be once, what it said then stays in force until it is deleted.
+/// Converts a request. If it cannot be parsed, its last valid version stays in use until it is deleted.
 fn read(
     inner: &Inner,
     object: Result<CapacityRequest, kube::core::error_boundary::InvalidObject>,

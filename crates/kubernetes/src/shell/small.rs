@@ -21,14 +21,14 @@ use crate::crd::{AvailableCapacity, OPERATOR, UpcomingNode, convert as crds, nam
 use crate::observe;
 use crate::watch::{Change, Listing, Watch};
 
-/// The small kinds.
+/// The watches of the kinds with few objects.
 pub(super) struct Small {
     nodes: Tracked<v1::Node>,
     upcoming: Tracked<UpcomingNode>,
     available: Tracked<AvailableCapacity>,
 }
 
-/// Reads an object: the input that it makes, and the one that its end will make.
+/// Converts an object into its observation and the input to send when it is deleted.
 type Read<K> = fn(&Inner, &K) -> Result<(Observation, Input), String>;
 
 struct Tracked<K> {
@@ -36,7 +36,7 @@ struct Tracked<K> {
     follower: Watch<K>,
     read: Read<K>,
     forget: fn(&Inner, &str),
-    /// What the operator has been told of, by the object's name: what says that it is gone.
+    /// For each object reported to the operator, by name: the input that reports its deletion.
     known: BTreeMap<String, Input>,
     listing: Listing,
 }
@@ -55,7 +55,7 @@ impl Small {
         }
     }
 
-    /// Reads each kind once.
+    /// Lists each kind once.
     pub(super) async fn prime(&mut self, inner: &Inner) -> Vec<Observation> {
         let (mut inputs, upcoming, available) =
             futures::join!(self.nodes.prime(inner), self.upcoming.prime(inner), self.available.prime(inner));
@@ -64,7 +64,7 @@ impl Small {
         inputs
     }
 
-    /// Follows each kind until nobody reads any more.
+    /// Watches each kind until the receiver is dropped.
     pub(super) fn follow(self, inner: &Arc<Inner>, sender: &Sink) -> Vec<BoxFuture<'static, ()>> {
         vec![
             self.nodes.follow(Arc::clone(inner), sender.clone()).boxed(),
@@ -107,14 +107,14 @@ where
                     return;
                 }
             }
-            // Only now, so that `Observation::Synced` follows the deletions that the list has revealed.
+            // Set after sending, so that `Observation::Synced` follows the deletions that the list revealed.
             if listed {
                 inner.synced.set(self.kind, true);
             }
         }
     }
 
-    /// Takes one change; whether it completes a list.
+    /// Handles one change. Returns whether it completes a list.
     async fn step(&mut self, inner: &Inner, inputs: &mut Vec<Observation>) -> bool {
         match self.follower.next().await {
             Change::Denied => inner.synced.set(self.kind, false),
@@ -154,7 +154,7 @@ where
             },
             Err(invalid) => invalid.error.clone(),
         };
-        // What was known of it stays known.
+        // The last valid version stays in use.
         inner.unreadable.report(self.kind, object.meta(), &error);
         None
     }

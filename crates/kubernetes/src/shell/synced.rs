@@ -52,7 +52,7 @@ impl Synced {
         Self { state: watch::Sender::new(state), gauge, readiness }
     }
 
-    /// A required kind has been read from beginning to end, or cannot be read any more.
+    /// Records that a required kind has been listed completely, or can no longer be read.
     pub(super) fn set(&self, kind: &'static str, synced: bool) {
         self.set_gauge(kind, synced);
         self.update(|state| state.kinds.insert(kind, synced) != Some(synced));

@@ -15,13 +15,13 @@ use super::events::Events;
 use super::lock;
 
 const LOG_EVERY: Duration = Duration::from_secs(60);
-/// Objects that are remembered. One that a watch gap hides the end of would stay for ever.
+/// The maximum number of tracked objects. Without it, an object whose deletion was missed would stay forever.
 const OBJECTS: usize = 10_000;
 /// The length at which an error is truncated.
 const MAX_ERROR_CHARS: usize = 512;
 
 pub(super) struct Unreadable {
-    /// By kind and uid: when it was logged last.
+    /// When each object was last logged, by kind and uid.
     known: Mutex<HashMap<(&'static str, String), Instant>>,
     counter: Family<Labels<1>, Counter>,
     events: Events,
@@ -32,7 +32,7 @@ impl Unreadable {
         Self { known: Mutex::default(), counter, events }
     }
 
-    /// An object could not be read.
+    /// Reports an object that cannot be parsed.
     pub(super) fn report(&self, kind: &'static str, meta: &ObjectMeta, error: &str) {
         let name = full_name(meta);
         let now = Instant::now();
@@ -66,10 +66,10 @@ impl Unreadable {
         self.events.send(note, meta.uid.clone());
     }
 
-    /// An object can be read, or is gone: should it become unreadable again, that is news.
+    /// Clears an object that is valid again or deleted, so that a later failure is reported again.
     pub(super) fn forget(&self, kind: &'static str, meta: &ObjectMeta) {
         let mut known = lock(&self.known);
-        // Nearly always empty: no key is made for nothing.
+        // The map is nearly always empty, so avoid allocating a key.
         if !known.is_empty() {
             known.remove(&(kind, key(meta)));
         }
@@ -80,7 +80,7 @@ fn key(meta: &ObjectMeta) -> String {
     meta.uid.clone().unwrap_or_else(|| full_name(meta))
 }
 
-/// `namespace/name`, or the name of what has no namespace.
+/// `namespace/name`, or only the name for a cluster-scoped object.
 pub(super) fn full_name(meta: &ObjectMeta) -> String {
     let name = meta.name.clone().unwrap_or_default();
     meta.namespace.as_ref().map_or_else(|| name.clone(), |namespace| format!("{namespace}/{name}"))

@@ -19,7 +19,7 @@ use crate::crd::{
     AvailableCapacity, CapacityRequest, OPERATOR, UpcomingNode, UpcomingNodeSpec, convert, names,
 };
 
-/// An UpcomingNode as the cluster holds it, as far as writes are spared or made safe by it.
+/// The cached fields of a stored `UpcomingNode`, used to skip spec writes and as a deletion precondition.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Stored {
     uid: Option<String>,
@@ -36,14 +36,14 @@ impl Stored {
         }
     }
 
-    /// Whether the cluster already holds what `object` wants.
+    /// Whether the stored object already has the spec and labels of `object`.
     fn satisfies(&self, object: &UpcomingNode) -> bool {
         let mut wanted = object.metadata.labels.iter().flatten();
         self.spec == object.spec && wanted.all(|(key, value)| self.labels.get(key) == Some(value))
     }
 }
 
-/// Carries one write out.
+/// Performs one write.
 pub(super) async fn execute(inner: &Inner, write: Write) -> Result<(), WriteError> {
     inner.metrics.inflight.inc();
     let result = dispatch(inner, write).await;
@@ -100,8 +100,8 @@ async fn dispatch(inner: &Inner, write: Write) -> Result<(), WriteError> {
     }
 }
 
-/// A patch that names the uid changes no other node of the name: a uid never changes, so that the server calls the patch
-/// invalid then.
+/// Patches a node. If the patch includes the uid, it cannot modify a replacement node with the same name: the
+/// uid is immutable, so the API server rejects the patch as invalid.
 pub(super) async fn patch_node(inner: &Inner, name: &str, patch: Value) -> Result<(), WriteError> {
     let api: Api<Node> = Api::all(inner.client.clone());
     match api.patch(name, &merge(), &Patch::Merge(patch)).await {
@@ -112,7 +112,8 @@ pub(super) async fn patch_node(inner: &Inner, name: &str, patch: Value) -> Resul
     }
 }
 
-/// The client library's own eviction loses its options on the way, the uid among them; so the body is made here.
+/// Builds the Eviction body directly, because the client library's `evict` loses its options, including the
+/// uid.
 async fn evict(
     inner: &Inner,
     uid: &str,
@@ -166,7 +167,7 @@ async fn put_upcoming_object(inner: &Inner, object: &UpcomingNode) -> Result<(),
         let written = api.patch_status(&name, &merge(), &status).await;
         inner.metrics.upcoming("status_update", &written);
         match done(written) {
-            // Somebody deleted it, and the watch has not said so yet: it is made anew.
+            // The object was deleted and the watch has not reported that yet, so recreate it.
             Err(WriteError::Gone) => lock(&inner.upcoming).remove(&name),
             result => return result,
         };
@@ -206,18 +207,18 @@ fn apply() -> PatchParams {
     PatchParams::apply(OPERATOR).force()
 }
 
-/// Deletes this very object and no other of its name.
+/// Delete options with a uid precondition, which protects a newer object with the same name.
 fn only(uid: &str) -> DeleteParams {
     let preconditions = Some(Preconditions { uid: Some(uid.to_owned()), resource_version: None });
     DeleteParams { preconditions, ..DeleteParams::default() }
 }
 
-/// Where the uid is a precondition, a conflict says that the name is another's by now.
+/// With a uid precondition, a conflict means that the name now belongs to another object.
 fn conflict_as_gone(result: Result<(), WriteError>) -> Result<(), WriteError> {
     result.map_err(|error| if error == WriteError::Conflict { WriteError::Gone } else { error })
 }
 
-/// An object that is to be created cannot be missing: its kind is.
+/// A 404 on an apply, which creates missing objects, means that the CRD is missing.
 fn missing_kind(result: Result<(), WriteError>) -> Result<(), WriteError> {
     result.map_err(|error| match error {
         WriteError::Gone => WriteError::Other(
@@ -232,7 +233,7 @@ fn missing_kind(result: Result<(), WriteError>) -> Result<(), WriteError> {
 fn done<T>(result: kube::Result<T>) -> Result<(), WriteError> {
     match result {
         Ok(_) => Ok(()),
-        // The object was written; only the answer could not be read.
+        // The write succeeded; only the response could not be parsed.
         Err(error @ kube::Error::SerdeError(_)) => {
             tracing::warn!(
                 error = api_error::describe(&error),

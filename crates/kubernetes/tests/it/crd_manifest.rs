@@ -1,4 +1,4 @@
-//! The committed definitions, and what is in them.
+//! Tests of the committed CRD files and their schemas.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -30,7 +30,7 @@ fn schema<'a>(crd: &'a Value, path: &str) -> &'a Value {
     found
 }
 
-/// After a change of the types: `bigfleet crds print --dir crates/kubernetes/crds`.
+/// After changing the types, run `bigfleet crds print --dir crates/kubernetes/crds`.
 #[test]
 fn the_committed_definitions_are_current() {
     for definition in manifest::all().unwrap() {
@@ -214,7 +214,8 @@ fn required_fields_enums_and_bounds() {
     assert_eq!(schema(available, "spec.requirements.[]")["x-kubernetes-validations"], *rules);
 }
 
-/// Every schema has a type or is an int-or-string, says what it is for, and has nothing that the API server frowns on.
+/// Every schema has a type or is an int-or-string, and uses no keyword that the API server objects to. Every
+/// spec and status field has a description.
 #[test]
 fn schemas_are_structural_and_described() {
     fn walk(path: &str, schema: &Value) {

@@ -1,4 +1,4 @@
-//! Objects read and written: round trips, words of newer versions, conversions, names, patches.
+//! Tests of the custom resources: round trips, values from newer versions, conversions, names and patches.
 
 use bigfleet_kubernetes::crd::{
     AvailableCapacity, CapacityRequest, CapacityRequestPhase, UpcomingNode, UpcomingNodePhase, convert, names,
@@ -104,7 +104,7 @@ fn full_examples_survive_a_round_trip() {
 }
 
 #[test]
-fn unknown_words_and_an_empty_status_do_not_spoil_a_list() {
+fn unknown_enum_values_and_an_empty_status_do_not_fail_a_list() {
     let mut items: Vec<Value> = (0..100)
         .map(|i| json!({ "metadata": { "name": format!("good-{i}") }, "spec": { "resources": { "cpu": "1" } } }))
         .collect();
@@ -164,7 +164,7 @@ fn a_request_reads_as_the_operator_core_takes_it() {
 }
 
 #[test]
-fn read_backs_go_out_and_come_in_the_same() {
+fn upcoming_nodes_and_available_capacities_round_trip() {
     let object: UpcomingNode = read(UPCOMING);
     let node = convert::read_upcoming_node(&object).unwrap();
     assert_eq!(node.machine, Some(MachineId::parse("research-049").unwrap()));

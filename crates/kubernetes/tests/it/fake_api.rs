@@ -1,5 +1,5 @@
-//! An API server in this process, as a router that a client calls without sockets: objects, lists, watches, the verbs
-//! that the operator uses, and answers on demand.
+//! A fake in-process API server that a client calls without sockets. It supports objects, lists, watches, the
+//! verbs that the operator uses, and scripted responses.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
@@ -24,7 +24,7 @@ pub(crate) struct Call {
     pub(crate) body: Value,
 }
 
-/// What the server does instead of serving a call.
+/// A scripted response that replaces the normal handling of a call.
 #[derive(Clone)]
 pub(crate) enum Answer {
     /// This code and JSON body.
@@ -46,7 +46,7 @@ struct Inner {
     calls: Vec<Call>,
 }
 
-/// The server. Copies are one.
+/// The fake server. Clones share their state.
 #[derive(Clone, Default)]
 pub(crate) struct Fake(Arc<Mutex<Inner>>);
 
@@ -60,12 +60,12 @@ impl Fake {
         self.0.lock().unwrap()
     }
 
-    /// Puts an object there, telling watches if `tell`.
+    /// Stores an object, and notifies watches if `tell` is set.
     pub(crate) fn put(&self, path: &str, object: Value, tell: bool) -> Value {
         self.lock().put(path, object, tell)
     }
 
-    /// Takes an object away, telling watches if `tell`.
+    /// Removes an object, and notifies watches if `tell` is set.
     pub(crate) fn remove(&self, path: &str, tell: bool) {
         self.lock().remove(path, tell);
     }
@@ -74,12 +74,12 @@ impl Fake {
         self.lock().objects.get(&resource(path).0)?.get(path).cloned()
     }
 
-    /// Sends something to every watch of a resource.
+    /// Sends an event to every watch of a resource.
     pub(crate) fn emit(&self, resource: &str, event: Value) {
         self.lock().emit(resource, &event);
     }
 
-    /// Says that the version is too old, after which watches begin with a list.
+    /// Sends a 410 Expired error, which makes the resource's watches relist.
     pub(crate) fn expire(&self, resource: &str) {
         let status = status(410, "Expired", "too old resource version");
         self.emit(resource, json!({ "type": "ERROR", "object": status }));
@@ -100,7 +100,7 @@ impl Fake {
         self.lock().answers.push_back((verb.to_owned(), part.to_owned(), answer, times));
     }
 
-    /// Waits on the paused clock until [`Self::calls`] has `count` calls, and gives them.
+    /// Waits on the paused clock until [`Self::calls`] has `count` calls, and returns them.
     pub(crate) async fn called(&self, verb: &str, part: &str, count: usize) -> Vec<Call> {
         for _ in 0..60_000 {
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;

@@ -65,10 +65,10 @@ async fn the_first_leads_and_a_release_hands_over_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_leader_is_followed_when_its_lease_has_stood_still() {
+async fn a_dead_leader_is_replaced_after_the_lease_duration() {
     let fake = Fake::default();
     let stop = CancellationToken::new();
-    // A clock that is years ahead, or behind, decides nothing.
+    // The holder's clock is irrelevant, even if it is years ahead or behind.
     for stamp in ["2099-01-01T00:00:00.000000Z", "1999-01-01T00:00:00.000000Z"] {
         let spec = json!({ "holderIdentity": "dead", "leaseDurationSeconds": 15, "renewTime": stamp });
         fake.put(
@@ -94,7 +94,7 @@ async fn a_leader_that_cannot_renew_gives_up_before_another_may_follow() {
     first.lost().cancelled().await;
     let took = began.elapsed();
     assert!((8 * S..=10 * S + S / 10).contains(&took), "{took:?}");
-    // One failure or two do not matter.
+    // Two failed renewals do not lose the lease.
     fake.forget_answers();
     fake.remove(PATH, false);
     let again = elector(&fake, "a").acquire(&stop, || {}).await.unwrap();
@@ -157,7 +157,7 @@ pub(crate) fn options() -> operator::Options {
     let cluster = ClusterId::parse("c1").unwrap();
     let statics = Statics::default();
     operator::Options {
-        // Nobody listens there: an operator without a shard still reads its cluster.
+        // Nothing listens there: an operator without a shard still reads its cluster.
         service: service::Options::new(cluster.clone(), "127.0.0.1:1"),
         limits: Limits::default(),
         lease: Some(Options { retry: S / 10, ..Options::new("sys", "op", "me") }),
@@ -178,7 +178,7 @@ pub(crate) async fn page(addr: std::net::SocketAddr, path: &'static str) -> (u16
     tokio::task::spawn_blocking(fetch).await.unwrap()
 }
 
-/// Real time: sockets are real.
+/// Uses the real clock, because it opens real sockets.
 #[tokio::test]
 async fn an_operator_is_ready_without_a_shard_and_gives_its_lease_back() {
     let fake = Fake::default();

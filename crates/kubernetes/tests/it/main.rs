@@ -1,4 +1,4 @@
-//! Tests of what Kubernetes sees of us, without a Kubernetes.
+//! Integration tests of the Kubernetes layer that need no real cluster.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 

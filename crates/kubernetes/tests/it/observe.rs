@@ -1,4 +1,4 @@
-//! Kubernetes objects as placement's observations.
+//! Tests of the conversion of Kubernetes objects into placement's observations.
 
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io::NodeTerm;

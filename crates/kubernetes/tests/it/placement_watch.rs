@@ -76,7 +76,7 @@ fn pod(phase: &str) -> Value {
     json!({ "spec": { "containers": [] }, "status": { "phase": phase } })
 }
 
-/// One object of each kind that only placement watches: its path and its word.
+/// Stores one object of each kind that only placement watches. Returns each path and its expected `word`.
 fn put_one_of_each(fake: &Fake) -> Vec<(&'static str, &'static str)> {
     let workload = json!({ "spec": { "selector": {}, "template": { "spec": { "containers": [] } } } });
     let all = [
@@ -138,7 +138,7 @@ async fn a_relist_finds_the_deletions_that_a_gap_has_hidden() {
     until_verdict(&mut observations).await;
     for (path, word) in kinds {
         let resource = path.rsplit('/').nth(1).unwrap();
-        // The first watch is the check of the right.
+        // The first watch is the permission check.
         fake.called("watch", resource, 2).await;
         fake.remove(path, false);
         fake.expire(resource);

@@ -1,4 +1,4 @@
-//! The worked examples of the pod controller, and every row of its tables.
+//! Worked examples and table-driven tests of the conversion of a pod into a request.
 
 use bigfleet_kubernetes::pods::core::{Action, Outcome, Rules};
 use bigfleet_kubernetes::pods::facts::parse_requests;
@@ -34,7 +34,7 @@ fn with_sidecar(extra: Value) -> Value {
 }
 
 #[test]
-fn a_stage_stands_on_the_sidecars_before_it() {
+fn an_init_container_adds_to_the_sidecars_declared_before_it() {
     assert_eq!(resources(with_sidecar(json!({}))), json!({ "cpu": "4500m" }));
 }
 
@@ -50,7 +50,7 @@ fn a_limit_alone_is_the_request() {
 }
 
 #[test]
-fn more_rows_of_the_arithmetic() {
+fn effective_request_edge_cases() {
     for (what, pod, expected) in [
         (
             "sidecars run beside the containers",
@@ -210,10 +210,10 @@ fn a_pod_without_requests_gets_a_request_without_resources() {
 }
 
 #[test]
-fn more_rows_of_node_affinity() {
+fn node_affinity_edge_cases() {
     let gt = term(&[("generation", "Gt", &["4"])]);
     let zone = term(&[("zone", "In", &["a"])]);
-    // Left-out alternatives make it narrower, never wider; empty ones match nothing and are no alternative.
+    // Omitting a term narrows the request and never widens it. An empty term matches nothing and is ignored.
     let mixed = affinity(json!([gt, zone]));
     assert_eq!(facts(mixed.clone()).approximated, ["or_terms"]);
     assert_eq!(requirements(mixed), ["zone In a"]);
@@ -245,7 +245,7 @@ pub(crate) fn gang(labels: Value, terms: Value) -> Value {
 }
 
 #[test]
-fn affinity_to_its_own_kind_is_a_gang() {
+fn affinity_to_its_own_workload_forms_a_gang() {
     let rack = json!([{ "labelSelector": { "matchLabels": { "job": "t7" } }, "topologyKey": "rack" }]);
     let own = spec(gang(json!({ "job": "t7" }), rack.clone())).co_location.unwrap();
     assert_eq!(own.topology_key, "rack");
@@ -256,7 +256,7 @@ fn affinity_to_its_own_kind_is_a_gang() {
 }
 
 #[test]
-fn more_rows_of_pod_affinity() {
+fn pod_affinity_edge_cases() {
     let labels = json!({ "job": "t7" });
     let own = json!({ "labelSelector": { "matchLabels": { "job": "t7" } }, "topologyKey": "rack" });
     let with = |extra: Value| {
@@ -343,7 +343,7 @@ fn some(text: &str) -> Option<String> {
 }
 
 #[test]
-fn an_annotation_goes_before_the_class() {
+fn an_annotation_overrides_the_class_default() {
     assert_eq!(penalties(Some("ml-research"), Some("1"), None), (some("1"), some("65536"), 0));
 }
 
@@ -358,14 +358,14 @@ fn an_unknown_class_has_no_penalties() {
 }
 
 #[test]
-fn an_annotation_that_cannot_be_used_is_told_and_counts_as_absent() {
+fn an_invalid_annotation_is_reported_and_counts_as_absent() {
     assert_eq!(penalties(Some("batch-best-effort"), Some("abc"), None), (some("16"), None, 1));
     assert_eq!(penalties(None, Some("-5"), Some("500m")), (None, some("500m"), 1), "a negative one");
     let long = "1".repeat(65);
     assert_eq!(penalties(None, Some(&long), None), (None, None, 1), "longer than the schema admits");
 }
 
-/// Each penalty on its own: annotated, by class, or neither.
+/// Each penalty comes independently from the annotation, the class, or neither.
 #[test]
 fn penalties_resolve_independently() {
     for (interruption, expected_interruption) in [(Some("1"), Some("1")), (None, Some("8192"))] {

@@ -1,4 +1,4 @@
-//! Pods for tests, and what becomes of them.
+//! Test helpers that build pods and derive their requests.
 
 use std::sync::Arc;
 
@@ -68,11 +68,11 @@ pub(crate) fn requirements(patch: Value) -> Vec<String> {
     spec(patch).requirements.iter().map(print).collect()
 }
 
-/// The object as the cluster would hold it.
+/// The request's state as it would be read back from the cluster.
 pub(crate) fn held(object: &CapacityRequest, uid: &str) -> Current {
     let mut object = object.clone();
     object.metadata.uid = Some(uid.to_owned());
-    // Over the wire and back, as a watch would bring it.
+    // Round-trip through JSON, as a watch would.
     let object: CapacityRequest = serde_json::from_value(serde_json::to_value(&object).unwrap()).unwrap();
     Current::of(&object)
 }

@@ -1,4 +1,4 @@
-//! The life of a pod's request: who gets one, when it goes, and what people hear.
+//! The lifecycle of a pod's request: which pods get one, when it is deleted, and which notices are reported.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ fn a_finished_pod_withdraws_and_stays_withdrawn() {
 }
 
 #[test]
-fn asked_again_nothing_more_is_done() {
+fn reconciliation_is_idempotent() {
     let pods = [
         json!({}),
         gang(
@@ -64,7 +64,7 @@ fn asked_again_nothing_more_is_done() {
 }
 
 #[test]
-fn pods_that_are_not_the_fleets_business() {
+fn excluded_and_finished_pods_get_no_request() {
     let daemon = json!({ "metadata": { "ownerReferences": [{ "apiVersion": "apps/v1", "kind": "DaemonSet", "name": "d", "uid": "d", "controller": true }] } });
     let static_pod = json!({ "metadata": { "ownerReferences": [{ "apiVersion": "v1", "kind": "Node", "name": "n", "uid": "n" }] } });
     let pinned = affinity(
@@ -132,7 +132,7 @@ fn without_gates_the_pod_counts() {
 }
 
 #[test]
-fn a_pod_that_will_not_end_counts_until_its_grace_and_ours() {
+fn a_stuck_terminating_pod_counts_until_both_grace_periods_end() {
     let rules = Rules { terminating_grace: Duration::from_secs(300), ..Rules::default() };
     let pod = facts(
         json!({ "metadata": { "deletionTimestamp": "2026-04-30T12:00:00Z" }, "spec": { "nodeName": "n1" } }),
@@ -147,7 +147,7 @@ fn a_pod_that_will_not_end_counts_until_its_grace_and_ours() {
 }
 
 #[test]
-fn changes_of_the_pod_or_of_the_request_are_put_right() {
+fn changes_to_the_pod_or_the_request_are_reconciled() {
     let rules = Rules::default();
     let first = decided(json!({}), &rules);
     let current = held(applied(&first), "cr-uid");
@@ -157,17 +157,17 @@ fn changes_of_the_pod_or_of_the_request_are_put_right() {
     let decision = decide(&resized, Some(&current), &rules, &|_| false, NOW);
     assert_eq!(decision.outcome, Outcome::Updated);
     assert_eq!(applied(&decision).metadata.name, applied(&first).metadata.name);
-    // Somebody edited the spec, or the object cannot be read: the same object is wanted again.
+    // If the spec was edited or cannot be parsed, the same object is applied again.
     for hash in [Some("0123456789abcdef".to_owned()), None] {
         let edited = bigfleet_kubernetes::pods::core::Current { hash, ..current.clone() };
         let decision = decide(&facts(json!({})), Some(&edited), &rules, &|_| false, NOW);
         assert_eq!(decision.outcome, Outcome::Updated);
         assert_eq!(applied(&decision), applied(&first));
     }
-    // On its way out: its end is waited for.
+    // A request that is being deleted is left alone until it is gone.
     let leaving = bigfleet_kubernetes::pods::core::Current { deleting: true, hash: None, ..current.clone() };
     assert_eq!(decide(&facts(json!({})), Some(&leaving), &rules, &|_| false, NOW).action, Action::Nothing);
-    // Of another pod: neither changed nor deleted.
+    // Another pod's request is neither changed nor deleted.
     let foreign = bigfleet_kubernetes::pods::core::Current { pod: Some("uid-9".to_owned()), ..current };
     let decision = decide(&facts(json!({})), Some(&foreign), &rules, &|_| false, NOW);
     assert_eq!((decision.action, decision.outcome), (Action::Nothing, Outcome::Error));
@@ -176,7 +176,7 @@ fn changes_of_the_pod_or_of_the_request_are_put_right() {
 }
 
 #[test]
-fn people_hear_of_pods_that_wait() {
+fn unschedulable_pods_get_notices() {
     let rules = Rules::default();
     let waiting = json!({ "status": { "conditions": [{ "type": "PodScheduled", "status": "False", "reason": "Unschedulable" }] } });
     let first = decided(waiting.clone(), &rules);
@@ -194,7 +194,7 @@ fn people_hear_of_pods_that_wait() {
 }
 
 #[test]
-fn priority_and_spread_are_taken_over() {
+fn priority_and_spread_are_copied_to_the_request() {
     let pod = json!({ "spec": { "priority": 1_000_000, "topologySpreadConstraints": [
         { "topologyKey": "zone", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {} },
         { "topologyKey": "kubernetes.io/hostname", "maxSkew": 3, "whenUnsatisfiable": "ScheduleAnyway" },

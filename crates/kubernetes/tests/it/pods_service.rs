@@ -1,4 +1,5 @@
-//! The pod controller as a whole against the API server in this process. Time is real: its clock is.
+//! End-to-end tests of the pod controller against the fake API server. They use real time, as the controller
+//! does.
 
 use std::time::Duration;
 
@@ -39,7 +40,7 @@ async fn requested(fake: &Fake, pod: &str) {
     tokio::time::timeout(Duration::from_secs(60), written).await.expect("no CapacityRequest was written");
 }
 
-/// A watch that cannot even begin, because its version is too old, must not be tried again from that version for ever.
+/// A watch that fails to start because its version is too old must relist, not retry that version forever.
 #[tokio::test]
 async fn a_watch_that_may_not_begin_is_begun_with_a_list() {
     let fake = Fake::default();
@@ -47,7 +48,7 @@ async fn a_watch_that_may_not_begin_is_begun_with_a_list() {
     put_pod(&fake, "a");
     let mut running = start(fake.client(), options()).unwrap();
     requested(&fake, "a").await;
-    // Nobody watches: only another list can show it.
+    // No watch is running, so only a relist can reveal this pod.
     put_pod(&fake, "b");
     requested(&fake, "b").await;
     running.shutdown();

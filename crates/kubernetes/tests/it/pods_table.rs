@@ -1,4 +1,4 @@
-//! Whose turn it is: gates, lists that replace, retries, one job a pod at a time, orphans.
+//! Tests of the work queue: initial sync, relists, retries, one job per pod at a time, and orphans.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn named(name: &str, patch: Value) -> Event {
     Event::Pod(key("training", name), Seen::Readable(arc(patch)))
 }
 
-/// A table that knows everything there is: nothing.
+/// An empty table in which every kind has been listed.
 fn empty() -> Table {
     let mut table = Table::new(Rules::default(), true);
     for kind in [Kind::Pod, Kind::CapacityRequest, Kind::Node] {
@@ -32,7 +32,7 @@ fn jobs(table: &mut Table, now: UnixNanos) -> Vec<Job> {
     std::iter::from_fn(|| table.next(now)).collect()
 }
 
-/// Does what the job says, the way an API server would, and lets the watch say so.
+/// Executes the job as an API server would, and delivers the resulting watch event.
 fn carry_out(table: &mut Table, job: &Job, now: UnixNanos) {
     let (answer, event) = match &job.decision.action {
         Action::Nothing => (None, None),
@@ -98,9 +98,9 @@ fn a_lagging_watch_makes_no_second_request() {
     assert!(settle(&mut table, NOW).is_empty(), "nothing that matters has changed");
 }
 
-/// Somebody deleted it before the watch could show it: the answer is not believed for ever.
+/// The request was deleted before the watch reported it, so the cached response must expire.
 #[test]
-fn an_answer_that_no_watch_confirms_expires() {
+fn a_write_response_that_no_watch_confirms_expires() {
     let mut table = empty();
     table.on(named("a", json!({})));
     let job = table.next(NOW).unwrap();
@@ -123,7 +123,7 @@ fn a_request_that_somebody_deletes_comes_back() {
 }
 
 #[test]
-fn a_list_replaces_at_its_end() {
+fn a_relist_replaces_the_cache_when_it_completes() {
     let mut table = empty();
     for name in ["a", "b"] {
         table.on(named(name, json!({})));
@@ -136,14 +136,14 @@ fn a_list_replaces_at_its_end() {
     assert_eq!(table.on(Event::Listed(Kind::Pod)), ["uid-a"]);
     assert_eq!(table.sizes().0, 1);
     assert_eq!(settle(&mut table, NOW), [Outcome::PodGone], "only what changed is looked at");
-    // A list of CapacityRequests that misses one makes it again.
+    // A request that is missing from a relist is recreated.
     table.on(Event::Listing(Kind::CapacityRequest));
     table.on(Event::Listed(Kind::CapacityRequest));
     assert_eq!(settle(&mut table, NOW), [Outcome::Created, Outcome::PodGone]);
 }
 
 #[test]
-fn failures_come_back_later_and_later_and_changes_at_once() {
+fn failures_back_off_and_a_changed_pod_is_retried_at_once() {
     let mut table = empty();
     table.on(named("a", json!({})));
     let mut now = NOW;
@@ -176,7 +176,7 @@ fn what_is_refused_waits_long_unless_the_pod_changes() {
     assert!(table.next(NOW).is_some());
 }
 
-/// A pod that cannot be read changes nothing: neither is its CapacityRequest touched nor taken for an orphan.
+/// The request of an unparseable pod is neither modified nor treated as an orphan.
 #[test]
 fn a_poison_pod_changes_nothing() {
     let mut table = empty();
@@ -191,9 +191,9 @@ fn a_poison_pod_changes_nothing() {
     assert_eq!(settle(&mut table, NOW)[0], Outcome::PodTerminal, "others go on");
 }
 
-/// A CapacityRequest of ours that cannot be read is written again.
+/// An unparseable request is applied again.
 #[test]
-fn a_poison_request_is_put_right() {
+fn an_unparseable_request_is_applied_again() {
     let mut table = empty();
     table.on(named("a", json!({})));
     settle(&mut table, NOW);
@@ -210,7 +210,7 @@ fn a_poison_request_is_put_right() {
 }
 
 #[test]
-fn nodes_that_are_not_the_fleets_take_their_pods_along() {
+fn pods_on_unmanaged_nodes_are_excluded() {
     let mut table = empty();
     table.on(named("a", json!({ "spec": { "nodeName": "n1" } })));
     assert_eq!(settle(&mut table, NOW)[0], Outcome::Created);
@@ -221,7 +221,7 @@ fn nodes_that_are_not_the_fleets_take_their_pods_along() {
 }
 
 #[test]
-fn new_rules_look_at_every_pod_again() {
+fn new_rules_requeue_every_pod() {
     let mut table = empty();
     table.on(named("a", json!({ "spec": { "priorityClassName": "gold" } })));
     settle(&mut table, NOW);
@@ -258,7 +258,7 @@ fn requests_without_a_pod_are_orphans_and_second_ones_too() {
     assert_eq!(orphans(&mut table), [key("training", "cr-gone"), key("training", "cr-pod-a-x7k2p")]);
 }
 
-/// One request a pod, and the queue is drained in one pass.
+/// Each pod gets one request, and the queue is drained in one pass.
 #[test]
 fn many_pods_at_once_get_one_request_each() {
     let mut table = empty();
@@ -292,9 +292,9 @@ fn a_recreated_pod_gets_its_own_request() {
     assert_eq!(orphans(&mut table).len(), 1, "the first one's, should the garbage collector be slow");
 }
 
-/// 403 "being terminated": nothing can be made there any more, however often its pods change.
+/// After a 403 "being terminated", no request is created in the namespace, however often its pods change.
 #[test]
-fn a_namespace_that_ends_is_left_alone() {
+fn no_request_is_created_in_a_terminating_namespace() {
     let mut table = empty();
     for name in ["a", "b", "c"] {
         table.on(named(name, json!({})));
@@ -313,7 +313,7 @@ fn a_namespace_that_ends_is_left_alone() {
     table.on(Event::Pod(key("research", "d"), Seen::Readable(arc(other))));
     let asked: Vec<Job> = jobs(&mut table, NOW);
     assert!(matches!(&asked[..], [job] if matches!(job.decision.action, Action::Apply(_))), "{asked:?}");
-    // A namespace of the same name that comes back is noticed.
+    // A recreated namespace with the same name is noticed.
     let later = table.wakes().unwrap();
     assert!(later.since(NOW) <= Duration::from_secs(30));
     let asked = jobs(&mut table, later);

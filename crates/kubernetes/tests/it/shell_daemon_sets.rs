@@ -1,4 +1,4 @@
-//! DaemonSets as the operator's shell lists them.
+//! Tests of how the operator's shell lists `DaemonSet` objects.
 
 use std::time::Duration;
 

@@ -27,7 +27,7 @@ pub(crate) fn shell(fake: &Fake) -> Shell {
     shell_with(fake, false)
 }
 
-/// The same, with DaemonSets or without.
+/// Like `shell`, but optionally lists `DaemonSet` objects.
 pub(crate) fn shell_with(fake: &Fake, daemon_sets: bool) -> Shell {
     shell_over(fake.client(), daemon_sets)
 }
@@ -72,7 +72,7 @@ pub(crate) fn put_node(fake: &Fake, name: &str, tell: bool) {
     fake.put(&format!("nodes/{name}"), object, tell);
 }
 
-/// An input in a word, so that sequences compare.
+/// Summarises an input as a short string, so that sequences can be compared.
 fn word(input: &Input) -> String {
     match input {
         Input::Request(request) => format!("request {}", request.name),
@@ -108,7 +108,7 @@ async fn take(inputs: &mut Receiver<Input>, count: usize) -> Vec<String> {
     all
 }
 
-/// A shell whose first inputs have come: these.
+/// Starts a shell and asserts that its first inputs are `expected`.
 async fn began(fake: &Fake, expected: &[&str]) -> (Shell, Receiver<Input>) {
     let shell = shell(fake);
     shell.shell.prime().await;
@@ -117,13 +117,13 @@ async fn began(fake: &Fake, expected: &[&str]) -> (Shell, Receiver<Input>) {
     (shell, inputs)
 }
 
-/// Waits until the watch of a resource is up, so that what is told to it is not lost.
+/// Waits until the resource's watch has started, so that events sent to it are not lost.
 async fn watching(fake: &Fake, resource: &str, times: usize) {
     fake.called("watch", resource, times).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn everything_comes_once_and_then_changes() {
+async fn the_initial_list_is_followed_by_watch_events() {
     let fake = Fake::default();
     put_node(&fake, "n1", false);
     put_request(&fake, "x", false);
@@ -159,7 +159,7 @@ async fn a_watch_gap_is_listed_and_withdraws_nothing_in_between() {
     assert_eq!(take(&mut inputs, 4).await.last().unwrap(), "synced");
     watching(&fake, "capacityrequests", 1).await;
     watching(&fake, "nodes", 1).await;
-    // What happens in the gap is not told.
+    // Changes during the gap produce no watch events.
     fake.remove("namespaces/a/capacityrequests/x", false);
     put_request(&fake, "z", false);
     fake.expire("capacityrequests");
@@ -169,7 +169,7 @@ async fn a_watch_gap_is_listed_and_withdraws_nothing_in_between() {
     assert_eq!(take(&mut inputs, 2).await, ["node y", "node gone x"]);
 }
 
-/// The same said before the watch has begun at all: trying again from the same version would never end.
+/// A 410 when the watch starts must also cause a relist, since retrying the same version would never succeed.
 #[tokio::test(start_paused = true)]
 async fn a_watch_that_may_not_begin_is_begun_with_a_list() {
     let fake = Fake::default();
@@ -184,7 +184,7 @@ async fn a_watch_that_may_not_begin_is_begun_with_a_list() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_that_ends_goes_on_where_it_was() {
+async fn an_ended_watch_resumes_without_a_relist() {
     let fake = Fake::default();
     put_request(&fake, "x", false);
     let (_shell, mut inputs) = began(&fake, &["listing", "request x", "synced"]).await;
@@ -206,13 +206,13 @@ async fn a_kind_that_is_forbidden_is_not_an_empty_one() {
     refused(status(403, "Forbidden", "capacityrequests is forbidden")).await;
 }
 
-/// The requests could be read, are refused with `answer` for a while, and can be read again.
+/// Requests are readable at first, are refused with `answer` for a while, and then become readable again.
 async fn refused(answer: Value) {
     let fake = Fake::default();
     put_request(&fake, "x", false);
     let (shell, mut inputs) = began(&fake, &["listing", "request x", "synced"]).await;
     watching(&fake, "capacityrequests", 1).await;
-    // The watch ends and cannot be had again, nor can a list.
+    // The watch ends, and both new watches and lists are refused.
     let code = u16::try_from(answer["code"].as_u64().unwrap()).unwrap();
     fake.answer("watch", "capacityrequests", code, answer.clone(), usize::MAX);
     fake.answer("list", "capacityrequests", code, answer, usize::MAX);
@@ -220,7 +220,7 @@ async fn refused(answer: Value) {
     assert_eq!(next(&mut inputs).await, "unsynced");
     assert_eq!(shell.readiness.reason().as_deref(), Some("not read yet: CapacityRequest"));
     assert!(metrics(&shell.registry).contains("cache_synced{kind=\"CapacityRequest\"} 0"));
-    // However often it is refused, a list that began is never completed.
+    // A refused list is never reported as complete, however often it is retried.
     while fake.calls("list", "capacityrequests").len() < 6 {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
@@ -254,7 +254,7 @@ async fn a_server_that_fails_for_a_while_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unreadable_request_is_told_once_and_others_count() {
+async fn an_unparseable_request_is_reported_once_and_others_still_count() {
     let fake = Fake::default();
     put_request(&fake, "good", false);
     let (path, mut bad) = request("bad");
@@ -290,7 +290,7 @@ async fn an_unreadable_request_is_told_once_and_others_count() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn read_backs_that_are_not_ours_to_read_are_left_alone() {
+async fn an_upcoming_node_with_the_wrong_name_is_ignored() {
     let fake = Fake::default();
     let upcoming = |machine: &str| {
         json!({
@@ -300,7 +300,7 @@ async fn read_backs_that_are_not_ours_to_read_are_left_alone() {
         })
     };
     fake.put("upcomingnodes/un-m1", upcoming("m1"), false);
-    // A second object that claims the same machine must not speak for it.
+    // A second object that claims the same machine must be ignored.
     fake.put("upcomingnodes/un-copy", upcoming("m1"), false);
     let shell = shell(&fake);
     shell.shell.prime().await;
@@ -325,7 +325,7 @@ fn pod(name: &str, node: &str) -> (String, Value) {
     (format!("namespaces/a/pods/{name}"), object)
 }
 
-/// A watch that has gone silent must not hold a drain up.
+/// A silent watch must not delay a drain.
 #[tokio::test(start_paused = true)]
 async fn the_pods_of_a_draining_node_are_listed_again_every_ten_seconds() {
     let fake = Fake::default();
@@ -349,7 +349,7 @@ async fn the_pods_of_a_node_are_listed_and_followed() {
     };
     put("p1", "n1", false);
     put("elsewhere", "n2", false);
-    // Unreadable as a whole, but there: its metadata are enough to evict it.
+    // The pod cannot be parsed, but its metadata is enough to evict it.
     let (path, mut bad) = pod("p2", "n1");
     bad["spec"]["containers"] = json!("none");
     fake.put(&path, bad, false);
@@ -363,7 +363,7 @@ async fn the_pods_of_a_node_are_listed_and_followed() {
     fake.expire("pods");
     let all = take(&mut inputs, 4).await;
     assert_eq!(all, ["pod p2", "pod p3", "pod gone uid-p1", "pods listed n1"]);
-    // Asked again, everything comes again.
+    // A second watch of the node sends every pod again.
     shell.shell.watch_pods("n1");
     assert_eq!(take(&mut inputs, 3).await, ["pod p2", "pod p3", "pods listed n1"]);
     shell.shell.unwatch_pods("n1");

@@ -27,7 +27,7 @@ fn evict(uid: &str) -> Write {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_eviction_names_uid_and_grace_and_its_answers_are_told_apart() {
+async fn an_eviction_sends_uid_and_grace_and_its_errors_are_classified() {
     let fake = Fake::default();
     put_pod(&fake);
     let shell = shell(&fake).shell;
@@ -43,7 +43,7 @@ async fn an_eviction_names_uid_and_grace_and_its_answers_are_told_apart() {
         }
         other => panic!("{other:?}"),
     }
-    // One call, no retry behind our back.
+    // Exactly one call: the client does not retry on its own.
     let calls = fake.calls("POST", "pods/p/eviction");
     assert_eq!(calls.len(), 1);
     assert_eq!(
@@ -55,7 +55,7 @@ async fn an_eviction_names_uid_and_grace_and_its_answers_are_told_apart() {
     assert_eq!(shell.write(evict("u1")).await, Err(throttled));
     fake.answer("POST", "eviction", 500, status(500, "InternalError", "two budgets"), 1);
     assert_eq!(shell.write(evict("u1")).await, Err(WriteError::Other("500: two budgets".to_owned())));
-    // Another pod of the same name, the right one, and none.
+    // A different pod with the same name, then the right pod, then no pod.
     assert_eq!(shell.write(evict("u0")).await, Err(WriteError::Gone));
     assert_eq!(shell.write(evict("u1")).await, Ok(()));
     assert_eq!(shell.write(evict("u1")).await, Err(WriteError::Gone));
@@ -83,7 +83,7 @@ async fn nodes_are_patched_and_only_what_is_named() {
     assert_eq!(stored["spec"].get("unschedulable"), None);
     assert_eq!(stored["metadata"]["annotations"], json!({}));
     assert_eq!(stored["metadata"]["labels"], json!({ "l": "v" }));
-    // A node of the same name that is another one stays as it is.
+    // A different node with the same name is not modified.
     let cordon = Write::Cordon { node: node(), uid: "other".into(), annotations: BTreeMap::new() };
     assert_eq!(shell.write(cordon).await, Err(WriteError::Gone));
     assert_eq!(fake.get("nodes/n").unwrap()["spec"].get("unschedulable"), None);
@@ -132,7 +132,7 @@ fn put(node: UpcomingNode) -> Write {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upcoming_node_costs_its_spec_once_and_its_status_each_time() {
+async fn an_upcoming_nodes_spec_is_written_only_when_it_changes() {
     let fake = Fake::default();
     let fixture = shell(&fake);
     let shell = &fixture.shell;
@@ -153,7 +153,7 @@ async fn an_upcoming_node_costs_its_spec_once_and_its_status_each_time() {
     assert_eq!((counts(), phase()), ((5, 3), json!("Ready")));
     let stored = fake.get("upcomingnodes/un-m1").unwrap();
     assert_eq!((stored["status"].get("lastError"), &stored["spec"]["resources"]["cpu"]), (None, &json!("8")));
-    // Somebody deletes it: the next write makes it anew.
+    // After an external deletion, the next write recreates the object.
     fake.remove("upcomingnodes/un-m1", false);
     assert_eq!(shell.write(put(upcoming(Phase::Draining, "8"))).await, Ok(()));
     assert_eq!(phase(), json!("Draining"));
@@ -181,7 +181,7 @@ async fn an_upcoming_node_is_deleted_by_uid() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_missing_kind_is_no_missing_object() {
+async fn a_missing_crd_is_not_reported_as_a_missing_object() {
     let fake = Fake::default();
     let shell = shell(&fake).shell;
     let gone = status(404, "NotFound", "the server could not find the requested resource");
@@ -200,7 +200,7 @@ async fn a_missing_kind_is_no_missing_object() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hints_come_and_go_by_their_key() {
+async fn available_capacities_are_applied_and_deleted_by_key() {
     let fake = Fake::default();
     let shell = shell(&fake).shell;
     let hint = AvailableCapacity {

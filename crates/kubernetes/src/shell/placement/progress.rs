@@ -13,17 +13,17 @@ use super::saved_state;
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
 
-/// The wait before a change in the missing rights is reported.
+/// The delay before a change in the missing permissions is reported.
 const SETTLE: Duration = Duration::from_secs(2);
 
-/// How far the watch of one kind is.
+/// The progress of one kind's watch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// Its rights are not known yet.
+    /// The permission check has not finished.
     Checking,
-    /// These rights are missing.
+    /// These permissions are missing.
     Forbidden(String),
-    /// Its rights are granted, and its list is not complete.
+    /// The permissions are granted, and the list is not complete.
     Listing,
     /// Every object has been queued for the operator.
     Listed,
@@ -33,7 +33,7 @@ pub(super) enum Stage {
 #[derive(Clone)]
 pub(super) struct Progress(watch::Sender<BTreeMap<&'static str, Stage>>);
 
-/// The last thing that the operator was told.
+/// The last state that was reported to the operator.
 #[derive(PartialEq, Eq)]
 enum Reported {
     Nothing,
@@ -59,14 +59,14 @@ impl Progress {
         });
     }
 
-    /// Returns once no kind lacks a right.
+    /// Waits until every kind has its permissions.
     pub(super) async fn all_granted(&self) {
         let granted = |stage: &Stage| matches!(stage, Stage::Listing | Stage::Listed);
         // `self` is a sender, so the channel cannot close.
         let _ = self.0.subscribe().wait_for(|stages| stages.values().all(granted)).await;
     }
 
-    /// Tells the operator about every change between synced and forbidden, until it stops reading.
+    /// Reports each change between synced and forbidden to the operator, until it stops reading.
     pub(super) async fn report(self, inner: Arc<Inner>, sink: Sink) -> Result<Infallible, Closed> {
         let (mut stages, mut required) = (self.0.subscribe(), inner.synced.subscribe());
         let mut reported = Reported::Nothing;
@@ -108,7 +108,7 @@ impl Progress {
                     if let Some(text) = saved_state::load(&inner).await {
                         sink.send(Observation::SavedState(text)).await?;
                     }
-                    // A right may have been revoked during the read.
+                    // A permission may have been revoked during the read.
                     continue;
                 }
                 sink.send(Observation::Synced).await?;
@@ -134,8 +134,8 @@ impl Progress {
     }
 }
 
-/// The missing rights and the kinds that are not listed. No right is named until every kind has been checked, so that
-/// the first message is complete.
+/// Returns the missing permissions and the kinds that are not listed. No permission is named until every kind
+/// has been checked, so that the first message is complete.
 fn summarize(stages: &BTreeMap<&'static str, Stage>) -> (Vec<String>, Vec<&'static str>) {
     let checked = !stages.values().any(|stage| *stage == Stage::Checking);
     let missing = stages.values().filter_map(|stage| match stage {
@@ -154,7 +154,7 @@ fn forbidden_text(missing: &[String]) -> String {
     )
 }
 
-/// Rights as `kubectl auth can-i` spells them, such as `list and watch daemonsets.apps`.
+/// Formats permissions as `kubectl auth can-i` spells them, such as `list and watch daemonsets.apps`.
 pub(super) fn describe_rights<K: k8s_openapi::Resource>(verbs: &[&str]) -> String {
     let dot = if K::GROUP.is_empty() { "" } else { "." };
     format!("{} {}{dot}{}", verbs.join(" and "), K::URL_PATH_SEGMENT, K::GROUP)

@@ -10,12 +10,12 @@ use super::progress::{Progress, Stage, describe_rights};
 use crate::api_error;
 use crate::shell::Inner;
 
-/// The pause before a failed check is repeated for the first time.
+/// The delay before the first retry of a failed check.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
-/// The pause between later checks.
+/// The delay between later checks.
 pub(super) const RETRY: Duration = Duration::from_secs(10);
 
-/// Returns once both rights are granted. Until then `progress` names the missing ones.
+/// Waits until both permissions are granted. Until then, `progress` names the missing ones.
 pub(super) async fn wait_until_granted<K: Watched>(inner: &Inner, progress: &Progress) {
     let mut pause = FIRST_RETRY;
     let mut refused_before = false;
@@ -45,7 +45,7 @@ pub(super) async fn wait_until_granted<K: Watched>(inner: &Inner, progress: &Pro
 async fn forbidden_verbs<K: Watched>(inner: &Inner) -> kube::Result<Vec<&'static str>> {
     let api: Api<K> = Api::all(inner.client.clone());
     let listed = unless_forbidden(api.list_metadata(&ListParams::default().limit(1)).await)?;
-    // From the list's version, the server has no existing objects to send.
+    // Watch from the list's version, so that the server sends no existing objects.
     let version = listed.as_ref().and_then(|list| list.metadata.resource_version.as_deref()).unwrap_or("0");
     let watched = unless_forbidden(api.watch_metadata(&WatchParams::default().timeout(1), version).await)?;
     let verbs = [("list", listed.is_none()), ("watch", watched.is_none())];

@@ -1,4 +1,4 @@
-//! The watch of one kind. It keeps only keys, which it needs to find the deletions that a gap in the watch has hidden.
+//! The watch of one kind. It caches only keys, to detect deletions that were missed while the watch was down.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -16,14 +16,14 @@ use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
 use crate::watch::{Change, Watch};
 
-/// The objects that placement has been told of.
+/// The objects that have been reported to placement.
 struct Known<K: Watched> {
     /// For each object, the number of the list during or after which it was last seen.
     seen_in: HashMap<K::Key, u32>,
     list: u32,
 }
 
-/// Follows the kind until the operator stops reading.
+/// Watches the kind until the operator stops reading.
 pub(super) async fn follow<K: Watched>(
     inner: Arc<Inner>,
     progress: Progress,
@@ -76,7 +76,7 @@ impl<K: Watched> Known<K> {
                 inner.unreadable.forget(K::KIND, meta);
                 readable.observe()
             }
-            // The last readable version stays in force.
+            // Placement keeps using the last valid version.
             Err(invalid) => {
                 inner.unreadable.report(K::KIND, meta, &invalid.error);
                 None
