@@ -23,16 +23,17 @@ fn main() -> Result<(), Box<dyn Error>> {
     tonic_prost_build::configure()
         .build_client(true)
         .build_server(true)
-        // Ordered maps: the same message always has the same bytes.
+        // Ordered maps make the encoding deterministic.
         .btree_map(".")
-        // A blob or a revision is shared, not copied, on its way through.
+        // `Bytes` lets blobs and revisions be shared without copying.
         .bytes(".")
         // `PoolCount` was released with these, and prost does not derive them for a message that contains a map.
         .type_attribute(".bigfleet.v1alpha1.PoolCount", "#[derive(Eq, Hash)]")
         .type_attribute(".bigfleet.v1alpha1.Resources", "#[derive(Eq, Hash)]")
         .compile_fds(set)?;
 
-    // The same service once more, with frames whose roll-ups stay bytes; only a server of ours is interested.
+    // Generate the Shard service again with frames that keep roll-ups as bytes. Only the server side needs
+    // it.
     let session = Method::builder()
         .name("session")
         .route_name("Session")

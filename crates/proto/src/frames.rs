@@ -9,10 +9,10 @@ use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use crate::v1alpha1::{BootstrapBlobResponse, Hello, NodeObservation, ReclaimAck, ShardMessage};
 
-/// `OperatorMessage`.
+/// An `OperatorMessage` whose roll-up is not decoded.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct OperatorFrame {
-    /// What it says; `None` for what is not known here.
+    /// The frame's content; `None` if it is absent or of an unknown kind.
     #[prost(oneof = "Payload", tags = "1, 2, 3, 4, 100")]
     pub payload: Option<Payload>,
 }
@@ -23,7 +23,7 @@ pub enum Payload {
     /// The first frame of a session.
     #[prost(message, tag = "1")]
     Hello(Hello),
-    /// A `ClusterCapacityNeeds`.
+    /// An encoded `ClusterCapacityNeeds`.
     #[prost(bytes = "bytes", tag = "2")]
     Rollup(Bytes),
     /// A bootstrap blob, or why there is none.
@@ -32,12 +32,13 @@ pub enum Payload {
     /// A drain has begun.
     #[prost(message, tag = "4")]
     ReclaimAck(ReclaimAck),
-    /// What the cluster sees of a node.
+    /// The cluster's observation of a node.
     #[prost(message, tag = "100")]
     NodeObservation(NodeObservation),
 }
 
-/// The usual protobuf codec with small buffers. A stream keeps its buffers for life and a shard has thousands of streams.
+/// The standard protobuf codec with small buffers. A stream keeps its buffers until it closes, and a shard
+/// has thousands of streams.
 #[derive(Debug, Default)]
 struct SessionCodec;
 

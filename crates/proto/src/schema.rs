@@ -11,21 +11,21 @@ use std::fmt;
 
 mod describe;
 
-/// Where the committed schema lies, from the root of the workspace.
+/// The path of the committed schema, relative to the workspace root.
 pub const COMMITTED_FILE: &str = "crates/proto/schema.txt";
 
-/// A schema as facts: what is named on the left, what is said about it on the right.
+/// A schema as a set of facts, each of which maps a subject (such as a field) to its description.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Schema {
     facts: BTreeMap<Subject, String>,
 }
 
-/// What a fact is about. Orders by kind, then by owner, then by number or name.
+/// The schema element that a fact describes. Sorts by kind, then by owner, then by number or name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Subject {
     /// A service.
     Service(String),
-    /// A call of a service, by name.
+    /// A method of a service, by name.
     Rpc(String, String),
     /// An enum.
     Enum(String),
@@ -40,7 +40,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// The service, enum or message that this is or belongs to, by its full name.
+    /// The full name of the service, enum or message that this subject is or belongs to.
     #[must_use]
     pub fn owner(&self) -> &str {
         match self {
@@ -72,40 +72,40 @@ impl fmt::Display for Subject {
 /// One difference between an old and a new schema.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// New, and in nobody's way.
+    /// A new element, which is compatible.
     Added {
-        /// What is new.
+        /// The new element.
         subject: Subject,
-        /// What is said about it.
+        /// Its description.
         fact: String,
     },
-    /// Gone, so that a peer which still uses it is no longer understood.
+    /// A removed element, which breaks peers that still use it.
     Removed {
-        /// What is gone.
+        /// The removed element.
         subject: Subject,
-        /// What was said about it.
+        /// Its former description.
         fact: String,
     },
-    /// Still there, but it means something else: another name, type or label on the same number.
+    /// An element whose meaning changed: the same number has another name, type or label.
     Changed {
-        /// What changed.
+        /// The changed element.
         subject: Subject,
-        /// What was said about it.
+        /// Its former description.
         from: String,
-        /// What is said about it now.
+        /// Its new description.
         to: String,
     },
     /// A new field or value on a number that was reserved.
     Reused {
         /// The field or value.
         subject: Subject,
-        /// What is said about it.
+        /// Its description.
         fact: String,
     },
 }
 
 impl Change {
-    /// Whether a peer that speaks the old schema would be misunderstood.
+    /// Whether the change is incompatible with peers that use the old schema.
     #[must_use]
     pub fn breaks_peers(&self) -> bool {
         !matches!(self, Self::Added { .. })
@@ -123,24 +123,24 @@ impl fmt::Display for Change {
     }
 }
 
-/// Why a schema was refused.
+/// A failure of the schema check.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A descriptor set does not decode.
     #[error("the descriptor set does not decode")]
     Descriptor(#[from] prost::DecodeError),
-    /// A descriptor set that no compiler would write.
+    /// The descriptor set lacks required data or reserves too wide a range.
     #[error("the descriptor set is incomplete: {0}")]
     Incomplete(String),
     /// The committed text cannot be read.
     #[error("{COMMITTED_FILE}, line {line}: {problem}; restore the file from version control")]
     Text {
-        /// From 1.
+        /// The line number, from 1.
         line: usize,
         /// What is wrong with it.
         problem: &'static str,
     },
-    /// Peers that speak the committed schema would be misunderstood.
+    /// The changes are incompatible with peers that use the committed schema.
     #[error(
         "the schema breaks peers; {COMMITTED_FILE} stays as it is. give the new meaning a new number and leave the old \
          one alone:{}", list(.0)
@@ -152,10 +152,10 @@ fn list(changes: &[Change]) -> String {
     changes.iter().map(|change| format!("\n  {change}")).collect()
 }
 
-/// A schema that may be used, and what it adds to the committed one.
+/// The result of checking a compatible schema.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// Every one of them an addition. Empty: the committed schema is current.
+    /// The additions to the committed schema. Empty if that is up to date.
     pub additions: Vec<Change>,
 }
 
@@ -173,18 +173,17 @@ impl fmt::Display for Report {
 /// Compares the schema of this build with the committed text.
 ///
 /// # Errors
-/// [`Error::Breaking`] with every change that breaks peers, or an error that says what could not be read.
+/// [`Error::Breaking`] with every incompatible change, or an error that names the invalid input.
 pub fn check(committed: &str) -> Result<Report, Error> {
     let changes = compare(&Schema::parse(committed)?, &Schema::built()?);
     let (breaking, additions): (Vec<_>, Vec<_>) = changes.into_iter().partition(Change::breaks_peers);
     if breaking.is_empty() { Ok(Report { additions }) } else { Err(Error::Breaking(breaking)) }
 }
 
-/// The text to commit for the schema of this build, in place of the committed one. Give an empty text when nothing is
-/// committed yet.
+/// Returns the text that replaces the committed schema. Pass an empty string if none is committed yet.
 ///
 /// # Errors
-/// As [`check`]: there is no way past a change that breaks peers.
+/// As [`check`]. An incompatible change cannot be accepted.
 pub fn accept(committed: &str) -> Result<String, Error> {
     check(committed)?;
     Ok(Schema::built()?.to_text())
@@ -230,33 +229,33 @@ impl Schema {
     /// The schema of this build.
     ///
     /// # Errors
-    /// The embedded descriptor set is damaged, which no build leaves behind.
+    /// The embedded descriptor set is corrupt, which does not happen in a successful build.
     pub fn built() -> Result<Self, Error> {
         Self::decode(crate::FILE_DESCRIPTOR_SET)
     }
 
-    /// The same schema without the subjects for which `keep` says no.
+    /// Keeps only the subjects for which `keep` returns `true`.
     #[must_use]
     pub fn filtered(mut self, keep: impl Fn(&Subject) -> bool) -> Self {
         self.facts.retain(|subject, _| keep(subject));
         self
     }
 
-    /// Everything that facts are about.
+    /// Returns the subjects of all facts.
     pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
         self.facts.keys()
     }
 
-    /// One line a fact, sorted: `field bigfleet.v1alpha1.Machine 1 = id string singular`.
+    /// Formats one fact per line, sorted: `field bigfleet.v1alpha1.Machine 1 = id string singular`.
     #[must_use]
     pub fn to_text(&self) -> String {
         self.facts.iter().map(|(subject, fact)| format!("{subject} = {fact}\n")).collect()
     }
 
-    /// Reads what [`Schema::to_text`] wrote.
+    /// Parses the output of [`Schema::to_text`].
     ///
     /// # Errors
-    /// [`Error::Text`] with the first line that is no fact or repeats one.
+    /// [`Error::Text`] for the first line that is invalid or repeats a subject.
     pub fn parse(text: &str) -> Result<Self, Error> {
         let mut facts = BTreeMap::new();
         for (index, content) in text.lines().enumerate() {

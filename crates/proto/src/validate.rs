@@ -1,7 +1,8 @@
-//! Validates wire messages and converts them to domain types, and back. Also available as `validate`.
+//! Validates wire messages and converts them to domain types, and back.
 //!
-//! An inbound message is validated once, as a whole. The result is a domain value that needs no further checks, or
-//! an [`Error`] that names the field. Provider records are the exception: each is rejected or repaired on its own.
+//! An inbound message is validated once, as a whole. The result is a domain value that needs no further
+//! checks, or an [`Error`] that names the field. Provider records are the exception: each is rejected or
+//! repaired on its own.
 //!
 //! * [`rollup`]: a cluster's demand.
 //! * [`machine`]: provider records, Lists and acknowledgements.
@@ -31,19 +32,20 @@ pub mod shardread;
 
 pub use outbound::saturating_count;
 
-/// Longest text of a requirement, a spread, or a resource map: a label key with its prefix.
+/// The maximum length of a string in a requirement, spread or resource map: that of a label key with its
+/// prefix.
 pub const MAX_TEXT_BYTES: usize = 317;
 
-/// The largest amount that one field may state, in internal units (milli for `cpu`, whole units otherwise).
+/// The maximum amount in one field, in internal units (milli for `cpu`, whole units otherwise).
 pub const MAX_AMOUNT: i64 = 1 << 62;
 
-/// What is wrong with a message, and where.
+/// A validation error: the invalid field and its problem.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
 pub struct Error {
     /// The path of the field within the message, such as `needs[3].min_unit["cpu"]`.
     pub field: String,
-    /// What is wrong with it.
+    /// Why the field is invalid.
     pub problem: Problem,
 }
 
@@ -52,7 +54,7 @@ impl Error {
         Self { field: field.to_string(), problem }
     }
 
-    /// Puts the field that holds the message in front of the path.
+    /// Prefixes the path with the enclosing field.
     fn within(mut self, outer: impl fmt::Display) -> Self {
         let dot = if self.field.is_empty() || self.field.starts_with('[') { "" } else { "." };
         self.field = format!("{outer}{dot}{}", self.field);
@@ -60,112 +62,112 @@ impl Error {
     }
 }
 
-/// What can be wrong with a field.
+/// The reason that a field is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
-    /// There is nothing where something is needed.
+    /// A required value is empty.
     #[error("must not be empty")]
     Empty,
-    /// Not an id.
+    /// The value is not a valid id.
     #[error("{0}")]
     Id(#[from] IdError),
     /// The cluster is not the one that the session belongs to.
     #[error("names cluster {found}, but the session belongs to {session}")]
     ForeignCluster {
-        /// Whose session it is.
+        /// The session's cluster.
         session: String,
-        /// What the message says, quoted and shortened.
+        /// The cluster named in the message, quoted and truncated.
         found: String,
     },
-    /// An enum number that the protocol does not have.
+    /// An enum number that the protocol does not define.
     #[error("{0} is not a known number")]
     UnknownNumber(i32),
-    /// An enum that has to be said and is not.
+    /// A required enum is unspecified.
     #[error("must be specified")]
     Unspecified,
-    /// A version of the protocol that is not spoken here.
+    /// The protocol version is not supported.
     #[error("{0} is not supported; use \"v1alpha1\"")]
     UnknownVersion(String),
     /// Too many elements.
     #[error("has {found} elements, at most {limit} are allowed")]
     TooMany {
-        /// How many there are.
+        /// The number of elements.
         found: usize,
-        /// How many there may be.
+        /// The maximum number of elements.
         limit: usize,
     },
     /// Too many bytes.
     #[error("has {found} bytes, at most {limit} are allowed")]
     TooLong {
-        /// How many there are.
+        /// The length, in bytes.
         found: usize,
-        /// How many there may be.
+        /// The maximum length, in bytes.
         limit: usize,
     },
-    /// An operator that compares has nothing to compare with.
+    /// An `In` or `NotIn` requirement has no values.
     #[error("needs at least one value with this operator")]
     MissingValues,
-    /// An operator that does not compare has something to compare with.
+    /// A requirement has values, but its operator takes none.
     #[error("takes no values with this operator")]
     UnexpectedValues,
-    /// A second Same.
+    /// A row has more than one `Same` requirement.
     #[error("is a second Same requirement; a row may have only one")]
     SecondSame,
-    /// Not a quantity.
+    /// The value is not a valid quantity.
     #[error("{text} {error}")]
     Quantity {
-        /// The text, quoted and shortened.
+        /// The value, quoted and truncated.
         text: String,
-        /// What is wrong with it.
+        /// The parse error.
         error: QuantityError,
     },
-    /// Less than nothing.
+    /// The quantity is negative.
     #[error("{0} is negative")]
     Negative(String),
-    /// More than sums can hold.
+    /// The quantity exceeds `MAX_AMOUNT`, so sums could overflow.
     #[error("{0} is more than 2^62 units")]
     TooLarge(String),
-    /// A single pod asks for more than all pods together.
+    /// A single pod requests more than all pods together.
     #[error("{min_unit} is more than the aggregate, {aggregate}")]
     AboveAggregate {
-        /// What the largest pod asks for.
+        /// The largest pod's request.
         min_unit: String,
-        /// What all pods ask for.
+        /// The sum of all pods' requests.
         aggregate: String,
     },
-    /// Below the least value.
+    /// The value is below the minimum.
     #[error("is {found}, but must be at least {least}")]
     TooSmall {
         /// The value.
         found: i64,
-        /// The least one.
+        /// The minimum.
         least: i64,
     },
-    /// Not a number that the field can have.
+    /// The value is not allowed in this field.
     #[error("{found} is not {expected}")]
     OutOfRange {
-        /// The number.
+        /// The value.
         found: String,
-        /// What it has to be.
+        /// A description of the allowed values.
         expected: &'static str,
     },
-    /// A part is missing without which the rest makes no sense.
+    /// A required field is missing. Holds the reason that it is required.
     #[error("is missing, {0}")]
     Missing(&'static str),
 }
 
-/// A message that is none.
+/// A message that cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    /// The bytes are not those of the message.
+    /// The bytes are not a valid encoding of the message.
     #[error(transparent)]
     Malformed(#[from] prost::DecodeError),
-    /// Our two readers differ over it: a mistake of ours.
+    /// The in-place parser rejects a message that the generated decoder accepts, which is a bug.
     #[error("the message uses a protobuf encoding that this version cannot parse")]
     Unusual,
 }
 
-/// Texts as errors show them: quoted, at most 64 characters.
+/// Quotes a string for an error message, truncated to 64 characters.
 fn shown(text: &str) -> String {
     match text.char_indices().nth(64) {
         None => format!("{text:?}"),
@@ -173,7 +175,7 @@ fn shown(text: &str) -> String {
     }
 }
 
-/// Keeps one copy of each text of a message: rows and machines repeat few texts many times.
+/// Interns the strings of one message, because rows and machines repeat a few strings many times.
 #[derive(Default)]
 struct Texts {
     texts: HashSet<Arc<str>, RandomState>,

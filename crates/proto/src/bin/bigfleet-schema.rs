@@ -1,7 +1,7 @@
-//! The schema guard as a command: compares the wire of this build with the committed schema; `--accept` writes what
-//! was added. Run it as `cargo xtask schema` from anywhere in the repository.
+//! Compares this build's protobuf schema with the committed one; `--accept` writes additions to the committed
+//! file. Run it as `cargo xtask schema` from anywhere in the repository.
 //!
-//! It lives here and not in xtask so that xtask builds, and its guards run, while this crate does not.
+//! It is not part of xtask, so that xtask and its guards still work when this crate does not build.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -36,8 +36,8 @@ fn committed_file() -> PathBuf {
     here.ancestors().nth(2).unwrap_or(here).join(schema::COMMITTED_FILE)
 }
 
-/// Checks `file`, and with `accept` brings it up to date; says what was found or done. Fails when peers would be
-/// misunderstood, and without `accept` also when something was added.
+/// Checks `file`, updates it if `accept` is set, and returns a summary. Fails on a breaking change, and also
+/// on an addition unless `accept` is set.
 fn run(file: &Path, accept: bool) -> Result<String, Box<dyn Error>> {
     let committed =
         std::fs::read_to_string(file).map_err(|e| format!("cannot read {}: {e}", file.display()))?;

@@ -1,4 +1,4 @@
-//! From descriptors to facts.
+//! Converts protobuf descriptors into facts.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +10,15 @@ use prost_types::{
 
 use super::{Error, Schema, Subject};
 
-/// A reserved range is written out number by number; a wider one is surely a slip.
+/// A reserved range is expanded into one fact per number, so a wider one is treated as a mistake.
 const WIDEST_RESERVED_RANGE: i32 = 1_000;
 
 impl Schema {
-    /// The facts of an encoded `google.protobuf.FileDescriptorSet`. Options, comments and files do not count: they are
-    /// not on the wire.
+    /// Extracts the facts from an encoded `google.protobuf.FileDescriptorSet`. Comments, file names and
+    /// options that do not affect the wire format are ignored.
     ///
     /// # Errors
-    /// The bytes do not decode, or lack what every compiler writes.
+    /// The bytes cannot be decoded, or lack data that every compiler writes.
     pub fn decode(descriptor_set: &[u8]) -> Result<Self, Error> {
         let set = FileDescriptorSet::decode(descriptor_set)?;
         let mut describer = Describer { facts: BTreeMap::new() };
@@ -145,7 +145,7 @@ fn field_fact(owner: &str, message: &DescriptorProto, field: &FieldDescriptorPro
     Ok(fact)
 }
 
-/// Numbers in a repeated proto3 field are packed unless it says otherwise.
+/// Repeated numeric fields are packed in proto3 unless an option disables that.
 fn is_packed(field: &FieldDescriptorProto) -> bool {
     !matches!(field.r#type(), Type::String | Type::Bytes | Type::Message | Type::Group)
         && field.options.as_ref().is_none_or(|options| options.packed.unwrap_or(true))

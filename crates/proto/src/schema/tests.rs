@@ -29,14 +29,14 @@ fn protox_file(source: &str) -> Vec<u8> {
     protox::compile([dir.path().join("p.proto")], [dir.path()]).unwrap().encode_to_vec()
 }
 
-/// The changes that `edit` makes to the base, as text.
+/// Returns, as text, the changes caused by replacing `from` with `to` in the base.
 fn changes(from: &str, to: &str) -> Vec<String> {
     assert_eq!(BASE.matches(from).count(), 1, "{from:?} must be in the base once");
     compare(&schema(BASE), &schema(&BASE.replace(from, to))).iter().map(ToString::to_string).collect()
 }
 
 #[test]
-fn facts_say_everything_that_is_on_the_wire() {
+fn facts_cover_the_whole_wire_format() {
     let expected = "\
 service p.S = present
 rpc p.S Do = (p.A) -> (stream p.A)
@@ -126,7 +126,7 @@ fn every_kind_of_break_is_found() {
                  oneof=selection",
             ],
         ),
-        // Gone.
+        // Removals.
         ("string name = 1;", "", &["removed field p.A 1 (was name string singular json=name)"]),
         (
             "message Inner { bool yes = 1; }",
@@ -147,7 +147,7 @@ fn every_kind_of_break_is_found() {
                 "added field p.A 11 = name string singular json=name",
             ],
         ),
-        // Tombstones.
+        // Reserved numbers.
         ("reserved 4, ", "reserved ", &["removed reserved p.A 4 (was tombstone)"]),
         ("reserved 7;", "", &["removed reserved p.E 7 (was tombstone)"]),
         (
@@ -163,7 +163,7 @@ fn every_kind_of_break_is_found() {
             "E_SEVEN = 7;",
             &["removed reserved p.E 7 (was tombstone)", "reused a reserved number: value p.E 7 = E_SEVEN"],
         ),
-        // Enum values and calls that mean something else.
+        // Enum values and methods whose meaning changed.
         ("E_ONE = 1;", "E_UNO = 1;", &["changed value p.E 1 from E_ONE to E_UNO"]),
         (
             "returns (stream A)",
@@ -179,7 +179,7 @@ fn every_kind_of_break_is_found() {
 }
 
 #[test]
-fn nothing_is_accepted_past_a_break() {
+fn a_breaking_change_cannot_be_accepted() {
     let built = Schema::built().unwrap();
     let text = built.to_text();
     assert_eq!(check(&text).unwrap().additions, []);

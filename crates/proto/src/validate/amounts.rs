@@ -6,17 +6,17 @@ use bigfleet_types::{Quantity, ResourceName, Resources, Rounding};
 
 use super::{Error, MAX_AMOUNT, MAX_TEXT_BYTES, Problem, Texts, shown};
 
-/// Kinds of resources in one map of a roll-up.
+/// The maximum number of resource names in one map of a roll-up.
 const MAX_RESOURCES: usize = 32;
-/// Kinds of resources that a Node may offer: it lists every device plugin and huge page size.
+/// The maximum number of resource names for a Node, which lists every device plugin and huge page size.
 const MAX_NODE_RESOURCES: usize = 256;
 
-/// What a cluster asks for: bounded, and rounded up.
+/// Converts a cluster's requests, enforcing the limits and rounding up.
 pub(super) fn demand(map: &BTreeMap<String, String>, texts: &mut Texts) -> Result<Resources, Error> {
     bounded(map, MAX_RESOURCES, Rounding::Up, texts)
 }
 
-/// What a cluster says that a Node offers: bounded, and rounded down.
+/// Converts a Node's allocatable resources, enforcing the limits and rounding down.
 pub(super) fn node(map: &BTreeMap<String, String>, texts: &mut Texts) -> Result<Resources, Error> {
     bounded(map, MAX_NODE_RESOURCES, Rounding::Down, texts)
 }
@@ -58,7 +58,7 @@ pub(super) struct Supply {
     pub(super) zeros: Vec<ResourceName>,
 }
 
-/// What a machine has: rounded down, and saturating.
+/// Converts a machine's resources, rounding down and saturating.
 pub(super) fn supply<'a>(
     entries: impl IntoIterator<Item = (&'a str, &'a str)>,
     texts: &mut Texts,

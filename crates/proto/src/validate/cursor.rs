@@ -1,17 +1,17 @@
 //! Parses protobuf in place. A non-canonical encoding gives [`Unusual`], and the caller falls back to the generated
 //! decoder.
 
-/// Not for this reader.
+/// The in-place parser does not support this encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Unusual;
 
 pub(super) type Read<T> = Result<T, Unusual>;
 
-/// Bytes that are still to be read.
+/// The unread bytes of a message.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cursor<'a>(&'a [u8]);
 
-/// How a field is written, as its key says.
+/// Wire types, as encoded in a field's key.
 mod kind {
     pub(super) const VARINT: u64 = 0;
     pub(super) const FIXED64: u64 = 1;
@@ -19,7 +19,7 @@ mod kind {
     pub(super) const FIXED32: u64 = 5;
 }
 
-/// The key of a field that has a length: texts, bytes and messages.
+/// The key of a length-delimited field: a string, bytes or a message.
 pub(super) const fn delimited(number: u64) -> u64 {
     number << 3 | kind::DELIMITED
 }
@@ -73,14 +73,15 @@ impl<'a> Cursor<'a> {
         Ok(i64::from_le_bytes(self.varint()?.to_le_bytes()))
     }
 
-    /// Numbers of 32 bits are the lower half of what was written.
+    /// A 32-bit integer is the lower half of the decoded varint.
     #[inline]
     pub(super) fn int32(&mut self) -> Read<i32> {
         let [a, b, c, d, ..] = self.varint()?.to_le_bytes();
         Ok(i32::from_le_bytes([a, b, c, d]))
     }
 
-    /// Passes over a field that has no number of `known`, or is written otherwise than those: the first is fine.
+    /// Skips an unknown field. Fails if its number is in `known`, which means a wrong wire type or a repeated
+    /// field.
     #[inline]
     pub(super) fn skip_unless(&mut self, key: u64, known: &[u64]) -> Read<()> {
         if known.contains(&(key >> 3)) { Err(Unusual) } else { self.skip(key) }
@@ -126,7 +127,7 @@ impl<'a> Cursor<'a> {
         Err(Unusual)
     }
 
-    /// What was read since `start`, a copy of this cursor from then.
+    /// The bytes consumed since `start`, an earlier copy of this cursor.
     pub(super) fn since(self, start: Self) -> &'a [u8] {
         &start.0[..start.0.len() - self.0.len()]
     }

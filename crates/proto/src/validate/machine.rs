@@ -22,28 +22,28 @@ pub use list::{Difference, Known, Listing, Said};
 pub use owner::{OWNER_KEY, OwnIds, other_owner};
 use view::View;
 
-/// Labels of one machine.
+/// The maximum number of labels on one machine.
 pub const MAX_LABELS: usize = 64;
-/// Bytes of all keys and values of a machine's `shard_metadata`.
+/// The maximum total size of the keys and values in a machine's `shard_metadata`, in bytes.
 pub const MAX_METADATA_BYTES: usize = 16 << 10;
-/// Bytes of `last_error`; a longer one is cut and marked.
+/// The maximum length of `last_error`, in bytes. A longer one is truncated and marked.
 pub const MAX_LAST_ERROR_BYTES: usize = 4 << 10;
-/// Bytes of a List's revision.
+/// The maximum length of a List's revision, in bytes.
 pub const MAX_REVISION_BYTES: usize = 4 << 10;
 
-/// Why a record was refused, as the label of a counter.
+/// The reason that a record was rejected, used as a metric label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Reason {
     /// The price is negative, infinite or not a number.
     Price,
     /// The interruption probability is not between 0 and 1.
     InterruptionProbability,
-    /// Anything else: the record makes no sense.
+    /// Any other invalid field or combination of fields.
     Structural,
 }
 
 impl Reason {
-    /// The label.
+    /// The metric label value.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -54,42 +54,43 @@ impl Reason {
     }
 }
 
-/// A record that was refused.
+/// A rejected record.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{error}")]
 pub struct Refused {
-    /// How to count it.
+    /// The category, for metrics.
     pub reason: Reason,
-    /// What is wrong, and where.
+    /// The invalid field and its problem.
     pub error: Error,
 }
 
-/// A breach of the provider contract that did not cost the record, as the label of a counter.
+/// A violation of the provider contract that does not cause the record to be rejected, used as a metric
+/// label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Violation {
-    /// A machine that serves nobody carried a cluster; it was dropped.
+    /// An unbound machine had a cluster, which was dropped.
     UnboundCluster,
-    /// A machine that serves nobody carried metadata; they were dropped.
+    /// An unbound machine had metadata, which was dropped.
     UnboundMetadata,
-    /// A failed machine gave no error; one was made up.
+    /// A failed machine had no error, so a placeholder was added.
     FailedWithoutError,
-    /// A Configuring machine named no cluster. The machine comes without one: fill in the cluster that it is being
-    /// configured for, or refuse it when there is none.
+    /// A Configuring machine had no cluster. This is not repaired: the caller must fill in the cluster that
+    /// it is being configured for, or reject the record if there is none.
     ConfiguringWithoutCluster,
-    /// A stamp of ours came back unreadable; it was skipped.
+    /// An attribution value in `shard_metadata` could not be parsed and was skipped.
     MalformedMetadata,
-    /// The error text was too long; it was cut.
+    /// The error text was too long and was truncated.
     LongError,
     /// An id was listed twice; the last record counts.
     DuplicateId,
     /// The revision was too long; it was ignored, so that the next List is a full one.
     LongRevision,
-    /// A removed id was no id; it was ignored.
+    /// An entry in `removed_ids` was not a valid id and was ignored.
     BadRemovedId,
 }
 
 impl Violation {
-    /// The label.
+    /// The metric label value.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -115,11 +116,12 @@ impl fmt::Display for Violation {
 /// One record after validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
-    /// The id that it carries, also when the rest was refused: the machine was seen. `None` when the id itself is bad.
+    /// The machine's id; `None` if it is invalid. It is set even if the record was rejected, since the
+    /// machine was seen.
     pub id: Option<MachineId>,
-    /// The machine. Repairs are done, but for [`Violation::ConfiguringWithoutCluster`].
+    /// The machine, with all violations repaired except [`Violation::ConfiguringWithoutCluster`].
     pub machine: Result<Arc<Machine>, Box<Refused>>,
-    /// What was repaired, in no particular order.
+    /// The violations found, in no particular order.
     pub violations: Vec<Violation>,
 }
 
@@ -128,7 +130,7 @@ pub struct Record {
 pub struct Acknowledged {
     /// The provider's name for the operation.
     pub operation_id: String,
-    /// The machine as acknowledged. One that is missing is refused as structural.
+    /// The machine as acknowledged. A missing machine is rejected as structural.
     pub record: Record,
 }
 

@@ -18,9 +18,9 @@ pub const FINGERPRINT: &str = "bigfleet.lucy.sh/assigned-need-fingerprint";
 /// The Need's group, empty for none.
 pub const GROUP: &str = "bigfleet.lucy.sh/assigned-group";
 
-/// The map to send with Configure. Stamps that are unknown are left out.
+/// Builds the map to send with Configure. Unknown attribution fields are omitted.
 ///
-/// Dollars are the shortest decimal that reads back as the same double; a pinned workload is `+Inf`.
+/// A dollar amount is the shortest decimal that parses back to the same double; a pinned workload has `+Inf`.
 #[must_use]
 pub fn encode(attribution: &Attribution) -> BTreeMap<String, String> {
     let dollars = |penalty: StampedPenalty| match penalty {
@@ -37,15 +37,16 @@ pub fn encode(attribution: &Attribution) -> BTreeMap<String, String> {
     stamps.into_iter().filter_map(|(key, stamp)| Some((key.to_owned(), stamp?))).collect()
 }
 
-/// Reads a map that a provider gave back. Every key stands for itself: unknown ones mean nothing, and a malformed one is
-/// skipped. The second value names the malformed keys, sorted, for the log.
+/// Parses a map returned by a provider. Also returns the malformed keys, sorted, for logging.
+///
+/// Each key is handled independently: unknown keys are ignored, and malformed values are skipped.
 #[must_use]
 pub fn decode(metadata: &BTreeMap<String, String>) -> (Attribution, Vec<&'static str>) {
     let entries = metadata.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     decode_into(entries, &mut Texts::default())
 }
 
-/// The keys come sorted.
+/// `metadata` must be sorted by key.
 pub(super) fn decode_into<'a>(
     metadata: impl IntoIterator<Item = (&'a str, &'a str)>,
     texts: &mut Texts,
@@ -81,14 +82,14 @@ pub(super) fn decode_into<'a>(
     (attribution, malformed)
 }
 
-/// Accepts decimals with or without exponent, and the usual spellings of infinity. A pinned stamp that was skipped would
-/// make its machine the best victim, so the spelling does not matter.
+/// Accepts decimals with or without an exponent, and all common spellings of infinity. Skipping a pinned
+/// workload's penalty would make its machine the preferred preemption victim.
 fn dollars(text: &str) -> Option<StampedPenalty> {
     let unsigned = text.strip_prefix('+').unwrap_or(text);
     if ["inf", "infinity"].iter().any(|word| unsigned.eq_ignore_ascii_case(word)) {
         return Some(StampedPenalty::Infinite);
     }
-    // Words are no numbers, and an overflow to infinity is no pinned workload.
+    // Reject `NaN`, and do not mistake an overflow to infinity for a pinned workload.
     let number: f64 = text.parse().ok().filter(|number: &f64| number.is_finite())?;
     NanoDollars::from_dollars(number).map(StampedPenalty::Finite)
 }

@@ -10,7 +10,7 @@ use super::metadata;
 use super::rollup::Extension;
 use crate::v1alpha1 as wire;
 
-/// A count for a 32-bit field; more than fit is the most that fits.
+/// Converts a count for a 32-bit field, saturating at `i32::MAX`.
 #[must_use]
 pub fn saturating_count(count: impl TryInto<i32>) -> i32 {
     count.try_into().unwrap_or(i32::MAX)
@@ -87,7 +87,7 @@ impl Extension {
 }
 
 impl From<&Machine> for wire::Machine {
-    /// The record as a provider would list it; vectors that are empty and hosts that do not exist are left out.
+    /// Builds the record as a provider would list it. Empty vectors and an absent host are omitted.
     fn from(machine: &Machine) -> Self {
         let vector = |resources: &Resources| (!resources.is_empty()).then(|| resources.into());
         Self {
@@ -166,7 +166,7 @@ impl From<WhenUnsatisfiable> for wire::topology_spread::WhenUnsatisfiable {
 
 impl From<PenaltyBucket> for wire::PenaltyBucket {
     fn from(bucket: PenaltyBucket) -> Self {
-        // Every bucket has a number of the enum; a test goes through all of them.
+        // Every bucket has an enum number; a test checks all of them.
         Self::try_from(i32::from(bucket.number())).unwrap_or(Self::Unspecified)
     }
 }

@@ -1,8 +1,12 @@
-//! A cluster's demand: accepted whole or refused whole.
+//! Validates a roll-up, a cluster's demand. It is accepted or rejected as a whole.
 //!
-//! Limits: 250,000 rows; a row has at most 64 requirements, a requirement at most 256 values, a resource map at most 32
-//! names, a group at most 253 bytes, every other text at most 317. Amounts are at most 2^62 units. A row has at
-//! most 64 units; a node report at most 250,000 nodes, 10,000 instance types and 64 label keys; a reason at most 4 KiB.
+//! The limits are:
+//!
+//! - 250,000 rows, each with at most 64 requirements and 64 units.
+//! - 256 values per requirement, and amounts of 2^62 units.
+//! - 32 names per resource map, or 256 in a Node's allocatable resources.
+//! - 253 bytes for a group, 4 KiB for a reason, and 317 bytes for any other string.
+//! - 250,000 nodes, 10,000 instance types and 64 label keys in a node report.
 
 use std::hash::RandomState;
 use std::sync::Arc;
@@ -27,31 +31,32 @@ pub use update::{Change, RowKey, Update, row_key};
 use super::{Error, MAX_TEXT_BYTES, Problem, Texts, amounts, shown};
 use crate::v1alpha1::{CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement, TopologySpread};
 
-/// Rows in one roll-up.
+/// The maximum number of rows in one roll-up.
 pub const MAX_NEEDS: usize = 250_000;
-/// Requirements in one row.
+/// The maximum number of requirements in one row.
 pub const MAX_REQUIREMENTS: usize = 64;
-/// Values in one requirement.
+/// The maximum number of values in one requirement.
 pub const MAX_VALUES: usize = 256;
-/// Bytes of a group.
+/// The maximum length of a group, in bytes.
 pub const MAX_GROUP_BYTES: usize = 253;
 
-/// A roll-up that passed.
+/// A validated roll-up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rollup {
-    /// What the operator's clock said, Unix nanoseconds. To be echoed; order never depends on it.
+    /// The operator's timestamp, in Unix nanoseconds. It is only echoed, never used for ordering.
     pub timestamp_unix_nanos: i64,
-    /// One Need per (profile, group), in the order of first appearance. Arrivals are unknown: the keeper of the demand
-    /// knows when it first saw a key.
+    /// One Need per (profile, group), in order of first appearance. Arrival times are unset: the owner of the
+    /// demand table tracks when it first saw a key.
     pub needs: Vec<Need>,
 }
 
-/// Checks a roll-up that came in on `session`'s stream, and adds up rows of equal profile and group: aggregates are
-/// summed (saturating), the larger `min_unit` counts. Extensions are checked and left out: [`Ingest::accept_update`]
-/// keeps them.
+/// Validates a roll-up received on the stream of `session`, and merges rows with equal profile and group.
+///
+/// Merging sums the aggregates (saturating) and keeps the larger `min_unit`. Extensions are validated but
+/// dropped; [`Ingest::accept_update`] keeps them.
 ///
 /// # Errors
-/// The first field that breaks a rule. Nothing of the message is to be used then.
+/// The first invalid field. No part of the message may then be used.
 pub fn accept(session: &ClusterId, message: &ClusterCapacityNeeds) -> Result<Rollup, Error> {
     of_session(session, &message.cluster_id)?;
     limit("needs", message.needs.len(), MAX_NEEDS)?;
@@ -103,7 +108,7 @@ impl TryFrom<&NodeSelectorRequirement> for Requirement {
     }
 }
 
-/// The session speaks for one cluster only.
+/// Checks that the message names the session's own cluster.
 fn of_session(session: &ClusterId, named: &str) -> Result<(), Error> {
     if named == session.as_str() {
         return Ok(());
@@ -116,7 +121,7 @@ fn of_session(session: &ClusterId, named: &str) -> Result<(), Error> {
     Err(Error::at("cluster_id", problem))
 }
 
-/// Where the pods of a row may run and how much they matter.
+/// Validates a row's profile: its requirements, spread, priority and penalties.
 fn accept_profile(row: &CapacityNeed, texts: &mut Texts) -> Result<Profile, Error> {
     limit("requirements", row.requirements.len(), MAX_REQUIREMENTS)?;
     let mut requirements = Vec::with_capacity(row.requirements.len());
@@ -142,7 +147,7 @@ fn accept_profile(row: &CapacityNeed, texts: &mut Texts) -> Result<Profile, Erro
     ))
 }
 
-/// The row of a profile.
+/// Validates the remaining fields of a row whose profile is already validated.
 fn accept_row(row: &CapacityNeed, profile: Arc<Profile>, texts: &mut Texts) -> Result<Row, Error> {
     let aggregate = amounts::demand(&row.aggregate_resources, texts)
         .map_err(|error| error.within("aggregate_resources"))?;
@@ -194,7 +199,7 @@ fn accept_spread(wire: &TopologySpread, texts: &mut Texts) -> Result<SpreadTerm,
     })
 }
 
-/// Number 0 is a producer that left the field out: no penalty.
+/// Number 0 means that the sender omitted the field, and counts as no penalty.
 fn bucket(field: &str, number: i32) -> Result<PenaltyBucket, Error> {
     PenaltyBucket::from_wire(number).map_err(|unknown| Error::at(field, Problem::UnknownNumber(unknown.0)))
 }
@@ -211,7 +216,7 @@ fn within_aggregate(min_unit: &Resources, aggregate: &Resources) -> Result<(), E
     Ok(())
 }
 
-/// A text that has to be there.
+/// Checks a required string.
 fn text(field: &str, text: &str) -> Result<(), Error> {
     if text.is_empty() {
         return Err(Error::at(field, Problem::Empty));

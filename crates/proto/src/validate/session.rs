@@ -9,20 +9,20 @@ use bytes::Bytes;
 use super::{Error, Problem, shown};
 use crate::v1alpha1::{BootstrapBlobResponse, Hello};
 
-/// The one version of the protocol.
+/// The only protocol version.
 pub const PROTOCOL_VERSION: &str = "v1alpha1";
-/// Bytes of a bootstrap blob.
+/// The maximum size of a bootstrap blob, in bytes.
 pub const MAX_BLOB_BYTES: usize = 256 << 10;
-/// How long a blob whose operator does not say may be used.
+/// The lifetime of a blob for which the operator gives no TTL.
 pub const UNKNOWN_TTL: Duration = Duration::from_secs(600);
-/// Bytes of an operator's error that are kept.
+/// The length in bytes at which an operator's error is truncated.
 const MAX_REASON_BYTES: usize = 4 << 10;
 
-/// The cluster that says hello.
+/// Validates a Hello and returns its cluster.
 ///
 /// # Errors
-/// `cluster_id` is no id, or `protocol_version` is one that we do not speak. A peer that states none is taken to speak
-/// the only one there is.
+/// `cluster_id` is invalid, or `protocol_version` is unsupported. An empty version means the only existing
+/// one.
 pub fn hello(hello: &Hello) -> Result<ClusterId, Error> {
     let cluster =
         ClusterId::parse(&hello.cluster_id).map_err(|error| Error::at("cluster_id", Problem::Id(error)))?;
@@ -32,12 +32,13 @@ pub fn hello(hello: &Hello) -> Result<ClusterId, Error> {
     }
 }
 
-/// What lets a machine join its cluster. A credential: neither printed nor kept.
+/// The bootstrap data with which a machine joins its cluster. It is a credential, so it is never printed or
+/// stored.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Blob {
     /// The data, 1 byte to 256 KiB.
     pub user_data: Bytes,
-    /// How long it may be used, from its arrival.
+    /// How long the data is valid after it is received.
     pub ttl: Duration,
 }
 
@@ -47,22 +48,22 @@ impl fmt::Debug for Blob {
     }
 }
 
-/// Why there is no blob.
+/// The reason that a bootstrap response has no usable blob.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoBlob {
-    /// The operator could not make one and says why.
+    /// The operator returned an error.
     #[error("the operator answered: {0}")]
     Operator(String),
-    /// What the operator sent is no blob.
+    /// The response is invalid.
     #[error(transparent)]
     Invalid(#[from] Error),
 }
 
-/// Reads the answer to a bootstrap request. Which request it answers is for the caller to look up by `request_id`, among
-/// those of the same session.
+/// Validates the response to a bootstrap request. The caller must match it by `request_id` to a request of
+/// the same session.
 ///
 /// # Errors
-/// [`NoBlob`]; an error of the operator wins over whatever else it sent.
+/// [`NoBlob`]. An error from the operator takes precedence over all other fields.
 pub fn blob(response: BootstrapBlobResponse) -> Result<Blob, NoBlob> {
     if !response.error.is_empty() {
         let end = response.error.floor_char_boundary(MAX_REASON_BYTES);

@@ -5,12 +5,12 @@ use bigfleet_types::ClusterId;
 use super::{Error, Problem};
 use crate::v1alpha1::InspectNeedsRequest;
 
-/// A request that passed.
+/// A validated request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inspect {
-    /// Whose Needs; `None` for everybody's.
+    /// The cluster whose Needs to return; `None` for all clusters.
     pub cluster: Option<ClusterId>,
-    /// How many at most; `None` for all.
+    /// The maximum number of Needs; `None` for no limit.
     pub limit: Option<usize>,
 }
 

@@ -1,7 +1,7 @@
-//! 229 encoded messages, made by another implementation of protobuf or by hand.
+//! Golden tests on 229 messages that were encoded by another protobuf implementation or by hand.
 //!
-//! Each one either has to be refused, or has to decode, mean what its JSON says and encode to the recorded bytes again.
-//! The exceptions are listed by name; one that no longer is an exception fails the test as well.
+//! Each must either be rejected, or decode to the content of its JSON and re-encode to the recorded bytes.
+//! Exceptions are listed by name, and one that is no longer needed also fails the test.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use bigfleet_proto::{FILE_DESCRIPTOR_SET, v1alpha1};
 use prost::{DecodeError, Message};
 use prost_reflect::{DescriptorPool, DynamicMessage};
 
-/// Vectors that decode, but whose bytes come out differently, and why that is harmless.
+/// Vectors that decode but re-encode to different bytes, each with the reason that this is harmless.
 const OTHER_BYTES: [(&str, &str); 9] = [
     ("map_default_entries", EMPTY_PARTS),
     ("machine_metadata_bytes", EMPTY_PARTS),
@@ -24,11 +24,12 @@ const OTHER_BYTES: [(&str, &str); 9] = [
 const EMPTY_PARTS: &str = "an empty key or value of a map entry is left out; absent means empty";
 const UNKNOWN: &str = "unknown fields are dropped; we pass no message on";
 
-/// Vectors with fields of ours. They are unknown to whoever wrote the JSON, and known to us.
+/// Vectors with BigFleet's extension fields, which the schema used for their JSON lacks.
 const EXTENDED: [&str; 3] =
     ["hm_ext_acknowledgement", "hm_ext_bootstrap_request", "hm_ext_operator_unknown_payload"];
 
-/// Others take a known field with a wrong wire type for an unknown one; we refuse the message. Both are safe.
+/// Other decoders treat a known field with the wrong wire type as unknown; ours rejects the message. Both are
+/// safe.
 const REFUSED_HERE: [&str; 1] = ["hm_wrong_wire_type"];
 
 struct Vector {
@@ -107,7 +108,7 @@ fn from_json(pool: &DescriptorPool, vector: &Vector) -> DynamicMessage {
     message
 }
 
-/// What reflection over `pool` reads in the bytes, as JSON; not-a-number equals itself there.
+/// Decodes the bytes by reflection over `pool` and returns them as JSON, in which NaN equals itself.
 fn described(pool: &DescriptorPool, message: &str, bytes: &[u8]) -> serde_json::Value {
     let descriptor = pool.get_message_by_name(message).unwrap();
     serde_json::to_value(DynamicMessage::decode(descriptor, bytes).unwrap()).unwrap()
@@ -127,7 +128,7 @@ fn bad_bytes_are_refused() {
 }
 
 #[test]
-fn good_bytes_mean_what_their_json_says() {
+fn valid_vectors_decode_to_their_json() {
     let ours = DescriptorPool::decode(FILE_DESCRIPTOR_SET).unwrap();
     let public = DescriptorPool::decode(fixture("wire-descriptor.binpb").as_slice()).unwrap();
     let mut compared = 0;
@@ -158,7 +159,7 @@ fn good_bytes_mean_what_their_json_says() {
     }
     assert_eq!(compared, 220);
 
-    // The extended vectors mean more to us than to their authors.
+    // The extended vectors have fields that the public schema does not decode.
     for vector in vectors().iter().filter(|vector| EXTENDED.contains(&vector.name.as_str())) {
         let (here, there) = (
             described(&ours, &vector.message, &vector.bytes),
@@ -169,7 +170,7 @@ fn good_bytes_mean_what_their_json_says() {
 }
 
 #[test]
-fn good_bytes_come_out_as_they_went_in() {
+fn valid_vectors_reencode_to_their_canonical_bytes() {
     let mut wrong = Vec::new();
     for vector in vectors() {
         if vector.must_fail || REFUSED_HERE.contains(&vector.name.as_str()) {

@@ -1,5 +1,5 @@
-//! The wire as others see it: golden vectors, the schema against the public one and the committed one, and validation
-//! against everything that a peer may send.
+//! Protocol tests: golden vectors, schema compatibility with the public and committed schemas, and validation
+//! of anything that a peer may send.
 #![allow(clippy::unwrap_used, reason = "helpers of tests, too, may fail a test")]
 
 mod golden;

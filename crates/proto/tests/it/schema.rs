@@ -1,10 +1,10 @@
-//! Our schema against the public one and against what this repository promised before.
+//! Compares this build's schema with the public schema and the committed one.
 
 use bigfleet_proto::schema::{COMMITTED_FILE, Schema, Subject, check, compare};
 
 use crate::golden::fixture;
 
-/// Messages, enums and services that only we have. Everything else is public, number by number.
+/// Messages, enums and services that the public schema lacks. Everything else must match it field by field.
 const OURS: [&str; 21] = [
     "bigfleet.v1alpha1.AssignmentSet",
     "bigfleet.v1alpha1.LabelValues",
@@ -37,7 +37,7 @@ fn is_public(subject: &Subject) -> bool {
     !extension && !OURS.contains(&subject.owner()) && !is_in_our_files(subject.owner())
 }
 
-/// Whether the name, or the message it is nested in, is declared in a file that only we have.
+/// Whether the name, or its enclosing message, is declared in a file that the public schema lacks.
 fn is_in_our_files(owner: &str) -> bool {
     let files = [
         include_str!("../../proto/bigfleet/v1alpha1/shardinspect.proto"),
@@ -69,7 +69,8 @@ fn without_our_own_parts_it_is_the_public_schema() {
 
 #[test]
 fn the_public_comparison_sees_our_extensions() {
-    // Without the filter there must be differences, all of them additions: the comparison is not blind.
+    // Without the filter there must be differences, all of them additions. This proves that the comparison
+    // works.
     let public = Schema::decode(&fixture("wire-descriptor.binpb")).unwrap();
     let changes = compare(&public, &Schema::built().unwrap());
     assert!(changes.iter().all(|change| !change.breaks_peers()), "{changes:?}");

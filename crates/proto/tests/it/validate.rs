@@ -1,4 +1,4 @@
-//! Validation, row by row of its tables, and against arbitrary messages.
+//! Table-driven and property tests of validation.
 
 mod arbitrary;
 mod lists;
@@ -19,7 +19,7 @@ fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }
 
-/// The roll-up in the bytes of an operator's frame, if that is what they hold.
+/// Decodes an operator frame and returns its roll-up, if it has one.
 fn rollup_of(frame: &[u8]) -> Option<ClusterCapacityNeeds> {
     match OperatorMessage::decode(frame).ok()?.payload? {
         Payload::Rollup(rollup) => Some(rollup),

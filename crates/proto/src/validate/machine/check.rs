@@ -1,4 +1,4 @@
-//! The rules for one record.
+//! Validation rules for one provider record.
 
 use std::fmt;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(super) fn check(wire: &View<'_>, path: impl fmt::Display, own: &OwnIds, text
         own.mark(machine, owner);
     }
     let machine = machine.map(Arc::new).map_err(|mut refused| {
-        // What was repaired in a refused record is of no interest.
+        // Repairs are not reported for a rejected record.
         violations.clear();
         let path = path.to_string();
         if !path.is_empty() {
@@ -96,7 +96,7 @@ fn build(
     })
 }
 
-/// Whom the machine serves, and for which Need.
+/// Returns the machine's cluster and Need attribution.
 fn binding(
     wire: &View<'_>,
     state: MachineState,
@@ -122,7 +122,7 @@ fn binding(
         "" => None,
         text => {
             ClusterId::parse(text).map_err(|error| structural("cluster", Problem::Id(error)))?;
-            // One copy for all machines of the cluster.
+            // Interned, so that all machines of a cluster share one string.
             Some(ClusterId::trusted(texts.text(text)))
         }
     };
@@ -143,10 +143,10 @@ fn binding(
     Ok((cluster, attribution))
 }
 
-/// Two empty texts are no host.
+/// A host whose provider and reference are both empty counts as absent.
 fn host(wire: Option<(&str, &str)>, texts: &mut Texts) -> Option<Host> {
     let (provider, reference) = wire.filter(|host| *host != ("", ""))?;
-    // Hardly two machines share a reference.
+    // References are nearly always unique, so they are not interned.
     Some(Host { provider: texts.text(provider), reference: reference.into() })
 }
 
@@ -157,7 +157,7 @@ fn complete(allocatable: &Supply, resources: &Resources) -> Resources {
     if amounts.is_empty() && zeros.is_empty() {
         return Resources::EMPTY;
     }
-    // An empty vector would stand for all of `resources`, so a map of zeros alone takes every other name.
+    // An empty vector would mean all of `resources`, so a map with only zeros inherits every other name.
     let omitted = resources.iter().filter(|(name, _)| {
         (amounts.is_empty() || is_extended(name.as_str()))
             && amounts.get(name.as_str()) == 0

@@ -25,48 +25,48 @@ const MACHINES: u64 = delimited(1);
 const REVISION: u64 = delimited(2);
 const REMOVED_IDS: u64 = delimited(100);
 
-/// How a List differs from the one before it.
+/// The difference between a List and the previous one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference<R> {
-    /// Nothing was known before: [`Self::changed`] is all that there is.
+    /// Whether this is the first List, so that [`Self::changed`] holds every record.
     pub whole: bool,
-    /// Records that are new or not as they were, and always those that were refused or repaired. Every id once, in the
-    /// order of the answer; a repeated id stands where it was last.
+    /// New and changed records, plus all rejected or repaired ones. They are in response order, with a
+    /// repeated id only at its last position.
     pub changed: Vec<R>,
-    /// Ids that the List before had, in no particular order.
+    /// Ids from the previous List that are now gone, in no particular order.
     pub gone: Vec<MachineId>,
-    /// Breaches of the List itself.
+    /// Violations that concern the List itself.
     pub violations: Vec<Violation>,
 }
 
 /// A List after validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listing {
-    /// Its records.
+    /// The changes to the records.
     pub records: Difference<Record>,
-    /// What to ask the next changes with; `None` when the provider has no revisions.
+    /// The revision from which to request the next delta; `None` if the provider has no revisions.
     pub revision: Option<Bytes>,
-    /// Machines that the provider says are gone.
+    /// The machines that the provider reports as removed.
     pub removed: Vec<MachineId>,
 }
 
-/// What the record of an id says.
+/// The validated content of one record.
 #[derive(Debug)]
 pub struct Said<'a> {
-    /// The machine, unless it was refused.
+    /// The machine, unless the record was rejected.
     pub machine: Option<&'a Arc<Machine>>,
-    /// Whether it is to be told of in every List: it was refused or repaired.
+    /// Whether to report the record for every List, because it was rejected or repaired.
     pub always: bool,
 }
 
-/// The records of the last List of a provider.
+/// A cache of the records in a provider's last List.
 #[derive(Debug, Default)]
 pub struct Known {
     digests: Key,
     /// In the order in which they were first listed.
     slots: Vec<Slot>,
     by_id: HashTable<usize>,
-    /// How many Lists there were.
+    /// The number of Lists ingested, which also identifies the latest one.
     lists: u64,
     /// The provider's revision as of the last List.
     revision: Option<Bytes>,
@@ -74,43 +74,43 @@ pub struct Known {
     is_delta: bool,
 }
 
-/// One id of the last List.
+/// The cache entry of one machine.
 #[derive(Debug)]
 struct Slot {
     id: MachineId,
-    /// Of the record; 0: it has to be read again.
+    /// The record's digest; 0 forces it to be parsed again.
     digest: u64,
-    /// The List that had it.
+    /// The last List that contained the record.
     seen: u64,
-    /// The last List in which it was news.
+    /// The last List in which the record was reported as changed.
     told: u64,
-    /// What the record says, unless it was refused.
+    /// The machine, unless the record was rejected.
     machine: Option<Arc<Machine>>,
 }
 
-/// One walk over a List.
+/// The state of one pass over a List.
 struct Walk<'k, 'a> {
     known: &'k mut Known,
     own: &'k OwnIds,
     reader: Reader<'a>,
     view: View<'a>,
     difference: Difference<Record>,
-    /// The id of each changed record, as it is written.
+    /// The raw id of each changed record.
     changed: Vec<&'a [u8]>,
-    /// The slot that comes next, if the order is that of the List before.
+    /// The slot expected next if the order matches that of the previous List.
     next: usize,
-    /// Ids that are none.
+    /// The invalid ids seen so far.
     bad: HashSet<&'a [u8], RandomState>,
-    /// Whether an id came twice.
+    /// Whether an id was repeated.
     repeated: bool,
 }
 
 impl Known {
-    /// Takes the next List of the provider, the bytes of a [`MachineList`], through validation record by record. Field paths
-    /// begin with `machines[i]`.
+    /// Validates the provider's next List, an encoded [`MachineList`], record by record. Field paths begin
+    /// with `machines[i]`.
     ///
     /// # Errors
-    /// The bytes are no List. The next one has to be a full one then.
+    /// The bytes cannot be decoded. The next List must then be a full one.
     pub fn read(&mut self, bytes: &[u8]) -> Result<Listing, Unreadable> {
         self.read_for(bytes, &OwnIds::default())
     }
@@ -122,12 +122,12 @@ impl Known {
     /// As [`Self::read`].
     pub fn read_for(&mut self, bytes: &[u8], own: &OwnIds) -> Result<Listing, Unreadable> {
         let plain = || MachineList::decode(bytes).map(|list| list.encode_to_vec());
-        // A delta cannot start over from nothing, so it is brought into the usual form first.
+        // A delta cannot be retried from an empty cache, so it is always re-encoded canonically first.
         if !self.is_delta {
             if let Ok(listing) = self.walk(bytes, own) {
                 return Ok(listing);
             }
-            // A walk that stopped half-way told nobody what it found.
+            // A failed pass has cached changes that were never reported, so clear the cache.
             *self = Self::default();
         }
         self.walk(&plain()?, own).map_err(|Unusual| {
@@ -136,8 +136,11 @@ impl Known {
         })
     }
 
-    /// Says whether the next List is to be a delta, and returns whether it will be: that takes a revision. A delta changes
-    /// only the records that it has, and [`Difference::gone`] is its `removed_ids`.
+    /// Sets whether the next List should be a delta, and returns whether it will be, which requires a
+    /// revision.
+    ///
+    /// A delta updates only the records that it contains, and [`Difference::gone`] comes from its
+    /// `removed_ids`.
     pub fn expect_delta(&mut self, wanted: bool) -> bool {
         self.is_delta = wanted && self.revision.is_some();
         self.is_delta
@@ -164,7 +167,7 @@ impl Known {
         self.find(id.as_str().as_bytes()).is_some()
     }
 
-    /// What the last List said of a machine; `None` also when that was refused.
+    /// The machine as last listed; `None` if it is unknown or its record was rejected.
     #[must_use]
     pub fn get(&self, id: &MachineId) -> Option<&Arc<Machine>> {
         self.slots[self.find(id.as_str().as_bytes())?].machine.as_ref()
@@ -175,7 +178,7 @@ impl Known {
         self.by_id.find(self.digests.of(id), is).copied()
     }
 
-    /// Takes records that are after validation for the next List: for a provider in the same process.
+    /// Ingests already validated records as the next List, for an in-process provider.
     pub fn next<R>(
         &mut self,
         records: Vec<R>,
@@ -207,7 +210,7 @@ impl Known {
         Difference { whole: self.lists == 1, changed: Vec::new(), gone: Vec::new(), violations: Vec::new() }
     }
 
-    /// Keeps what the record of an id says. Gives whether that is news, and its slot.
+    /// Caches a record. Returns whether it must be reported as changed, and its slot.
     fn put(&mut self, id: &MachineId, digest: u64, said: Said<'_>) -> (bool, usize) {
         let Said { machine, always } = said;
         let digest = if always { 0 } else { digest };
@@ -217,7 +220,8 @@ impl Known {
             hash_table::Entry::Occupied(found) => {
                 let slot = &mut slots[*found.get()];
                 (slot.digest, slot.seen) = (digest, *lists);
-                // What was told once in this List stands where it is last.
+                // A duplicate of an id already reported in this List is reported again, so that the last one
+                // wins.
                 let is_news = always || slot.told == *lists || slot.machine.as_ref() != machine;
                 if is_news {
                     slot.told = *lists;
@@ -251,7 +255,7 @@ impl Known {
                 }
                 records += 1;
             }
-            // Nothing that is a machine takes fewer bytes.
+            // A valid machine takes at least 32 bytes, which bounds the allocation.
             let records = records.min(bytes.len() / 32);
             self.reserve(records);
             difference.changed.reserve(records);
@@ -304,7 +308,7 @@ impl Known {
         by_id.reserve(records, |slot| digests.of(slots[*slot].id.as_str().as_bytes()));
     }
 
-    /// Takes out what the last List did not have.
+    /// Removes the machines that the last List did not contain, and returns their ids.
     fn sweep(&mut self) -> Vec<MachineId> {
         let mut gone = Vec::new();
         let mut at = 0;
@@ -318,7 +322,8 @@ impl Known {
         gone
     }
 
-    /// Takes out the `removed_ids` of a delta. An id that the same delta has a record of was added again.
+    /// Removes the `removed_ids` of a delta. An id that also has a record in the delta was added again, and
+    /// stays.
     fn remove_all(&mut self, ids: &[MachineId]) -> Vec<MachineId> {
         let mut gone = Vec::new();
         for id in ids {
@@ -331,7 +336,7 @@ impl Known {
         gone
     }
 
-    /// Takes out a slot; the last one moves into its place.
+    /// Removes a slot and moves the last one into its place.
     fn remove(&mut self, at: usize) -> MachineId {
         let hash = |id: &MachineId| self.digests.of(id.as_str().as_bytes());
         let last = self.slots.len() - 1;
@@ -351,7 +356,7 @@ impl<'a> Walk<'_, 'a> {
         let known = &mut *self.known;
         let (digest, id) = walk::digest(&known.digests, bytes)?;
         let digest = digest.max(1);
-        // Mostly the order is that of the List before.
+        // Fast path: the order usually matches that of the previous List.
         let in_order = known.slots.get_mut(self.next).filter(|slot| slot.digest == digest);
         if let Some(slot) = in_order.filter(|slot| slot.seen != known.lists) {
             slot.seen = known.lists;

@@ -6,8 +6,8 @@ use crate::v1alpha1 as wire;
 use crate::validate::amounts::Supply;
 use crate::validate::{Error, Texts, amounts};
 
-/// The fields of `Machine`. Vectors and labels are read already: few of them differ, so whoever reads many records reads
-/// each only once.
+/// The fields of `Machine`. Resource vectors and labels are already parsed, so that a reader of many records
+/// can parse each of the few distinct values only once.
 #[derive(Debug, Default)]
 pub(super) struct View<'a> {
     pub(super) id: &'a str,
@@ -24,14 +24,15 @@ pub(super) struct View<'a> {
     pub(super) last_error: &'a str,
     pub(super) allocatable: Option<Result<Supply, Error>>,
     pub(super) cluster: &'a str,
-    /// Sorted by key, each once.
+    /// Sorted by key, without duplicates.
     pub(super) shard_metadata: Vec<(&'a str, &'a str)>,
 }
 
 impl<'a> View<'a> {
-    /// Of a decoded record.
+    /// Creates a view of a decoded record.
     pub(super) fn of(machine: &'a wire::Machine, texts: &mut Texts) -> Self {
-        // A field that is added has to be entered here and in the walk, or this does not compile.
+        // Destructured exhaustively, so that a new field fails to compile here. It must also be added to
+        // `walk`.
         let wire::Machine {
             id,
             state,

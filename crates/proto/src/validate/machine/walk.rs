@@ -28,14 +28,16 @@ const LAST_ERROR: u64 = delimited(12);
 const ALLOCATABLE: u64 = delimited(13);
 const CLUSTER: u64 = delimited(14);
 const METADATA: u64 = delimited(15);
-/// The only field of a vector, the key of an entry, the provider of a host.
+/// Field 1: the map of a resource vector, the key of a map entry, or the provider of a host.
 const FIRST: u64 = delimited(1);
 const SECOND: u64 = delimited(2);
 /// The numbers of a machine's fields.
 const MACHINE: [u64; 14] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 15];
 
-/// The digest of all bytes of a record, but the entries of a map may come in any order: an encoder may shuffle them. With it
-/// comes the id, unchecked. What is not well-formed may have any digest.
+/// Returns a record's digest and its unvalidated id.
+///
+/// The digest covers all bytes but ignores the order of map entries, which an encoder may shuffle. A
+/// malformed record may have any digest.
 pub(super) fn digest<'a>(digests: &Key, record: &'a [u8]) -> Read<(u64, &'a [u8])> {
     let (mut hasher, mut entries, mut id) = (digests.hasher(), 0_u64, [].as_slice());
     let mut cursor = Cursor::new(record);
@@ -75,7 +77,8 @@ pub(super) fn digest<'a>(digests: &Key, record: &'a [u8]) -> Read<(u64, &'a [u8]
     Ok((hasher.finish(), id))
 }
 
-/// Reads records of one message. Remembers vectors and labels by their bytes: few of them differ.
+/// Parses the records of one message. Caches resource vectors and labels by their bytes, since few are
+/// distinct.
 #[derive(Default)]
 pub(super) struct Reader<'a> {
     pub(super) texts: Texts,
@@ -84,7 +87,7 @@ pub(super) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Reads one record. `into` is made new.
+    /// Parses one record, overwriting `into`.
     pub(super) fn record(&mut self, record: &'a [u8], into: &mut View<'a>) -> Read<()> {
         let mut shard_metadata = std::mem::take(&mut into.shard_metadata);
         shard_metadata.clear();
@@ -167,7 +170,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The texts 1 and 2 of a message: the entry of a map, or a host.
+/// Parses string fields 1 and 2 of a map entry or a host.
 fn pair(message: &[u8]) -> Read<(&str, &str)> {
     let mut pair = ("", "");
     let mut cursor = Cursor::new(message);
@@ -181,7 +184,7 @@ fn pair(message: &[u8]) -> Read<(&str, &str)> {
     }
 }
 
-/// Puts the entries of a map in order.
+/// Sorts map entries by key. Fails on a duplicate key.
 fn sort(entries: &mut [(&str, &str)]) -> Read<()> {
     if !entries.is_sorted_by(|a, b| a.0 < b.0) {
         entries.sort_unstable_by_key(|(key, _)| *key);

@@ -8,9 +8,9 @@ use bigfleet_types::{NanoDollars, Need};
 use super::{Error, Problem, Texts, amounts, length, limit};
 use crate::v1alpha1 as wire;
 
-/// The most pods that one field may count.
+/// The maximum value of a pod count.
 pub const MAX_PODS: i64 = 1_000_000_000;
-/// Bytes of a reason that is shown to people.
+/// The maximum length of a human-readable reason, in bytes.
 pub const MAX_REASON_BYTES: usize = 4 << 10;
 
 /// One row of a roll-up, with its extension.
@@ -23,7 +23,7 @@ pub struct Row {
     pub extension: Option<Arc<Extension>>,
 }
 
-/// What a row says beyond the public protocol.
+/// The fields of a row that extend the public protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Extension {
@@ -33,7 +33,7 @@ pub struct Extension {
     pub pending_pods: u64,
     /// Of those, the pods that no machine can help.
     pub blocked_pods: u64,
-    /// Why not, for one of them.
+    /// The reason that one of those pods is blocked.
     pub blocked_reason: String,
 }
 

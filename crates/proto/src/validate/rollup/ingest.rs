@@ -26,13 +26,13 @@ use crate::validate::digest::WideKey;
 /// Peers cannot choose digests, so a fast hasher is safe here.
 type ByDigest<T> = HashMap<u128, T, foldhash::fast::RandomState>;
 
-/// Why a roll-up is refused.
+/// The reason that a roll-up is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// It is none.
+    /// The message cannot be decoded.
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
-    /// A field breaks a rule.
+    /// A field is invalid.
     #[error(transparent)]
     Rule(#[from] Error),
 }
@@ -40,7 +40,7 @@ pub enum Refused {
 /// Why [`Ingest::take`] stopped.
 enum Stop {
     Rule(Error),
-    /// The generated decoder is to judge.
+    /// The in-place parser gave up, so the generated decoder must decide.
     Unusual,
 }
 
@@ -56,24 +56,25 @@ impl From<Unusual> for Stop {
     }
 }
 
-/// What a roll-up says beside its rows, unchecked.
+/// The unvalidated header fields of a roll-up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Heading<'a> {
-    /// Whose it is.
+    /// The cluster that the roll-up names.
     pub cluster_id: &'a str,
-    /// What the operator's clock said, Unix nanoseconds.
+    /// The operator's timestamp, in Unix nanoseconds.
     pub timestamp_unix_nanos: i64,
 }
 
 impl<'a> Heading<'a> {
-    /// Reads the bytes of a [`ClusterCapacityNeeds`]; `None` if they are not written as usual.
+    /// Parses an encoded [`ClusterCapacityNeeds`]; `None` if the in-place parser does not support its
+    /// encoding.
     #[must_use]
     pub fn of(message: &'a [u8]) -> Option<Self> {
         Raw::read(message).ok().map(|raw| raw.heading)
     }
 }
 
-/// Whether the bytes of a [`ClusterCapacityNeeds`] are written as usual and contain a node report.
+/// Whether an encoded [`ClusterCapacityNeeds`] can be parsed in place and contains a node report.
 #[must_use]
 pub fn carries_report(message: &[u8]) -> bool {
     Raw::read(message).is_ok_and(|raw| raw.report.is_some())
@@ -111,41 +112,43 @@ impl<'a> Raw<'a> {
     }
 }
 
-/// What is remembered of the last roll-up of a stream that passed.
+/// A cache of the last accepted roll-up of one session.
 #[derive(Debug, Default)]
 pub struct Ingest {
     number: u64,
     profiles: Profiles,
-    /// What each row as it came was found to be.
+    /// Validated rows by the digest of their bytes, before merging.
     seen: ByDigest<Row>,
-    /// One row per key.
+    /// The merged rows, one per key.
     rows: HashMap<RowKey, Row, RandomState>,
-    /// The digests of its rows, in their order.
+    /// The digests of the rows, in message order.
     digests: Vec<u128>,
     /// The last node report, and the digest of its bytes.
     report: Option<(u128, Arc<Report>)>,
 }
 
 impl Ingest {
-    /// Takes the next roll-up of the stream, the bytes of a [`ClusterCapacityNeeds`], through validation, by the rules of
+    /// Validates the session's next roll-up, an encoded [`ClusterCapacityNeeds`], by the rules of
     /// [`super::accept`].
     ///
     /// # Errors
-    /// The message is none, or the first field that breaks a rule. It counts as never sent then.
+    /// The message cannot be decoded, or has an invalid field. It is then treated as if it had never been
+    /// sent.
     pub fn accept(&mut self, session: &ClusterId, message: &[u8]) -> Result<Change, Refused> {
         self.accept_update(session, message).map(Change::from)
     }
 
-    /// [`Self::accept`], keeping units and the node report.
+    /// Like [`Self::accept`], but keeps units and the node report.
     ///
     /// # Errors
-    /// As [`Self::accept`]. A roll-up that sets `placement` is also refused until one of the stream has carried a report.
+    /// As [`Self::accept`]. A roll-up that sets `placement` is also rejected until the session has sent a
+    /// node report.
     pub fn accept_update(&mut self, session: &ClusterId, message: &[u8]) -> Result<Update, Refused> {
         let stop = match Raw::read(message).map_err(Stop::from).and_then(|raw| self.take(session, &raw)) {
             Ok(update) => return Ok(update),
             Err(stop) => stop,
         };
-        // A message that cannot be read is that before anything else.
+        // A decoding error takes precedence over a validation error.
         let plain = ClusterCapacityNeeds::decode(message).map_err(Unreadable::from)?.encode_to_vec();
         if let Stop::Rule(error) = stop {
             return Err(error.into());
@@ -221,7 +224,8 @@ impl Ingest {
         for key in order.iter().filter(|key| told.insert(key)) {
             let Some(new) = rows.get_mut(key) else { continue };
             match self.rows.get(key) {
-                // Spelt otherwise, or added up once more: whoever keeps the old one keeps it.
+                // Only the encoding differs, or the row was merged again. Keep the old `Arc`, which callers
+                // share.
                 Some(old) if old == new => *new = old.clone(),
                 _ => changed.push(new.clone()),
             }
@@ -237,7 +241,7 @@ impl Ingest {
         Ok((changed, removed))
     }
 
-    /// The stream's report after this roll-up. Bytes that passed last time are not parsed again.
+    /// Returns the session's report after this roll-up. An unchanged report is not parsed again.
     fn report(&self, message: &Raw<'_>, texts: &mut Texts) -> Result<Option<(u128, Arc<Report>)>, Stop> {
         let Some(bytes) = message.report else {
             if message.placement && self.report.is_none() {
@@ -257,16 +261,16 @@ impl Ingest {
     }
 }
 
-/// The profiles of rows, each made once: it takes a hash that cannot be hurried.
+/// A cache of profiles, because creating one computes an expensive hash.
 #[derive(Debug, Default)]
 pub(super) struct Profiles {
     key: WideKey,
-    /// By the digest of the fields that make one.
+    /// Profiles by the digest of their fields.
     known: ByDigest<Arc<Profile>>,
 }
 
 impl Profiles {
-    /// The profile of a row, if its fields are those of one.
+    /// Returns a row's profile, validating it unless it is cached.
     pub(super) fn of(&mut self, row: &CapacityNeed, texts: &mut Texts) -> Result<Arc<Profile>, Error> {
         let mut hasher = self.key.hasher();
         hash_profile(row, &mut hasher);
@@ -276,7 +280,7 @@ impl Profiles {
         }
     }
 
-    /// There are never many more than rows.
+    /// Evicts unused profiles once the cache is much larger than the number of rows.
     fn forget_unused(&mut self, rows: usize) {
         if self.known.len() > 2 * rows + 64 {
             self.known.retain(|_, profile| Arc::strong_count(profile) > 1);
@@ -285,7 +289,7 @@ impl Profiles {
 }
 
 fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
-    // A field that is added has to be entered here, or this does not compile.
+    // Destructured exhaustively, so that a new field fails to compile until it is handled here.
     let CapacityNeed {
         requirements,
         spread,

@@ -9,22 +9,22 @@ use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse, TypeAllocatable}
 use super::{Error, MAX_REASON_BYTES, Problem, Texts, amounts, bucket, length, limit, shown, text};
 use crate::v1alpha1::{self as wire, node_usage::Use};
 
-/// Nodes in one report.
+/// The maximum number of nodes in one report.
 pub const MAX_NODES: usize = 250_000;
-/// Instance types in one report.
+/// The maximum number of instance types in one report.
 pub const MAX_TYPES: usize = 10_000;
-/// Label keys that one report may ask about.
+/// The maximum number of label keys that one report may ask about.
 pub const MAX_LABEL_KEYS: usize = 64;
 
-/// A node report that passed.
+/// A validated node report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Report {
     /// The part that decisions depend on.
     pub usage: Arc<NodeReport>,
-    /// Why nodes are kept or failed, where the operator says so.
+    /// The operator's reasons that nodes are kept or have failed, where it gives one.
     pub reasons: BTreeMap<MachineId, Arc<str>>,
-    /// The labels whose values the operator wants to know: sorted, each once.
+    /// The label keys whose values the operator asks for, sorted and without duplicates.
     pub label_keys: Vec<Arc<str>>,
 }
 

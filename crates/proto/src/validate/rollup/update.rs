@@ -12,18 +12,18 @@ pub type RowKey = (Fingerprint, Group);
 /// A roll-up as a difference from the previous one of its session.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Change {
-    /// Which roll-up of the stream this is, of those that passed, from 1.
+    /// The sequence number among the session's accepted roll-ups, starting at one.
     pub number: u64,
-    /// Nothing came before: these are all rows.
+    /// Whether this is the first roll-up, so that `changed` holds every row.
     pub whole: bool,
-    /// New rows and changed rows, one per key, in the order of first appearance. Arrivals are unknown.
+    /// New and changed rows, one per key, in order of first appearance. Arrival times are unset.
     pub changed: Vec<Arc<Need>>,
     /// The keys of removed rows, sorted.
     pub removed: Vec<RowKey>,
 }
 
 impl From<Vec<Need>> for Change {
-    /// All rows, one per key.
+    /// Treats `rows`, one per key, as a complete first roll-up.
     fn from(rows: Vec<Need>) -> Self {
         Self { whole: true, changed: rows.into_iter().map(Arc::new).collect(), ..Self::default() }
     }
@@ -39,9 +39,9 @@ pub fn row_key(need: &Need) -> RowKey {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Update {
-    /// Which roll-up of the stream this is, of those that passed, from 1.
+    /// The sequence number among the session's accepted roll-ups, starting at one.
     pub number: u64,
-    /// Nothing came before: these are all rows.
+    /// Whether this is the first roll-up, so that `changed` holds every row.
     pub whole: bool,
     /// New and changed rows, one per key, in the order of first appearance.
     pub changed: Vec<Row>,

@@ -1,4 +1,5 @@
-//! Whatever decodes goes through validation without a panic, and what passes keeps the promises of the domain types.
+//! Property tests: validation never panics on a decodable message, and accepted values keep the invariants of
+//! the domain types.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ use prost::Message as _;
 use super::rollup_of;
 use crate::golden::fixture;
 
-/// Numbers around the ones that enums have.
+/// Numbers in and around the ranges of the enums.
 fn number() -> impl Strategy<Value = i32> {
     prop_oneof![4 => 0..10i32, 1 => 20..30i32, 1 => any::<i32>()]
 }
@@ -104,7 +105,7 @@ prop_compose! {
     }
 }
 
-/// Sends a roll-up through; what passes is within bounds and passes again with the same meaning.
+/// Validates a roll-up. If accepted, it must be within bounds and survive a round trip.
 fn try_rollup(message: &ClusterCapacityNeeds) {
     let session = ClusterId::trusted(message.cluster_id.clone());
     let Ok(passed) = rollup::accept(&session, message) else { return };
@@ -120,7 +121,8 @@ fn try_rollup(message: &ClusterCapacityNeeds) {
     }
 }
 
-/// Bytes parsed in place say what the generated decoder and validation say, and once more they say nothing new.
+/// Checks that in-place parsing agrees with the generated decoder, and that repeating the bytes yields no
+/// changes.
 fn try_rollup_bytes(session: &str, bytes: &[u8]) {
     let session = ClusterId::trusted(session.to_owned());
     let slow = ClusterCapacityNeeds::decode(bytes)
@@ -141,7 +143,7 @@ fn try_rollup_bytes(session: &str, bytes: &[u8]) {
     }
 }
 
-/// Sends a record through; what passes is consistent and passes again as it is.
+/// Validates a record. If accepted, it must be consistent and survive a round trip.
 fn try_machine(wire: &Machine) {
     let passed = record(wire);
     let Ok(machine) = passed.machine else {
@@ -186,7 +188,7 @@ proptest! {
         prop_assert_eq!(session::hello(&Hello { cluster_id: String::new(), protocol_version }).is_ok(), false);
     }
 
-    /// Real messages with a few bytes changed reach corners that made-up ones do not.
+    /// Real messages with a few corrupted bytes reach edge cases that generated ones do not.
     #[test]
     fn damaged_real_messages(changes in vec((any::<prop::sample::Index>(), any::<u8>()), 1..4)) {
         if let Some(message) = rollup_of(&damaged("rollup_235_rows", &changes)) {

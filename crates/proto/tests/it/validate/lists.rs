@@ -1,4 +1,5 @@
-//! Lists parsed in place say what the generated decoder and validation say record by record, whatever the bytes.
+//! Checks that in-place parsing of Lists agrees with the generated decoder and per-record validation on any
+//! input.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use prost::Message as _;
 use super::arbitrary::{damaged, machine, text};
 use super::map;
 
-/// What a List says, by the generated decoder and one record at a time.
+/// The reference implementation: decodes a List with the generated decoder and validates each record.
 fn slowly(bytes: &[u8]) -> Result<Listing, String> {
     let message = MachineList::decode(bytes).map_err(|error| error.to_string())?;
     let (mut last, mut violations) = (HashMap::new(), Vec::new());
@@ -46,7 +47,7 @@ fn slowly(bytes: &[u8]) -> Result<Listing, String> {
     Ok(Listing { records, revision, removed })
 }
 
-/// Where violations of the List itself come from does not matter.
+/// Sorts the List's own violations, whose order does not matter.
 fn sorted(listing: Result<Listing, Unreadable>) -> Result<Listing, String> {
     listing.map_err(|error| error.to_string()).map(|mut listing| {
         listing.records.violations.sort();
@@ -59,7 +60,7 @@ fn first(bytes: &[u8]) -> Result<Listing, String> {
     sorted(Known::default().read(bytes))
 }
 
-/// What somebody knows who hears only of differences.
+/// The state of a consumer that receives only differences.
 #[derive(Default)]
 struct Told(BTreeMap<MachineId, Record>);
 
@@ -88,7 +89,7 @@ fn lists() -> impl Strategy<Value = MachineList> {
 }
 
 #[test]
-fn a_record_that_comes_twice_and_says_the_same_stands_where_it_is_last() {
+fn an_identical_duplicate_record_is_reported_at_its_last_position() {
     let machine = |id: &str| Machine { id: id.to_owned(), ..Machine::default() };
     let list = MachineList { machines: ["a", "b", "a"].map(machine).into(), ..MachineList::default() };
     let bytes = list.encode_to_vec();
@@ -128,7 +129,8 @@ proptest! {
         }
     }
 
-    /// Records come, change, swap places, come twice and go: whoever hears only of differences knows what each List says.
+    /// Records are added, changed, reordered, duplicated and removed. Applying the differences must reproduce
+    /// each List.
     #[test]
     fn differences_add_up_to_lists(rounds in vec((vec((0..6usize, machine()), 0..6), any::<bool>()), 1..8)) {
         let (mut known, mut told) = (Known::default(), Told::default());
@@ -151,7 +153,7 @@ proptest! {
             let must_be_told = whole.iter().filter(|record| always(record)).count();
             prop_assert_eq!(listing.records.changed.iter().filter(|record| always(record)).count(), must_be_told);
             told.hear(listing.records);
-            // A record that is as it was keeps the place at which it was refused.
+            // Records without a valid id cannot be tracked, so they are not compared.
             whole.retain(|record| record.id.is_some());
             let said: BTreeMap<_, _> =
                 whole.into_iter().filter_map(|record| Some((record.id.clone()?, record))).collect();
@@ -161,7 +163,7 @@ proptest! {
                 prop_assert_eq!(known.get(id), record.machine.as_ref().ok());
             }
             let again = known.read(&bytes).unwrap().records;
-            // Of an id that comes twice, each record may differ from the other.
+            // The records of a duplicated id may differ from each other.
             let twice = |id: &MachineId| fleet.iter().filter(|machine| machine.id == id.as_str()).count() > 1;
             let told_again = |record: &Record| always(record) || record.id.as_ref().is_some_and(twice);
             prop_assert!(again.changed.iter().all(told_again) && again.gone.is_empty());
@@ -193,7 +195,7 @@ fn list_of(records: &[&[u8]]) -> Vec<u8> {
 
 /// Maps have no order on the wire, and some encoders shuffle them each time.
 #[test]
-fn shuffled_maps_are_no_news() {
+fn reordered_map_entries_are_not_a_change() {
     let entry = |key: &str, value: &str| {
         let one = Machine { labels: map(&[(key, value)]), ..Machine::default() };
         one.encode_to_vec()
@@ -211,14 +213,15 @@ fn shuffled_maps_are_no_news() {
         assert_eq!((records.changed.len(), records.gone.len(), records.whole), (0, 0, false));
     }
     assert!(Arc::ptr_eq(&before, known.get(&MachineId::trusted("m")).unwrap()));
-    // The same texts in other places are news.
+    // The same strings in other positions are a change.
     let swapped = Machine { labels: map(&[("a", "2"), ("b", "1"), ("c", "2")]), ..idle("m") };
     assert_eq!(known.read(&list_of(&[&swapped.encode_to_vec()])).unwrap().records.changed.len(), 1);
 }
 
-/// What no encoder of ours writes and every decoder must take: unknown fields, groups, messages in parts, keys twice.
+/// Encodings that BigFleet never writes but a decoder must accept: unknown fields, groups, split messages and
+/// duplicate keys.
 #[test]
-fn rare_encodings_mean_what_they_mean() {
+fn unusual_encodings_agree_with_the_generated_decoder() {
     let plain = idle("m").encode_to_vec();
     let more = |tail: &[u8]| -> Vec<u8> { [&plain, tail].concat() };
     let group = [0xfb, 0x07, 0x08, 0x01, 0xfc, 0x07];
@@ -239,7 +242,7 @@ fn rare_encodings_mean_what_they_mean() {
         let slow = slowly(&bytes).unwrap();
         let mut known = Known::default();
         assert_eq!(known.read(&bytes).unwrap(), slow);
-        // And again: nothing is lost, and nothing that is wrong is taken for known.
+        // A second read loses nothing and does not skip an invalid record as unchanged.
         let mut told = Told::default();
         told.hear(slow.records.clone());
         told.hear(known.read(&bytes).unwrap().records);
@@ -248,7 +251,8 @@ fn rare_encodings_mean_what_they_mean() {
     }
 }
 
-/// A List that cannot be read makes the next one come whole: nobody was told what its first half said.
+/// After an undecodable List the next one is reported in full, since the changes in its first part were never
+/// reported.
 #[test]
 fn after_an_unreadable_list_the_next_is_whole() {
     let mut known = Known::default();

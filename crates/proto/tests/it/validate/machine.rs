@@ -23,14 +23,14 @@ const STATES: [MachineState; 8] = [
     MachineState::Failed,
 ];
 
-/// The first List of a provider.
+/// Ingests `message` as a provider's first List.
 fn list(message: &MachineList) -> Listing {
     let listing = Known::default().read(&message.encode_to_vec()).unwrap();
     assert!(listing.records.whole && listing.records.gone.is_empty());
     listing
 }
 
-/// A record that breaks no rule, in the given state.
+/// A valid record in the given state.
 fn machine(state: MachineState) -> Machine {
     use MachineState::{Configured, Configuring, Creating, Draining, Failed, Speculative};
     let bound = matches!(state, Configuring | Configured | Draining);
@@ -60,7 +60,7 @@ fn edited(state: MachineState, edit: impl FnOnce(&mut Machine)) -> Record {
 }
 
 #[test]
-fn good_records_go_both_ways_in_every_state() {
+fn valid_records_round_trip_in_every_state() {
     for state in STATES {
         let wire = machine(state);
         let passed = record(&wire);
@@ -199,7 +199,7 @@ fn every_rule_refuses_the_record_with_its_reason_and_field() {
         let error = refused.machine.unwrap_err();
         assert_eq!(error.reason, reason, "{error}");
         assert!(error.to_string().starts_with(message), "{error:?} is not {message:?}");
-        // A refused record was still seen, and nothing of it counts as repaired.
+        // A rejected record keeps its id, and reports no repairs.
         assert_eq!((refused.id, refused.violations), (Some(MachineId::trusted("m-1")), vec![]));
     }
     for (id, message) in [
@@ -319,7 +319,7 @@ fn failed_machines_may_keep_their_cluster() {
 }
 
 #[test]
-fn a_bad_record_costs_only_itself_and_the_last_duplicate_counts() {
+fn a_bad_record_does_not_affect_others_and_the_last_duplicate_wins() {
     let with = |id: &str, price: f64| Machine {
         id: id.to_owned(),
         price_per_hour: price,
@@ -394,7 +394,7 @@ fn golden_machines_pass_or_are_refused() {
         .map(|record| record.machine.err().map(|error| error.reason))
         .collect();
     assert_eq!(reasons.len(), edges.machines.len());
-    // Whoever wrote the vector set no state, which alone refuses each record.
+    // The vector has no states, which alone causes every record to be rejected.
     assert!(reasons.iter().all(|reason| *reason == Some(Reason::Structural)), "{reasons:?}");
     let with_state = |mut machine: Machine| {
         machine.state = MachineState::Idle.into();

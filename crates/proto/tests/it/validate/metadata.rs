@@ -10,7 +10,7 @@ fn finite(dollars: f64) -> Option<StampedPenalty> {
 }
 
 #[test]
-fn stamps_have_the_public_spelling() {
+fn attribution_uses_the_public_keys_and_formats() {
     let attribution = Attribution {
         priority: Some(-5),
         interruption: Some(StampedPenalty::Infinite),

@@ -74,7 +74,7 @@ fn units_and_the_report_pass_unchanged() {
 }
 
 #[test]
-fn only_differences_go_on() {
+fn only_differences_are_returned() {
     let (mut ingest, mut message) = (Ingest::default(), rollup());
     let first = take(&mut ingest, &message).unwrap().report.unwrap();
     for again in [message.clone(), ClusterCapacityNeeds { node_report: None, ..message.clone() }] {

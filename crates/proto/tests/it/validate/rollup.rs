@@ -76,31 +76,31 @@ fn a_good_row_keeps_its_meaning() {
     let [need] = rollup.needs.as_slice() else { panic!("{rollup:?}") };
     assert_eq!(need.profile.priority(), -7);
     assert_eq!(need.profile.interruption(), bigfleet_types::PenaltyBucket::PINNED);
-    // A bucket that is left out is no penalty.
+    // An omitted bucket means no penalty.
     assert_eq!(need.profile.reclamation(), bigfleet_types::PenaltyBucket::ZERO);
     assert_eq!(need.aggregate.to_string(), "cpu 10, memory 40Gi");
     assert_eq!(need.min_unit.to_string(), "cpu 500m, memory 2Gi");
     assert_eq!((need.group.as_str(), need.arrival), ("gang-1", None));
     assert_eq!(need.profile.same().map(|same| &*same.key), Some("topology.bigfleet/rack"));
 
-    // And back: canonical, but equal in meaning.
+    // The conversion back is canonical but equivalent.
     let wire = CapacityNeed::from(need);
     assert_eq!(wire.requirements.len(), 5);
     assert_eq!(wire.reclamation_penalty_bucket, i32::from(PenaltyBucket::Zero));
     assert_eq!(&Need::try_from(&wire).unwrap(), need);
 }
 
-/// A newer peer fills fields that this version does not know: rows keep their names.
+/// Unknown fields from a newer peer do not change a row's identity.
 #[test]
 fn a_field_that_a_newer_version_adds_leaves_fingerprints_alone() {
     let known = row();
     let mut bytes = known.encode_to_vec();
-    // Field 200, a text.
+    // Field 200, a string.
     bytes.extend([0xc2, 0x0c, 3, b'n', b'e', b'w']);
     let newer = CapacityNeed::decode(bytes.as_slice()).unwrap();
     let print = |row: &CapacityNeed| Need::try_from(row).unwrap().profile.fingerprint();
     assert_eq!(print(&newer), print(&known));
-    // A field at its default is one that was left out.
+    // An explicit zero penalty is equivalent to an omitted one.
     let explicit = CapacityNeed { reclamation_penalty_bucket: PenaltyBucket::Zero.into(), ..known.clone() };
     assert_eq!(print(&explicit), print(&known));
 }
@@ -122,7 +122,7 @@ fn every_bucket_and_operator_goes_both_ways() {
 }
 
 #[test]
-fn the_cluster_is_the_sessions() {
+fn a_rollup_must_name_the_sessions_cluster() {
     let check = |cluster: &str| {
         let mut message = message(vec![row()]);
         cluster.clone_into(&mut message.cluster_id);
@@ -286,7 +286,7 @@ fn every_rule_refuses_the_whole_message_and_names_the_field() {
 }
 
 #[test]
-fn messages_say_what_to_look_at() {
+fn errors_name_the_field_and_truncate_the_value() {
     let error = refused(|r| r.min_unit = map(&[("cpu", "12 cores")]));
     assert_eq!(
         error.to_string(),
@@ -317,7 +317,7 @@ fn limits_are_inclusive_and_leniency_ends_where_the_table_says() {
             r.requirements.truncate(4);
             r.group = "kinds/x".to_owned();
         },
-        // More than one finer than a nano rounds up to one unit of demand.
+        // A quantity finer than a nano-unit rounds up to one unit of demand.
         |r| r.min_unit = map(&[("cpu", "0.0000000001")]),
     ];
     for (i, edit) in edits.into_iter().enumerate() {
@@ -375,9 +375,9 @@ fn equal_rows_are_added_up_in_order_of_first_appearance() {
             (10, "gang", text("cpu 8"), text("cpu 1")),
         ]
     );
-    // Equal profiles are one profile in memory too.
+    // Equal profiles share one allocation.
     assert!(std::sync::Arc::ptr_eq(&rollup.needs[0].profile, &rollup.needs[2].profile));
-    // Values in another order, or twice, make no other profile.
+    // Reordered or duplicated values yield the same profile.
     let mut twin = row();
     twin.requirements.reverse();
     twin.requirements[4].values =
@@ -425,7 +425,7 @@ fn golden_rollups_pass() {
     assert_eq!(through(&buckets).needs.len(), buckets.needs.len());
     let withdrawal = ClusterCapacityNeeds::decode(read("rollup_withdrawal").as_slice()).unwrap();
     assert_eq!(through(&withdrawal).needs, []);
-    // Out to the wire and in again is the same demand.
+    // A round trip through the wire format preserves the demand.
     let out = message(rollup.needs.iter().map(Into::into).collect());
     assert_eq!(accept(&session(), &out).unwrap().needs, rollup.needs);
 }

@@ -35,7 +35,7 @@ fn response(bytes: usize, ttl_seconds: i64, error: &str) -> BootstrapBlobRespons
 }
 
 #[test]
-fn blobs_have_a_size_and_a_life() {
+fn blob_size_and_ttl_are_validated() {
     for (bytes, ttl, expected) in [(1, 60, 60), (256 << 10, 1, 1), (5, 0, 600)] {
         let passed = blob(response(bytes, ttl, "")).unwrap();
         assert_eq!((passed.user_data.len(), passed.ttl), (bytes, Duration::from_secs(expected)));
@@ -85,7 +85,8 @@ fn counts_saturate() {
     assert_eq!(saturating_count(u32::MAX), i32::MAX);
 }
 
-/// A shard's frames are those of the schema: a roll-up as its bytes, the rest as messages, an unknown kind as none.
+/// Frames match the schema: a roll-up stays bytes, other payloads are decoded, and an unknown kind becomes
+/// `None`.
 #[test]
 fn frames_are_operator_messages_with_their_rollups_as_bytes() {
     use bigfleet_proto::frames::{OperatorFrame, Payload as Frame};
