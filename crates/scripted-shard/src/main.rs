@@ -1,8 +1,8 @@
-//! A shard that says what a test wants it to say: `scripted-shard ADDRESS SCRIPT`.
+//! A fake shard that tests control with a script: `scripted-shard ADDRESS SCRIPT`.
 //!
-//! It acknowledges hellos and roll-ups, replays the machines of the script to every new session and ends the replay
-//! with the resync marker, as a real shard does. SCRIPT is a file of JSON objects, one a line, that may grow while the
-//! program runs; each line is done once. What operators send is printed, a JSON object a line.
+//! Like a real shard, it acknowledges hellos and roll-ups, replays the script's machines to every new
+//! session, and ends the replay with the resync marker. SCRIPT is a JSON Lines file that may grow while the
+//! program runs; each line is executed once. Messages from operators are printed as JSON Lines.
 
 mod service;
 
@@ -18,22 +18,22 @@ use tokio_util::sync::CancellationToken;
 
 use service::Script;
 
-/// How often the script is looked at.
+/// The interval at which the script is polled.
 const LOOK: Duration = Duration::from_millis(50);
 
 /// A line of the script.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "lowercase", deny_unknown_fields)]
 enum Line {
-    /// A machine's state, now and in every replay.
+    /// Sends a machine's state, now and in every replay.
     Machine(Machine),
-    /// Forgets a machine.
+    /// Removes a machine from future replays.
     Forget(String),
-    /// Asks the operator to empty machines.
+    /// Asks the operator to drain machines.
     Reclaim(Reclaim),
 }
 
-/// A machine as operators hear of it.
+/// A machine as reported to operators.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Machine {
@@ -53,7 +53,7 @@ impl Machine {
     }
 }
 
-/// An instruction.
+/// A reclaim instruction.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Reclaim {
@@ -79,12 +79,12 @@ async fn main() -> Result<()> {
     }
 }
 
-/// Does the lines of the script as they come. Only ends by an error.
+/// Executes the script's lines as they are appended. Returns only on an error.
 async fn follow(path: &Path, shared: &Script) -> Result<()> {
     let mut done = 0;
     loop {
         let text = tokio::fs::read_to_string(path).await.with_context(|| path.display().to_string())?;
-        // A line is whole when it has an end.
+        // A line without a newline may still be being written.
         let whole = text.rfind('\n').map_or("", |end| &text[..end]);
         for line in whole.lines().skip(done) {
             let parsed = serde_json::from_str(line).with_context(|| format!("line `{line}`"))?;

@@ -1,4 +1,4 @@
-//! The service: what a real shard would do by itself, and what the script says beside it.
+//! The Shard service: automatic acknowledgements and replays, plus the messages from the script.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -21,7 +21,7 @@ use crate::{Line, Machine};
 
 type Answer = Result<ShardMessage, Status>;
 
-/// The machines of the script, and the session that is on.
+/// The script's machines and the current session.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Script(Arc<Mutex<State>>);
 
@@ -36,7 +36,7 @@ impl Script {
         f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Does one line.
+    /// Executes one line of the script.
     pub(crate) async fn act(&self, line: Line) -> Result<()> {
         let payload = match line {
             Line::Machine(machine) => {
@@ -59,7 +59,7 @@ impl Script {
         };
         let session = self.with(|state| state.session.clone());
         match session {
-            // One that has gone gets everything in its next replay.
+            // If the operator has disconnected, its next session gets the machines in the replay.
             Some(session) => drop(session.send(answer(payload)).await),
             None => print(&json!({"unheard": true})),
         }

@@ -1,4 +1,4 @@
-//! The program as a test would use it: started, spoken to, and read.
+//! Runs the program as a test would: starts it, sends it frames and reads its output.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -14,10 +14,10 @@ use bigfleet_proto::v1alpha1::{Hello, MachineState, OperatorMessage, ReclaimAck}
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Only a program that hangs takes so long.
+/// A timeout that only a hung program reaches.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Ends with the test, however that ends.
+/// Kills the child process when the test ends, even by a panic.
 struct Ends(Child);
 
 impl Drop for Ends {
@@ -33,9 +33,9 @@ fn script(name: &str) -> std::io::Result<(File, PathBuf)> {
     Ok((File::create(&path)?, path))
 }
 
-// Reading what it prints blocks a thread, on which the connection must not depend.
+// Reading the program's output blocks one thread, so the connection needs another.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn it_replays_machines_says_the_script_and_prints_what_it_hears() {
+async fn it_replays_machines_runs_the_script_and_prints_received_frames() {
     let (mut script, path) = script("speaks").unwrap();
     writeln!(script, r#"{{"machine": {{"id": "m-1", "state": "CONFIGURED", "cluster": "c"}}}}"#).unwrap();
     let mut program = Command::new(env!("CARGO_BIN_EXE_scripted-shard"));
@@ -44,7 +44,7 @@ async fn it_replays_machines_says_the_script_and_prints_what_it_hears() {
     let mut printed = BufReader::new(program.0.stdout.take().unwrap()).lines().map(Result::unwrap);
     let ready = printed.next().unwrap();
     let address = ready.strip_prefix("ready shard ").unwrap();
-    // Nobody was there to hear it; it comes in the replay.
+    // No operator is connected yet; the machine is sent in the replay.
     assert_eq!(printed.next().unwrap(), r#"{"unheard":true}"#);
 
     let channel = channel::connect_lazy(address, &channel::Options::default()).unwrap();
