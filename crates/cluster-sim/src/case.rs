@@ -1,4 +1,4 @@
-//! Case files: Kubernetes manifests under a header of comments that says what to do and what to expect.
+//! Case files: Kubernetes manifests with a comment header that lists the steps and the expected result.
 
 use anyhow::{Context, Result, bail};
 use bigfleet_input::Limits;
@@ -63,7 +63,7 @@ impl Case {
         match step.split_once(' ').unwrap_or((step, "")) {
             ("start", "") => {
                 world.start_all();
-                // The real runner goes on only once every process is ready.
+                // The runner for real control planes waits until every process is ready.
                 world.run_for(seconds(4))
             }
             ("apply", stage) => {

@@ -1,4 +1,5 @@
-//! Machine classes: what the provider declares, and what the kubelets really register with.
+//! Machine classes: the attributes that the provider declares, and those that kubelets actually register
+//! with.
 
 use std::collections::BTreeMap;
 
@@ -23,23 +24,24 @@ pub struct MachineClass {
     pub name: String,
     /// How many machines there are.
     pub count: u32,
-    /// The zones, taken in turn.
+    /// The zones, assigned to machines round-robin.
     pub zones: Vec<String>,
     /// `bare-metal`, `reserved`, `on-demand` or `spot`.
     pub capacity_type: String,
-    /// Dollars an hour.
+    /// The price, in dollars per hour.
     pub price_per_hour: f64,
-    /// From 0 to 1.
+    /// The probability of an interruption, between 0 and 1.
     pub interruption_probability: f64,
-    /// What the hardware has. The provider declares all of it except `pods` and `ephemeral-storage`.
+    /// The hardware's resources. The provider declares all except `pods` and `ephemeral-storage`.
     pub resources: BTreeMap<String, String>,
     /// Labels. The provider declares all of them except `kubernetes.io/os=linux`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// What kubelets keep for the system. Only Nodes show it.
+    /// Resources that kubelets reserve for the system. They affect Nodes only; the provider does not report
+    /// them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub reserved: BTreeMap<String, String>,
-    /// Labels that only Nodes show.
+    /// Labels that Nodes have but the provider does not declare.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub node_labels: BTreeMap<String, String>,
     /// Taints that kubelets register with.

@@ -1,4 +1,4 @@
-//! The numbers that cases and tests judge a cluster by.
+//! The counts that cases and tests assert on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -82,10 +82,10 @@ impl World {
         ]))
     }
 
-    /// Checks expectations about a cluster's [`Figure`], and that the history holds no defect.
+    /// Checks expectations about a cluster's [`Figure`], and that the history has no defect.
     ///
     /// # Errors
-    /// What does not hold.
+    /// The first defect, or the first expectation that is malformed or does not hold.
     pub fn expect(&self, cluster: usize, expectations: &str) -> Result<()> {
         if let Some(defect) = self.history().iter().find(|entry| matches!(entry.event, Event::Defect(_))) {
             bail!("{defect}");
@@ -111,16 +111,17 @@ impl World {
         self.running_pods(cluster).find(|pod| pod.name().starts_with(prefix))?.node().map(str::to_owned)
     }
 
-    /// What the machines bound to a cluster cost, in dollars an hour.
+    /// The total cost of the machines bound to a cluster, in dollars per hour.
     #[must_use]
     pub fn cost(&self, cluster: usize) -> f64 {
         self.provider.bound_to(cluster).map(|slot| slot.class.price_per_hour).sum()
     }
 
-    /// Lets time pass until no pod, Node or UpcomingNode has changed for `quiet`, looking every two seconds.
+    /// Advances time until no pod, Node or `UpcomingNode` has changed for `quiet`, checking every two
+    /// seconds.
     ///
     /// # Errors
-    /// That takes over `limit` more than `quiet`.
+    /// The clusters have not settled after `limit` plus `quiet`.
     pub fn settle(&mut self, quiet: Duration, limit: Duration) -> Result<()> {
         let (start, mut changed, mut last) = (self.now, self.now, self.summary());
         while self.now.since(changed) < quiet {
@@ -138,7 +139,7 @@ impl World {
         Ok(())
     }
 
-    /// Every Node with its pods, the Pending pods and the UpcomingNodes, for people.
+    /// A human-readable list of every Node with its pods, the Pending pods and the `UpcomingNode` objects.
     #[must_use]
     pub fn summary(&self) -> String {
         let mut text = String::new();

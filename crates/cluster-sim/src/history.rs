@@ -1,4 +1,4 @@
-//! What happened in a simulation, in order. Figures and checks are computed from it.
+//! The ordered event log of a simulation. Figures and checks are computed from it.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,13 +8,13 @@ use bigfleet_types::MachineId;
 /// A lifecycle call to the provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Call {
-    /// Make a host.
+    /// Creates a host.
     Create,
-    /// Join it to a cluster.
+    /// Joins the host to a cluster.
     Configure,
-    /// Take it from its cluster.
+    /// Removes the host from its cluster.
     Drain,
-    /// Give the host back.
+    /// Releases the host.
     Delete,
 }
 
@@ -23,9 +23,9 @@ pub enum Call {
 pub struct Attempt {
     /// The caller's id.
     pub shard: String,
-    /// What it asked for.
+    /// The kind of call.
     pub call: Call,
-    /// For which machine.
+    /// The target machine.
     pub machine: MachineId,
     /// The shard that had bound the machine before the call.
     pub owner: Option<String>,
@@ -33,7 +33,7 @@ pub struct Attempt {
     pub is_accepted: bool,
 }
 
-/// One thing that happened. Pods, nodes and machines are given by name.
+/// An event in the history. Pods, nodes and machines are identified by name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum Event {
@@ -49,7 +49,7 @@ pub enum Event {
     Unschedulable { pod: String },
     /// The scheduler bound a pod that no DaemonSet owns.
     Bound { pod: String, node: String },
-    /// The shard told the operator to empty a machine; without `proposal` the operator may not refuse.
+    /// The shard instructed the operator to drain a machine. The operator may refuse only a `proposal`.
     Instructed { machine: String, proposal: bool },
     /// The operator cordoned a node.
     Cordoned { node: String },
@@ -109,7 +109,7 @@ impl fmt::Display for Event {
     }
 }
 
-/// An event with its time and place.
+/// An event with its time and cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// Virtual time since the start.

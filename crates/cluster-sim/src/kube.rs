@@ -66,7 +66,7 @@ pub(crate) enum Change {
 
 #[derive(Debug)]
 enum Timer {
-    /// The kubelet looks at the pod of this name.
+    /// The kubelet syncs the named pod.
     SyncPod(String),
     /// The kubelet or the node controller updates the Ready condition of this node.
     SyncNode(String),
@@ -139,7 +139,7 @@ impl Cluster {
         earliest([self.timers.next(), self.controllers_at, self.scheduler_at])
     }
 
-    /// Does what is due at `now`.
+    /// Runs the timers, controllers and scheduler that are due at `now`.
     pub(crate) fn step(&mut self, now: UnixNanos) {
         self.now = now;
         while let Some(timer) = self.timers.pop(now) {
@@ -157,7 +157,7 @@ impl Cluster {
         }
     }
 
-    /// Every watched object, as a list shows it.
+    /// Returns every watched object, as an initial list would.
     pub(crate) fn list(&self) -> Vec<Change> {
         fn all<T>(kind: Kind, objects: &BTreeMap<String, T>) -> impl Iterator<Item = Change> {
             objects.keys().map(move |name| Change::Put(kind, name.clone()))
@@ -204,7 +204,7 @@ impl Cluster {
         meta.generation = Some(1);
     }
 
-    /// Announces a change of an object and wakes the controllers.
+    /// Queues a watch event for a changed object and wakes the controllers.
     pub(crate) fn changed(&mut self, kind: Kind, name: &str) {
         let change = Change::Put(kind, name.to_owned());
         if self.changes.last() != Some(&change) {

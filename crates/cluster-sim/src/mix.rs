@@ -43,7 +43,8 @@ pub(crate) fn fleet(rng: &mut Rng, count: u32) -> Vec<MachineClass> {
     classes
 }
 
-/// A Deployment or StatefulSet with at most one scheduling constraint. It may be attracted to the workload `other`.
+/// A Deployment or `StatefulSet` with at most one scheduling constraint, which may be affinity or
+/// anti-affinity to the workload `other`.
 pub(crate) fn workload(rng: &mut Rng, name: &str, other: Option<&str>) -> Workload {
     let (cpu, most) = rng.pick(&[("100m", 10), ("500m", 10), ("1", 10), ("1500m", 6), ("3", 4), ("5", 3)]);
     let replicas = rng.range(1..=most);

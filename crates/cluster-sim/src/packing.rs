@@ -1,4 +1,4 @@
-//! What a set of workloads costs once a scheduler has placed it.
+//! Measures the cost of a set of workloads after the scheduler has placed them.
 
 use anyhow::Result;
 
@@ -12,15 +12,15 @@ use crate::world::World;
 /// The result of [`schedule_workloads`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct Scheduled {
-    /// Pods that run.
+    /// The number of running pods.
     pub running: usize,
-    /// Pods that do not run.
+    /// The number of Pending pods.
     pub pending: usize,
-    /// Rounds of purchases. A round holds the machines that are bound before its first one can be Ready.
+    /// The number of purchase rounds. A round includes all machines bound before its first one can be Ready.
     pub rounds: u32,
     /// Machines bound to the cluster.
     pub machines: usize,
-    /// What they cost, in dollars an hour.
+    /// The total cost of those machines, in dollars per hour.
     pub cost_per_hour: f64,
 }
 

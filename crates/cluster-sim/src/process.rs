@@ -1,4 +1,4 @@
-//! Shells around the real cores. Each stands in for a process: dropping it loses what a crash would lose.
+//! Simulated I/O layers around the real cores. Each represents a process, and dropping it simulates a crash.
 
 mod frames;
 mod operator;

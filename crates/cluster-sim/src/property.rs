@@ -18,10 +18,10 @@ use crate::settings::{Mode, Settings};
 use crate::time::seconds;
 use crate::world::World;
 
-/// How long nothing must happen before the state is judged. The operator asks again for a cheaper machine after ten
-/// minutes.
+/// How long the clusters must be quiet before their state is checked. It exceeds the ten minutes after which
+/// the operator asks again for a cheaper machine.
 const QUIET: Duration = seconds(690);
-/// How long the last restarts are watched: longer than a replacement or a reclaim takes to begin.
+/// How long to observe after the final restarts: longer than a replacement or a reclaim takes to begin.
 const AFTER_RESTARTS: Duration = seconds(200);
 /// How long settling may take, including the hour for which a cancelled scale-down is not repeated.
 const SETTLE_LIMIT: Duration = seconds(4 * 3600);
@@ -31,26 +31,27 @@ const SETTLE_LIMIT: Duration = seconds(4 * 3600);
 pub enum Rule {
     /// A pod runs if the fleet has an available machine on which it can run.
     PodsRun,
-    /// Otherwise it gets a Warning.
+    /// A pod that cannot run gets a Warning.
     UserIsTold,
     /// Scale-down takes empty nodes first, evicts no protected pod, cuts no grace period and leaves no pod Pending.
     ScaleDownIsHarmless,
-    /// Machines are bought only for pods that they can help, and not again and again.
+    /// Machines are bought only for pods that they can help, and not repeatedly.
     PurchasesAreBounded,
     /// Steady demand causes no action, also across restarts.
     SteadyDemandIsQuiet,
-    /// A node goes when it is empty or dead, when its pods fit on other nodes, or on a machine at half its price.
+    /// A node is released when it is empty or dead, or when its pods fit on other nodes or on a machine at
+    /// half its price.
     WasteIsReleased,
-    /// No core spins, sends what its peer refuses, or fails a decision audit.
+    /// No core busy-loops, sends a message that its peer rejects, or fails a decision audit.
     NoDefect,
 }
 
 /// A guarantee that did not hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Which one.
+    /// The violated guarantee.
     pub rule: Rule,
-    /// What was seen.
+    /// A description of the violation.
     pub message: String,
 }
 
@@ -95,11 +96,11 @@ pub fn check(seed: u64, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Vio
     Ok(counts)
 }
 
-/// The scenario of a seed, its timeline and its result, for people. With `shrink`, a failing scenario first loses every
-/// step that the violation does not need.
+/// Returns a human-readable report of a seed's scenario, timeline and result. With `shrink`, steps that the
+/// violation does not need are removed first.
 ///
 /// # Errors
-/// The same text, if it ends with a violation.
+/// The same report, if the run ends with a violation.
 pub fn explain(seed: u64, shrink: bool) -> Result<String, String> {
     let mut scenario = Scenario::generate(seed);
     let broken_rule =
@@ -197,7 +198,7 @@ impl Run {
         }
     }
 
-    /// Waits until nothing has happened for [`QUIET`], and judges the state.
+    /// Waits until nothing has happened for [`QUIET`], then checks the state.
     fn settle(&mut self) -> Result<(), Violation> {
         let start = self.world.now;
         let mut is_final = false;

@@ -1,7 +1,7 @@
-//! The provider and its hosts.
+//! A simulated provider and its hosts.
 //!
-//! It is as unhelpful as a real one: a machine is Configured before its Node exists, only `spec.providerID` ties the
-//! two together, and Drain leaves the Node behind.
+//! It has the limitations of a real one: a machine is Configured before its Node exists, only
+//! `spec.providerID` links the two, and Drain does not delete the Node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ const DRAIN_POLL: Duration = seconds(2);
 /// From a Node's registration until it is Ready.
 const READY_TIME: Duration = seconds(3);
 
-/// A machine as it really is.
+/// The actual state of a machine.
 #[derive(Debug)]
 pub(crate) struct Slot {
     pub(crate) machine: Arc<Machine>,
@@ -66,7 +66,7 @@ impl Slot {
 enum Stage {
     Finish,
     Register,
-    /// Waits for the pods to leave, at most until then.
+    /// Waits for the pods to leave, at most until this deadline.
     Drain(UnixNanos),
 }
 

@@ -7,7 +7,7 @@ use bigfleet_types::ClusterId;
 use crate::class::MachineClass;
 use crate::time::seconds;
 
-/// Which protocol the operators and the shard speak.
+/// The protocol that the operators and the shard use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Mode {
     /// The default: units, node reports and proposals.
@@ -15,13 +15,13 @@ pub enum Mode {
     Placement,
     /// The operators send plain aggregate roll-ups.
     Aggregate,
-    /// The operators lack a right that placement needs.
+    /// The operators lack an RBAC permission that placement needs.
     Forbidden,
     /// The placement extensions are stripped from all frames.
     ShardWithoutExtensions,
 }
 
-/// What a world is made of. Every core runs with its default configuration.
+/// The settings of a simulated world. Every core runs with its default configuration.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
     /// Seeds delays, the scheduler's ties and the cores.
@@ -30,7 +30,7 @@ pub struct Settings {
     pub fleet: Vec<MachineClass>,
     /// How many clusters share the shard. Methods take their index, and panic if there is no such cluster.
     pub clusters: usize,
-    /// Which protocol is spoken.
+    /// The protocol in use.
     pub mode: Mode,
     /// The shortest time from a Configured machine to the registration of its Node.
     pub boot_time: Duration,

@@ -1,4 +1,4 @@
-//! Several shards on one provider. The caller makes their cores, and plays their disks and their coordinator.
+//! Several shards on one provider. The caller creates their cores and simulates their disks and coordinator.
 
 use bigfleet_shard::control::Control;
 use bigfleet_types::{Machine, UnixNanos};
@@ -8,15 +8,16 @@ use crate::process::Shard;
 use crate::world::World;
 
 impl World {
-    /// Makes room for `count` shards, none of which runs. Cluster `n` talks to shard `n` modulo `count`.
+    /// Allocates slots for `count` shards without starting any. Cluster `n` connects to shard `n` modulo
+    /// `count`.
     pub fn share_provider(&mut self, count: usize) {
         self.shards.resize_with(count, || None);
     }
 
-    /// Starts a shard that binds machines under `id`. `make` gets the epoch of the process.
+    /// Starts a shard that binds machines under `id`. `make` receives the process's epoch.
     ///
     /// # Errors
-    /// Those of `make`.
+    /// Any error from `make`.
     pub fn start_shard<E>(
         &mut self,
         index: usize,
@@ -35,7 +36,7 @@ impl World {
         self.shards[index].as_mut().map(|shard| &mut shard.control)
     }
 
-    /// Has a shard polled at once, because its core was given an input.
+    /// Schedules an immediate poll of a shard. Call it after passing an input directly to its core.
     pub fn wake_shard(&mut self, index: usize) {
         if let Some(shard) = &mut self.shards[index] {
             shard.core_wake = Some(self.now);
@@ -53,7 +54,7 @@ impl World {
         self.provider.slots.values().map(|slot| (&*slot.machine, slot.owner()))
     }
 
-    /// The calls that reached the provider since the last time.
+    /// Returns and clears the calls that have reached the provider.
     pub fn take_attempts(&mut self) -> Vec<Attempt> {
         std::mem::take(&mut self.provider.attempts)
     }

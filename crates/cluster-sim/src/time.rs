@@ -65,7 +65,7 @@ impl Rng {
         choices[self.index(choices.len())]
     }
 
-    /// True in so many of 100 draws.
+    /// Returns `true` with a probability of `percent` in 100.
     pub fn percent(&mut self, percent: u32) -> bool {
         self.range(1..=100) <= percent
     }
@@ -81,7 +81,7 @@ impl Rng {
     }
 }
 
-/// Items by due time; those of one time keep their order.
+/// A queue ordered by due time. Items with the same time keep their insertion order.
 #[derive(Debug)]
 pub struct Timers<T> {
     queue: BTreeMap<(UnixNanos, u64), T>,
@@ -112,7 +112,7 @@ impl<T> Timers<T> {
     }
 }
 
-/// An ordered stream, such as one watch or one session. Different streams overtake each other.
+/// An ordered stream, such as one watch or one session. There is no ordering between streams.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stream {
     Pods,
@@ -123,7 +123,7 @@ pub(crate) enum Stream {
     Session(u64),
 }
 
-/// Messages on their way to a process.
+/// Messages in flight to a process.
 #[derive(Debug)]
 pub(crate) struct Inbox<T> {
     timers: Timers<T>,
@@ -149,7 +149,7 @@ impl<T> Inbox<T> {
         self.timers.set(*arrives, message);
     }
 
-    /// Sends a message that arrives after all that are on their way.
+    /// Sends a message that arrives after all messages in flight.
     pub(crate) fn send_last(&mut self, now: UnixNanos, message: T) {
         self.timers.set(self.last.values().fold(now, |at, (_, arrives)| at.max(*arrives)), message);
     }

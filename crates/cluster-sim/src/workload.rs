@@ -1,4 +1,4 @@
-//! A short way to write the manifests of a workload.
+//! A builder for the manifests of a workload.
 
 use std::fmt;
 

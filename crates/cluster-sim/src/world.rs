@@ -14,7 +14,7 @@ use crate::provider::Provider;
 use crate::settings::Settings;
 use crate::time::{Rng, START, earliest};
 
-/// More steps than this without time passing mean that a core would spin in production.
+/// Reaching this many steps without time advancing means that a core would busy-loop in production.
 const STEPS_PER_INSTANT: u32 = 1000;
 
 /// One of BigFleet's processes.
@@ -48,7 +48,7 @@ pub struct World {
     pub(crate) now: UnixNanos,
     pub(crate) sites: Vec<Site>,
     pub(crate) provider: Provider,
-    /// Cluster `n` talks to shard `n` modulo their number.
+    /// Cluster `n` connects to shard `n` modulo the number of shards.
     pub(crate) shards: Vec<Option<Shard>>,
     pub(crate) epoch: u32,
     history: Vec<Entry>,
@@ -103,7 +103,7 @@ impl World {
         self.processes().into_iter().for_each(|process| self.start(process));
     }
 
-    /// Starts a process, unless it runs.
+    /// Starts a process, unless it is already running.
     pub fn start(&mut self, process: Process) {
         self.note(None, format!("start {process:?}"));
         let rng = self.rng.fork();
@@ -197,20 +197,20 @@ impl World {
         self.provider.lose_metadata();
     }
 
-    /// Lets time pass.
+    /// Advances virtual time by `time`.
     ///
     /// # Errors
-    /// A core keeps asking to be polled without letting time pass.
+    /// A core keeps asking to be polled without letting time advance.
     pub fn run_for(&mut self, time: Duration) -> Result<()> {
         let end = self.now.after(time);
         while self.step(end)? {}
         Ok(())
     }
 
-    /// Lets time pass until `condition` holds.
+    /// Advances virtual time until `condition` holds.
     ///
     /// # Errors
-    /// It does not hold within `limit`.
+    /// The condition does not hold within `limit`.
     pub fn run_until(&mut self, limit: Duration, mut condition: impl FnMut(&Self) -> bool) -> Result<()> {
         let end = self.now.after(limit);
         while !condition(self) {
@@ -225,13 +225,13 @@ impl World {
         self.now.since(START)
     }
 
-    /// What has happened so far.
+    /// The events so far.
     #[must_use]
     pub fn history(&self) -> &[Entry] {
         &self.history
     }
 
-    /// The history for people, one event a line.
+    /// The history as human-readable text, one event per line.
     #[must_use]
     pub fn timeline(&self) -> String {
         self.history.iter().map(|entry| format!("{entry}\n")).collect()
@@ -243,11 +243,11 @@ impl World {
         self.sites[cluster].operator.as_ref().map(|operator| operator.core.placement_stats())
     }
 
-    /// Jumps to the next moment at which something happens. Returns `false`, with the clock at `end`, if there is
-    /// none until then.
+    /// Advances to the next scheduled event and runs it. Returns `false`, with the clock at `end`, if none is
+    /// due by then.
     ///
     /// # Errors
-    /// A core keeps asking to be polled without letting time pass.
+    /// A core keeps asking to be polled without letting time advance.
     pub fn step(&mut self, end: UnixNanos) -> Result<bool> {
         let in_sites = self.sites.iter().flat_map(|site| {
             let operator = site.operator.as_ref().and_then(Operator::next_wake);

@@ -1,4 +1,4 @@
-//! Wide runs of the closed-loop property, and generated case files.
+//! Runs the closed-loop property on many seeds, and generates and plays case files.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

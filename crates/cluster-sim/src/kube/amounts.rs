@@ -35,7 +35,7 @@ impl Amounts {
         amounts
     }
 
-    /// What the scheduler reserves for a pod, including its slot.
+    /// The resources that the scheduler reserves for a pod, including one pod slot.
     pub(crate) fn requested_by(pod: &Pod) -> Self {
         let Some(spec) = &pod.spec else { return Self::default() };
         let requests = |container: &Container| {
@@ -76,7 +76,7 @@ impl Amounts {
         self.combine(less, i64::saturating_sub);
     }
 
-    /// Whether this much free room holds `request`. A resource that is not requested may be overcommitted.
+    /// Whether `request` fits into these free amounts. A resource that is not requested may be overcommitted.
     pub(crate) fn holds(&self, request: &Self) -> bool {
         let enough = |free: i64, wanted: i64| wanted == 0 || wanted <= free;
         enough(self.cpu, request.cpu)

@@ -41,7 +41,7 @@ fn allowed(budget: &PodDisruptionBudget) -> i32 {
 }
 
 impl Cluster {
-    /// How many pods the strictest budget of this pod lets go now; `None` without a budget.
+    /// The disruptions that the pod's strictest budget allows now; `None` without a budget.
     pub(crate) fn disruptions_allowed(&self, pod: &Pod) -> Option<i32> {
         self.budgets.values().filter(|budget| covers(budget, pod)).map(allowed).min()
     }
@@ -57,7 +57,7 @@ impl Cluster {
             if let Some((budget_name, budget)) = budgets.into_iter().next() {
                 let (budget_name, left) = (budget_name.clone(), allowed(budget));
                 let status = budget.status.get_or_insert_default();
-                // An unready pod goes for free while the application as a whole is healthy.
+                // Evicting an unready pod uses no budget while the application as a whole is healthy.
                 if pod.ready || status.current_healthy < status.desired_healthy {
                     if left == 0 {
                         return Err(EvictionRefused::Budget(budget_name));

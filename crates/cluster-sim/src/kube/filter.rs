@@ -13,7 +13,7 @@ use super::matching::{
 use super::nodes::UNSCHEDULABLE;
 use super::objects::{Node, Phase, Pod};
 
-/// A node with the pods that take room on it, terminating ones included.
+/// A node and the pods that use its capacity, including terminating ones.
 #[derive(Debug, Clone)]
 pub(crate) struct NodeView<'a> {
     pub(crate) node: &'a Node,
@@ -39,7 +39,7 @@ impl<'a> NodeView<'a> {
     }
 }
 
-/// A snapshot of a cluster in which pods can be placed on trial.
+/// A snapshot of a cluster for trial placements.
 #[derive(Debug, Clone)]
 pub(crate) struct View<'a> {
     pub(super) cluster: &'a Cluster,
@@ -49,7 +49,7 @@ pub(crate) struct View<'a> {
 /// A topology key and one of its values.
 type Domain<'a> = (&'a str, &'a str);
 
-/// What the other pods of the cluster mean for one pod.
+/// The topology constraints that the cluster's other pods impose on one pod.
 struct Topology<'a> {
     /// Domains that anti-affinity rules out, in either direction.
     forbidden: BTreeSet<Domain<'a>>,
@@ -162,7 +162,7 @@ impl<'a> View<'a> {
 impl Topology<'_> {
     fn allows(&self, pod: &Pod, node: &Node) -> bool {
         let terms = affinity_terms(pod);
-        // The first pod of a group that attracts itself may go to any node that has the keys.
+        // The first pod of a group with affinity to itself may go to any node that has the topology keys.
         let is_first = self.attracting.is_empty() && terms.iter().all(|term| term_matches(term, pod, pod));
         let attracted = terms.iter().all(|term| {
             let key = term.topology_key.as_str();

@@ -90,7 +90,7 @@ pub(super) fn anti_affinity_terms(pod: &Pod) -> &[PodAffinityTerm] {
         .unwrap_or_default()
 }
 
-/// Whether a term of the pod `holder` is about the pod `other`.
+/// Whether an affinity term of the pod `holder` selects the pod `other`.
 pub(crate) fn term_matches(term: &PodAffinityTerm, holder: &Pod, other: &Pod) -> bool {
     let named = term.namespaces.as_deref().unwrap_or_default();
     let in_scope = if named.is_empty() && term.namespace_selector.is_none() {

@@ -1,4 +1,4 @@
-//! The life of a node: registration, readiness, condition taints and taint-based eviction.
+//! The node lifecycle: registration, readiness, condition taints and taint-based eviction.
 
 use std::time::Duration;
 
@@ -15,9 +15,9 @@ pub(super) const NOT_READY: &str = "node.kubernetes.io/not-ready";
 pub(super) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 pub(super) const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 
-/// How long a node without a kubelet still looks Ready.
+/// How long a node stays Ready after its kubelet stops.
 const MONITOR_GRACE: Duration = seconds(50);
-/// How long the pods of a deleted node stay.
+/// How long the pods of a deleted node remain before they are garbage-collected.
 const POD_QUARANTINE: Duration = seconds(50);
 
 impl Cluster {
@@ -46,7 +46,7 @@ impl Cluster {
         self.timers.set(node.status_due, Timer::SyncNode(name.to_owned()));
     }
 
-    /// Stops a host and records the harm to pods that still ran on it. Its Node stays.
+    /// Stops a host and records its remaining pods as killed or cut short. Its Node is not deleted.
     pub(crate) fn stop_host(&mut self, name: &str) {
         if !self.nodes.get(name).is_some_and(|node| node.kubelet_runs) {
             return;

@@ -1,4 +1,4 @@
-//! Pods and nodes: the API object, and the state that kubelets and the scheduler keep beside it.
+//! Pods and nodes: the API object, plus the state that kubelets and the scheduler keep for it.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

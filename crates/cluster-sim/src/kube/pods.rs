@@ -1,4 +1,4 @@
-//! The life of a pod: admission, start, exit and graceful deletion.
+//! The pod lifecycle: admission, start, exit and graceful deletion.
 
 use std::time::Duration;
 
@@ -83,7 +83,7 @@ impl Cluster {
         }
     }
 
-    /// What the kubelet does for a pod. Without a kubelet a pod neither starts nor terminates.
+    /// The kubelet's sync of one pod. Without a kubelet, a pod neither starts nor terminates.
     pub(super) fn sync_pod(&mut self, name: &str) {
         let now = self.now;
         let Some(pod) = self.pods.get_mut(name) else { return };
@@ -118,7 +118,7 @@ impl Cluster {
         self.changed(Kind::Pod, name);
     }
 
-    /// Records a Kubernetes Event of BigFleet's on a pod.
+    /// Records a Kubernetes Event from BigFleet on a pod.
     pub(crate) fn record_pod_event(
         &mut self,
         name: &str,

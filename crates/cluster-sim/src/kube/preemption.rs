@@ -6,7 +6,7 @@ use super::filter::View;
 use super::objects::Pod;
 
 impl<'a> View<'a> {
-    /// The node on which preemption does the least harm, and its victims.
+    /// Returns the node on which preemption is least disruptive, and its victims.
     pub(super) fn preempt(
         &mut self,
         pod: &'a Pod,
@@ -24,7 +24,7 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Removes all pods of lower priority, then gives back as many as possible, the most important first.
+    /// Removes all lower-priority pods, then restores as many as possible, highest priority first.
     fn victims(&mut self, pod: &'a Pod, at: usize, nominated: &[(usize, &'a Pod)]) -> Option<Vec<&'a Pod>> {
         let mut lower: Vec<&Pod> =
             self.nodes[at].pods.iter().copied().filter(|other| other.priority() < pod.priority()).collect();
@@ -49,7 +49,7 @@ impl<'a> View<'a> {
         helps.then_some(lower)
     }
 
-    /// A pod must fit both with and without the nominated pods that are at least as important.
+    /// A pod must fit both with and without the nominated pods of equal or higher priority.
     pub(super) fn fits_beside_nominated(
         &mut self,
         pod: &'a Pod,

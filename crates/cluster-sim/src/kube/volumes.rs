@@ -19,7 +19,7 @@ fn volume_name(claim: &PersistentVolumeClaim) -> Option<&String> {
     claim.spec.as_ref()?.volume_name.as_ref()
 }
 
-/// Whether a class makes a volume for a pod that is scheduled to this node.
+/// Whether the class provisions a volume for a pod that is scheduled to this node.
 fn provisions_for(class: &StorageClass, node: &Node) -> bool {
     let allowed = class.allowed_topologies.as_ref().is_none_or(|terms| {
         terms.iter().any(|term| {

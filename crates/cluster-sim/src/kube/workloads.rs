@@ -137,7 +137,7 @@ impl Plan {
         self.create
             .extend((active.len()..wanted).map(|_| from_template("ReplicaSet", &set.metadata, "", template)));
         if active.len() > wanted {
-            // The first to go: unbound, not running, not ready, with the most replicas on their node, newest.
+            // Deletion order: unbound, not running, not ready, most replicas on the same node, newest.
             active.sort_by_cached_key(|pod| {
                 let neighbours = pods.iter().filter(|other| other.is_active() && other.node() == pod.node());
                 (pod.node().is_some(), pod.phase, pod.ready, Reverse(neighbours.count()), Reverse(pod.serial))

@@ -1,4 +1,4 @@
-//! Frames as a peer without the placement extensions sees them, and frames in words for the timeline.
+//! Strips the placement extensions from frames, and formats frames for the timeline.
 
 use std::collections::BTreeMap;
 

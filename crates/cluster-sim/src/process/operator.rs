@@ -1,4 +1,4 @@
-//! The operator's core, between a simulated cluster and the shard.
+//! Connects the operator's core to a simulated cluster and the shard.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ enum Message {
     Session(u64, ToOperator),
 }
 
-/// A request on its way to the API server.
+/// A request in flight to the API server.
 enum Request {
     Write(WriteId, Write),
     Effect(Effect),
@@ -51,7 +51,7 @@ pub(crate) struct Operator {
     pub(crate) session: Option<u64>,
     connect_at: Option<UnixNanos>,
     core_wake: Option<UnixNanos>,
-    /// The nodes whose pods a drain follows.
+    /// The nodes whose pods are watched for a drain.
     drained_nodes: BTreeSet<String>,
     rng: Rng,
 }
@@ -222,7 +222,7 @@ impl Operator {
         self.requests.set(self.requests_until, request);
     }
 
-    /// What the API server does with a request.
+    /// Executes a request as the API server would.
     fn serve(&mut self, cluster: &mut Cluster, stored: &mut Stored, request: Request) {
         let now = cluster.now;
         match request {

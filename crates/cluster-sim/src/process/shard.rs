@@ -1,4 +1,4 @@
-//! The shard's core, between the provider and the operators' sessions.
+//! Connects the shard's core to the provider and the operators' sessions.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::provider::Provider;
 use crate::settings::{Mode, Settings, cluster_id};
 use crate::time::{Inbox, Rng, Stream, Timers, earliest};
 
-/// What reaches an operator on its session.
+/// A message that an operator receives on its session.
 pub(crate) enum ToOperator {
     Frame(Box<ShardMessage>),
     Closed,
@@ -32,15 +32,15 @@ enum Message {
 struct Session {
     cluster: usize,
     ingest: Ingest,
-    /// The last roll-up and node report in words, so that the timeline shows only changes.
+    /// The last roll-up and node report as text, so that the timeline shows only changes.
     described: [String; 2],
 }
 
 pub(crate) struct Shard {
     pub(crate) control: Control,
-    /// The id that it binds machines with; empty if it has the provider to itself.
+    /// The id that the shard binds machines with; empty if it does not share the provider.
     id: String,
-    /// Calls on their way to a provider that other shards use too.
+    /// Calls in flight to the provider. They are delayed only if it is shared with other shards.
     calls: Timers<Output>,
     rng: Rng,
     inbox: Inbox<Message>,
@@ -49,7 +49,7 @@ pub(crate) struct Shard {
     pub(crate) core_wake: Option<UnixNanos>,
     ignores_extensions: bool,
     trace: bool,
-    /// For operators: cluster, session and message.
+    /// Messages for operators: cluster, session and message.
     pub(crate) outbox: Vec<(usize, u64, ToOperator)>,
     /// Events that are not in the history yet, with their cluster.
     pub(crate) events: Vec<(Option<usize>, Event)>,
@@ -78,7 +78,7 @@ impl Shard {
             rng: rng.clone().fork(),
             inbox: Inbox::new(rng),
             sessions: BTreeMap::new(),
-            // Operators tell sessions apart by number, also those of an earlier process.
+            // Session numbers must be unique across restarts, because operators identify sessions by number.
             last_session: u64::from(epoch) << 32,
             core_wake: Some(now),
             ignores_extensions: settings.mode == Mode::ShardWithoutExtensions,

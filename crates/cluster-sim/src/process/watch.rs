@@ -1,4 +1,4 @@
-//! Watch events as the operator's core receives them, made by the conversions of the real shell.
+//! Converts simulated watch events into the operator core's inputs, using the real shell's conversions.
 
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io::{self, Input};

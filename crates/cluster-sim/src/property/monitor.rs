@@ -1,4 +1,4 @@
-//! The checks that judge each of BigFleet's actions at the moment when it happens.
+//! Checks each of BigFleet's actions when it happens.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,19 +13,19 @@ use crate::provider::Slot;
 use crate::time::{START, seconds};
 use crate::world::World;
 
-/// How old BigFleet's knowledge may be when it acts: a roll-up period, a decision cycle and a Create call.
+/// How stale BigFleet's view may be when it acts: a roll-up period, a decision cycle and a Create call.
 const STALENESS: Duration = seconds(30);
 /// How long an empty node may stay: the shard's `--reclaim-after`, its rate limit and some slack.
 const EMPTY_LIMIT: Duration = seconds(180);
 /// How long a node stays after a cancelled scale-down.
 const HOLD: Duration = seconds(3660);
 
-/// What is remembered about one cluster.
+/// The monitor's state for one cluster.
 #[derive(Debug, Default, Clone)]
 struct Memory {
     /// By priority: when an unbound pod that a machine could help was last seen.
     pending: BTreeMap<i32, UnixNanos>,
-    /// The priorities that were pending at the last look.
+    /// The priorities that were pending at the last observation.
     last_pending: BTreeSet<i32>,
     empty_since: BTreeMap<String, UnixNanos>,
     /// By node: when it registered, and whether a pod has been bound to it since.
@@ -45,7 +45,7 @@ struct Memory {
 
 #[derive(Debug)]
 pub(super) struct Monitor {
-    /// How much of the history has been judged.
+    /// The number of history entries already checked.
     seen: usize,
     clusters: Vec<Memory>,
     /// The machines that are being preempted.
@@ -78,10 +78,10 @@ impl Monitor {
         self.down_until = until;
     }
 
-    /// Judges what has happened since the last call.
+    /// Checks the events since the last call.
     pub(super) fn observe(&mut self, world: &World) -> Result<(), Violation> {
         let entries = &world.history()[std::mem::replace(&mut self.seen, world.history().len())..];
-        // Traces are skipped so that a run with them is judged exactly like one without.
+        // Traces are skipped so that enabling them cannot change the result.
         let mut entries = entries.iter().filter(|entry| !matches!(entry.event, Event::Trace(_))).peekable();
         if entries.peek().is_some() {
             (0..self.clusters.len()).try_for_each(|cluster| self.look(world, cluster))?;
@@ -104,7 +104,7 @@ impl Monitor {
         Ok(())
     }
 
-    /// Each pod may cause two attempts; a replacement may be abandoned once.
+    /// Limits the unused machines of a phase to two per Unschedulable pod, plus one abandoned replacement.
     pub(super) fn end_phase(&mut self) -> Result<(), Violation> {
         for (cluster, memory) in self.clusters.iter_mut().enumerate() {
             let (unused, pods) =
@@ -152,7 +152,7 @@ impl Monitor {
 
     fn remember(&mut self, world: &World, at: usize, event: &Event) -> Result<(), Violation> {
         let (now, cluster, memory) = (world.now, &world.sites[at].cluster, &mut self.clusters[at]);
-        // When the eviction happened that this pod was created for.
+        // The time of the eviction that this pod replaces, if any.
         let eviction_behind = |memory: &Memory, name: &str| {
             let pod = cluster.pods.get(name)?;
             let evicted = *memory.evicted.get(pod.owner_uid()?)?;
@@ -217,7 +217,7 @@ impl Monitor {
         slot_of(world, node).is_some_and(|slot| self.preempted.contains(slot.machine.id.as_str()))
     }
 
-    /// While a process is down, the others act on what it said last.
+    /// While a process is down, the others act on its last messages.
     fn knowledge_may_be_old(&self, world: &World) -> bool {
         world.now <= self.down_until.after(STALENESS)
     }
@@ -232,7 +232,7 @@ impl Monitor {
         violated(Rule::PurchasesAreBounded, format!("{machine} joins c{at}, where no pod needs it"))
     }
 
-    /// An order to drain is harmless only for a broken or empty node; otherwise a higher priority must be waiting.
+    /// A forced drain is acceptable only for a broken or empty node, or if a higher-priority pod is waiting.
     fn judge_preemption(&self, world: &World, at: usize, machine: &str) -> Result<(), Violation> {
         let cluster = &world.sites[at].cluster;
         let node = world.provider.slots.get(machine).and_then(Slot::node).unwrap_or_default();

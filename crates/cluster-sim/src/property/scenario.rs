@@ -1,4 +1,4 @@
-//! The random scenario of a seed.
+//! Generates the random scenario of a seed.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use crate::time::{Rng, seconds};
 use crate::workload::Workload;
 use crate::world::Process;
 
-/// The names of workloads that no machine can help begin with this.
+/// The name prefix of workloads that no machine can help.
 pub(super) const HOPELESS: &str = "hopeless";
 /// More faults could trip the guard against mass failure, under which nothing is replaced.
 const MAX_FAULTS: u32 = 2;
@@ -24,7 +24,7 @@ pub(super) enum Fault {
     NeverJoins,
 }
 
-/// Numbers of clusters are indexes, and times are seconds.
+/// Clusters are given by index, and times in seconds.
 #[derive(Debug, Clone)]
 pub(super) enum Step {
     Apply(usize, Workload),
@@ -35,7 +35,7 @@ pub(super) enum Step {
     /// The last number chooses the node.
     Fault(usize, Fault, usize),
     LoseMetadata,
-    /// Waits for quiet and judges the state.
+    /// Waits until the clusters are quiet, then checks the state.
     Settle,
 }
 

@@ -1,4 +1,4 @@
-//! The checks that judge a cluster once nothing happens any more.
+//! Checks a cluster's state once it has settled.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::world::World;
 /// From Unschedulable to the Warning: 30 s after the verdict, which takes up to a roll-up period.
 const WARNING_LIMIT: Duration = seconds(40);
 
-/// How many random placements must succeed too before pods count as certain to fit.
+/// The number of random placements that must also succeed before pods count as certain to fit.
 const RANDOM_PLACEMENTS: usize = 32;
 
 /// Whether a machine is in transition, a pod terminates or a Job runs.
@@ -75,7 +75,8 @@ impl<'a> Offer<'a> {
     }
 }
 
-/// `false` when it is too early to judge, and the check must be repeated after another [`QUIET`].
+/// Checks one cluster. Returns `false` if it is too early, and the check must be repeated after another
+/// [`QUIET`].
 pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool, Violation> {
     if let Some(slot) = broken_machine(world, monitor) {
         violated(Rule::WasteIsReleased, format!("{} has no working node and stays bound", slot.machine.id))?;
@@ -118,7 +119,8 @@ pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool,
     Ok(is_final)
 }
 
-/// The size of the pod's gang if none of its pods is bound, else 1. Such a gang gets machines whole or not at all.
+/// The size of the pod's gang if none of its pods is bound, else 1. An unplaced gang gets all its machines or
+/// none.
 fn unplaced_gang(cluster: &Cluster, pod: &Pod) -> usize {
     let Some(term) = affinity_terms(pod).iter().find(|term| term_matches(term, pod, pod)) else { return 1 };
     let members =
@@ -162,7 +164,7 @@ fn check_told(pod: &Pod, monitor: &Monitor) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Gives an available machine that should replace the node, if there is one.
+/// Checks that the node is still needed. Returns a cheaper available machine that should replace it, if any.
 fn check_needed<'a>(
     cluster: &Cluster,
     view: &View<'a>,
@@ -195,8 +197,10 @@ fn check_needed<'a>(
     Ok(None)
 }
 
-/// Whether the pods of node `from` fit on the `allowed` nodes however they are placed: on the fullest, the emptiest
-/// or any node, and before or after the old pods have terminated. A fit that needs luck is not demanded of BigFleet.
+/// Whether the pods of node `from` fit on the `allowed` nodes under every placement that is tried.
+///
+/// It tries the fullest, the emptiest and random nodes, both before and after the old pods have terminated.
+/// BigFleet is not required to find a fit that depends on luck.
 fn certainly_fit<'a>(
     view: &View<'a>,
     from: usize,

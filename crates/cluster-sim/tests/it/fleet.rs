@@ -76,7 +76,7 @@ fn preemption_takes_an_empty_node_before_a_busy_one() {
 }
 
 #[test]
-fn equal_priority_preempts_nothing_and_is_told() {
+fn equal_priority_preempts_nothing_and_gets_a_warning() {
     let mut sim = two_clusters(1);
     sim.run(&Workload::deployment("first", 1, "7"), 1);
     sim.apply_in(1, &Workload::deployment("second", 1, "7"));

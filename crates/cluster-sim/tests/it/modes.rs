@@ -4,12 +4,12 @@ use bigfleet_cluster_sim::{Event, Mode, Settings, Workload};
 
 use crate::harness::Sim;
 
-/// Machines follow the sum of requests, up and down, and reclaims are orders.
+/// The number of machines follows the sum of requests in both directions, and reclaims cannot be refused.
 fn follows_the_sum_of_requests(mode: Mode) {
     let mut sim = Sim::with(Settings { mode, ..Settings::default() });
     sim.apply(&Workload::deployment("big", 10, "5"));
     sim.wait(300);
-    // 50 CPUs make seven machines, although each holds one pod.
+    // Requests of 50 CPUs buy seven machines, although each holds only one pod.
     sim.expect("running==7 pending==3 machines==7");
     assert!(!sim.world.placement_stats(0).unwrap().active);
     sim.kubectl("scale deployment big --replicas=1");

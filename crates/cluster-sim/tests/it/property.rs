@@ -6,7 +6,7 @@ use bigfleet_cluster_sim::Mode;
 use bigfleet_cluster_sim::property::{self, Rule};
 
 const SEEDS: u64 = 24;
-/// Seeds beyond those, each of which has shown a fault in BigFleet or in a check.
+/// Additional seeds, each of which once exposed a bug in BigFleet or in a check.
 const REGRESSION_SEEDS: [u64; 16] =
     [96, 181, 276, 475, 489, 1152, 1180, 1422, 1749, 1910, 3564, 3733, 4939, 5459, 6388, 6536];
 

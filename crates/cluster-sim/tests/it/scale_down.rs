@@ -1,4 +1,4 @@
-//! Scale-down releases waste and harms no workload.
+//! Scale-down releases unneeded machines without harming workloads.
 
 use bigfleet_cluster_sim::{Call, Event, MachineClass, Workload};
 
@@ -136,7 +136,8 @@ fn a_refused_replacement_is_asked_for_again_as_soon_as_the_pods_are_fewer() {
     sim.next(120, |event| matches!(event, Event::Ready { .. }));
 }
 
-/// Leaves a pod that allows no replica in its zone alone on a node, beside a node with room in the same zone.
+/// Leaves a pod with zone anti-affinity to its replicas alone on a node, next to a node with room in the same
+/// zone.
 fn leave_alone_in_its_zone(sim: &mut Sim, web: Workload) {
     sim.run(&Workload::deployment("filler", 1, "7"), 1);
     sim.run(&web.anti_affinity(ZONE, "web").spec("terminationGracePeriodSeconds", 200.into()), 2);

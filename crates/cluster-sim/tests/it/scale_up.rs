@@ -150,7 +150,7 @@ fn hostname_spread_alone_needs_one_machine() {
 }
 
 #[test]
-fn zone_anti_affinity_gets_one_machine_in_each_zone_and_tells_the_rest() {
+fn zone_anti_affinity_gets_one_machine_per_zone_and_warns_the_rest() {
     let mut sim = Sim::on(&[in_three_zones()]);
     sim.apply(&Workload::deployment("quorum", 4, "1").anti_affinity(ZONE, "quorum"));
     sim.wait(1800);
