@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_the_newest_rollup_leaves_and_behind_the_outbox() {
+    async fn only_the_newest_rollup_is_sent_and_after_the_outbox() {
         let queues = Queues::default();
         queues.open(1);
         queues.put_rollup(1, rollup(1)).unwrap();
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_end_of_a_session_wakes_who_waits_for_it() {
+    async fn closing_a_session_wakes_its_waiters() {
         let queues = Arc::new(Queues::default());
         queues.open(1);
         let waiting = {
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_belongs_to_a_session_that_is_over_is_refused() {
+    async fn frames_for_an_ended_session_are_rejected() {
         let queues = Queues::default();
         assert_eq!(queues.push(0, frame(1)), Err(QueueError::Over(0)));
         queues.open(1);

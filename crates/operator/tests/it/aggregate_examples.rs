@@ -71,7 +71,7 @@ fn devices_keep_their_own_row() {
 }
 
 #[test]
-fn a_thousand_of_them() {
+fn a_thousand_equal_requests_are_one_need() {
     let needs = needs(&many(1000, &gpu()));
     assert_eq!(needs.len(), 1);
     assert_eq!(needs[0].aggregate_resources, strings(&[("nvidia.com/gpu", "8k")]));
@@ -107,7 +107,7 @@ fn memory_prints_with_the_largest_binary_suffix() {
 }
 
 #[test]
-fn the_print_does_not_depend_on_who_came_first() {
+fn formatting_does_not_depend_on_request_order() {
     let mut pods = [&[("memory", "1G")][..], &[("memory", "1Gi")]];
     for _ in 0..2 {
         adds_up(&pods, &[("memory", "2073741824")], &[("memory", "1Gi")]);
@@ -171,7 +171,7 @@ fn penalties_of_one_bucket_are_one_need() {
 }
 
 #[test]
-fn only_enforced_spread_goes() {
+fn only_enforced_spread_is_sent() {
     let spread = [
         ("topology.kubernetes.io/zone", 1, "DoNotSchedule"),
         ("kubernetes.io/hostname", 3, "ScheduleAnyway"),
@@ -295,7 +295,7 @@ fn a_contradiction_is_skipped() {
 }
 
 #[test]
-fn an_operator_without_a_form_is_skipped() {
+fn an_invalid_operator_is_skipped() {
     is_skipped(&with(&[required("generation", "Gt", &["4"])]), SkipReason::BadOperator);
     is_skipped(&with(&[required("rack", "Same", &[])]), SkipReason::BadOperator);
     is_skipped(&with(&[required("rack", "Exists", &["x"])]), SkipReason::BadOperator);
@@ -308,7 +308,7 @@ fn a_request_that_is_being_deleted_is_withdrawn() {
 }
 
 #[test]
-fn what_cannot_be_read_or_stated_is_skipped() {
+fn invalid_quantities_and_oversized_keys_are_skipped() {
     is_skipped(&request("r", &[("cpu", "a lot")]), SkipReason::BadQuantity);
     is_skipped(&request("r", &[("cpu", "-1")]), SkipReason::BadQuantity);
     let penalty = CapacityRequest { reclamation_penalty: Some("abc".to_owned()), ..with(&[]) };

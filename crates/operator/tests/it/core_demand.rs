@@ -35,7 +35,7 @@ fn times(rig: &Rig, start: UnixNanos) -> Vec<f64> {
 }
 
 #[test]
-fn no_demand_is_said_as_such() {
+fn empty_demand_is_reported() {
     let rig = Rig::running();
     assert_eq!(rig.rollups.len(), 1);
     assert_eq!(rig.rollups[0].1.needs, []);
@@ -43,7 +43,7 @@ fn no_demand_is_said_as_such() {
 }
 
 #[test]
-fn unknown_demand_is_not_said() {
+fn unknown_demand_is_not_reported() {
     let mut rig = Rig::new();
     rig.connect();
     rig.input(cpu("a", "1"));
@@ -81,7 +81,7 @@ fn ticks_are_fixed_and_missed_ones_are_skipped() {
 }
 
 #[test]
-fn growth_goes_after_250_ms_and_shrinking_waits_for_the_tick() {
+fn growth_is_sent_after_250_ms_and_shrinking_waits_for_the_tick() {
     let mut rig = Rig::running();
     let start = rig.now;
     rig.seconds(1);
@@ -213,7 +213,7 @@ fn a_rejected_or_held_rollup_acknowledges_nothing() {
 }
 
 #[test]
-fn a_plain_shard_confirms_what_has_left() {
+fn a_plain_shard_confirms_the_last_written_rollup() {
     let mut rig = Rig::running();
     rig.writes_rollups = false;
     rig.input(cpu("a", "1"));
@@ -306,7 +306,7 @@ fn a_silent_watch_keeps_the_last_demand() {
 }
 
 #[test]
-fn requests_that_cannot_be_read_any_more_close_the_gate() {
+fn losing_access_to_requests_stops_rollups() {
     let mut rig = Rig::running();
     rig.input(cpu("a", "3"));
     rig.seconds(10);
@@ -341,7 +341,7 @@ fn a_request_that_lives_a_millisecond_leaves_nothing_behind() {
 }
 
 #[test]
-fn what_no_shard_takes_is_not_sent() {
+fn a_rollup_above_the_limits_is_not_sent() {
     let mut rig = Rig::with(|config| config.max_rollup_bytes = 2_000);
     rig.input(Input::Synced);
     rig.connect();
@@ -359,7 +359,7 @@ fn what_no_shard_takes_is_not_sent() {
 }
 
 #[test]
-fn a_second_list_makes_no_dip() {
+fn a_relist_does_not_lower_demand() {
     let mut rig = Rig::running();
     for name in ["a", "b", "c"] {
         rig.input(cpu(name, "1"));

@@ -22,7 +22,7 @@ fn no_drain_ends_before_its_pods_are_known() {
 }
 
 #[test]
-fn a_namesake_elsewhere_is_not_touched() {
+fn a_pod_of_the_same_name_on_another_node_is_not_evicted() {
     let mut rig = rig(&["m-1"], vec![Pod { name: "db-0".to_owned(), ..pod("old", "n-1") }]);
     rig.answer = Box::new(|write| match write {
         Write::Evict { .. } => refuse("no"),
@@ -96,7 +96,7 @@ fn a_node_that_took_a_drained_nodes_name_is_not_emptied() {
 }
 
 #[test]
-fn who_owns_a_pod_that_nothing_makes_again_hears_of_it_once() {
+fn evicting_a_pod_without_a_controller_is_reported_once() {
     let mut rig = rig(&["m-1"], vec![Pod { naked: true, ..pod("bare", "n-1") }, pod("owned", "n-1")]);
     rig.answer = Box::new(|write| match write {
         Write::Evict { .. } => refuse("no"),
@@ -111,7 +111,7 @@ fn who_owns_a_pod_that_nothing_makes_again_hears_of_it_once() {
 
 /// The API server returns 500 for a pod with several budgets. This is reported as a blocked eviction.
 #[test]
-fn an_eviction_that_keeps_failing_is_told_as_blocked() {
+fn an_eviction_that_keeps_failing_is_reported_as_blocked() {
     let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);
     rig.answer = Box::new(|write| match write {
         Write::Evict { .. } => {

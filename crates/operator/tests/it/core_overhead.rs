@@ -72,7 +72,7 @@ fn no_rollup_goes_before_the_daemon_sets_are_known() {
 }
 
 #[test]
-fn a_larger_share_goes_ahead_of_the_period_and_silence_keeps_the_last() {
+fn a_larger_share_is_sent_early_and_the_last_one_is_kept_without_updates() {
     let mut rig = rig();
     rig.input(sized("n1", "m1", 10));
     demand(&mut rig);

@@ -151,7 +151,7 @@ fn the_end_of_a_binding_leaves_no_object_in_any_phase() {
 }
 
 #[test]
-fn the_same_again_writes_nothing() {
+fn a_repeated_frame_writes_nothing() {
     let mut rig = Rig::running();
     let with = |cpu: &str| {
         frame(Down::NodeStateUpdate(NodeStateUpdate {
@@ -217,7 +217,7 @@ fn an_error_goes_when_the_phase_does() {
 }
 
 #[test]
-fn failed_writes_come_back_and_give_way_to_newer_frames() {
+fn failed_writes_are_retried_unless_a_newer_frame_replaces_them() {
     let mut rig = Rig::running();
     let mut failures = vec![WriteError::Conflict, WriteError::Other("down".to_owned()), WriteError::Conflict];
     rig.answer = Box::new(move |_| Some(failures.pop().map_or(Ok(()), Err)));
@@ -329,7 +329,7 @@ fn a_node_gets_the_label_of_its_machine() {
 }
 
 #[test]
-fn the_sweep_takes_what_the_replay_did_not_name() {
+fn the_sweep_deletes_machines_that_the_replay_omitted() {
     let mut rig = Rig::running();
     for machine in ["a", "b", "c"] {
         rig.state(machine, MachineState::Configured);

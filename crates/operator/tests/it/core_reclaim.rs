@@ -446,7 +446,7 @@ fn the_acknowledgement_waits_for_cordons_but_not_for_ever() {
 }
 
 #[test]
-fn a_drain_runs_on_without_a_session_and_says_so_later() {
+fn a_drain_continues_without_a_session_and_is_reported_later() {
     let mut rig = rig(&["m-1"], vec![pod("a", "n-1"), pod("b", "n-1")]);
     rig.answer = Box::new(|write| match write {
         Write::Evict { .. } => refuse("PDB ns/b"),

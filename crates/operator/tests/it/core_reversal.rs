@@ -37,7 +37,7 @@ fn shows_cordon(rig: &mut Rig) {
 }
 
 #[test]
-fn a_cordon_of_ours_is_taken_back_when_the_machine_stays() {
+fn our_cordon_is_removed_when_the_machine_stays() {
     for (ours, expected) in [(true, 1), (false, 0)] {
         let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);
         if !ours {
@@ -60,7 +60,7 @@ fn a_cordon_of_ours_is_taken_back_when_the_machine_stays() {
 }
 
 #[test]
-fn a_drain_that_the_provider_refused_is_off_at_once() {
+fn a_drain_that_the_provider_refused_is_cancelled_at_once() {
     let mut rig = drained();
     rig.state("m-1", MachineState::Draining);
     assert_eq!(uncordons(&rig.take_writes()), 0);
@@ -73,7 +73,7 @@ fn a_drain_that_the_provider_refused_is_off_at_once() {
 
 /// A shard that is killed between its instruction and its provider call restarts with no record of the drain.
 #[test]
-fn a_drain_whose_shard_died_is_off_when_its_successor_uses_the_machine() {
+fn a_drain_whose_shard_died_is_cancelled_when_its_successor_uses_the_machine() {
     let mut rig = drained();
     rig.input(Input::Disconnected);
     greeted(&mut rig, 2);
@@ -130,7 +130,7 @@ fn evictions(writes: &[Write]) -> usize {
 }
 
 #[test]
-fn a_reclaim_called_off_while_only_instructed_evicts_nobody_any_more() {
+fn a_reclaim_cancelled_before_the_machine_drains_stops_evicting() {
     let mut rig = instructed(true);
     rig.seconds(10);
     assert!(evictions(&rig.take_writes()) > 0, "refused evictions are asked for again");
@@ -143,7 +143,7 @@ fn a_reclaim_called_off_while_only_instructed_evicts_nobody_any_more() {
 }
 
 #[test]
-fn a_plain_shard_that_repeats_configured_calls_nothing_off() {
+fn a_plain_shard_that_repeats_configured_cancels_nothing() {
     let mut rig = instructed(false);
     rig.state("m-1", MachineState::Configured);
     rig.seconds(10);
@@ -155,7 +155,7 @@ fn a_plain_shard_that_repeats_configured_calls_nothing_off() {
 /// An instruction may overtake the machine's state update, or be resent before the session's replay has
 /// ended.
 #[test]
-fn the_first_configured_of_a_session_does_not_call_its_instruction_off() {
+fn the_first_configured_of_a_session_does_not_cancel_its_instruction() {
     let mut rig = instructed(true);
     rig.input(Input::Disconnected);
     greeted(&mut rig, 1);
@@ -188,7 +188,7 @@ fn a_cordon_is_not_overtaken_by_the_uncordon_of_the_drain_before() {
 
 /// The cordon was still in flight when the drain was cancelled.
 #[test]
-fn a_cordon_that_comes_late_is_taken_back_too() {
+fn a_late_cordon_is_removed_too() {
     let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);
     instruct(&mut rig, "i", &["m-1"], 600);
     rig.state("m-1", MachineState::Draining);

@@ -157,7 +157,7 @@ fn requirements_priority_and_cordons_are_kept() {
 }
 
 #[test]
-fn ended_pods_name_what_the_drain_of_their_node_followed() {
+fn disruptions_record_the_order_of_their_nodes_drain() {
     const INSTRUCTION: &str = "bigfleet.lucy.sh/drain-instruction";
     for (annotation, expected) in [
         (None, Order::None),
@@ -274,7 +274,7 @@ fn budgets_refuse_evictions_until_replacements_run() {
 }
 
 #[test]
-fn a_machine_that_goes_takes_its_pods_along() {
+fn removing_a_machine_kills_its_pods() {
     let mut store = Store::new(quick());
     join(&mut store, T0, "a", "2");
     store.apply_deployment(deployment("web", 2, "1")).unwrap();
@@ -376,7 +376,7 @@ impl Belief {
 }
 
 #[test]
-fn the_watch_is_late_and_shuffled_but_ends_at_the_truth() {
+fn the_watch_is_delayed_and_reordered_but_converges() {
     let rude = Config { watch_latency: SECOND, watch_jitter: SECOND * 5, ..quick() };
     let mut store = Store::new(rude);
     let mut belief = Belief::default();
@@ -420,7 +420,7 @@ fn the_watch_is_late_and_shuffled_but_ends_at_the_truth() {
 }
 
 #[test]
-fn a_broken_watch_is_listed_anew() {
+fn a_broken_watch_is_relisted() {
     let mut store = Store::new(Config { watch_latency: SECOND, watch_jitter: SECOND * 3, ..quick() });
     let mut belief = Belief::default();
     store.start_watch(T0);

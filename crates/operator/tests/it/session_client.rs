@@ -152,7 +152,7 @@ async fn a_rollup_above_four_mebibytes_goes_through() {
 }
 
 #[tokio::test]
-async fn it_comes_back_and_what_waited_is_gone() {
+async fn reconnecting_discards_queued_frames() {
     let mut shard = FakeShard::start().await;
     let mut client = start(options(&shard.addr));
     for round in 1..=5 {
@@ -177,7 +177,7 @@ async fn it_comes_back_and_what_waited_is_gone() {
 }
 
 #[tokio::test]
-async fn it_keeps_trying_while_nobody_listens() {
+async fn connecting_is_retried_while_nothing_listens() {
     let addr = FakeShard::start().await.addr;
     let client = start(options(&addr));
     let tries = async {
@@ -192,7 +192,7 @@ async fn it_keeps_trying_while_nobody_listens() {
 }
 
 #[tokio::test]
-async fn a_good_session_starts_the_delays_again() {
+async fn a_good_session_resets_the_backoff() {
     let mut shard = FakeShard::start().await;
     let first = Duration::from_millis(1);
     let mut options = Options { initial_backoff: first, max_backoff: first * 64, ..options(&shard.addr) };
@@ -228,7 +228,7 @@ async fn a_good_session_starts_the_delays_again() {
 }
 
 #[tokio::test]
-async fn a_replaced_session_does_not_fight_back() {
+async fn a_replaced_session_does_not_reconnect_at_once() {
     let mut shard = FakeShard::start().await;
     let mut client = start(options(&shard.addr));
     let (peer, _) = shard.accept().await;
@@ -262,7 +262,7 @@ async fn a_wrong_address_is_refused_at_the_start() {
 }
 
 #[test]
-fn delays_go_by_how_the_session_ended() {
+fn delays_depend_on_how_the_session_ended() {
     let second = Duration::from_secs(1);
     let lost = End::of(&Status::unavailable("x"));
     let fresh = || Delays::new(second / 2, second * 30);

@@ -222,7 +222,7 @@ async fn from_hello_to_an_empty_node() {
 }
 
 #[tokio::test]
-async fn from_hello_to_an_empty_node_on_a_slow_and_rude_cluster() {
+async fn from_hello_to_an_empty_node_with_delays_and_conflicts() {
     the_whole_line(Config {
         watch_latency: Duration::from_millis(50),
         watch_jitter: Duration::from_millis(300),
@@ -234,7 +234,7 @@ async fn from_hello_to_an_empty_node_on_a_slow_and_rude_cluster() {
 }
 
 #[tokio::test]
-async fn demand_that_changes_is_told_and_a_broken_watch_shows_no_dip() {
+async fn changed_demand_is_reported_and_a_broken_watch_does_not_lower_it() {
     let mut world = World::start(Config::default(), blob::TEMPLATE, 4).await;
     let mut peer = world.accept().await;
     rollup(&mut peer, |r| cpu(r) == ["4"]).await;
@@ -249,7 +249,7 @@ async fn demand_that_changes_is_told_and_a_broken_watch_shows_no_dip() {
 }
 
 #[tokio::test]
-async fn nothing_is_done_while_the_shard_is_away_and_all_is_told_when_it_is_back() {
+async fn nothing_is_done_while_disconnected_and_all_is_reported_after_reconnecting() {
     let mut world = World::start(Config::default(), blob::TEMPLATE, 2).await;
     let mut peer = world.accept().await;
     rollup(&mut peer, |r| cpu(r) == ["2"]).await;
