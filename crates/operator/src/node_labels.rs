@@ -74,7 +74,7 @@ pub(crate) fn is_subdomain(text: &str) -> bool {
 
 /// Whether the node belongs to the control plane. Such a node is never drained.
 pub(crate) fn is_control_plane(node: &Node) -> bool {
-    node.labels.contains_key("node-role.kubernetes.io/control-plane")
+    CONTROL_PLANE_KEYS.iter().any(|key| node.labels.contains_key(*key))
 }
 
 #[cfg(test)]

@@ -334,6 +334,16 @@ fn a_drain_without_an_instruction_gets_thirty_seconds() {
 }
 
 #[test]
+fn a_node_with_only_the_legacy_master_role_is_not_drained() {
+    let mut rig = rig(&[], Vec::new());
+    let labels = strings(&[("node-role.kubernetes.io/master", ""), ("bigfleet.lucy.sh/machine-id", "m-cp")]);
+    rig.input(Input::Node(Arc::new(Node { labels, ..node("n-cp", "") })));
+    instruct(&mut rig, "i", &["m-cp"], 30);
+    assert!(cordons(&rig.take_writes()).is_empty());
+    assert_eq!(rig.core.counters().reclaim_unresolved, [("protected", 1)].into());
+}
+
+#[test]
 fn entries_that_are_not_acted_on() {
     let mut rig = rig(&["m-1"], Vec::new());
     let protected = Node {
