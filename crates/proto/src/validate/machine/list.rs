@@ -110,7 +110,7 @@ impl Known {
     /// with `machines[i]`.
     ///
     /// # Errors
-    /// The bytes cannot be decoded. The next List must then be a full one.
+    /// The bytes cannot be decoded. The next List is then a full one.
     pub fn read(&mut self, bytes: &[u8]) -> Result<Listing, Unreadable> {
         self.read_for(bytes, &OwnIds::default())
     }
@@ -130,7 +130,9 @@ impl Known {
             // A failed pass has cached changes that were never reported, so clear the cache.
             *self = Self::default();
         }
-        self.walk(&plain()?, own).map_err(|Unusual| {
+        // The same revision would only fetch the same unreadable delta again.
+        let canonical = plain().inspect_err(|_| self.revision = None)?;
+        self.walk(&canonical, own).map_err(|Unusual| {
             *self = Self::default();
             Unreadable::Unusual
         })

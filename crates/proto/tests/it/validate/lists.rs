@@ -267,3 +267,13 @@ fn after_an_unreadable_list_the_next_is_whole() {
     assert!(next.whole && next.changed.len() == 2 && next.gone.is_empty());
     assert!(!known.read(&good).unwrap().records.whole);
 }
+
+#[test]
+fn an_unreadable_delta_is_followed_by_a_full_list() {
+    let mut known = Known::default();
+    let list = MachineList { revision: b"7".to_vec().into(), ..Default::default() };
+    known.read(&list.encode_to_vec()).unwrap();
+    assert!(known.expect_delta(true));
+    known.read(&[0xff]).unwrap_err();
+    assert!(!known.expect_delta(true));
+}
