@@ -25,23 +25,24 @@ pub(crate) enum Bench {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
-    /// What a page of rows and 50 viewers of the dashboard cost. Fails when a target is missed.
+    /// The CPU time of a dashboard page and of 50 viewers. Fails when a target is missed.
     #[command(disable_help_flag = true)]
     Dashboard {
         /// Passed to the load client; `--help` lists them.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
-    /// Decisions of the engine on realistic fleets, the published workloads beside their recorded numbers, and pending
-    /// pods from request to decision.
+    /// The engine's decision time on realistic fleets and on the published workloads, and the time from a pod's request
+    /// to its decision.
     Engine(Engine),
-    /// A provider as a program with a durable store, over real gRPC: mutations, Create and Get under 64 callers, List of
-    /// up to 500 K machines, start with 500 K machines.
+    /// A provider process with a durable store, over real gRPC: mutations, Create and Get under 64 callers, List of up
+    /// to 500 K machines, start with 500 K machines.
     Provider(Provider),
-    /// What the machines for whole pods cost, planned and after scheduling, beside the best single type. Fails when a limit is
-    /// missed.
+    /// The cost of the machines bought for whole pods, planned and after scheduling, compared with the best single
+    /// type. Fails when a limit is missed.
     Packing,
-    /// Ingest and decisions, with and without units and node reports, beside those of another build. Fails when a limit is missed.
+    /// Ingest and decisions, with and without units and node reports, compared with another build. Fails when a limit
+    /// is missed.
     Compare {
         /// The `bigfleet-bench` executable of the other build, with the release profile.
         #[arg(long)]
@@ -55,7 +56,7 @@ pub(crate) enum Bench {
     Page,
     /// Counts the instructions of four small benches and fails when one grew by more than 3 % (needs valgrind).
     Instructions {
-        /// Commit to the numbers of now.
+        /// Record the current counts as the new reference.
         #[arg(long)]
         update: bool,
     },
@@ -70,13 +71,13 @@ pub(crate) struct Engine {
     /// Only this workload.
     #[arg(long)]
     workload: Option<String>,
-    /// Decisions that build on the one before, over seconds of churn.
+    /// Measure incremental decisions under churn.
     #[arg(long, conflicts_with = "workload")]
     incremental: bool,
-    /// One JSON object for every second of churn, too.
+    /// Also print one JSON object for every second of churn.
     #[arg(long, requires = "incremental")]
     seconds: bool,
-    /// One JSON object a workload and line.
+    /// Print one JSON object per workload and line.
     #[arg(long)]
     json: bool,
 }
@@ -87,10 +88,10 @@ pub(crate) struct Provider {
     /// Only this workload.
     #[arg(long)]
     workload: Option<String>,
-    /// One JSON object a workload and line.
+    /// Print one JSON object per workload and line.
     #[arg(long)]
     json: bool,
-    /// Write the numbers and the page.
+    /// Write the results and the report.
     #[arg(long)]
     write: bool,
 }
@@ -98,13 +99,13 @@ pub(crate) struct Provider {
 /// Which rows, and whether to keep them.
 #[derive(Debug, Args)]
 pub(crate) struct All {
-    /// Write the numbers and the page; without it the page is only printed.
+    /// Write the results and the report; otherwise the report is only printed.
     #[arg(long)]
     write: bool,
-    /// The fleet of 24 million machines, too; it takes minutes and 8 GB of memory.
+    /// Also measure the fleet of 24 million machines; it takes minutes and 8 GB of memory.
     #[arg(long)]
     with_5m: bool,
-    /// Only this row, and others named likewise; the rest of the page stays as it was.
+    /// Measure only this row and keep the rest of the report; may be repeated.
     #[arg(long)]
     workload: Vec<String>,
 }

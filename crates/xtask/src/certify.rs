@@ -14,10 +14,10 @@ use crate::workspace::{self, cargo};
 /// What to certify.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Under mutual TLS.
+    /// Use mutual TLS.
     #[arg(long)]
     tls: bool,
-    /// This one only; more than one may be named.
+    /// Certify only this provider; may be repeated.
     #[arg(long = "provider")]
     providers: Vec<String>,
 }

@@ -19,7 +19,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// What to build.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// Where the files go.
+    /// The output directory.
     #[arg(long, value_name = "DIR", default_value = "dist")]
     out: PathBuf,
     /// The cargo profile; `dev` is quick, for trying out the image.

@@ -41,23 +41,23 @@ const WIDTH: usize = 600;
 /// What to run.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// Build the Kubernetes programs and ours, and stop there.
+    /// Only build Kubernetes and BigFleet.
     #[arg(long)]
     build_only: bool,
-    /// Leave everything up at the end, and print how to look at it and how to stop it.
+    /// Leave the cluster running, and print how to inspect and stop it.
     #[arg(long)]
     keep: bool,
-    /// End after the first step whose name holds this text: with --keep, a cluster to play with.
+    /// Stop after the first step whose name contains this text. Useful with --keep.
     #[arg(long, value_name = "TEXT")]
     until: Option<String>,
-    /// Of the steps after the first two, which everything needs, only those whose names hold this text. Steps that
-    /// build on others fail then.
+    /// Run only the two set-up steps and those whose names contain this text. A step that depends on a skipped one
+    /// fails.
     #[arg(long, value_name = "TEXT", conflicts_with = "until")]
     only: Option<String>,
-    /// For how many minutes all of BigFleet stays away in the step on static stability.
+    /// Minutes for which BigFleet is down in the static stability step.
     #[arg(long, default_value_t = 1)]
     silent_minutes: u64,
-    /// Also the steps that take long: 25,000 CapacityRequests, measured.
+    /// Also run the slow measurement with 25,000 CapacityRequests.
     #[arg(long)]
     long: bool,
     /// Use this `bigfleet` instead of building one.

@@ -27,9 +27,9 @@ const CORPUS: &str = "crates/decide/tests/corpus";
 /// What to run, and for how long.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// A folder of the corpus: decide_file, world or sequence.
+    /// The fuzz target: decide_file, world or sequence.
     target: String,
-    /// For how many seconds; 0: until something is found.
+    /// Duration in seconds; 0 runs until the first failure.
     #[arg(long, default_value_t = 300)]
     seconds: u32,
 }
@@ -42,7 +42,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     if !committed.is_dir() {
         bail!("no fuzz target {target:?}: there is no folder {}", committed.display());
     }
-    let (folder, host) = (root.join("target/fuzz"), host()?);
+    let (folder, host) = (root.join("target/fuzz"), workspace::host()?);
     let found = folder.join("corpus").join(target);
     std::fs::create_dir_all(&found).with_context(|| format!("cannot make {}", found.display()))?;
     // With an explicit `--target`, the flags do not apply to build scripts and procedural macros.
@@ -59,15 +59,6 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 /// The path prefix of the files in which libFuzzer saves failing inputs.
 fn prefix(folder: &Path, target: &str) -> String {
     folder.join(format!("{target}-")).display().to_string()
-}
-
-/// Returns the compiler's host target triple.
-fn host() -> Result<String> {
-    let mut rustc = std::process::Command::new(std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
-    let told = rustc.arg("-vV").output().context("cannot start rustc")?;
-    let text = String::from_utf8_lossy(&told.stdout);
-    let host = text.lines().find_map(|line| line.strip_prefix("host: "));
-    host.map(str::to_owned).context("`rustc -vV` names no host")
 }
 
 #[cfg(test)]
@@ -96,6 +87,6 @@ mod tests {
 
     #[test]
     fn the_compiler_names_its_host() {
-        assert!(host().unwrap().split('-').count() >= 3);
+        assert!(workspace::host().unwrap().split('-').count() >= 3);
     }
 }

@@ -18,6 +18,7 @@ mod semver;
 mod sim;
 mod test;
 mod test_executables;
+mod test_selection;
 mod traces;
 mod workspace;
 
@@ -35,9 +36,9 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Everything that a change must pass, in order; stops at the first failure.
+    /// Runs rustfmt, Clippy, all tests and the guards; stops at the first step that fails.
     Test,
-    /// Checks that keep the repository in shape: arrows, purity, file length, documents.
+    /// Checks crate dependencies, module cycles, I/O in cores, file lengths and the docs.
     Guards,
     /// Builds the manual and checks its links (needs mdBook).
     Book,
@@ -49,54 +50,53 @@ enum Command {
     },
     /// Compares the public Rust API with that of the last release (needs cargo-semver-checks).
     Semver,
-    /// Checks licences, banned crates and sources of everything that is linked in (needs cargo-deny).
+    /// Checks licences, banned crates and sources of all dependencies (needs cargo-deny).
     Licenses,
-    /// Writes the golden traces of the simulator and the shard anew, for a person to review with `git diff`.
+    /// Regenerates the golden traces of the simulator and the shard; review them with `git diff`.
     Traces,
-    /// Kills the shard and the provider at random points while demand moves, and looks at what becomes of the fleet.
+    /// Kills the shard and the provider at random points while demand changes, then compares the fleet with the demand.
     Kill9 {
-        /// How many points.
+        /// The number of kills.
         #[arg(long, default_value_t = 50)]
         points: u32,
         /// Repeats the choices of the run that printed this seed.
         #[arg(long)]
         seed: Option<u64>,
-        /// A provider alone, under a load of calls, in place of the fleet.
+        /// Kill only a provider, under load.
         #[arg(long)]
         provider: bool,
     },
-    /// Runs the whole conformance suite on every provider of ours.
+    /// Runs the whole conformance suite on every built-in provider.
     Certify(certify::Options),
-    /// Changes the phases of the engine in many small ways, one at a time, and sees whether a test notices (needs
-    /// cargo-mutants).
+    /// Applies mutations to the engine's phases and reports those that no test detects (needs cargo-mutants).
     Mutants {
-        /// How many changes.
+        /// The number of mutations.
         #[arg(long, default_value_t = 200)]
         sample: usize,
-        /// Which ones.
+        /// Seeds the selection of mutations.
         #[arg(long, default_value_t = 1)]
         seed: u64,
     },
-    /// Checks the invariants of decisions on many random worlds; the test command takes 256 of each.
+    /// Checks the invariants of decisions on many random fleets; `cargo xtask test` uses 256 for each.
     Properties {
-        /// How many worlds a property.
+        /// The number of cases for each property.
         #[arg(long, default_value_t = 100_000)]
         cases: u32,
-        /// The crates whose properties are to be checked; all if none is named.
+        /// The crates to check; all by default.
         #[arg(long = "package")]
         packages: Vec<String>,
     },
-    /// Lets libFuzzer look for an input on which a fuzz target fails (needs a C++ compiler).
+    /// Runs a fuzz target with libFuzzer (needs a C++ compiler).
     Fuzz(fuzz::Options),
-    /// Lets the closed loop run through many generated worlds and a long soak.
+    /// Runs the simulator on many generated fleets, and a long soak.
     Sim(sim::Options),
     /// Measures BigFleet on this machine, with release builds.
     #[command(subcommand)]
     Bench(bench::Bench),
-    /// BigFleet on a real Kubernetes, on loopback: builds etcd, kube-apiserver and the rest once (needs Go), starts them,
-    /// and takes our programs through a story with checks.
+    /// Runs the end-to-end steps on a real Kubernetes control plane on loopback, which is built once (needs Go).
     E2e(e2e::Options),
-    /// Plays the workloads of e2e/cases and the fleet scenarios on real control planes, with shortened timers (needs Go).
+    /// Runs the workloads of e2e/cases and the fleet scenarios on real control planes, with shortened timers (needs
+    /// Go).
     E2eCases(e2e::cases::Options),
     /// Takes three coordinators, two shards and a provider through rebalancing, failures and a restore.
     E2eFleet {
@@ -112,7 +112,7 @@ enum Command {
     Dashboard(dashboard::Options),
     /// Builds a static executable, an OCI image, an SBOM and checksums for this machine's architecture.
     Dist(dist::Options),
-    /// Plays a host of e2e; `fakecloud` runs it.
+    /// Simulates a host in the end-to-end tests; `fakecloud` runs it.
     #[command(hide = true)]
     E2eBoot {
         /// The run's folder.

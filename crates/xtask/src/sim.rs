@@ -8,6 +8,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
+use crate::test_selection;
 use crate::workspace::{self, cargo};
 
 /// The tests that take their size from the environment.
@@ -22,7 +23,7 @@ pub(crate) struct Options {
     /// How many random fleets to generate.
     #[arg(long, default_value_t = 10_000)]
     seeds: u64,
-    /// The first of their seeds; a failure names the one to begin with.
+    /// The first seed. A failure prints its seed.
     #[arg(long, default_value_t = 0)]
     first: u64,
     /// Cycles of the soak; above 10000 with 50 clusters instead of 30.
@@ -40,7 +41,7 @@ enum Other {
         /// How many seeds to run.
         #[arg(long, default_value_t = 10_000)]
         seeds: u64,
-        /// The first of them.
+        /// The first seed.
         #[arg(long, default_value_t = 0)]
         first: u64,
         /// Run this seed alone and print its timeline.
@@ -55,13 +56,13 @@ enum Other {
         /// How many seeds to run.
         #[arg(long, default_value_t = 10_000)]
         seeds: u64,
-        /// The first of them.
+        /// The first seed.
         #[arg(long, default_value_t = 0)]
         first: u64,
         /// Run this seed alone and print its timeline.
         #[arg(long)]
         seed: Option<u64>,
-        /// Plant a defect, such as no-epoch-fence, to see the checks find it.
+        /// Inject a defect, such as no-epoch-fence, to verify that the checks detect it.
         #[arg(long)]
         bug: Option<String>,
     },
@@ -70,7 +71,7 @@ enum Other {
 }
 
 impl Other {
-    fn command(&self) -> Command {
+    fn command(&self) -> Result<Command> {
         let select = |seeds, first, seed| match seed {
             Some(seed) => vec![format!("--seed={seed}")],
             None => vec![format!("--seeds={seeds}"), format!("--first={first}")],
@@ -86,22 +87,24 @@ impl Other {
                 command.args(select(seeds, first, *seed)).args(bug.iter().map(|bug| format!("--bug={bug}")));
             }
             Self::Rebalance => {
-                command =
-                    cargo(["test", "-p", "bigfleet-coordinator", "--locked", "--release", "--test", "it"]);
-                command.args(["--", "--ignored", "--nocapture", "cores::market"]);
+                command = test_selection::command(
+                    &["-p", "bigfleet-coordinator", "--release"],
+                    &["cores::market"],
+                )?;
+                command.args(["--ignored", "--nocapture"]);
             }
         }
-        command
+        Ok(command)
     }
 }
 
 /// Runs the tests with these sizes.
 pub(crate) fn run(options: &Options) -> Result<()> {
     if let Some(other) = &options.other {
-        return workspace::run(&mut other.command());
+        return workspace::run(&mut other.command()?);
     }
-    let mut test = cargo(["test", "-p", "bigfleet-sim", "--locked", "--release", "--test", "it", "--"]);
-    test.args(TESTS).args(["--exact", "--nocapture"]);
+    let mut test = test_selection::command(&["-p", "bigfleet-sim", "--release"], &TESTS)?;
+    test.arg("--nocapture");
     test.env("BIGFLEET_SIM_SEEDS", options.seeds.to_string());
     test.env("BIGFLEET_SIM_FIRST", options.first.to_string());
     test.env("BIGFLEET_SIM_SOAK", options.soak.to_string());

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::workspace::{self, cargo};
+use crate::{test_selection, workspace};
 
 /// The tests that compare traces with files. They rewrite the files when `BIGFLEET_UPDATE_TRACES` is set.
 const TESTS: [&str; 5] = [
@@ -15,12 +15,7 @@ const TESTS: [&str; 5] = [
 
 /// Rewrites every trace, then compares all of them with what was written.
 pub(crate) fn run() -> Result<()> {
-    workspace::run(tests().env("BIGFLEET_UPDATE_TRACES", "1"))?;
-    workspace::run(tests().env_remove("BIGFLEET_UPDATE_TRACES"))
-}
-
-fn tests() -> std::process::Command {
-    let mut test = cargo(["test", "--workspace", "--locked", "--test", "it", "--"]);
-    test.args(TESTS);
-    test
+    let mut test = test_selection::command(&["--workspace"], &TESTS)?;
+    workspace::run(test.env("BIGFLEET_UPDATE_TRACES", "1"))?;
+    workspace::run(test.env_remove("BIGFLEET_UPDATE_TRACES"))
 }

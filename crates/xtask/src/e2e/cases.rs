@@ -59,7 +59,7 @@ pub(crate) struct Options {
     /// How many run at once. Each control plane takes about 1 GiB of memory.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=32))]
     jobs: u32,
-    /// Divides BigFleet's timers and the waits of the cases by this; 1 plays them in real time.
+    /// Divides BigFleet's timers and the waits of the cases by this; 1 runs them in real time.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=10))]
     speed: u32,
     /// Keep the logs of runs that pass, too.

@@ -82,7 +82,7 @@ impl Graph {
     fn load() -> Result<Self> {
         let metadata = MetadataCommand::new()
             .current_dir(workspace::root())
-            .other_options(["--locked".to_owned(), "--filter-platform".to_owned(), host()?])
+            .other_options(["--locked".to_owned(), "--filter-platform".to_owned(), workspace::host()?])
             .exec()
             .context("cargo metadata failed")?;
         let resolve = metadata.resolve.as_ref().context("cargo metadata gave no graph")?;
@@ -128,14 +128,6 @@ impl Graph {
         }
         None
     }
-}
-
-fn host() -> Result<String> {
-    let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
-    let output = std::process::Command::new(rustc).arg("-vV").output().context("cannot start rustc")?;
-    let text = String::from_utf8(output.stdout)?;
-    let line = text.lines().find_map(|line| line.strip_prefix("host: "));
-    Ok(line.context("rustc does not say its host")?.to_owned())
 }
 
 fn level(name: &str) -> Option<usize> {
