@@ -36,23 +36,23 @@ enum Run {
         /// Only this workload.
         #[arg(long)]
         workload: Option<String>,
-        /// Decisions that build on the one before, over seconds of churn: of the fleet of this profile, or of 5k, 50k
-        /// and 500k.
+        /// Measure incremental decisions under churn, on the fleet of --profile or on 5k, 50k and 500k.
         #[arg(long, conflicts_with = "workload")]
         incremental: bool,
         /// One JSON object for every second of churn, before the report.
         #[arg(long, requires = "incremental")]
         seconds: bool,
-        /// One JSON object a line.
+        /// Print one JSON object per line.
         #[arg(long)]
         json: bool,
         /// Measure as little as possible; for tests of the benchmark.
         #[arg(long, hide = true)]
         least: bool,
     },
-    /// A provider as a program with a durable store, over real gRPC.
+    /// A provider process with a durable store, over real gRPC.
     Provider(Provider),
-    /// What the machines for whole pods cost, beside the best single type; fails when a limit is missed.
+    /// The cost of the machines bought for whole pods, compared with the best single type; fails when a limit is
+    /// missed.
     Packing {
         /// Random mixes of Deployments.
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
@@ -61,7 +61,7 @@ enum Run {
         #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=200))]
         replicas: u32,
     },
-    /// Ingest and decisions beside those of another build; fails when a limit is missed.
+    /// Ingest and decisions compared with another build; fails when a limit is missed.
     Compare {
         /// The `bigfleet-bench` executable of the other build.
         #[arg(long)]
@@ -85,25 +85,25 @@ enum Run {
         /// Pods of the cluster.
         pods: u32,
     },
-    /// Measures everything, or what is named, and writes the numbers and the tables of the page.
+    /// Measures all or the named workloads, and writes the results and the report.
     All(All),
-    /// Writes the tables of the page anew, from the numbers that were measured last.
+    /// Regenerates the report from the last results.
     Page(Files),
     /// Counts the instructions of small benches and compares them with committed numbers (needs valgrind).
     Instructions {
         /// The committed numbers.
         #[arg(long, default_value = "crates/bench/instructions.txt")]
         file: PathBuf,
-        /// Write the file instead.
+        /// Record the current counts as the new reference.
         #[arg(long)]
         update: bool,
     },
-    /// What valgrind runs.
+    /// Runs one benchmark; valgrind calls this.
     #[command(hide = true)]
     InstructionsOf {
-        /// Which bench.
+        /// The benchmark's name.
         name: String,
-        /// Stop before what counts.
+        /// Run only the set-up, whose instructions are subtracted.
         #[arg(long)]
         only_prepare: bool,
     },
@@ -112,10 +112,10 @@ enum Run {
 /// Where numbers and tables go.
 #[derive(Debug, clap::Args)]
 struct Files {
-    /// The numbers: one JSON object a row and line.
+    /// The results file, with one JSON object per line.
     #[arg(long, default_value = "target/bench/results.jsonl")]
     results: PathBuf,
-    /// The page with the tables; a new one begins as `crates/bench/report.md`.
+    /// The report; a new one starts as a copy of `crates/bench/report.md`.
     #[arg(long, default_value = "target/bench/report.md")]
     page: PathBuf,
 }
@@ -125,13 +125,13 @@ struct Provider {
     /// Only this workload.
     #[arg(long)]
     workload: Option<String>,
-    /// One JSON object a line.
+    /// Print one JSON object per line.
     #[arg(long)]
     json: bool,
-    /// Keep the numbers and write the tables of the page.
+    /// Write the results and the report.
     #[arg(long)]
     write: bool,
-    /// The executable; without it the one beside this program.
+    /// The `bigfleet` executable; by default the one in this program's directory.
     #[arg(long)]
     program: Option<PathBuf>,
     /// A folder on the disk that is to be measured.
@@ -146,7 +146,7 @@ struct All {
     /// Write the files; without it only the tables are printed.
     #[arg(long)]
     write: bool,
-    /// The fleet of 24 million machines, too; it takes minutes and 8 GB.
+    /// Also measure the fleet of 24 million machines; it takes minutes and 8 GB.
     #[arg(long)]
     with_5m: bool,
     /// Only these rows; the others stay as they were.

@@ -16,7 +16,7 @@ enum Command {
         /// How many seeds to run.
         #[arg(long, default_value_t = 10_000)]
         seeds: u64,
-        /// The first of them.
+        /// The first seed.
         #[arg(long, default_value_t = 0)]
         first: u64,
         /// Run this seed alone and print its timeline.
@@ -34,7 +34,7 @@ enum Command {
         #[arg(long, default_value_t = 20)]
         count: u64,
     },
-    /// Play a case file; a failure prints its timeline.
+    /// Run a case file; a failure prints its timeline.
     Play {
         /// The case file.
         file: PathBuf,

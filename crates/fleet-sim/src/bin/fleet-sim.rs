@@ -12,13 +12,13 @@ struct Options {
     /// How many seeds to run.
     #[arg(long, default_value_t = 10_000)]
     seeds: u64,
-    /// The first of them.
+    /// The first seed.
     #[arg(long, default_value_t = 0)]
     first: u64,
     /// Run this seed alone and print its timeline.
     #[arg(long, conflicts_with_all = ["seeds", "first"])]
     seed: Option<u64>,
-    /// Plant a defect, to see the checks find it.
+    /// Inject a defect, to verify that the checks detect it.
     #[arg(long)]
     bug: Option<Bug>,
 }

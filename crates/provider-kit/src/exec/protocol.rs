@@ -16,19 +16,19 @@ pub const VERSION: u32 = 1;
 
 type Amounts = BTreeMap<String, String>;
 
-/// A request, what describe is answered with, and what everything else is answered with.
+/// The request and the two kinds of response.
 #[derive(Debug, JsonSchema)]
 #[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct Protocol {
-    /// On the program's standard input.
+    /// Written to the program's standard input.
     request: Request,
-    /// On its standard output, for the operation `describe`.
+    /// The program's standard output for `describe`.
     described: Described,
-    /// On its standard output, for every other operation, and for `describe` when it fails.
+    /// The program's standard output for every other operation, and for a failed `describe`.
     answer: Answer,
 }
 
-/// What is to be done.
+/// The operation to perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Task {
@@ -36,13 +36,13 @@ pub enum Task {
     Describe,
     /// Create the host of `machine`.
     Create,
-    /// Make its host join `machine.cluster` by means of `blob_base64`.
+    /// Join the host to `machine.cluster`, using `blob_base64`.
     Configure,
     /// Return when the node of `machine` is Ready in its cluster. Only sent to programs that set `confirms_ready`.
     ConfirmReady,
-    /// Make its host leave its cluster.
+    /// Remove the host from its cluster.
     Drain,
-    /// Delete its host. Only sent to programs that set `can_delete`.
+    /// Delete the host. Only sent to programs that set `can_delete`.
     Delete,
 }
 
@@ -64,23 +64,23 @@ impl Task {
 /// One request.
 #[derive(Clone, Serialize, JsonSchema)]
 pub struct Request {
-    /// The version of these messages: 1. A program that does not know it answers with an error.
+    /// The version of these messages: 1. A program must return an error for an unknown version.
     pub version: u32,
-    /// What is to be done.
+    /// The operation to perform.
     pub operation: Task,
-    /// The same when the same work is asked for again, also after a restart: hand it to the cloud as its idempotency
-    /// key, so that nothing is made twice. Empty for describe.
+    /// Unchanged when an operation is retried, even after a restart. Use it as the cloud's idempotency key, so that
+    /// nothing is created twice. Empty for describe.
     pub operation_id: String,
-    /// A restart of the provider interrupted this work: find out by the operation id how far it came. Only sent to
-    /// programs that say `resumes`, never for configure.
+    /// A provider restart interrupted this operation; use the operation id to find its progress. Only sent to programs
+    /// that set `resumes`, and never for configure.
     pub resumed: bool,
     /// The machine, in its transitional state. Absent for describe.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub machine: Option<Machine>,
-    /// Drain: the time that pods get, in seconds.
+    /// Drain: the grace period for pods, in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grace_seconds: Option<i64>,
-    /// Configure: what the host needs to join, in Base64. A secret: never log it, never pass it as an argument.
+    /// Configure: the bootstrap data, in Base64. It is a secret: do not log it or pass it as an argument.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "secret")]
     #[schemars(with = "Option<String>")]
     pub blob_base64: Option<Zeroizing<String>>,
@@ -131,9 +131,9 @@ pub enum Payment {
     BareMetal,
     /// Paid for whether or not it is used.
     Reserved,
-    /// By the hour.
+    /// Billed by the hour.
     OnDemand,
-    /// By the hour, and may be interrupted.
+    /// Billed by the hour, and may be interrupted.
     Spot,
 }
 
@@ -151,16 +151,16 @@ impl From<Payment> for CapacityType {
 /// A machine in a request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Machine {
-    /// Its id.
+    /// The machine id.
     pub id: String,
-    /// Its host, once it has one.
+    /// The host, once it exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<HostName>,
-    /// Its type.
+    /// The instance type.
     pub instance_type: String,
-    /// Its zone; may be empty.
+    /// The zone; may be empty.
     pub zone: String,
-    /// Its labels.
+    /// The node labels.
     pub labels: Amounts,
     /// The cluster that it joins, serves or leaves; empty for create and delete.
     pub cluster: String,
@@ -183,11 +183,11 @@ impl Machine {
     }
 }
 
-/// The answer to describe.
+/// The response to describe.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Described {
-    /// All machines and slots. What is left out is gone: a slot disappears, a host fails.
+    /// All machines and slots. An omitted slot is removed, and a machine whose host is omitted becomes Failed.
     pub machines: Vec<DescribedMachine>,
     /// Whether the program implements delete; otherwise Delete returns UNIMPLEMENTED.
     #[serde(default)]
@@ -195,7 +195,7 @@ pub struct Described {
     /// Whether the program answers `confirm_ready`; otherwise configure ends when the node is Ready.
     #[serde(default)]
     pub confirms_ready: bool,
-    /// Whether work that a restart of the provider interrupted can be asked for again; otherwise its machines fail.
+    /// Whether operations that a provider restart interrupted can be retried; otherwise their machines fail.
     #[serde(default)]
     pub resumes: bool,
 }
@@ -204,31 +204,31 @@ pub struct Described {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DescribedMachine {
-    /// Its id, for the life of the slot.
+    /// The machine id, stable for the life of the slot.
     pub id: String,
-    /// Its host, if one exists; without one it is a slot.
+    /// The host; absent for a slot.
     #[serde(default)]
     pub host: Option<HostName>,
-    /// Its type; never empty.
+    /// The instance type; must not be empty.
     pub instance_type: String,
-    /// Its zone.
+    /// The zone.
     #[serde(default)]
     pub zone: String,
-    /// How it is paid for.
+    /// The billing model.
     pub capacity_type: Payment,
-    /// Dollars an hour, not negative.
+    /// The price in dollars per hour; must not be negative.
     #[serde(default)]
     pub price_per_hour: f64,
     /// Probability of an interruption within an hour, 0 to 1; above 0 for spot.
     #[serde(default)]
     pub interruption_probability: f64,
-    /// What the hardware has: resource name to Kubernetes quantity.
+    /// The host's capacity, as Kubernetes quantities by resource name.
     #[serde(default)]
     pub resources: Amounts,
-    /// What pods can use of it; by default all of `resources`.
+    /// The capacity that pods can use; by default all of `resources`.
     #[serde(default)]
     pub allocatable: Amounts,
-    /// Its labels.
+    /// The node labels.
     #[serde(default)]
     pub labels: Amounts,
 }
@@ -250,7 +250,7 @@ impl DescribedMachine {
     }
 }
 
-/// The answer to everything but describe: `{}` when the work is done and there is nothing to say.
+/// The response to every operation except describe. `{}` means success.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Answer {
@@ -266,7 +266,7 @@ pub struct Answer {
     /// Why the operation failed. If set, the operation fails even when the exit status is 0.
     #[serde(default)]
     pub error: Option<String>,
-    /// With `error`, for create: nothing was made, so that the slot may be tried again.
+    /// With `error`, for create: nothing was created, so the slot can be tried again.
     #[serde(default)]
     pub untouched: bool,
 }
