@@ -50,7 +50,7 @@ impl Pair {
         let Some(need) = rows.values().nth(usize::from(bytes.byte()) % rows.len().max(1)) else { return };
         let units = (!bytes.one_in(5)).then(|| Arc::new(units(bytes)));
         self.units.insert(need.key(&cluster), units.clone());
-        for engine in [&mut self.remembers, &mut self.afresh] {
+        for engine in [&mut self.incremental, &mut self.full] {
             engine.apply_rows(cluster.clone(), vec![(Arc::new(need.clone()), units.clone())], &[], self.now);
         }
     }
@@ -77,7 +77,7 @@ impl Pair {
         }
         let is_dropped = bytes.one_in(8);
         let report: Option<Arc<NodeReport>> = (!is_dropped).then(|| Arc::new(report.clone()));
-        for engine in [&mut self.remembers, &mut self.afresh] {
+        for engine in [&mut self.incremental, &mut self.full] {
             engine.apply_report(cluster.clone(), report.clone());
         }
     }

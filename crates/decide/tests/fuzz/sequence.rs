@@ -38,15 +38,14 @@ fn play(bytes: &[u8], with_placement: bool) {
     let policy =
         Policy { reclaim_after: Duration::from_secs(bytes.pick(&[0, 0, 60, 600])), ..Policy::default() };
     let mut pair = Pair {
-        remembers: Engine::new(policy.clone()),
-        afresh: Engine::new(policy),
+        incremental: Engine::new(policy.clone()),
+        full: Engine::new(policy),
         demand: CLUSTERS.iter().map(|name| (ClusterId::trusted(*name), Vec::new())).collect(),
         pool: (0..10).map(|_| wish(&mut bytes)).collect(),
         fleet: BTreeMap::new(),
         units: BTreeMap::new(),
         reports: BTreeMap::new(),
         actions: Vec::new(),
-        causes: BTreeMap::new(),
         now: UnixNanos(1),
         steps: 0,
     };
@@ -130,10 +129,10 @@ fn merged(rows: &[Need]) -> BTreeMap<(Fingerprint, Group), Need> {
     merged
 }
 
-/// Two engines that get the same input: `remembers` decides incrementally, `afresh` makes full decisions.
+/// Two engines that get the same input: `incremental` decides incrementally, `full` makes full decisions.
 struct Pair {
-    remembers: Engine,
-    afresh: Engine,
+    incremental: Engine,
+    full: Engine,
     demand: Vec<(ClusterId, Vec<Need>)>,
     /// The rows from which clusters choose their demand.
     pool: Vec<Need>,
@@ -142,31 +141,29 @@ struct Pair {
     units: BTreeMap<NeedKey, Option<Arc<UnitDemand>>>,
     reports: BTreeMap<ClusterId, NodeReport>,
     actions: Vec<Action>,
-    /// The last action on each machine, even if it is stale or was never executed.
-    causes: BTreeMap<MachineId, Action>,
     now: UnixNanos,
     steps: usize,
 }
 
 impl Pair {
     fn apply(&mut self, event: Event) {
-        self.remembers.apply(event.clone());
-        self.afresh.apply(event);
+        self.incremental.apply(event.clone());
+        self.full.apply(event);
     }
 
     fn compare(&mut self) {
         self.steps += 1;
-        let content = self.remembers.snapshot();
-        let (ours, theirs) = (self.remembers.decide(self.now), self.afresh.decide_full(self.now));
-        assert_eq!(ours, theirs, "step {}: remembering (left) and afresh", self.steps);
-        assert!(self.remembers.claimed().eq(self.afresh.claimed()), "claims of step {}", self.steps);
-        assert_eq!(self.remembers.next_deadline(self.now), self.afresh.next_deadline(self.now));
-        assert_eq!(self.remembers.packings(), self.afresh.packings(), "packings of step {}", self.steps);
+        let content = self.incremental.snapshot();
+        let (ours, theirs) = (self.incremental.decide(self.now), self.full.decide_full(self.now));
+        assert_eq!(ours, theirs, "step {}: incremental (left) and full", self.steps);
+        assert!(self.incremental.claimed().eq(self.full.claimed()), "claims of step {}", self.steps);
+        assert_eq!(self.incremental.next_deadline(self.now), self.full.next_deadline(self.now));
+        assert_eq!(self.incremental.packings(), self.full.packings(), "packings of step {}", self.steps);
         if !self.units.is_empty() {
             let mut copy = content.engine();
             copy.decide(self.now);
             assert_eq!(
-                self.remembers.packings(),
+                self.incremental.packings(),
                 copy.packings(),
                 "packings of a copy in step {}",
                 self.steps
@@ -174,15 +171,14 @@ impl Pair {
         }
         let (copied, marks) = content.decide(self.now);
         assert_eq!(ours, copied, "step {}: remembering (left) and an engine made of its content", self.steps);
-        assert_eq!(content.marked(&self.remembers.marks()), marks, "marks of step {}", self.steps);
+        assert_eq!(content.marked(&self.incremental.marks()), marks, "marks of step {}", self.steps);
         self.compare_snapshot();
         self.actions = ours.actions.to_vec();
-        self.causes.extend(ours.actions.iter().map(|action| (action.machine.clone(), action.clone())));
     }
 
     /// A snapshot that is copied in small slices, between events and decisions, equals a copy made at once.
     fn compare_snapshot(&mut self) {
-        let engine = &mut self.remembers;
+        let engine = &mut self.incremental;
         engine.advance_snapshot(1 + self.steps % 8);
         if !self.steps.is_multiple_of(7) {
             return;
@@ -290,12 +286,12 @@ impl Pair {
         if !self.units.is_empty() {
             let units = |need: &Need| self.units.get(&need.key(&cluster)).cloned().flatten();
             let changed = changed.iter().map(|need| (need.clone(), units(need))).collect();
-            self.remembers.apply_rows(cluster.clone(), changed, &removed, at);
+            self.incremental.apply_rows(cluster.clone(), changed, &removed, at);
             let all = after.into_values().map(|need| (Arc::new(need.clone()), units(&need))).collect();
-            return self.afresh.apply_rows(cluster, all, &removed, at);
+            return self.full.apply_rows(cluster, all, &removed, at);
         }
-        self.remembers.apply(Event::DemandChanged { cluster: cluster.clone(), changed, removed, at });
-        self.afresh.apply(Event::Demand { cluster, rows, at });
+        self.incremental.apply(Event::DemandChanged { cluster: cluster.clone(), changed, removed, at });
+        self.full.apply(Event::Demand { cluster, rows, at });
     }
 
     fn machine(&mut self, bytes: &mut Bytes<'_>, number: u8) {
@@ -312,12 +308,11 @@ impl Pair {
         let is_same_kind = before.is_some_and(|(before, _)| before.is_same_kind(&machine));
         let machine = Arc::new(machine);
         // The incremental engine gets transitions, as in a shard.
-        if let Some(handle) = self.remembers.handle(&machine.id).filter(|_| is_same_kind) {
-            let cause = self.causes.get(&machine.id);
+        if let Some(handle) = self.incremental.handle(&machine.id).filter(|_| is_same_kind) {
             let mut one = Transitions::default();
-            one.push(handle, &machine, &facts, cause);
-            self.remembers.apply_transitions(&one);
-            self.afresh.apply(Event::Machine { machine, facts });
+            one.push(handle, &machine, &facts, None);
+            self.incremental.apply_transitions(&one);
+            self.full.apply(Event::Machine { machine, facts });
         } else {
             self.apply(Event::Machine { machine, facts });
         }

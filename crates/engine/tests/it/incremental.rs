@@ -19,7 +19,7 @@ proptest! {
 
     /// Compares the two after every event of a random sequence.
     #[test]
-    fn p08_remembering_is_deciding_afresh(bytes in prop::collection::vec(any::<u8>(), 200..1600)) {
+    fn p08_an_incremental_decision_equals_a_full_one(bytes in prop::collection::vec(any::<u8>(), 200..1600)) {
         sequence::run(&bytes);
     }
 }
@@ -120,8 +120,8 @@ fn want(engine: &mut Engine, name: &str, rows: &[&Need]) {
 
 /// Checks a decision against that of a new engine.
 fn equals_a_full_decision(engine: &mut Engine) {
-    let (afresh, _) = engine.snapshot().decide(secs(1));
-    assert_eq!(engine.decide(secs(1)), afresh);
+    let (full, _) = engine.snapshot().decide(secs(1));
+    assert_eq!(engine.decide(secs(1)), full);
 }
 
 /// A fold and a row with its key stay distinct, even when one reuses the other's index.

@@ -37,9 +37,9 @@ fn candidates_after(steps: Vec<Vec<Event>>) -> Vec<String> {
         all.extend(events.iter().cloned());
         events.into_iter().for_each(|event| engine.apply(event));
         let decisions = engine.decide(secs(1));
-        let mut afresh = Engine::new(Policy::default());
-        all.iter().cloned().for_each(|event| afresh.apply(event));
-        assert_eq!(decisions, afresh.decide(secs(1)));
+        let mut full = Engine::new(Policy::default());
+        all.iter().cloned().for_each(|event| full.apply(event));
+        assert_eq!(decisions, full.decide(secs(1)));
         let verdict = decisions.verdicts.iter().find(|v| v.key.group.as_str() == "g").unwrap();
         let candidates = verdict.same.as_ref().unwrap().candidates.iter();
         candidates.map(|c| format!("{} {}", c.domain, c.per_mille)).collect::<Vec<_>>().join(", ")

@@ -417,7 +417,7 @@ fn a_stock_out_backs_off_the_whole_offering() {
 
 /// A Configuring record without a cluster is rejected, unless this shard started the Configure.
 #[test]
-fn a_configuring_record_without_a_cluster_is_refused_unless_it_is_ours() {
+fn a_configuring_record_without_a_cluster_is_refused_if_this_shard_did_not_configure_it() {
     let mut lost = gpu("lost", Configuring);
     lost.cluster = None;
     let mut world = World::new(config(), Model::with(idle(1)));

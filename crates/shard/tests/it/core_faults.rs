@@ -66,7 +66,7 @@ fn a_reclaim_does_not_go_on_when_its_session_is_replaced() {
     assert_eq!(world.update_states(&name), [5], "the replay tells the new one, once");
     world.seconds(15);
     let again = |(session, payload): &_| *session == new && matches!(payload, Payload::ReclaimInstruction(_));
-    assert!(world.frames.iter().any(again), "the new one is instructed afresh");
+    assert!(world.frames.iter().any(again), "the new one is instructed again");
 }
 
 #[test]
