@@ -75,7 +75,10 @@ pub enum Error {
         source: penalties::Error,
     },
     /// The leader lease was lost, so another replica may be the leader.
-    #[error("the leader lease {0} was lost; another replica has taken over")]
+    #[error(
+        "the leader lease {0} was lost; the pod controller has stopped writing and must be restarted; if this \
+         repeats, check its connection to the API server"
+    )]
     LeaseLost(&'static str),
     /// The controller's task failed, which is a bug.
     #[error("the pod controller's task failed: {0}")]
