@@ -65,7 +65,7 @@ pub(super) fn write(
         }
         Write::Evict { pod, name, grace, .. } => {
             if cluster.pods.get(&name).ok_or(WriteError::Gone)?.uid() != &*pod {
-                return Err(WriteError::Conflict);
+                return Err(WriteError::Gone);
             }
             // The API takes whole seconds.
             cluster.evict(&name, seconds(grace.as_secs())).map_err(|refused| match refused {
