@@ -5,7 +5,7 @@ mod baseline;
 mod concurrency;
 mod durability;
 mod errors;
-mod failure;
+pub(crate) mod failure;
 mod fencing;
 mod fields;
 mod lifecycle;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use bigfleet_proto::v1alpha1 as pb;
 use pb::MachineState as S;
@@ -21,8 +21,6 @@ use crate::report::{Finding, Outcome, Probes, Report};
 const CORE_SEED: u32 = 256;
 /// The number of Speculative slots in the fault lane.
 const FAULT_SEED: u32 = 64;
-/// The transition timeout in the fault lane.
-const FAULT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The provider under test.
 #[derive(Clone)]
@@ -230,7 +228,9 @@ impl Suite<'_> {
         let spec = |seed, transition_timeout| Spec { lane, seed, state: None, transition_timeout };
         match lane {
             Lane::Core => program.start(&spec(CORE_SEED, None)).await.map(Some),
-            Lane::Fault => fault.start(&spec(FAULT_SEED, Some(FAULT_TIMEOUT))).await.map(Some),
+            Lane::Fault => {
+                fault.start(&spec(FAULT_SEED, Some(crate::family::failure::TIMEOUT))).await.map(Some)
+            }
             Lane::Scale => program.start(&spec(self.options.settings.scale_seed, None)).await.map(Some),
             Lane::Durable => Ok(None),
         }

@@ -20,17 +20,16 @@ use crate::tls::Tls;
 const CONNECTIONS: usize = 1024;
 /// For HTTP/1, the timeout for idling and for reading headers. For HTTP/2, the keep-alive interval.
 const SILENCE: Duration = Duration::from_secs(30);
-/// Age at which a TLS connection is closed, so that the client must present its certificate again.
-const TLS_AGE: Duration = Duration::from_secs(12 * 3600);
 /// Maximum size of a request line and its headers, in bytes.
-const HEAD_BYTES: usize = 64 * 1024;
+pub(crate) const HEAD_BYTES: usize = 64 * 1024;
 
 /// Serves until `stop` is cancelled, which also closes every connection. Each request carries a
 /// [`crate::grpc::Connection`] as an extension.
 pub async fn serve(listener: Listener, tls: Option<Tls>, router: Router, stop: CancellationToken) {
     let is_tls = tls.is_some();
     let connection_limit = ConnectionLimit::new(CONNECTIONS, Counter::default());
-    let mut sockets = std::pin::pin!(accept(listener, tls, connection_limit, TLS_AGE, stop.clone()));
+    let mut sockets =
+        std::pin::pin!(accept(listener, tls, connection_limit, crate::limits::CONNECTION_AGE, stop.clone()));
     while let Some(Some(Ok(socket))) = stop.run_until_cancelled(sockets.next()).await {
         let service = TowerToHyperService::new(Extension(socket.connect_info()).layer(router.clone()));
         let io = TokioIo::new(socket);

@@ -172,9 +172,6 @@ impl Handle {
             tracing::error!(bytes, needs = rows, "{error}");
             return Err(error);
         }
-        if bytes >= limit / 4 {
-            tracing::warn!(bytes, limit, "the roll-up exceeds 25% of the size limit");
-        }
         self.queues.put_rollup(session, frame)
     }
 

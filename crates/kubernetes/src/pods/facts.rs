@@ -9,9 +9,8 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::penalties::Penalties;
 use super::{co_location, request, requirements};
+use crate::convert::MIRROR;
 use crate::crd::{CapacityRequestSpec, TopologySpread, names};
-
-const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// The reason that a pod never counts as demand, whatever its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

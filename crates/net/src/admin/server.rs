@@ -37,9 +37,6 @@ const BOUNDS: Bounds = Bounds {
     last_request: Duration::from_secs(5),
 };
 
-/// Maximum size of a request line and its headers, in bytes.
-const HEAD_BYTES: usize = 64 * 1024;
-
 /// A bound admin listener, not serving yet.
 #[derive(Debug)]
 pub struct Server {
@@ -115,7 +112,7 @@ async fn connection(
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(bounds.headers)
-        .max_buf_size(HEAD_BYTES)
+        .max_buf_size(crate::http::HEAD_BYTES)
         .serve_connection(TokioIo::new(stream), service);
     let mut connection = std::pin::pin!(connection);
     tokio::select! {

@@ -15,8 +15,6 @@ use crate::io::{AvailableCapacity, CapacityRequest, Input, Node, Pod, Uid, Upcom
 
 /// The maximum number of Events, and of disruptions, that are kept.
 const MEMORY: usize = 10_000;
-/// The label that names a node's machine.
-pub(super) const MACHINE_LABEL: &str = "bigfleet.lucy.sh/machine-id";
 
 /// Why a change was rejected. The store is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -181,7 +179,7 @@ impl Store {
         } else {
             let uid = self.fresh_uid("node");
             let mut node = Node { name: name.clone(), uid, labels, ..Node::default() };
-            node.labels.insert(MACHINE_LABEL.to_owned(), machine.to_string());
+            node.labels.insert(bigfleet_types::keys::MACHINE_ID.to_owned(), machine.to_string());
             node.labels.insert("kubernetes.io/hostname".to_owned(), name.clone());
             let ready_at = now.after(self.config.node_ready);
             self.nodes

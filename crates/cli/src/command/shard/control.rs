@@ -56,7 +56,7 @@ settings! {
         /// Maximum size of a List response from the provider, in bytes or with Ki, Mi or Gi; at most 4Gi
         "max-list-bytes" => max_list_bytes: Bytes<{ 4 << 30 }> = "1Gi",
         /// Maximum size of a message from an operator, in bytes or with Ki, Mi or Gi; at most 256Mi
-        "max-rollup-bytes" => max_rollup_bytes: Bytes<{ 256 << 20 }> = "64Mi",
+        "max-rollup-bytes" => max_rollup_bytes: Bytes<{ bigfleet_net::limits::ROLLUP_BYTES_MAX as u64 }> = "64Mi",
     }
 }
 
