@@ -228,9 +228,7 @@ impl Suite<'_> {
         let spec = |seed, transition_timeout| Spec { lane, seed, state: None, transition_timeout };
         match lane {
             Lane::Core => program.start(&spec(CORE_SEED, None)).await.map(Some),
-            Lane::Fault => {
-                fault.start(&spec(FAULT_SEED, Some(crate::family::failure::TIMEOUT))).await.map(Some)
-            }
+            Lane::Fault => fault.start(&spec(FAULT_SEED, Some(family::failure::TIMEOUT))).await.map(Some),
             Lane::Scale => program.start(&spec(self.options.settings.scale_seed, None)).await.map(Some),
             Lane::Durable => Ok(None),
         }
