@@ -1,6 +1,6 @@
 # A cluster shrinks. Machines leave in small portions, wait in case somebody wants them, and are then given back.
 #
-# The reclaim cap lets two of eight machines go in a cycle, the dearest first; a spot machine is kept Idle for 20 seconds
+# The reclaim cap lets two of eight machines go in a cycle, the most expensive first; a spot machine is kept Idle for 20 seconds
 # here, an on-demand machine for 40, bare metal for ever.
 format: bigfleet.scenario/v1
 name: scale down

@@ -126,7 +126,7 @@ fn page(
         }
     }
     let mut page = Page::default();
-    let tell = |page: &mut Page, at: usize, for_other: bool| {
+    let write = |page: &mut Page, at: usize, for_other: bool| {
         let explained = &explanation.actions[at];
         let action = &decisions.actions[explained.action];
         let is_deferred = u64::try_from(explained.action).is_ok_and(|seq| deferred.contains(&seq));
@@ -134,7 +134,7 @@ fn page(
         let report = action.cluster.as_ref().and_then(|cluster| placement.reports.get(cluster));
         let node_use =
             report.and_then(|report| report.nodes.get(&action.machine)).map(|usage| usage.node_use);
-        action::tell(
+        action::write(
             page,
             action,
             explained,
@@ -150,22 +150,22 @@ fn page(
         let key = &decisions.verdicts[explained.verdict].key;
         let packing = packings.binary_search_by(|packing| packing.key.cmp(key)).ok().map(|at| &packings[at]);
         let units = placement.units.get(key).map(|demand| (&**demand, packing));
-        need::tell(&mut page, explained, decisions, units, input.fleet.len());
+        need::write(&mut page, explained, decisions, units, input.fleet.len());
         let actions = of_needs.remove(&explained.verdict).unwrap_or_default();
         if !actions.is_empty() {
             page.gap();
-            page.line(1, format_args!("what is done for it, and what would be done instead"));
+            page.line(1, format_args!("actions, each with its next best alternatives"));
         }
-        actions.into_iter().for_each(|at| tell(&mut page, at, false));
+        actions.into_iter().for_each(|at| write(&mut page, at, false));
     }
     if question.fingerprint.is_none() {
         page.gap();
         if of_cluster.is_empty() {
             page.line(0, format_args!("no machine is taken from {cluster}"));
         } else {
-            page.line(0, format_args!("what is taken from {cluster}"));
+            page.line(0, format_args!("machines taken from {cluster}"));
         }
-        of_cluster.into_iter().for_each(|at| tell(&mut page, at, true));
+        of_cluster.into_iter().for_each(|at| write(&mut page, at, true));
     }
     page.into_text()
 }

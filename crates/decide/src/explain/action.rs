@@ -19,7 +19,7 @@ pub(super) struct Notes {
 }
 
 /// Writes a few lines that explain an action.
-pub(super) fn tell(
+pub(super) fn write(
     page: &mut Page,
     action: &Action,
     explained: &ActionExplanation,
@@ -63,7 +63,12 @@ pub(super) fn tell(
             let held = if is_deferred { "; held back by the reclaim cap" } else { "" };
             page.line(2, format_args!("{kind} {machine}: no Need claims it, for {waiting} now{held}"));
             let value = penalty(*reclamation);
-            page.line(3, format_args!("the dearest go first: {price}, then the least valuable: {value}"));
+            page.line(
+                3,
+                format_args!(
+                    "the most expensive are reclaimed first: {price}, then the least valuable: {value}"
+                ),
+            );
         }
         Why::HoldOver { since, hold } => {
             let (idle, hold) = (ago(now, *since), hold.as_secs());

@@ -12,7 +12,7 @@ use super::page::{Page, cost, decimal, machines, penalty, price};
 use crate::print::unmet_reason;
 
 /// Writes the explanation of a Need. `units` is set if the Need has units; `fleet` is the number of machines.
-pub(super) fn tell(
+pub(super) fn write(
     page: &mut Page,
     explained: &NeedExplanation,
     decisions: &Decisions,
@@ -31,7 +31,7 @@ pub(super) fn tell(
         format!(", new machines of at least {}", need.min_unit)
     };
     match units {
-        Some((demand, packing)) => super::units::tell(page, demand, packing),
+        Some((demand, packing)) => super::units::write(page, demand, packing),
         None => page.line(1, format_args!("wants       {}{floor}", need.aggregate)),
     }
     constraints(page, &need.profile);
@@ -109,7 +109,7 @@ fn outcome(page: &mut Page, verdict: &Verdict) {
         page.line(
             1,
             format_args!(
-                "supply      {idle} Idle, {configured} Configured, {speculative} Speculative fit, whoever holds them{capped}"
+                "supply      {idle} Idle, {configured} Configured, {speculative} Speculative match, including those in use{capped}"
             ),
         );
     }
@@ -118,10 +118,10 @@ fn outcome(page: &mut Page, verdict: &Verdict) {
 fn reason(reason: UnmetReason) -> &'static str {
     match reason {
         UnmetReason::Unspecified => "nothing is missing",
-        UnmetReason::PriorityStarved => "others go first, or what it preempts is not here yet",
+        UnmetReason::PriorityStarved => "other Needs take precedence, or its victims are still draining",
         UnmetReason::NoMatchingSupply => "no machine of the fleet fits",
-        UnmetReason::TopologyUnsatisfiable => "no one domain can hold it",
-        UnmetReason::PreemptionExhausted => "all that it may preempt is not enough",
+        UnmetReason::TopologyUnsatisfiable => "no single domain can hold it",
+        UnmetReason::PreemptionExhausted => "the machines that it may preempt are not enough",
     }
 }
 
@@ -130,7 +130,7 @@ fn domain(page: &mut Page, same: &SameVerdict) {
         (Some(domain), true) => format!("{domain}, which can hold it"),
         (Some(domain), false) => format!("{domain}, which cannot hold all of it"),
         (None, true) => "none, as nothing is wanted".to_owned(),
-        (None, false) => "none offers anything".to_owned(),
+        (None, false) => "none has a usable machine".to_owned(),
     };
     let considered = same.candidates.iter().map(|candidate| {
         let share = decimal(u128::from(candidate.per_mille), 10);
@@ -152,7 +152,7 @@ fn classes(page: &mut Page, classes: &[ClassExplanation], fleet: usize, by_units
         number => format!("{number} classes"),
     };
     let all = machines(u64::try_from(fleet).unwrap_or(u64::MAX));
-    page.line(1, format_args!("the fleet as it sees it, best first: {all} in {kinds}"));
+    page.line(1, format_args!("machines by class, best first: {all} in {kinds}"));
     let fates = || classes.iter().flat_map(|class| &class.fates);
     let digits = fates().map(|fate| fate.machines.to_string().len()).max().unwrap_or(1);
     let states = fates().map(|fate| fate.state.name().len()).max().unwrap_or(1);
@@ -204,8 +204,8 @@ fn sentence(fate: &Fate, by_units: bool) -> String {
         Rule::Preempted => "preempted for it",
         Rule::DrainCounted => "draining, and expected by it",
         Rule::ReservedForMove => "reserved for it in the domain that it moves to",
-        Rule::Withdrawn => "given up again: the gang moves to another domain",
-        Rule::NotUsable => "no use to anybody in this state",
+        Rule::Withdrawn => "released: the gang moves to another domain",
+        Rule::NotUsable => "not usable in this state",
         Rule::Withheld => "held back by the shard",
         Rule::Requirement(key) => {
             return with_first(fate, &format!("does not meet its requirement on {key}"));
@@ -213,10 +213,10 @@ fn sentence(fate: &Fate, by_units: bool) -> String {
         Rule::BelowMinUnit => "smaller than its largest pod",
         Rule::ForAnotherNeed => "on its way to another Need",
         Rule::BoundElsewhere => "bound to another cluster, and not preempted",
-        Rule::PriorityNotLower => "bound to another cluster, where it matters as much or more",
-        Rule::ClusterSilent => "without stamps, in a cluster that has not reported",
-        Rule::TakenInPhase2 => "preempted or reserved for a Need that goes first",
-        Rule::Claimed => "claimed by a Need that goes first, or by an equal that has it already",
+        Rule::PriorityNotLower => "bound to another cluster, at an equal or higher priority",
+        Rule::ClusterSilent => "of unknown priority, in a cluster that has not reported",
+        Rule::TakenInPhase2 => "preempted or reserved for a Need of higher precedence",
+        Rule::Claimed => "claimed by a Need of higher precedence, or already held by an equal one",
         Rule::NoProgress => "offers nothing that is still missing",
         Rule::OtherDomain => "outside its domain",
         Rule::Skew => "would break its spread",

@@ -46,7 +46,7 @@ pub(super) fn price(price: NanoDollars) -> String {
 pub(super) fn cost(cost: EffectiveCost) -> String {
     // The cost is in half nano-dollars, each of which is 5 in the tenth decimal place.
     let dollars = decimal(cost.half_nano.saturating_mul(5), 10_000_000_000);
-    if cost.infinite { format!("beyond any price (${dollars}/h)") } else { format!("${dollars}/h") }
+    if cost.infinite { format!("infinite cost (${dollars}/h)") } else { format!("${dollars}/h") }
 }
 
 pub(super) fn penalty(penalty: StampedPenalty) -> String {

@@ -9,7 +9,7 @@ use super::page::{Page, machines, price};
 const NAMED: usize = 6;
 
 /// Writes the demand of a Need with units. `packing` is `None` if the list of units is empty.
-pub(super) fn tell(page: &mut Page, demand: &UnitDemand, packing: Option<&Packing>) {
+pub(super) fn write(page: &mut Page, demand: &UnitDemand, packing: Option<&Packing>) {
     if demand.units.is_empty() {
         page.line(1, format_args!("wants       no machine: all its pods have a node"));
     }
