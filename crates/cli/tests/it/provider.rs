@@ -344,7 +344,7 @@ fn the_committed_exec_schema_matches_the_code() {
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     let path = root().join("docs/exec-provider.schema.json");
     let committed = std::fs::read_to_string(&path).unwrap_or_default();
-    let hint = "write it anew: cargo run -- provider exec --print-schema > docs/exec-provider.schema.json";
+    let hint = "regenerate it: cargo run -- provider exec --print-schema > docs/exec-provider.schema.json";
     assert_eq!(stdout(&output), committed, "{hint}");
 }
 

@@ -33,22 +33,22 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Ours, Core:
         "Configure without a cluster id is refused with INVALID_ARGUMENT."
         "Validate the request before anything else."
     "N105" [Core] => many_workers;
-        "64 calls at once with tokens of one shard, over as many machines, are never fenced out falsely."
+        "64 concurrent calls of one shard on different machines are never wrongly fenced out."
         "Store the highest accepted token per (shard_id, machine_id)."
     "N106" [Core] => given_up_and_asked_again;
-        "A call whose caller gave up, asked again, is the same operation with one effect."
+        "A call that is retried after its caller timed out is the same operation, with one effect."
         "Finish what was accepted, in a task of its own, whether the caller waits or not."
     "N107" [Core] => visible_at_once;
         "After an acknowledgement Get and List show the change at once."
         "Write the record before the acknowledgement, and read from the same place."
     "N108" [Core] needs Revision => capped_lists_go_on;
-        "A List that max_results cuts gives a cursor from which the next one goes on."
+        "A List that max_results truncates returns a cursor from which the next List continues."
         "When max_results truncates a List, return the revision of its last machine, not the current revision."
     "N109" [Core] => capped_lists_turn;
-        "Lists of one machine without a cursor do not all begin with the same one (the public runner picks machines so)."
+        "Repeated Lists with max_results 1 and no cursor return different machines; the public runner relies on it."
         "Rotate the starting machine of Lists that have max_results but no cursor."
     "N110" [Core] => a_shard_restarts;
-        "After a shard's restart under a new epoch its notes are there, its new token drains, its old one does not."
+        "After a shard restarts with a new epoch, its metadata is intact, and only its new token can drain."
         "Store bindings separately from fencing tokens; a new epoch must not change any machine."
     "N111" [Core] => health;
         "The gRPC health service says SERVING for the provider's service."
@@ -57,7 +57,7 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Ours, Core:
         "A List of more than 4 MiB, the usual limit of a gRPC message, arrives whole."
         "Raise your gRPC server's send limit; shards accept a List of up to 1 GiB."
     "N308" [Core] => only_the_named_shard;
-        "Under TLS a call without a shard id, or with another one than its certificate names, is refused."
+        "Under TLS a call is refused if its shard id is missing or differs from the certificate's."
         "Compare shard_id with the caller's identity before anything else; the zero token is for plaintext."
     "N112" [Spot] => spot_is_there;
         "A provider that claims spot has a SPOT machine."
@@ -75,10 +75,10 @@ pub(super) const FAULT: &[Behaviour] = behaviours![Ours, Fault:
 
 pub(super) const DURABLE: &[Behaviour] = behaviours![Ours, Durable:
     "N1001" [Durable] => cursors_survive;
-        "A cursor from before SIGKILL leads to what changes after the restart."
+        "A cursor from before SIGKILL returns the changes made after the restart."
         "Persist the revision, or return the full list for a cursor from before the restart."
     "N1002" [Durable] => hostile_metadata_survive;
-        "55 hostile keys survive SIGKILL to the byte."
+        "55 unusual metadata keys survive SIGKILL unchanged."
         "Store the map as bytes; JSON escapes and line formats alter it."
     "N1003" [Durable] => many_restarts;
         "Three SIGKILLs in a row, with changes between, lose nothing that was acknowledged."

@@ -29,10 +29,10 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Baseline, Core:
         "Two Deletes in a row have one operation_id."
         "Store the operation_id with the machine, and return it for repeated calls."
     "GetUnknown" [Core] => get_unknown;
-        "Get of a machine that is not there is answered NOT_FOUND."
+        "Get of an unknown machine returns NOT_FOUND."
         "Return NOT_FOUND, not an empty machine."
     "DeleteUnknown" [Core] => delete_unknown;
-        "Delete of a machine that is not there is answered NOT_FOUND or UNIMPLEMENTED."
+        "Delete of an unknown machine returns NOT_FOUND or UNIMPLEMENTED."
         "Look up the machine before checking its state."
     "ListFiltersByState" [Core] => list_filters;
         "A List of one state gives machines in that state only."
@@ -56,7 +56,7 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Baseline, Core:
         "Delete of a Configured machine is refused, not with FAILED_PRECONDITION."
         "Return INTERNAL for a call that the machine's state does not allow."
     "TransitionalStateObservability" [Core] => transitional_states;
-        "For a second after a Create only states on its way are seen."
+        "For one second after a Create, only states on the path to IDLE are reported."
         "Keep the state in one place and change it by one function."
     "DrainGraceTimeout" [Core] => drain_without_grace;
         "A Drain with grace 0 ends in IDLE, or in FAILED with last_error."
@@ -74,13 +74,13 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Baseline, Core:
         "A token of a higher epoch is accepted whatever its sequence number."
         "Compare epochs before sequence numbers."
     "FencingReadsUnaffected" [Core] => fencing_reads;
-        "Get and List work for everyone."
+        "Get and List are never fenced."
         "Get and List carry no token; do not fence them."
     "FencingPerMachineIsolation" [Core] => fencing_isolation;
         "A high mark of one machine does not fence a lower token for another."
         "Store the highest accepted token per (shard_id, machine_id)."
     "MetadataEcho" [Core] => metadata_echo;
-        "shard_metadata come back as they were sent, keys that nobody knows included."
+        "shard_metadata is returned unchanged, including unknown keys."
         "Store the map unchanged; do not filter keys."
     "MetadataClearedOnDrain" [Core] => metadata_cleared;
         "A Drain clears shard_metadata together with cluster."

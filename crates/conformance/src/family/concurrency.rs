@@ -17,16 +17,16 @@ const MANY: usize = 16;
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
     "B401" [Core] => creates_collapse;
-        "Identical Creates of one machine at once have one operation_id and one effect."
+        "Identical concurrent Creates of one machine have one operation_id and one effect."
         "Hold the machine's lock from the check for a repeated call until the record is written."
     "B402" [Core] => configures_collapse;
-        "Identical Configures of one machine at once have one operation_id and one effect."
+        "Identical concurrent Configures of one machine have one operation_id and one effect."
         "Hold the machine's lock from the check for a repeated call until the record is written."
     "B403" [Core] => drains_collapse;
-        "Identical Drains of one machine at once have one operation_id, one effect, and leave no binding."
+        "Identical concurrent Drains of one machine have one operation_id, one effect, and leave no binding."
         "Hold the machine's lock from the check for a repeated call until the record is written."
     "B404" [Core] => conflicts_have_one_winner;
-        "Of a Configure and a Drain at once the machine ends in one stable state with the fields of that state."
+        "After a concurrent Configure and Drain, the machine ends in one stable state with that state's fields."
         "Check the state and change it under one lock, so that the second call sees the result of the first."
     "B405" [Core] => the_higher_epoch_wins;
         "However tokens of two epochs interleave, the old epoch's are fenced out and one of the new passes."
@@ -35,13 +35,13 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Identical calls over different connections have one operation_id."
         "Key repeats by machine and kind of call, not by session, peer or request."
     "B407" [Core] => machines_stand_alone;
-        "Machines changed side by side have operation_ids and fields of their own."
+        "Machines that are changed concurrently have separate operation_ids and fields."
         "Share no state between machines but the counter of ids, and make that atomic."
     "B408" [Core] => snapshots_are_whole;
-        "The machine in each acknowledgement of a burst is whole: its state, and the fields of that state."
+        "In a burst of calls, each acknowledged machine has a state and the fields of that state."
         "Return a copy of the record taken under its lock, not a reference that background work still changes."
     "B409" [Cloud] needs Delete => deletes_collapse;
-        "Identical Deletes of one machine at once have one operation_id and one effect."
+        "Identical concurrent Deletes of one machine have one operation_id and one effect."
         "Hold the machine's lock from the check for a repeated call until the record is written."
 ];
 

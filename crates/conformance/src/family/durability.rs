@@ -26,7 +26,7 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Durable:
         "After SIGKILL and a restart the inventory has the same machines in the same states, each once."
         "Load the stored state first, then add only the machines that it lacks."
     "B1005" [Durable] => operations_stay_new;
-        "After SIGKILL and a restart new operation_ids are new, and Lists still give and take cursors."
+        "After SIGKILL and a restart new operation_ids are new, and Lists still return and accept cursors."
         "Persist the revision, and the counter of operation ids unless they are UUIDs."
     "B1006" [Durable] => interrupted_work_ends;
         "A transition that SIGKILL interrupted ends, in FAILED with last_error or in a stable state."

@@ -25,37 +25,37 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Delete of a Speculative or Configured machine is never answered FAILED_PRECONDITION and changes nothing."
         "Allow Delete only in IDLE; otherwise return INTERNAL, or UNIMPLEMENTED if Delete is unsupported."
     "B205" [Core] => repeats_change_nothing;
-        "Create at Idle and Configure at Configured, asked again, succeed and change nothing."
+        "A repeated Create at Idle, or Configure at Configured, succeeds and changes nothing."
         "Detect a repeated call before checking the machine's state, and acknowledge it from the stored record."
     "B206" [Core] => repeats_keep_the_operation;
-        "A repeat at the target carries the operation_id of the call that led there."
+        "A call that is repeated in its target state returns the original operation_id."
         "Store the operation_id with the machine when the call is accepted; do not generate one per request."
     "B207" [Core] => unknown_machine;
-        "Create, Configure and Drain of a machine that is not there are answered NOT_FOUND."
+        "Create, Configure and Drain of an unknown machine return NOT_FOUND."
         "Look up the machine after the fencing check and before the state check."
     "B208" [Core] => empty_machine_id;
         "Get, Create, Configure and Drain without a machine id are answered INVALID_ARGUMENT."
         "Validate the request first: an empty id is invalid, not unknown."
     "B209" [Core] => large_metadata;
-        "512 KiB of metadata are kept to the byte or refused with INVALID_ARGUMENT, changing nothing."
+        "512 KiB of metadata are stored unchanged or refused with INVALID_ARGUMENT, changing nothing."
         "Check the size before changing the machine; never truncate."
     "B210" [Core] => negative_grace;
         "A Drain with a negative grace is refused with INVALID_ARGUMENT (or drains to the end), nothing in between."
         "Return INVALID_ARGUMENT for a negative grace; N101 checks for that."
     "B211" [Core] => negative_token;
-        "A negative epoch or sequence number is refused with INVALID_ARGUMENT (or taken), never with FAILED_PRECONDITION."
+        "A negative epoch or sequence number is refused with INVALID_ARGUMENT (or accepted), never with FAILED_PRECONDITION."
         "Return INVALID_ARGUMENT before comparing tokens; N102 checks for that."
     "B212" [Core] => largest_token;
         "A token of two largest 64-bit numbers is accepted, and is the mark from then on."
         "Compare the epoch, then the sequence number; never add to them or combine them into one number."
     "B213" [Core] => large_blob;
-        "A 3 MiB bootstrap blob is taken or refused with INVALID_ARGUMENT, changing nothing."
+        "A 3 MiB bootstrap blob is accepted or refused with INVALID_ARGUMENT, changing nothing."
         "Set the server's receive limit above gRPC's 4 MiB and check the blob's size yourself."
     "B214" [Core] => new_cycles_mint_new_operations;
         "Every new transition of a machine has an operation_id of its own."
         "Generate the id from a persisted counter or a UUID; never derive it from the machine and the kind of call."
     "B215" [Core Cloud] => unknown_get_and_delete;
-        "Get of a machine that is not there is answered NOT_FOUND; Delete too, or UNIMPLEMENTED."
+        "Get of an unknown machine returns NOT_FOUND; Delete too, or UNIMPLEMENTED."
         "Let Delete look the machine up like every other call."
 ];
 

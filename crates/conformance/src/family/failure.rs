@@ -36,7 +36,7 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Fault:
         "A FAILED machine is still answered by Get and List, with the same last_error each time."
         "Keep failed machines in the inventory."
     "B708" [Fault] => configured_means_ready;
-        "CONFIGURED is said only once the node is Ready; if that never comes, the machine is FAILED in time."
+        "CONFIGURED is reported only when the node is Ready; otherwise the machine becomes FAILED at the timeout."
         "Hold CONFIGURING until the node is seen Ready, within the limit of the Configure."
 ];
 

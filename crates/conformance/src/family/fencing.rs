@@ -12,7 +12,7 @@ use crate::record;
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
     "B301" [Core] => fence_before_lookup;
-        "A stale token is fenced out before the machine is looked up, so that a zombie learns nothing."
+        "A stale token is fenced out before the machine is looked up, so a superseded shard learns nothing."
         "Check the token right after validating the request, and store accepted tokens for unknown machine ids too."
     "B302" [Core] => marks_stand_alone;
         "Marks belong to one shard and one machine: none fences another shard, or another machine of its shard."

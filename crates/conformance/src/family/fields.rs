@@ -33,7 +33,7 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "No host and no cluster at Speculative, a host at Idle, both at Configured, on Get and List."
         "Set host and cluster in the same function that sets the state."
     "B804" [Core] => both_vectors_count;
-        "Where resources and allocatable are both given, both can be computed with, in every dimension they share."
+        "Where resources and allocatable are both given, every resource in both has valid quantities."
         "Use Kubernetes quantities; omit a resource rather than giving it an empty amount."
     "B805" [Core] => the_host_keeps_its_provider;
         "host.provider stays the same from Idle over Configured back to Idle, on Get and List."

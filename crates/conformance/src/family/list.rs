@@ -16,7 +16,7 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "A List of some states gives exactly the machines in them."
         "Filter by the state that Get would show, in the same snapshot."
     "B902" [Core] => limits_are_kept;
-        "max_results 1, 2 and 3 are kept to; 0 is no limit."
+        "max_results of 1, 2 and 3 is respected; 0 means no limit."
         "Treat 0 as no limit, not as no machine."
     "B903" [Core] needs Revision => changes_are_in_the_delta;
         "A List since a cursor contains the machine that changed afterwards."
@@ -25,19 +25,19 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "A List since the newest cursor is empty while nothing changes."
         "Return only machines whose revision is strictly above the cursor."
     "B905" [Core] needs Revision => cursors_rise;
-        "Every change moves the cursor, and any earlier cursor leads to all that changed after it."
+        "Every change moves the cursor, and any earlier cursor returns all later changes."
         "Keep the revision of each machine's latest change; do not forget old ones at a newer cursor."
     "B906" [Core] => garbage_is_no_cursor;
-        "A cursor that the provider never gave is no cursor: a full list, no error."
+        "An unknown cursor returns a full list and no error."
         "Ignore a cursor that does not parse or is above the current revision, and return the full list."
     "B907" [Core] needs Revision => pages_cover_the_set;
-        "Pages through what changed meet every machine, none twice."
+        "Paging through changes returns every changed machine exactly once."
         "When max_results truncates a List, return the revision of its last machine, not the current revision."
     "B908" [Core] needs Revision => idling_changes_nothing;
-        "While nobody changes anything, Lists since a cursor stay empty."
+        "While no machine changes, repeated Lists since a cursor stay empty."
         "Compare before writing: a poll of the infrastructure that finds no change must not advance the revision."
     "B909" [Core] needs Revision => cursors_are_opaque_bytes;
-        "A cursor given back as it came is taken; an altered one gives a full list or a subset, never an error."
+        "An unchanged cursor is accepted; an altered one gives a full list or a subset, never an error."
         "Compare the whole text of a cursor, and fall back to the full list."
 ];
 

@@ -14,19 +14,19 @@ use crate::record;
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
     "B501" [Core] => hostile_map_comes_back;
-        "55 keys with NUL, control characters, Unicode and empty values come back to the byte, on Get and List."
+        "55 keys with NUL, control characters, Unicode and empty values are returned unchanged, on Get and List."
         "Store the map unchanged: do not trim, change case, or drop keys or empty values."
     "B502" [Core] => drained_is_cleared;
         "A Drain clears shard_metadata with the cluster; the next binding has no key of the one before."
         "Replace the map at Configure and clear it at the end of a Drain; never merge."
     "B503" [Core] => large_map_is_not_cut;
-        "2 MiB of metadata are kept to the byte or refused with INVALID_ARGUMENT; never cut."
+        "2 MiB of metadata are stored unchanged or refused with INVALID_ARGUMENT; never truncated."
         "Check the size on arrival; if the infrastructure's tags are too small, store the map yourself."
     "B504" [Core] => visible_while_configuring;
-        "Metadata are there already in a CONFIGURING that is seen, and in CONFIGURED."
+        "Metadata is present in CONFIGURING and in CONFIGURED."
         "Write the binding when the Configure is accepted, before the acknowledgement."
     "B505" [Core] => stored_copies_stand_alone;
-        "What was stored with one machine is not altered by a later call, of this machine or another."
+        "A later call, for any machine, does not alter metadata that was stored earlier."
         "Copy the map out of the request; do not keep a reference to a shared or reused one."
 ];
 

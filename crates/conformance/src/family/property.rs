@@ -18,13 +18,13 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Core:
         "Over hundreds of tokens near the mark, exactly the newer ones are accepted."
         "Compare the epoch, then the sequence number, even if negative once a token is stored; store each token that passes."
     "B1202" [Core] => metadata_round_trips;
-        "Generated metadata come back to the byte on Get and List, binding after binding."
+        "Generated metadata are returned unchanged on Get and List, binding after binding."
         "Keep the map as it came; replace it at Configure and clear it at the end of a Drain."
     "B1203" [Core] => lifecycles_follow_the_model;
         "In random sequences of calls the four legal edges succeed, and everything else changes nothing."
         "Make every state change in one function, driven by a table of the four transitions."
     "B1204" [Core] => only_the_fence_fences;
-        "When several shards take turns on several machines, FAILED_PRECONDITION is said exactly to stale tokens."
+        "When several shards take turns on several machines, exactly the stale tokens get FAILED_PRECONDITION."
         "Store the highest token per (shard_id, machine_id), and use FAILED_PRECONDITION for stale tokens only."
     "B1205" [Core] => codes_follow_the_rules;
         "Generated malformed requests get INVALID_ARGUMENT or NOT_FOUND as the contract says, never FAILED_PRECONDITION."

@@ -24,19 +24,19 @@ const PAGE: i32 = 500;
 
 pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Scale:
     "B1101" [Scale] => the_full_list_is_whole;
-        "A full List has every seeded machine, each in shape and with a possible price."
+        "A full List has every seeded machine, each with valid fields and a valid price."
         "Check what you seed as strictly as what you serve."
     "B1102" [Scale] needs Revision => deltas_stay_exact;
         "After a batch of 20 changes the List since the cursor before has exactly those 20."
         "Index machines by the revision of their latest change."
     "B1103" [Scale] needs Revision => pages_cover_the_fleet;
-        "Pages of 500 through the whole fleet meet every machine, none twice."
+        "Paging through the fleet, 500 at a time, returns every machine exactly once."
         "List in revision order; when max_results truncates a List, return the revision of its last machine."
     "B1104" [Scale] => churn_leaves_nothing_behind;
-        "Configure and Drain over and over leave no cluster, metadata or error at any Idle."
+        "Repeated Configures and Drains leave no cluster, metadata or error at any Idle."
         "Clear all three in the one place where a Drain completes."
     "B1105" [Scale] => the_count_is_conserved;
-        "Creating and deleting over and over changes the number of machines by nothing."
+        "Repeated Creates and Deletes do not change the number of machines."
         "Delete returns a machine to SPECULATIVE; it must not remove or duplicate the machine."
     "B1106" [Scale] => calls_keep_their_budget;
         "99 of 100 Gets and Creates take at most 250 ms, 99 of 100 Lists at most 2 s."
@@ -45,10 +45,10 @@ pub(super) const TABLE: &[Behaviour] = behaviours![Extension, Scale:
         "A full List takes at most 3 s."
         "Serve List from memory; do not query the infrastructure for each machine."
     "B1108" [Scale] => parallel_creates_stand_alone;
-        "16 machines created at once have 16 operation_ids and all come to Idle."
+        "16 machines created at once have 16 operation_ids and all become Idle."
         "Share no state between machines but the counter of ids, and make that atomic."
     "B1109" [Scale] => nothing_drifts;
-        "Machines that nobody asks to move stay where they are."
+        "Machines that receive no call keep their state."
         "Do not copy the infrastructure's status into the state of a machine that has no operation in progress."
 ];
 
