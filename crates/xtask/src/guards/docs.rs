@@ -128,8 +128,10 @@ fn exercise(root: &Path, command: &str, how: &How) -> Result<Option<String>> {
     let fault = match how {
         How::Ci => {
             let ci = std::fs::read_to_string(root.join(".ci/run")).context("cannot read .ci/run")?;
-            let runs = ci.lines().any(|line| line.trim() == command);
-            (!runs).then(|| format!(".ci/run has no line `{command}`"))
+            // A step is written as `step "NAME" COMMAND`.
+            let steps = ci.lines().filter_map(|line| line.trim().strip_prefix("step \"")?.split_once("\" "));
+            let runs = steps.map(|(_, run)| run.trim_end_matches(" &&")).any(|run| run == command);
+            (!runs).then(|| format!(".ci/run has no step `{command}`"))
         }
         How::Test { file, function } => {
             let text = std::fs::read_to_string(root.join(file)).unwrap_or_default();
@@ -169,7 +171,7 @@ mod tests {
     fn found(document: &str, manifest: &str) -> Vec<String> {
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir(dir.path().join(".ci")).unwrap();
-        std::fs::write(dir.path().join(".ci/run"), "cargo xtask test\n").unwrap();
+        std::fs::write(dir.path().join(".ci/run"), "step \"test\" cargo xtask test &&\n").unwrap();
         std::fs::write(dir.path().join("a.rs"), "fn covered() {}").unwrap();
         compare(dir.path(), &shown(document), &parse(manifest).unwrap()).unwrap()
     }
@@ -203,7 +205,7 @@ mod tests {
         assert_eq!(found(document, "test a.rs::covered | x"), Vec::<String>::new());
         assert!(found(document, "test a.rs::renamed | x")[0].contains("not there"));
         assert!(found(document, "part gone.rs::covered | x")[0].contains("not there"));
-        assert!(found(document, "ci | x")[0].contains(".ci/run has no line"));
+        assert!(found(document, "ci | x")[0].contains(".ci/run has no step"));
         assert_eq!(
             found("```console\n$ cargo xtask test\n```", "ci | cargo xtask test"),
             Vec::<String>::new()

@@ -42,7 +42,7 @@ fn story(world: &mut World) -> Result<()> {
         ensure(comes["status"]["phase"] == "Acknowledged", || format!("it is {}", comes["status"]))
     })?;
     // The operator must notice that its watch cannot resume.
-    world.until("the operator to read the requests anew", |world| {
+    world.until("the operator to read the requests again", |world| {
         ensure(self::lists(world)? > lists, || "it has not listed them since".to_owned())
     })?;
     away::undisturbed(world, &before)?;
