@@ -15,7 +15,7 @@ use tonic::transport::{Channel, Endpoint};
 use tower::{BoxError, ServiceExt as _};
 
 use crate::listen::Addr;
-use crate::tls::explain::{Explained, is_hang_up};
+use crate::tls::explain::Explained;
 use crate::tls::{Summary, Tls};
 use crate::{describe, limits};
 
@@ -113,7 +113,9 @@ pub async fn probe(addr: &str, options: &Options) -> Result<Option<Summary>, Str
         .await
         .map_err(|_| format!("no answer within {}", describe::duration(limit)))?;
     greeted.map_err(|error| match error.downcast_ref() {
-        Some(error) if is_hang_up(error) => format!("{}; {}", describe::CLOSED, describe::CHECK_PORT),
+        Some(error) if describe::is_hang_up(error) => {
+            format!("{}; {}", describe::CLOSED, describe::CHECK_PORT)
+        }
         _ => describe::error(&*error),
     })
 }

@@ -1,11 +1,10 @@
 //! Text for logs and error messages, without the debug output of libraries.
 
 use std::error::Error;
+use std::io;
 use std::time::Duration;
 
 use tonic::Status;
-
-use crate::tls::explain::is_hang_up;
 
 /// Replaces the HTTP/2 library's messages about frames, streams and pipes.
 pub(crate) const CLOSED: &str = "the server closed the connection or does not speak gRPC";
@@ -21,6 +20,12 @@ pub fn error(error: &(dyn Error + 'static)) -> String {
 
 fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     std::iter::successors(Some(error), |error| (*error).source())
+}
+
+/// Whether the peer just closed the connection, as TCP probes do.
+pub(crate) fn is_hang_up(error: &io::Error) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+    matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe)
 }
 
 /// Whether a call failed because its connection was established and then broke. Failures to connect, TLS failures

@@ -146,7 +146,7 @@ async fn handshake(
             recheck.add(leaf, from, cut.clone());
             return Some(Socket::new(Transport::Tls(Box::new(stream)), Some(peer), permit, cut));
         }
-        Ok(Err((error, _))) if explain::is_hang_up(&error) => return None,
+        Ok(Err((error, _))) if crate::describe::is_hang_up(&error) => return None,
         Ok(Err((error, stream))) => (explain::handshake(&error, "client", tls.files()), Some(stream)),
         Err(_elapsed) => (format!("the handshake took longer than {}s", HANDSHAKE.as_secs()), None),
     };

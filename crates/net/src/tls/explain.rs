@@ -9,6 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::rustls::{AlertDescription, CertificateError, Error};
 
 use super::Files;
+use crate::describe::is_hang_up;
 
 pub(crate) const FLAGS: &str = "--tls-cert, --tls-key and --tls-ca";
 /// The first bytes of a TLS alert. No HTTP/2 connection starts this way: it would announce a frame of 1.3 MB.
@@ -16,12 +17,6 @@ const ALERT_RECORD: [u8; 2] = [0x15, 0x03];
 
 fn cause(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
-}
-
-/// Whether the peer just closed the connection, as TCP probes do.
-pub(crate) fn is_hang_up(error: &io::Error) -> bool {
-    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
-    matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe)
 }
 
 /// Explains why an `item`, such as `certificate`, could not be read from a PEM file.

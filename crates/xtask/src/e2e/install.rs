@@ -25,6 +25,9 @@ use charts::Helm;
 use pods::Pods;
 
 const NAMESPACE: &str = "bigfleet-system";
+const ADMIN: &str =
+    "--tls-cert certs/admin/tls.crt --tls-key certs/admin/tls.key --tls-ca certs/admin/ca.crt";
+const DASHBOARD_TOKEN: &str = "a-token-for-this-test-only";
 /// The timeout for one condition.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
@@ -116,6 +119,14 @@ impl Installation {
         let mut command = Command::new(self.folder.join("image/rootfs/bigfleet"));
         workspace::output(command.args(args.split(' ')).current_dir(&self.folder))
     }
+}
+
+/// Requests a path of the dashboard's API.
+fn read_dashboard(token: &str, path: &str) -> Result<serde_json::Value> {
+    let mut curl = Command::new("curl");
+    curl.args(["-sS", "--noproxy", "*", "--oauth2-bearer", token])
+        .arg(format!("http://127.0.0.1:8090/api/v1/{path}"));
+    Ok(serde_json::from_str(&workspace::output(&mut curl)?)?)
 }
 
 fn run_steps(kubebox: &Kubebox, folder: &Path) -> Result<()> {

@@ -7,8 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 
 use super::super::http;
-use super::story::{ADMIN, DASHBOARD_TOKEN, read_dashboard};
-use super::{Installation, NAMESPACE, host};
+use super::super::world::name;
+use super::{ADMIN, DASHBOARD_TOKEN, Installation, NAMESPACE, host, read_dashboard};
 
 const CTL_COMMANDS: [&str; 11] = [
     "doctor",
@@ -96,7 +96,7 @@ fn outputs(it: &Installation) -> Result<Vec<Named>> {
     paths.extend(entries(&it.folder)?.into_iter().filter(|path| has_extension(path, "log")));
     // The other volumes are the Secrets themselves.
     for claim in it.kubectl.list(&["pvc", "-n", NAMESPACE])? {
-        paths.extend(files(&it.folder.join("volumes").join(super::super::world::name(&claim)))?);
+        paths.extend(files(&it.folder.join("volumes").join(name(&claim)))?);
     }
     for path in paths {
         outputs.push(read(&path)?);

@@ -9,7 +9,7 @@ use super::super::suite::deployment;
 use super::super::world::{ensure, name};
 use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
-use super::{Installation, NAMESPACE, host, leaks, monitoring};
+use super::{ADMIN, DASHBOARD_TOKEN, Installation, NAMESPACE, host, leaks, monitoring, read_dashboard};
 
 type Step = (&'static str, fn(&mut Installation) -> Result<()>);
 
@@ -26,9 +26,6 @@ pub(super) const STEPS: &[Step] = &[
     ("a rollback keeps the machine, and uninstalling keeps the pod and the data", roll_back_and_uninstall),
 ];
 
-pub(super) const ADMIN: &str =
-    "--tls-cert certs/admin/tls.crt --tls-key certs/admin/tls.key --tls-ca certs/admin/ca.crt";
-pub(super) const DASHBOARD_TOKEN: &str = "a-token-for-this-test-only";
 /// So that the search for secrets covers debug messages too.
 const VERBOSE: &str = "--log-level=debug";
 const SHARD_METRICS: &str = "127.0.0.1:8780";
@@ -176,14 +173,6 @@ fn web_dashboard(it: &mut Installation) -> Result<()> {
     })?;
     let refusal = read_dashboard("wrong", "fleet/overview")?;
     ensure(refusal["code"] == "unauthorized", || "a wrong token was accepted".to_owned())
-}
-
-/// Requests a path of the dashboard's API.
-pub(super) fn read_dashboard(token: &str, path: &str) -> Result<Value> {
-    let mut curl = std::process::Command::new("curl");
-    curl.args(["-sS", "--noproxy", "*", "--oauth2-bearer", token])
-        .arg(format!("http://127.0.0.1:8090/api/v1/{path}"));
-    Ok(serde_json::from_str(&crate::workspace::output(&mut curl)?)?)
 }
 
 fn secrets_are_protected(it: &mut Installation) -> Result<()> {
