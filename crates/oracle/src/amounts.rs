@@ -77,8 +77,7 @@ impl Amounts {
         unit.0.iter().map(|(name, amount)| self.get(name) / amount).min().unwrap_or(LIMIT)
     }
 
-    /// Returns the sum of the covered fractions of each resource in `deficit`, in billionths. With `cap`, no
-    /// resource counts as more than fully covered.
+    /// Sums the covered fraction of each resource in `deficit`, in billionths. `cap` limits each to 1.
     pub(crate) fn coverage(&self, deficit: &Self, cap: bool) -> i128 {
         const ONE: i128 = 1_000_000_000;
         let share = |name: &String, want: &i128| self.get(name) * ONE / want;

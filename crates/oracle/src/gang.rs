@@ -17,24 +17,19 @@ struct Domain {
     credit: Amounts,
     own: Amounts,
     near: Amounts,
-    /// The part of `credit` that is not attributed to another current Need. The next field counts its
-    /// machines.
+    /// The part of `credit` not attributed to another current Need; the next field counts its machines.
     unspoken: Amounts,
     unspoken_count: usize,
 }
 
-/// The rank of a domain; greater is better.
-///
-/// The first element is whether the domain can hold the gang. The other elements have different meanings in
-/// the two cases, so it must be compared first.
+/// The rank of a domain; greater is better. The first element is whether the domain can hold the gang.
+/// It must be compared first, because the meaning of the others depends on it.
 type Rank = (bool, [i128; 3], Reverse<i128>, usize);
 
 impl Domain {
-    /// Ranks the domain for a gang that lacks `deficit`.
-    ///
-    /// If the credit covers the deficit, `unspoken` replaces `near` and `total`, and only its machines are
-    /// counted. Spare capacity must not move the gang, nor must the machines that its siblings bind and
-    /// release because of the gang (ADR 7).
+    /// Ranks the domain for a gang that lacks `deficit`. If the credit covers it, `unspoken` replaces `near` and
+    /// `total`, and only its machines count: neither spare capacity nor the machines that siblings bind and
+    /// release because of the gang may move it (ADR 7).
     fn rank(&self, deficit: &Amounts) -> Rank {
         let share = |amounts: &Amounts| amounts.coverage(deficit, true);
         let served = self.credit.covers(deficit);

@@ -1,7 +1,5 @@
-//! The reference implementation of the decision engine: the same rules without caches, with a loop over all machines for
-//! every Need. Tests and simulations compare the engine with it, so it shares only the engine's input and output types.
-//!
-//! `docs/algorithm.md` describes the rules.
+//! The reference implementation of `docs/algorithm.md`: no caches, and a loop over all machines for every Need.
+//! Tests and simulations compare the engine with it, so it shares only the engine's input and output types.
 
 mod amounts;
 mod gang;

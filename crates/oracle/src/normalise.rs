@@ -68,8 +68,7 @@ fn earlier(a: i64, b: i64) -> i64 {
     if a == 0 || b == 0 { a.max(b) } else { a.min(b) }
 }
 
-/// Returns whether the row is a gang that fits on one machine available to its cluster, and has no machine of
-/// its own that holds only part of it.
+/// Whether the row is a gang that fits on one available machine, and owns none that holds only part of it.
 fn foldable(row: &Row, units: &[Unit<'_>]) -> bool {
     if row.same_key().is_none() {
         return false;

@@ -93,8 +93,7 @@ impl<'w> Pass<'w> {
         units.into_iter().fold(Amounts::default(), |sum, unit| sum.add(&self.contribution(row, unit)))
     }
 
-    /// Removes from `kept` the machines that are not needed to cover `want`. Only machines in `from` are
-    /// removed, last first.
+    /// Removes from `kept` the machines of `from` that are not needed to cover `want`, last first.
     pub(crate) fn without_surplus(
         &self,
         row: usize,

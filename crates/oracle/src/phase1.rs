@@ -8,8 +8,7 @@ use crate::amounts::Amounts;
 use crate::pass::{Part, Pass};
 
 impl Pass<'_> {
-    /// Serves Needs of equal precedence in two rounds, so that none takes a machine that serves an equal
-    /// Need.
+    /// Serves Needs of equal precedence in two rounds, so that none takes a machine that serves another.
     pub(crate) fn phase1(&mut self) {
         let mut start = 0;
         while start < self.rows.len() {
@@ -82,8 +81,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Makes sure that one credited machine holds the Need's largest pod, or else raises the deficit to that
-    /// pod's size.
+    /// Raises the deficit to the size of the Need's largest pod, unless a credited machine holds that pod.
     fn guarantee_floor(&mut self, row: usize) {
         let (floor, aggregate) = (self.rows[row].min_unit.clone(), self.rows[row].aggregate.clone());
         if floor.is_zero() || self.progress[row].credited.iter().any(|unit| self.covers_floor(row, *unit)) {
@@ -106,10 +104,8 @@ impl Pass<'_> {
         self.progress[row].remaining = remaining;
     }
 
-    /// Repeatedly acquires the cheapest machine that reduces the deficit and keeps the spread.
-    ///
-    /// Idle machines come first; Speculative ones are used only if `provision` is set. Once a Need without an
-    /// enforced spread is covered, acquired machines that later ones made unnecessary are released.
+    /// Repeatedly acquires the cheapest machine that reduces the deficit and keeps the spread: Idle first, then
+    /// Speculative if `provision` is set. A covered Need without an enforced spread then releases any surplus.
     pub(crate) fn acquire(&mut self, row: usize, domain: Option<&str>, provision: bool) {
         let missing = self.progress[row].remaining.clone();
         while !self.progress[row].remaining.is_zero() {

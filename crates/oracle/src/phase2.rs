@@ -71,10 +71,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Subtracts draining machines from `deficit` and returns them.
-    ///
-    /// The Need's own drains come first, then (for plain Needs) those of preemptors with at least its
-    /// priority, then those of unknown purpose. Ids break ties.
+    /// Subtracts draining machines from `deficit` and returns them: the Need's own first, then (for plain Needs)
+    /// those of preemptors with at least its priority, then those of unknown purpose. Ids break ties.
     fn take_pending_drains(&mut self, row: usize, deficit: &mut Amounts) -> Vec<usize> {
         let domain = self.progress[row].domain.clone();
         let mut drains: Vec<(u8, usize)> = self
@@ -96,8 +94,7 @@ impl Pass<'_> {
         taken
     }
 
-    /// Returns the rank of a draining machine in the order above, or `None` if it does not count for the
-    /// Need.
+    /// The rank of a draining machine in the order above, or `None` if it does not count for the Need.
     pub(crate) fn drain_part(&self, row: usize, unit: usize) -> Option<u8> {
         let (need, unit) = (&self.rows[row], &self.units[unit]);
         match unit.drains_for() {
@@ -109,10 +106,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Picks victims in victim order until they cover `deficit`, then drops unnecessary ones.
-    ///
-    /// Returns the victims in the order picked, and the remaining deficit. `domain` restricts a gang's
-    /// victims.
+    /// Picks victims in order until they cover `deficit`, then drops unnecessary ones. Returns them in the order
+    /// picked, with the remaining deficit. `domain` restricts a gang's victims.
     pub(crate) fn pick(
         &self,
         row: usize,
@@ -169,8 +164,7 @@ impl Pass<'_> {
         self.units[unit].machine.cluster.as_ref().is_some_and(|cluster| self.world.heard.contains(cluster))
     }
 
-    /// Orders excess machines of clusters that have reported first, then by higher score, lower penalties and
-    /// id.
+    /// Excess machines of reporting clusters come first; then higher scores, lower penalties and ids decide.
     fn victim_order(&self, row: usize, unit: usize) -> VictimOrder {
         let of = &self.units[unit];
         let excess = !self.is_claimed(unit) && self.is_heard(unit);

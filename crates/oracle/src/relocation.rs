@@ -43,8 +43,7 @@ impl Pass<'_> {
         matching.filter_map(|unit| unit.domain(need.same_key()?)).map(str::to_owned).collect()
     }
 
-    /// Returns the machines available to the gang in another domain and the victims that complete it, or
-    /// `None` if it cannot be completed there.
+    /// The gang's available machines in another domain and the victims that complete it there, if any do.
     fn try_move(&self, row: usize, value: &str) -> Option<Move> {
         let have: Vec<usize> = self
             .all_units()

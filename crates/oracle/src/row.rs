@@ -1,5 +1,4 @@
-//! Needs after merging and folding, machines, and the rules that relate the two: matching, ownership and
-//! cost.
+//! Merged and folded Needs, machines, and the rules that relate them: matching, ownership and cost.
 
 use std::cmp::Reverse;
 

@@ -23,8 +23,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Lists the actions in emission order: acquisitions by Need, Preempts by Need, Reclaims by cluster, then
-    /// Deletes.
+    /// Lists the actions in order: acquisitions by Need, Preempts by Need, Reclaims by cluster, Deletes.
     fn actions(&self) -> Vec<Action> {
         let mut actions = Vec::new();
         for row in 0..self.rows.len() {
@@ -125,8 +124,7 @@ impl Pass<'_> {
         MatchingSupply { idle, configured, speculative, capped }
     }
 
-    /// Returns the verdicts of a folded Need's gangs. They are satisfied in order, as far as its machines
-    /// hold them.
+    /// The verdicts of a folded Need's gangs, which are satisfied in order as far as its machines hold them.
     fn members(&self, row: usize) -> Vec<MemberVerdict> {
         let (need, progress) = (&self.rows[row], &self.progress[row]);
         let machines = progress.credited.iter().chain(&progress.acquired);
