@@ -4,6 +4,7 @@
 //! certificates in its own folder. Then runs BigFleet with exactly the permissions in `deploy/rbac` through
 //! the steps of [`suite`]. All logs are written to that folder; after a failure their last lines are printed.
 
+mod api;
 pub(crate) mod boot;
 pub(crate) mod cases;
 mod certs;
@@ -12,6 +13,7 @@ mod http;
 pub(crate) mod install;
 mod kubebox;
 mod kubectl;
+pub(crate) mod nodes;
 mod plane;
 mod process;
 mod program;
@@ -214,6 +216,11 @@ pub(crate) fn built(name: &str) -> Result<PathBuf> {
         bail!("cargo built no {}", program.display());
     }
     Ok(program)
+}
+
+/// The `bigfleet` that `--bigfleet` names, or else a fresh build.
+fn executable(named: Option<&Path>) -> Result<PathBuf> {
+    named.map_or_else(|| build().and_then(|()| built("bigfleet")), |path| Ok(path.to_owned()))
 }
 
 /// Copies a program into the run's folder, so that a concurrent build cannot replace it.

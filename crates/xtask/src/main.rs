@@ -3,6 +3,7 @@
 mod bench;
 mod book;
 mod certify;
+mod console_blocks;
 mod dashboard;
 mod dist;
 mod e2e;
@@ -107,6 +108,9 @@ enum Command {
     /// Installs, upgrades and uninstalls the Helm charts on a real API server, and runs their pods (needs Go, bubblewrap and
     /// Prometheus).
     E2eInstall(e2e::install::Options),
+    /// Takes hosts with a real kubelet and containerd, in namespaces, through the life of a machine (needs root, Go, Debian
+    /// and cgroup v1).
+    E2eNodes(e2e::nodes::Options),
     /// Lints the dashboard's pages, checks that their committed build is current, and tests them in a browser (needs Node.js
     /// and Chromium).
     Dashboard(dashboard::Options),
@@ -116,6 +120,12 @@ enum Command {
     #[command(hide = true)]
     E2eBoot {
         /// The run's folder.
+        folder: std::path::PathBuf,
+    },
+    /// Performs one operation on a host of `e2e-nodes`; the exec provider runs it.
+    #[command(hide = true)]
+    E2eNodesBackend {
+        /// The scene's folder.
         folder: std::path::PathBuf,
     },
 }
@@ -140,6 +150,8 @@ fn main() -> ExitCode {
         Command::E2eCases(options) => e2e::cases::run(&options),
         Command::E2eFleet { outage_minutes } => e2e_fleet::run(outage_minutes),
         Command::E2eInstall(options) => e2e::install::run(&options),
+        Command::E2eNodes(options) => e2e::nodes::run(&options),
+        Command::E2eNodesBackend { folder } => e2e::nodes::backend::run(&folder),
         Command::Dashboard(options) => dashboard::run(&options),
         Command::Dist(options) => dist::run(&options),
         Command::E2eBoot { folder } => e2e::boot::run(&folder),

@@ -101,10 +101,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         return Ok(());
     }
     let kubebox = Kubebox::find_or_build()?;
-    let executable = match &options.bigfleet {
-        Some(path) => path.clone(),
-        None => super::build().and_then(|()| super::built("bigfleet"))?,
-    };
+    let executable = super::executable(options.bigfleet.as_deref())?;
     let programs = tempfile::Builder::new().prefix("bigfleet-e2e-").tempdir()?;
     let executable = super::take_along(&executable, programs.path(), "bigfleet")?;
     let reaper = Reaper::start()?;

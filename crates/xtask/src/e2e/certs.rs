@@ -11,22 +11,26 @@ use rcgen::{
     IsCa, KeyPair, KeyUsagePurpose, PublicKeyData as _,
 };
 
+/// The user as which the API server calls kubelets.
+pub(super) const KUBELET_CLIENT: &str = "kube-apiserver-kubelet-client";
 /// The names under which the API server is reached.
-const SERVER_NAMES: [&str; 6] =
-    ["127.0.0.1", "10.0.0.1", "localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"];
+const SERVER_NAMES: [&str; 5] =
+    ["10.0.0.1", "localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"];
 
-/// Writes `ca`, `server` and `front-proxy` (`.key` and `.crt`), and the service-account key pair `sa.key` and
-/// `sa.pub`, into `folder`.
-pub(super) fn make(folder: &Path) -> Result<()> {
+/// Writes `ca`, `server`, `front-proxy` and `kubelet-client` (`.key` and `.crt`), and the service-account key pair
+/// `sa.key` and `sa.pub`, into `folder`. The server's certificate also holds `address`.
+pub(super) fn make(folder: &Path, address: &str) -> Result<()> {
     let mut ca = params("bigfleet-e2e-ca", &[])?;
     ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     ca.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
     let ca = CertifiedIssuer::self_signed(ca, new_key(folder, "ca")?)?;
     write(folder, "ca.crt", &ca.pem())?;
 
+    let server_names = [&[address], &SERVER_NAMES[..]].concat();
     for (file, common_name, names, usage) in [
-        ("server", "kube-apiserver", &SERVER_NAMES[..], ExtendedKeyUsagePurpose::ServerAuth),
+        ("server", "kube-apiserver", &server_names[..], ExtendedKeyUsagePurpose::ServerAuth),
         ("front-proxy", "front-proxy-client", &[], ExtendedKeyUsagePurpose::ClientAuth),
+        ("kubelet-client", KUBELET_CLIENT, &[], ExtendedKeyUsagePurpose::ClientAuth),
     ] {
         let mut leaf = params(common_name, names)?;
         leaf.extended_key_usages = vec![usage];

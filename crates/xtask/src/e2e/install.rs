@@ -2,11 +2,11 @@
 //!
 //! Everything runs in a network namespace of its own, so the pods listen on the ports that the charts give them.
 
-mod charts;
+pub(super) mod charts;
 mod host;
-mod leaks;
+pub(super) mod leaks;
 mod monitoring;
-mod pods;
+pub(super) mod pods;
 mod story;
 
 use std::path::{Path, PathBuf};

@@ -49,9 +49,27 @@ impl Kubebox {
         let flags = link_flags(&source)?;
         let folder = cache()?.join(key(&source, &go_version()?, &flags)?);
         if !folder.join("kwok-stages.yaml").is_file() {
-            build(&source, &flags, &folder)?;
+            println!("building Kubernetes, once on this machine: minutes to ten of them, 3.3 GiB of memory");
+            build_folder(&folder, |partial| build_into(&source, &flags, partial))?;
         }
         Ok(Self { folder })
+    }
+
+    /// Finds or builds the executable that is kubelet and kubeadm, and returns its path.
+    ///
+    /// # Errors
+    /// The build fails.
+    pub(super) fn nodebox(&self) -> Result<PathBuf> {
+        let source = workspace::root().join("e2e/kubebox");
+        let main = std::fs::read(source.join("nodebox/main.go")).context("cannot read nodebox/main.go")?;
+        // This folder's name covers the other inputs.
+        let folder = self.folder.join(format!("nodebox-{}", hex::encode(&Sha256::digest(main)[..8])));
+        if !folder.is_dir() {
+            println!("building kubelet and kubeadm, once on this machine");
+            let flags = link_flags(&source)?;
+            build_folder(&folder, |partial| compile(&source, "./nodebox", &flags, &partial.join("nodebox")))?;
+        }
+        Ok(folder.join("nodebox"))
     }
 
     /// Returns the path of the program `name`.
@@ -114,13 +132,13 @@ fn key(source: &Path, go_version: &str, flags: &str) -> Result<String> {
     Ok(hex::encode(&hash.finalize()[..8]))
 }
 
-fn build(source: &Path, flags: &str, folder: &Path) -> Result<()> {
-    println!("building Kubernetes, once on this machine: minutes to ten of them, 3.3 GiB of memory");
+/// Makes a folder of the cache. `fill` gets an empty folder to write to.
+pub(super) fn build_folder(folder: &Path, fill: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
     let start = Instant::now();
     // Build in a sibling folder and rename it at the end, so that other runs never see a partial build.
     let partial = folder.with_extension(format!("partial.{}", std::process::id()));
     std::fs::create_dir_all(&partial).with_context(|| format!("cannot make {}", partial.display()))?;
-    let result = build_into(source, flags, &partial).and_then(|()| {
+    let result = fill(&partial).and_then(|()| {
         if folder.exists() {
             std::fs::remove_dir_all(folder)?;
         }
@@ -134,12 +152,15 @@ fn build(source: &Path, flags: &str, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn build_into(source: &Path, flags: &str, folder: &Path) -> Result<()> {
+fn compile(source: &Path, package: &str, flags: &str, executable: &Path) -> Result<()> {
     // GOGC makes the compiler and linker collect garbage less often. Omitting DWARF saves a sixth of the
     // work.
     let mut build = go(["build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags", flags, "-o"]);
-    build.arg(folder.join("kubebox")).arg(".").current_dir(source).env("GOGC", "400");
-    workspace::run(&mut build)?;
+    workspace::run(build.arg(executable).arg(package).current_dir(source).env("GOGC", "400"))
+}
+
+fn build_into(source: &Path, flags: &str, folder: &Path) -> Result<()> {
+    compile(source, ".", flags, &folder.join("kubebox"))?;
     for name in NAMES {
         std::os::unix::fs::symlink("kubebox", folder.join(name))?;
     }

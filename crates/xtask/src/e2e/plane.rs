@@ -24,6 +24,7 @@ pub(super) const KWOK: (&str, &str) = ("kwok.x-k8s.io/node", "fake");
 pub(super) const OFF: &str = "bigfleet-e2e/kubelet-off";
 /// The start of the kwok stage that makes Nodes Ready. Another match expression can be appended to it.
 const INITIALIZE: &str = "  name: node-initialize\nspec:\n  resourceRef:\n    apiGroup: v1\n    kind: Node\n  selector:\n    matchExpressions:\n";
+const LOOPBACK: &str = "127.0.0.1";
 /// The timeout for each start-up condition. On an idle machine the whole control plane starts in six seconds.
 const UP_WITHIN: Duration = Duration::from_secs(180);
 
@@ -55,6 +56,8 @@ pub(super) struct Plane {
     reaper: Reaper,
     ports: Ports,
     timing: Timing,
+    /// The address at which real hosts reach the API server, if there are any.
+    bridge: Option<&'static str>,
     /// In start order.
     running: Vec<(&'static str, Process)>,
     admin: Kubectl,
@@ -76,7 +79,19 @@ impl Plane {
     /// # Errors
     /// A component fails to start or times out.
     pub(super) fn start(kubebox: &Kubebox, folder: &Path, reaper: &Reaper, timing: Timing) -> Result<Self> {
-        certs::make(folder)?;
+        Self::start_on(kubebox, folder, reaper, timing, None)
+    }
+
+    /// Like [`Self::start`]. With `bridge`, real kubelets can join at that address. The API server then listens on all
+    /// addresses, so the caller must have a network namespace of its own.
+    pub(super) fn start_on(
+        kubebox: &Kubebox,
+        folder: &Path,
+        reaper: &Reaper,
+        timing: Timing,
+        bridge: Option<&'static str>,
+    ) -> Result<Self> {
+        certs::make(folder, bridge.unwrap_or(LOOPBACK))?;
         let [api, etcd, peer, scheduler, controllers, kwok] = free_ports()?;
         let admin = Kubectl::new(kubebox.program("kubectl"), &folder.join("admin.kubeconfig"));
         let mut plane = Self {
@@ -85,6 +100,7 @@ impl Plane {
             reaper: reaper.clone(),
             ports: Ports { api, etcd, peer, scheduler, controllers, kwok },
             timing,
+            bridge,
             running: Vec::new(),
             admin,
         };
@@ -124,7 +140,7 @@ impl Plane {
 
     /// The API server's URL.
     pub(super) fn server(&self) -> String {
-        format!("https://127.0.0.1:{}", self.ports.api)
+        format!("https://{}:{}", self.bridge.unwrap_or(LOOPBACK), self.ports.api)
     }
 
     /// The path of the audit log of BigFleet's requests.
@@ -190,7 +206,11 @@ impl Plane {
         let mut api = Command::new(self.kubebox.program("kube-apiserver"));
         let ports = self.ports;
         api.args(["--etcd-servers", &format!("http://127.0.0.1:{}", ports.etcd)])
-            .args(["--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1"])
+            .args(["--bind-address", self.bridge.map_or(LOOPBACK, |_| "0.0.0.0")])
+            .args(["--advertise-address", self.bridge.unwrap_or(LOOPBACK)])
+            .args(["--kubelet-client-certificate", "kubelet-client.crt"])
+            .args(["--kubelet-client-key", "kubelet-client.key"])
+            .args(["--kubelet-preferred-address-types", "InternalIP"])
             .args(["--secure-port", &ports.api.to_string(), "--endpoint-reconciler-type", "none"])
             .args(["--tls-cert-file", "server.crt", "--tls-private-key-file", "server.key"])
             .args(["--client-ca-file", "ca.crt", "--cert-dir", ".", "--token-auth-file", "tokens.csv"])

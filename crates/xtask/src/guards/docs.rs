@@ -1,6 +1,4 @@
 //! Checks that every command in the docs is listed in `docs/commands.txt`, which names the test or CI step for it.
-//!
-//! A command is a line `$ ...` in a fenced block marked `console`; a backslash at its end continues it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,6 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
+use crate::console_blocks::commands;
 use crate::workspace;
 
 const MANIFEST: &str = "docs/commands.txt";
@@ -38,38 +37,6 @@ pub(super) fn check() -> Result<Vec<String>> {
     let manifest =
         std::fs::read_to_string(root.join(MANIFEST)).with_context(|| format!("cannot read {MANIFEST}"))?;
     compare(&root, &shown, &parse(&manifest)?)
-}
-
-/// The commands of a document with their line numbers.
-fn commands(text: &str) -> Vec<(usize, String)> {
-    let mut found: Vec<(usize, String)> = Vec::new();
-    let (mut inside, mut continues) = (false, false);
-    for (number, line) in (1..).zip(text.lines()) {
-        let fence = line.trim_start().strip_prefix("```");
-        if let Some(info) = fence {
-            inside = !inside && info.trim() == "console";
-            continues = false;
-            continue;
-        }
-        if !inside {
-            continue;
-        }
-        let (rest, ended) = match line.trim().strip_suffix('\\') {
-            Some(rest) => (rest.trim(), false),
-            None => (line.trim(), true),
-        };
-        match (rest.strip_prefix("$ "), continues, found.last_mut()) {
-            (_, true, Some((_, command))) => {
-                command.push(' ');
-                command.push_str(rest);
-            }
-            (Some(command), ..) => found.push((number, command.trim().to_owned())),
-            // A line of the command's output.
-            (None, ..) => continue,
-        }
-        continues = !ended;
-    }
-    found
 }
 
 /// The manifest by command.
@@ -174,13 +141,6 @@ mod tests {
         std::fs::write(dir.path().join(".ci/run"), "step \"test\" cargo xtask test &&\n").unwrap();
         std::fs::write(dir.path().join("a.rs"), "fn covered() {}").unwrap();
         compare(dir.path(), &shown(document), &parse(manifest).unwrap()).unwrap()
-    }
-
-    #[test]
-    fn commands_are_read_from_console_blocks_only() {
-        let text = "$ no\n```sh\n$ no\n```\n```console\n$ one\noutput $ no\n$ two \\\n    three\n```\n  ```console\n  $ four\n  ```\n";
-        let expected = [(6, "one".to_owned()), (8, "two three".to_owned()), (12, "four".to_owned())];
-        assert_eq!(commands(text), expected);
     }
 
     #[test]

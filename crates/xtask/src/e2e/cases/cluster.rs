@@ -2,42 +2,21 @@
 //! nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use serde_json::Value;
 
+use super::super::api::{Api, audited, forbidden};
 use super::super::fleet::{CONTROLLER, NAMESPACE, OPERATOR};
-use super::super::http;
 use super::super::kubectl::Kubectl;
 use super::super::plane::{Plane, Timing};
-use super::super::process::Process;
 use super::super::program::Launcher;
 use super::super::watch::condition;
 use super::super::world::name;
 use super::setup::Setup;
 use crate::workspace;
-
-/// The API server behind one `kubectl proxy`: starting kubectl for each request would cost more CPU than the cluster.
-#[derive(Debug)]
-pub(super) struct Api {
-    address: String,
-    proxy: Process,
-}
-
-impl Api {
-    pub(super) fn list(&self, path: &str) -> Result<Vec<Value>> {
-        let mut list: Value = serde_json::from_str(&http::get(&self.address, path)?)?;
-        list["items"].as_array_mut().map(std::mem::take).with_context(|| format!("{path} is not a list"))
-    }
-
-    /// Sends a request and returns whether the object exists.
-    pub(super) fn send(&self, method: &str, path: &str, body: &Value) -> Result<bool> {
-        Ok(http::send(&self.address, method, path, &body.to_string())?.is_some())
-    }
-}
 
 #[derive(Debug)]
 pub(super) struct Cluster {
@@ -72,12 +51,9 @@ impl Cluster {
         for manifest in [operator_rights, "deploy/rbac/pod-controller.yaml"] {
             kubectl.apply(&std::fs::read_to_string(workspace::root().join(manifest))?)?;
         }
-        let command = kubectl.command(&["proxy", "--address", "127.0.0.1", "--port", "0"]);
-        let mut proxy = Process::start("kubectl-proxy", command, &folder, setup.reaper)?;
-        let address = proxy.line_after("Starting to serve on ", Duration::from_secs(120))?;
         Ok(Self {
             id,
-            api: Api { address, proxy },
+            api: Api::start(kubectl, &folder, setup.reaper)?,
             operator_config: plane.service_account(OPERATOR, NAMESPACE)?,
             controller_config: plane.service_account(CONTROLLER, NAMESPACE)?,
             pods: Vec::new(),
@@ -94,7 +70,7 @@ impl Cluster {
     /// Lists pods, Nodes and UpcomingNodes again. Fails when a part of the control plane has ended.
     pub(super) fn refresh(&mut self) -> Result<()> {
         self.plane.check()?;
-        self.api.proxy.check()?;
+        self.api.check()?;
         self.pods = self.api.list("/api/v1/pods")?;
         self.nodes = self.api.list("/api/v1/nodes")?;
         self.upcoming = self.api.list("/apis/bigfleet.lucy.sh/v1alpha1/upcomingnodes")?;
@@ -153,9 +129,7 @@ impl Cluster {
 
     /// The verb and resource of each request from BigFleet that RBAC denied.
     pub(super) fn forbidden(&self) -> Result<BTreeSet<(String, String)>> {
-        let requests = audited(&self.plane.audit_log(), r#""authorization.k8s.io/decision":"forbid""#)?;
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        Ok(requests.iter().map(|r| (text(&r["verb"]), text(&r["objectRef"]["resource"]))).collect())
+        forbidden(&self.plane.audit_log())
     }
 
     /// One line that changes whenever a pod, Node or UpcomingNode changes its state.
@@ -179,13 +153,6 @@ impl Cluster {
             self.nodes.iter().map(node).collect::<Vec<_>>().join(" "),
         )
     }
-}
-
-/// The complete entries of an audit log that contain `text`.
-fn audited(log: &Path, text: &str) -> Result<Vec<Value>> {
-    let entries = std::fs::read_to_string(log).with_context(|| format!("cannot read {}", log.display()))?;
-    let wanted = entries.split_inclusive('\n').filter(|line| line.ends_with('\n') && line.contains(text));
-    wanted.map(|line| serde_json::from_str(line).context("the API server's audit log")).collect()
 }
 
 pub(super) fn is_ready(node: &Value) -> bool {

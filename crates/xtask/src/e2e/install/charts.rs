@@ -56,17 +56,17 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
 ];
 
 /// helm as the cluster's administrator, in the directory of the charts.
-pub(super) struct Helm {
+pub(in crate::e2e) struct Helm {
     program: PathBuf,
     kubeconfig: PathBuf,
 }
 
 impl Helm {
-    pub(super) fn new(program: PathBuf, kubeconfig: &Path) -> Self {
+    pub(in crate::e2e) fn new(program: PathBuf, kubeconfig: &Path) -> Self {
         Self { program, kubeconfig: kubeconfig.to_owned() }
     }
 
-    pub(super) fn run(&self, args: &[&str]) -> Result<String> {
+    pub(in crate::e2e) fn run(&self, args: &[&str]) -> Result<String> {
         let mut helm = Command::new(&self.program);
         helm.args(["--namespace", NAMESPACE]).args(args).current_dir(directory());
         helm.env("KUBECONFIG", &self.kubeconfig).env("HOME", self.kubeconfig.with_extension("helm"));

@@ -105,7 +105,7 @@ fn outputs(it: &Installation) -> Result<Vec<Named>> {
 }
 
 /// A secret as text, as Rust prints bytes, and inside a longer base64 text at each of the three possible offsets.
-fn encodings(secret: &str) -> Vec<String> {
+pub(in crate::e2e) fn encodings(secret: &str) -> Vec<String> {
     let mut all = vec![secret.to_owned(), format!("{:?}", secret.as_bytes()).replace(['[', ']'], "")];
     all.extend((0..3).map(|skip| {
         let rest = &secret.as_bytes()[skip..];
@@ -130,7 +130,7 @@ fn entries(folder: &Path) -> Result<Vec<PathBuf>> {
 }
 
 /// The regular files below a folder.
-fn files(folder: &Path) -> Result<Vec<PathBuf>> {
+pub(in crate::e2e) fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for path in entries(folder)? {
         if path.is_dir() {

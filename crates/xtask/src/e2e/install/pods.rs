@@ -27,7 +27,7 @@ struct Running {
 }
 
 /// The processes of the pods in [`NAMESPACE`], by pod UID.
-pub(super) struct Pods {
+pub(in crate::e2e) struct Pods {
     kubectl: Kubectl,
     folder: PathBuf,
     reaper: Reaper,
@@ -44,14 +44,18 @@ fn text(value: &Value) -> &str {
 }
 
 impl Pods {
-    pub(super) fn new(plane: &Plane, folder: &Path, reaper: &Reaper) -> Self {
+    pub(in crate::e2e) fn new(plane: &Plane, folder: &Path, reaper: &Reaper) -> Self {
         let (kubectl, server) = (plane.admin().clone(), plane.server());
         Self { kubectl, folder: folder.to_owned(), reaper: reaper.clone(), server, running: BTreeMap::new() }
     }
 
     /// Starts the pods that the scheduler has bound, and kills those that are gone. Fails when a process has ended.
     pub(super) fn sync(&mut self) -> Result<()> {
-        let mut pods = self.kubectl.list(&["pods", "-n", NAMESPACE])?;
+        self.sync_with(self.kubectl.list(&["pods", "-n", NAMESPACE])?)
+    }
+
+    /// Like [`Self::sync`], for a caller that has listed the pods.
+    pub(in crate::e2e) fn sync_with(&mut self, mut pods: Vec<Value>) -> Result<()> {
         pods.retain(|pod| {
             pod["spec"]["nodeName"].is_string() && pod["metadata"]["deletionTimestamp"].is_null()
         });

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 
 use super::super::process::{Process, tail};
 use super::super::world::{World, ensure, name};
-use crate::workspace;
+use crate::{console_blocks, workspace};
 
 const DOCUMENT: &str = "docs/on-your-cluster.md";
 
@@ -18,7 +18,7 @@ pub(super) fn on_your_cluster(world: &mut World) -> Result<()> {
     let more = workspace::root().join("deploy/rbac/operator-daemonset-overhead.yaml").display().to_string();
     world.kubectl.run(&["delete", "-f", &more])?;
     let text = std::fs::read_to_string(workspace::root().join(DOCUMENT))?;
-    let commands = commands(&text);
+    let commands = Vec::from_iter(console_blocks::commands(&text).into_iter().map(|(_, command)| command));
     ensure(commands.len() >= 8, || format!("{DOCUMENT} has only {} commands", commands.len()))?;
     // Print each command before it runs, and stop at the first failure.
     let script = format!("set -ex\n{}\nwait\n", commands.join("\n"));
@@ -47,29 +47,4 @@ pub(super) fn on_your_cluster(world: &mut World) -> Result<()> {
     let roles = world.kubectl.run(&["get", "clusterroles,clusterrolebindings,namespaces", "-o", "name"])?;
     let left: Vec<&str> = roles.lines().filter(|name| name.contains("/bigfleet-")).collect();
     ensure(left.is_empty(), || format!("{left:?} are left after {DOCUMENT}"))
-}
-
-/// Returns the commands in the `console` blocks of `text`. Multi-line commands are not supported.
-fn commands(text: &str) -> Vec<&str> {
-    let mut inside = false;
-    let mut found = Vec::new();
-    for line in text.lines() {
-        if let Some(info) = line.strip_prefix("```") {
-            inside = info == "console";
-        } else if inside && let Some(command) = line.strip_prefix("$ ") {
-            found.push(command);
-        }
-    }
-    found
-}
-
-#[cfg(test)]
-mod tests {
-    use super::commands;
-
-    #[test]
-    fn only_console_blocks_hold_commands() {
-        let text = "$ no\n```console\n$ one\noutput\n$ two &\n```\n```yaml\n$ no\n```\n";
-        assert_eq!(commands(text), ["one", "two &"]);
-    }
 }

@@ -1,0 +1,112 @@
+//! Starts BigFleet's programs as processes, with the rights and the kubeadm template of the charts.
+
+use anyhow::Result;
+
+use super::Lab;
+use crate::e2e::fleet::{CONTROLLER, NAMESPACE, OPERATOR};
+use crate::e2e::install::charts::Helm;
+use crate::e2e::nodes::backend::Catalogue;
+use crate::e2e::plane::free_ports;
+
+const PROVIDER: &str = "127.0.0.1:9000";
+const SHARD: &str = "127.0.0.1:7780";
+
+/// The shortened timers: program, flag and value. All other flags, and Kubernetes' timers, have their defaults.
+const TIMERS: [(&str, &str, &str); 5] = [
+    ("shard", "--cycle-interval", "2s"),
+    ("shard", "--reclaim-after", "10s"),
+    ("shard", "--release-failed-after", "20s"),
+    ("operator", "--rollup-interval", "2s"),
+    ("operator", "--node-failure-timeout", "60s"),
+];
+
+impl Lab {
+    /// Starts one cluster and BigFleet.
+    pub(in crate::e2e::nodes) fn start(&mut self, catalogue: &Catalogue) -> Result<()> {
+        self.start_with(catalogue, &["a"], &[])
+    }
+
+    /// Starts these clusters and BigFleet, with more flags for the operators.
+    pub(in crate::e2e::nodes) fn start_with(
+        &mut self,
+        catalogue: &Catalogue,
+        clusters: &[&'static str],
+        operator_flags: &[&str],
+    ) -> Result<()> {
+        self.start_provider(catalogue, &[])?;
+        self.launch(
+            "shard",
+            &["shard", "--listen", SHARD, "--provider-addr", PROVIDER, "--data-dir", "shard"],
+        )?;
+        for (index, id) in clusters.iter().enumerate() {
+            self.add_cluster(id)?;
+            self.start_in_cluster(index, operator_flags)?;
+        }
+        Ok(())
+    }
+
+    pub(in crate::e2e::nodes) fn start_provider(
+        &mut self,
+        catalogue: &Catalogue,
+        flags: &[&str],
+    ) -> Result<()> {
+        catalogue.write(&self.folder)?;
+        let (xtask, folder) = (self.shared("programs/xtask"), self.folder.to_string_lossy());
+        let backend = shlex::try_join([&*xtask.to_string_lossy(), "e2e-nodes-backend", &folder])?;
+        let args = ["provider", "exec", "--command", &backend, "--addr", PROVIDER, "--state", "provider"];
+        self.launch("provider", &[&args, flags].concat())
+    }
+
+    /// The flags that shorten a program's timers. An older `bigfleet` gets only those that it knows.
+    pub(in crate::e2e::nodes) fn timers(&self, program: &str) -> Result<Vec<String>> {
+        if self.default_timers {
+            return Ok(Vec::new());
+        }
+        let help = self.launcher.output(&[program, "--help"])?;
+        let known = TIMERS.iter().filter(|(owner, flag, _)| *owner == program && help.contains(flag));
+        Ok(known.map(|(_, flag, value)| format!("{flag}={value}")).collect())
+    }
+
+    fn start_in_cluster(&mut self, index: usize, operator_flags: &[&str]) -> Result<()> {
+        let cluster = &self.clusters[index];
+        let (id, kubectl) = (cluster.id, cluster.kubectl());
+        self.launcher.output(&[
+            "crds",
+            "install",
+            "--kubeconfig",
+            &kubectl.kubeconfig().to_string_lossy(),
+        ])?;
+        let chart = self.shared("deploy/helm/bigfleet-operator");
+        let values = format!("--set=clusterID={id},shardAddress={SHARD},bootstrap.distribution=kubeadm");
+        let only = "--show-only=templates/rbac.yaml --show-only=templates/token-policy.yaml";
+        let path = chart.to_string_lossy();
+        let args = Vec::from_iter(["template", OPERATOR, &path, &values].into_iter().chain(only.split(' ')));
+        let rights = Helm::new(self.kubebox.program("helm"), kubectl.kubeconfig()).run(&args)?;
+        // This file also creates the namespace.
+        let controller_rights = std::fs::read_to_string(self.shared("deploy/rbac/pod-controller.yaml"))?;
+        kubectl.apply(&format!("{controller_rights}\n{rights}"))?;
+        let kubeconfig = |account| {
+            let file = cluster.plane.service_account(account, NAMESPACE)?;
+            anyhow::Ok(format!("--kubeconfig={}", file.display()))
+        };
+        let (operator, controller) = (kubeconfig(OPERATOR)?, kubeconfig(CONTROLLER)?);
+
+        // Without leader election: on a busy machine a program could lose its Lease, and would then have to exit.
+        self.launch(
+            &format!("pod-controller-{id}"),
+            &["pod-controller", "--leader-elect=false", &controller],
+        )?;
+        let template = format!("--bootstrap-template-file={path}/files/bootstrap/kubeadm.tmpl");
+        let group = "--bootstrap-token-groups=system:bootstrappers:kubeadm:default-node-token";
+        let args = ["operator", "--leader-elect=false", "--cluster-id", id, "--shard-addr", SHARD, &operator];
+        let joining = [&template, "--mint-bootstrap-tokens", group];
+        self.launch(&format!("operator-{id}"), &[&args[..], &joining, operator_flags].concat())
+    }
+
+    fn launch(&mut self, name: &str, args: &[&str]) -> Result<()> {
+        let (timers, [port]) = (self.timers(args[0])?, free_ports()?);
+        let args = Vec::from_iter(args.iter().copied().chain(timers.iter().map(String::as_str)));
+        self.programs.push(self.launcher.run(name, &args, &[], format!("127.0.0.1:{port}"))?);
+        Ok(())
+    }
+}
