@@ -190,7 +190,7 @@ impl Session {
                 let nodes = u32::try_from(instruction.nodes.len())?;
                 lock(&self.status).reclaims += nodes;
                 let (instruction_id, nodes_started) = (instruction.instruction_id, nodes.try_into()?);
-                self.send(Request::ReclaimAck(ReclaimAck { instruction_id, nodes_started }));
+                self.send(Request::ReclaimAck(ReclaimAck { instruction_id, nodes_started, evicting: false }));
                 if instruction.proposal {
                     instruction.nodes.iter().for_each(|id| self.cluster.drain(id));
                     self.send_change();

@@ -144,7 +144,14 @@ pub trait Backend: Send + Sync + 'static {
         false
     }
 
-    /// Deletes a host. Only called if [`Backend::can_delete`] allows it.
+    /// Whether shards may release Failed machines, which drains them and deletes their hosts. If not, only the
+    /// provider's owner can. Default true.
+    fn releases_failed(&self) -> bool {
+        true
+    }
+
+    /// Deletes a host. Only called if [`Backend::can_delete`] allows it. No container may run on the host once
+    /// this returns, and a host that is already gone is not an error.
     async fn delete(&self, operation: Operation<'_>) -> Result<(), Error> {
         Err(Error::new(format!(
             "machine {} cannot be deleted: the provider does not support Delete",

@@ -40,6 +40,7 @@ mod instances;
 mod knobs;
 mod market;
 mod options;
+mod public;
 mod receipts;
 mod throttle;
 
@@ -81,6 +82,7 @@ pub struct FakeCloud {
     ready: Option<BootCommand>,
     async_stock_outs: Vec<String>,
     receipts: Option<receipts::Receipts>,
+    public_boot_time: Option<std::time::Duration>,
     store: Box<dyn Store>,
 }
 
@@ -113,6 +115,7 @@ impl FakeCloud {
             ready: None,
             async_stock_outs: Vec::new(),
             receipts: None,
+            public_boot_time: None,
             store: Box::new(MemStore),
         })
     }
@@ -149,6 +152,14 @@ impl FakeCloud {
         self
     }
 
+    /// Behaves like the public providers: ids contain `/`, a Configure within `boot_time` of the Create fails, a lost
+    /// host is noticed only by the next Configure or Drain, and shards cannot release a Failed machine.
+    #[must_use]
+    pub fn like_public_providers(mut self, boot_time: std::time::Duration) -> Self {
+        self.public_boot_time = Some(boot_time);
+        self
+    }
+
     /// Keeps the provider's state in `store`.
     #[must_use]
     pub fn store(mut self, store: impl Store) -> Self {
@@ -171,8 +182,14 @@ impl FakeCloud {
         let cloud = Arc::new(cloud::Cloud::new(&self.options, self.hook, self.ready, self.receipts.clone()));
         cloud.turn(|knobs| knobs.async_stock_outs.extend(self.async_stock_outs));
         let (backend, faults) = (Arc::clone(&cloud), Arc::clone(&cloud));
-        let unbound = self.options.unbound().map(|instance| (instance, None));
-        let bound = self.options.bound().map(|(instance, binding)| (instance, Some(binding)));
+        let (label, is_public) = (&self.options.label, self.public_boot_time.is_some());
+        let named = move |instance| if is_public { public::renamed(label, instance) } else { instance };
+        if let Some(boot_time) = self.public_boot_time {
+            cloud.turn(|knobs| knobs.public = Some(public::Hosts::new(boot_time)));
+            *cloud.instances() = self.options.unbound().map(named).collect();
+        }
+        let unbound = self.options.unbound().map(move |instance| (named(instance), None));
+        let bound = self.options.bound().map(move |(instance, binding)| (named(instance), Some(binding)));
         let seeds: server::Seeds<'_> = Box::new(unbound.chain(bound));
         let kit =
             server::Provider::launch(listener, backend, faults, self.kit, self.store, Some(seeds)).await?;

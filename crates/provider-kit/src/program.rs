@@ -19,6 +19,9 @@ use crate::backend::{Error, Operation};
 const TAIL: usize = 16 * 1024;
 /// How long output is still read after the program exits. Its children may hold the pipes open.
 const OUTPUT_GRACE: Duration = Duration::from_millis(500);
+/// The beginnings of lines that kubeadm prints after the cause of a failure.
+const HINTS: [&str; 2] =
+    ["To see the stack trace of this error", "[preflight] If you know what you are doing"];
 
 /// A program and its arguments.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,8 +106,9 @@ impl Ended {
         }
         let status = self.status;
         let text = String::from_utf8_lossy(&self.stderr_tail);
-        Err(Error::new(match text.lines().rfind(|line| !line.trim().is_empty()) {
-            Some(line) => format!("{what} failed in {name} with {status}: {}", line.trim()),
+        let is_cause = |line: &&str| !line.is_empty() && !HINTS.iter().any(|hint| line.starts_with(hint));
+        Err(Error::new(match text.lines().map(str::trim).rfind(is_cause) {
+            Some(line) => format!("{what} failed in {name} with {status}: {line}"),
             None => format!("{what} failed in {name} with {status} and printed nothing on standard error"),
         }))
     }
@@ -251,6 +255,18 @@ mod tests {
         }
         assert_eq!(Program::split("  "), Ok(None));
         assert_eq!(Program::split("''"), Ok(None));
+    }
+
+    #[test]
+    fn a_failure_is_described_by_its_cause_and_not_by_the_hints_after_it() {
+        use std::os::unix::process::ExitStatusExt as _;
+        let stderr = "[preflight] Some fatal errors occurred:\n\t[ERROR CRI]: container runtime is not running\n\
+                      [preflight] If you know what you are doing, you can make a check non-fatal\n\
+                      To see the stack trace of this error execute with --v=5 or higher\n";
+        let ended =
+            Ended { status: ExitStatus::from_raw(1 << 8), output: Vec::new(), stderr_tail: stderr.into() };
+        let error = ended.check("hook", "boot").unwrap_err().to_string();
+        assert!(error.ends_with(": [ERROR CRI]: container runtime is not running"), "{error}");
     }
 
     #[test]

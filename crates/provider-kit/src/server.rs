@@ -179,6 +179,7 @@ pub(crate) struct Shared {
     reconciling: tokio::sync::Mutex<()>,
     /// Held during repairs and releases, so that a repair cannot return a host to use while a release deletes it.
     repairing: tokio::sync::Mutex<()>,
+    releases: cleanup::Requested,
     stop: CancellationToken,
 }
 
@@ -245,6 +246,7 @@ impl Provider {
             running: Mutex::default(),
             reconciling: tokio::sync::Mutex::default(),
             repairing: tokio::sync::Mutex::default(),
+            releases: cleanup::Requested::default(),
             stop: CancellationToken::new(),
         };
         let provider = Self { shared: Arc::new(shared) };

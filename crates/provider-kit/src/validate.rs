@@ -77,7 +77,7 @@ pub fn drain(request: pb::DrainRequest) -> Result<Call, Malformed> {
 /// # Errors
 /// The first malformed field.
 pub fn delete(request: pb::DeleteRequest) -> Result<Call, Malformed> {
-    let pb::DeleteRequest { machine_id, shard_id, shard_epoch, sequence_number } = request;
+    let pb::DeleteRequest { machine_id, shard_id, shard_epoch, sequence_number, .. } = request;
     call(&machine_id, shard_id, shard_epoch, sequence_number, Command::Delete)
 }
 

@@ -14,6 +14,7 @@ pub(crate) enum Cause {
     BootstrapRefused,
     JoinsFailing,
     CreatesFailing,
+    DrainsFailing,
     OutOfStock,
     Stuck,
     SilentClusterProtected,
@@ -22,7 +23,7 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 15] = [
         Self::Paused,
         Self::DryRun,
         Self::Fenced,
@@ -32,6 +33,7 @@ impl Cause {
         Self::BootstrapRefused,
         Self::JoinsFailing,
         Self::CreatesFailing,
+        Self::DrainsFailing,
         Self::OutOfStock,
         Self::Stuck,
         Self::SilentClusterProtected,
@@ -51,6 +53,7 @@ impl Cause {
             Self::BootstrapRefused => "bootstrap_refused",
             Self::JoinsFailing => "joins_failing",
             Self::CreatesFailing => "creates_failing",
+            Self::DrainsFailing => "drains_failing",
             Self::OutOfStock => "out_of_stock",
             Self::Stuck => "stuck",
             Self::SilentClusterProtected => "silent_cluster_protected",

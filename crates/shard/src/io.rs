@@ -274,7 +274,8 @@ pub enum Mutation {
         /// How long that may take.
         grace: Duration,
     },
-    /// Delete the host.
+    /// Delete the host. For a Failed machine, set `DeleteRequest.release_failed`; the core asks for that only if
+    /// [`Known::releases_failed`].
     Delete,
 }
 

@@ -165,6 +165,16 @@ impl ProviderClient {
     /// # Errors
     /// The classified error of the call.
     pub async fn mutate(&self, id: &MachineId, mutation: Mutation) -> Result<Acknowledged, CallError> {
+        self.send(id, mutation, false).await
+    }
+
+    /// [`Self::mutate`]. With `release_failed`, a Delete is the release of a Failed machine.
+    pub(crate) async fn send(
+        &self,
+        id: &MachineId,
+        mutation: Mutation,
+        release_failed: bool,
+    ) -> Result<Acknowledged, CallError> {
         let (mut client, machine_id) = (self.0.calls.clone(), id.to_string());
         let token = || self.0.token();
         let ack = match mutation {
@@ -227,7 +237,13 @@ impl ProviderClient {
                     client
                         .delete(within(
                             left,
-                            DeleteRequest { machine_id, shard_id, shard_epoch, sequence_number },
+                            DeleteRequest {
+                                machine_id,
+                                shard_id,
+                                shard_epoch,
+                                sequence_number,
+                                release_failed,
+                            },
                         ))
                         .await
                 };

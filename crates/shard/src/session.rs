@@ -258,7 +258,9 @@ impl Reader<'_> {
                     self.cluster
                 )));
             }
-            // What an operator sees of nodes becoming Ready is not used yet.
+            Some(Payload::NodeObservation(observation)) if observation.released => {
+                Message::NodeObservation { session, observation }
+            }
             Some(Payload::NodeObservation(_)) => return Ok(()),
             None => {
                 self.warn("a frame of an unknown kind");

@@ -282,7 +282,7 @@ impl Machine {
         let field = match key {
             keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => Some(&*self.instance_type),
             keys::ZONE | keys::ZONE_BETA => Some(&*self.zone),
-            keys::CAPACITY_TYPE => self.capacity_type.label(),
+            keys::CAPACITY_TYPE | keys::CAPACITY_TYPE_KARPENTER => self.capacity_type.label(),
             _ => None,
         };
         let label = || self.labels.get(key).map(|value| &**value);

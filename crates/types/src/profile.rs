@@ -24,8 +24,16 @@ pub mod keys {
     /// `bare-metal`, `reserved`, `on-demand` or `spot`. A machine's `capacity_type` field takes precedence
     /// over the label.
     pub const CAPACITY_TYPE: &str = "bigfleet.lucy.sh/capacity-type";
+    /// Karpenter's name for [`CAPACITY_TYPE`], with the same values.
+    pub const CAPACITY_TYPE_KARPENTER: &str = "karpenter.sh/capacity-type";
     /// The machine's id, as a node label.
     pub const MACHINE_ID: &str = "bigfleet.lucy.sh/machine-id";
+    /// Replaces [`MACHINE_ID`] for an id that is not a valid label value: the first 32 hex digits of its
+    /// SHA-256.
+    pub const MACHINE_HASH: &str = "bigfleet.lucy.sh/machine-hash";
+    /// The labels whose values come from a machine's own fields.
+    pub const OF_FIELDS: &[&str] =
+        &[INSTANCE_TYPE, INSTANCE_TYPE_BETA, ZONE, ZONE_BETA, CAPACITY_TYPE, CAPACITY_TYPE_KARPENTER];
 }
 
 /// How a requirement tests a label.

@@ -81,7 +81,13 @@ impl Caller {
                 self.client.drain(request).await.map(|_| ())
             }
             Kind::Delete => {
-                let request = pb::DeleteRequest { machine_id, shard_id, shard_epoch, sequence_number };
+                let request = pb::DeleteRequest {
+                    machine_id,
+                    shard_id,
+                    shard_epoch,
+                    sequence_number,
+                    release_failed: false,
+                };
                 self.client.delete(request).await.map(|_| ())
             }
         }

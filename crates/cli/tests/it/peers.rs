@@ -65,7 +65,11 @@ impl RawOperator {
         while let Ok(Some(frame)) = self.answers.message().await {
             if let Some(shard_message::Payload::ReclaimInstruction(instruction)) = &frame.payload {
                 let instruction_id = instruction.instruction_id.clone();
-                let ack = bigfleet_proto::v1alpha1::ReclaimAck { instruction_id, nodes_started: 1 };
+                let ack = bigfleet_proto::v1alpha1::ReclaimAck {
+                    instruction_id,
+                    nodes_started: 1,
+                    evicting: false,
+                };
                 let payload = Some(operator_message::Payload::ReclaimAck(ack));
                 self.frames.send(OperatorMessage { payload }).await.unwrap();
             }

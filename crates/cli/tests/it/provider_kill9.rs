@@ -89,7 +89,14 @@ async fn call(
             .await
         }
         Kind::Delete => {
-            grpc.delete(pb::DeleteRequest { machine_id, shard_id, shard_epoch, sequence_number }).await
+            grpc.delete(pb::DeleteRequest {
+                machine_id,
+                shard_id,
+                shard_epoch,
+                sequence_number,
+                release_failed: false,
+            })
+            .await
         }
     };
     Ok(answer?.into_inner())

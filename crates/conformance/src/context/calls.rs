@@ -178,6 +178,7 @@ impl Context {
             shard_id: token.shard.clone(),
             shard_epoch: token.epoch,
             sequence_number: token.sequence,
+            release_failed: false,
         };
         let sent = format!("Delete machine_id={id:?} {}", token.shown());
         let answer = self.recorded(sent, caller.grpc.clone().delete(request), record::ack).await;

@@ -91,7 +91,7 @@ impl Pool {
             keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => &self.instance_type,
             keys::ZONE | keys::ZONE_BETA => &self.zone,
             keys::REGION => &self.region,
-            keys::CAPACITY_TYPE => self.capacity_type.label()?,
+            keys::CAPACITY_TYPE | keys::CAPACITY_TYPE_KARPENTER => self.capacity_type.label()?,
             _ => return None,
         };
         Some(value).filter(|value| !value.is_empty())

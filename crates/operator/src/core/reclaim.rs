@@ -370,6 +370,7 @@ impl Core {
             let payload = Some(Payload::ReclaimAck(ReclaimAck {
                 instruction_id: ack.instruction.clone(),
                 nodes_started: i32::try_from(started).unwrap_or(i32::MAX),
+                evicting: false,
             }));
             self.outputs.push(Output::Send(Box::new(OperatorMessage { payload })));
             false

@@ -121,7 +121,7 @@ mod tests {
     use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, ReclaimAck};
 
     fn frame(n: i32) -> OperatorMessage {
-        let ack = ReclaimAck { instruction_id: String::new(), nodes_started: n };
+        let ack = ReclaimAck { instruction_id: String::new(), nodes_started: n, evicting: false };
         OperatorMessage { payload: Some(Payload::ReclaimAck(ack)) }
     }
 

@@ -64,7 +64,7 @@ fn rollup(at: i64) -> ClusterCapacityNeeds {
 }
 
 fn ack(n: i32) -> OperatorMessage {
-    let ack = ReclaimAck { instruction_id: "i".to_owned(), nodes_started: n };
+    let ack = ReclaimAck { instruction_id: "i".to_owned(), nodes_started: n, evicting: false };
     OperatorMessage { payload: Some(Payload::ReclaimAck(ack)) }
 }
 

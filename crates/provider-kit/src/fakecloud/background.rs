@@ -54,7 +54,7 @@ async fn fail_at_random(control: Control, rate: f64, mut rng: Seeded) {
         for _ in 0..poisson(expected, &mut rng) {
             let Ok(len @ 1..) = u64::try_from(machines.len()) else { break };
             let victim = machines.swap_remove(usize::try_from(rng.below(len)).unwrap_or(0));
-            if let Err(error) = control.fail_machine(victim.as_str(), "simulated random failure").await {
+            if let Err(error) = control.lose_host(victim.as_str(), "simulated random failure").await {
                 tracing::warn!(%error, machine = %victim, "cannot store a simulated random failure");
             }
         }

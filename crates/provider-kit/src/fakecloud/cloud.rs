@@ -148,7 +148,12 @@ impl Cloud {
         lock(&self.actions).entry(id.clone()).or_default().add(kind);
     }
 
+    fn connect(&self, id: &MachineId) -> Result<(), Error> {
+        lock(&self.knobs).public.as_ref().map_or(Ok(()), |hosts| hosts.connect(id))
+    }
+
     async fn leave(&self, operation: Operation<'_>) -> Result<(), Error> {
+        self.connect(operation.id)?;
         self.undergo(Kind::Drain, operation.id).await?;
         for hook in &self.hooks {
             hook.drain(operation).await?;
@@ -165,6 +170,7 @@ impl Cloud {
                 ClassKey::of(machine)
             )));
         }
+        lock(&self.knobs).public.iter_mut().for_each(|hosts| hosts.created(id));
         Ok(Created::host(self.label.clone(), format!("host-{id}")))
     }
 }
@@ -191,6 +197,7 @@ impl Backend for Cloud {
 
     async fn configure(&self, operation: Operation<'_>, blob: &Blob) -> Result<(), Error> {
         self.count(Kind::Configure, operation.id);
+        self.connect(operation.id)?;
         if let Some(receipts) = &self.receipts {
             receipts.write(operation.operation_id);
         }
@@ -221,6 +228,10 @@ impl Backend for Cloud {
 
     fn can_delete(&self, _machine: &pb::Machine) -> bool {
         lock(&self.knobs).can_delete
+    }
+
+    fn releases_failed(&self) -> bool {
+        lock(&self.knobs).public.is_none()
     }
 
     async fn delete(&self, operation: Operation<'_>) -> Result<(), Error> {

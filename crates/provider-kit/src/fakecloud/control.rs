@@ -92,6 +92,18 @@ impl Control {
         self.provider.fail(id, reason).await
     }
 
+    /// Loses a machine's host. The machine fails for `reason`, unless the cloud behaves like the public providers,
+    /// which do not notice. Returns whether anything changed.
+    ///
+    /// # Errors
+    /// The change could not be stored.
+    pub async fn lose_host(&self, id: &str, reason: &str) -> Result<bool, NotStored> {
+        match self.cloud.turn(|knobs| knobs.public.as_mut().map(|hosts| hosts.vanish(id))) {
+            Some(vanished) => Ok(vanished),
+            None => self.fail_machine(id, reason).await,
+        }
+    }
+
     /// Removes a machine, so that List omits it. Returns false if it is unknown.
     ///
     /// # Errors

@@ -65,6 +65,8 @@ pub(super) struct Knobs {
     pub(super) async_stock_outs: BTreeSet<String>,
     pub(super) can_delete: bool,
     pub(super) latency: Latencies,
+    /// Set when the cloud behaves like the public providers.
+    pub(super) public: Option<super::public::Hosts>,
 }
 
 impl Knobs {
@@ -88,6 +90,7 @@ impl Knobs {
             async_stock_outs: BTreeSet::new(),
             can_delete,
             latency,
+            public: None,
         }
     }
 

@@ -59,7 +59,7 @@ pub(super) async fn simulate_spot_market(control: Control, market: Market, mut r
                         "simulated spot interruption at {:.4} dollars an hour",
                         price * (1.0 + offset)
                     );
-                    control.fail_machine(&machine.id, &reason).await
+                    control.lose_host(&machine.id, &reason).await
                 }
                 other => other,
             };

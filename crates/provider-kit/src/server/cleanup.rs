@@ -1,10 +1,11 @@
 //! Cleaning up Failed machines: listing them, repairing them, and releasing their hosts.
 //!
-//! No gRPC call moves a machine out of Failed, so the provider's owner uses the admin socket
-//! ([`super::admin_socket`]). A machine stays Failed until the back end has finished, so shards never see a
-//! transition that they did not request, and an interrupted clean-up can be repeated.
+//! The provider's owner asks through the admin socket ([`super::admin_socket`]), and a shard with
+//! `DeleteRequest.release_failed`. A machine stays Failed until the back end has finished, so an interrupted
+//! clean-up can be repeated.
 
 mod release;
+mod requested;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -18,6 +19,8 @@ use tokio::net::UnixStream;
 use tokio::net::unix::OwnedWriteHalf;
 use tokio_util::sync::CancellationToken;
 
+use self::release::Drain;
+pub(super) use self::requested::Requested;
 use super::Provider;
 use super::admin_socket::Unanswered;
 use crate::instance::Instance;
@@ -190,7 +193,10 @@ impl Provider {
                 let result = match request.action {
                     Action::List => Ok(String::new()),
                     Action::Repair => self.repair_selected(&id, instance, request.dry_run).await,
-                    Action::Release => self.release(&id, &record, instance, request).await,
+                    Action::Release => {
+                        let drain = if request.skip_drain { Drain::Skip } else { Drain::Required };
+                        self.release(&id, &record, instance, request, drain).await
+                    }
                 };
                 if changes {
                     let action = if request.action == Action::Release { "release" } else { "repair" };

@@ -37,9 +37,9 @@ pub(super) struct Listed {
 impl Listed {
     /// # Errors
     /// `RESOURCE_EXHAUSTED` if the response exceeds the List size limit.
-    pub(super) fn new(page: Page) -> Result<Self, Status> {
-        let rest =
-            pb::MachineList { revision: page.cursor.into(), removed_ids: page.removed, ..Default::default() };
+    pub(super) fn new(page: Page, releases_failed: bool) -> Result<Self, Status> {
+        let (revision, removed_ids) = (page.cursor.into(), page.removed);
+        let rest = pb::MachineList { revision, removed_ids, releases_failed, ..Default::default() };
         let tail = Bytes::from(rest.encode_to_vec());
         let of = |machine: &Encoded| {
             let length = machine.bytes().len();

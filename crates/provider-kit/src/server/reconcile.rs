@@ -249,7 +249,7 @@ impl Provider {
     /// Resets a Failed machine to the back end's current description: Idle with a host, Speculative without.
     ///
     /// Returns false if the machine is not Failed or the back end does not describe it. Only the provider's owner
-    /// can do this: no gRPC call moves a machine out of Failed.
+    /// can do this.
     ///
     /// # Errors
     /// The back end failed or described the machine invalidly, or the store failed.

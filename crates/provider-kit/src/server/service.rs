@@ -145,7 +145,13 @@ impl CapacityProvider for Service {
         {
             return self.refuse(Method::Delete, denied).await;
         }
+        let releases = request.release_failed && self.0.shared.backend.releases_failed();
         match validate::delete(request) {
+            Ok(call) if releases => {
+                let (provider, machine) = (self.0.clone(), call.machine.to_string());
+                let queued = async move { provider.queue_release(call).await };
+                Ok(Response::new(self.wire(self.serve(Method::Delete, machine, queued).await?)))
+            }
             Ok(call) => self.change(Method::Delete, call, None).await,
             Err(malformed) => self.refuse(Method::Delete, malformed).await,
         }
@@ -190,10 +196,11 @@ impl CapacityProvider for Service {
             })
             .await?;
         let mut answer = Response::new(pb::MachineList::default());
+        let releases_failed = self.0.shared.backend.releases_failed();
         let kind = if continues { "delta" } else { "full" };
         answer.metadata_mut().insert(LIST_KIND, MetadataValue::from_static(kind));
         if !self.0.shared.faults.alters() && self.0.shared.options.switch().on().is_none() {
-            answer.extensions_mut().insert(Listed::new(page)?);
+            answer.extensions_mut().insert(Listed::new(page, releases_failed)?);
             return Ok(answer);
         }
         let machines = page.machines.iter().map(|machine| self.shown(Arc::new(machine.decode())));
@@ -201,6 +208,7 @@ impl CapacityProvider for Service {
             machines: machines.collect(),
             revision: page.cursor.into(),
             removed_ids: page.removed,
+            releases_failed,
         };
         *answer.get_mut() = self.0.shared.faults.list(list);
         Ok(answer)

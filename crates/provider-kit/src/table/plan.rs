@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
 
-use super::{Change, Mark, Table, wire_resources};
+use super::{Change, Mark, Record, Table, wire_resources};
 use crate::defects::Defect;
 use crate::instance::Host;
 use crate::kind::Kind;
@@ -266,23 +266,40 @@ impl Table {
     }
 
     pub(super) fn plan_sound(&mut self, call: &Call, checks: &dyn Checks) -> Plan {
-        let Call { machine: id, token, command } = call;
-        let mark = (!token.is_unfenced()).then(|| Mark {
-            shard_id: token.shard_id.clone(),
-            machine_id: id.to_string(),
-            epoch: token.epoch,
-            sequence: token.sequence,
-        });
-        if let Some(mark) = &mark
-            && let Err(refusal) = self.fence(mark)
-        {
-            return Plan { answer: Err(refusal), change: None, work: None };
-        }
+        let Call { machine: id, command, .. } = call;
+        let mark = match self.next_mark(call) {
+            Ok(mark) => mark,
+            Err(refusal) => return Plan { answer: Err(refusal), change: None, work: None },
+        };
         match self.judge(id, command, checks) {
             Ok(Verdict::Repeat(ack)) => Plan { answer: Ok(ack), change: mark.map(only_mark), work: None },
             Ok(Verdict::Start) => self.start(id, command, mark),
             Err(refusal) => Plan { answer: Err(refusal), change: mark.map(only_mark), work: None },
         }
+    }
+
+    /// Checks a shard's request to release a machine. Returns the machine's record, and the change that
+    /// advances the fencing mark.
+    pub(crate) fn admit_release(&self, call: &Call) -> (Result<Record, Refusal>, Option<Change>) {
+        match self.next_mark(call) {
+            Ok(mark) => {
+                let record = self.records.get(&call.machine).cloned();
+                (record.ok_or_else(|| Refusal::Unknown(call.machine.clone())), mark.map(only_mark))
+            }
+            Err(refusal) => (Err(refusal), None),
+        }
+    }
+
+    /// The fencing mark after this call; `None` for a call without a token.
+    fn next_mark(&self, Call { machine, token, .. }: &Call) -> Result<Option<Mark>, Refusal> {
+        let mark = (!token.is_unfenced()).then(|| Mark {
+            shard_id: token.shard_id.clone(),
+            machine_id: machine.to_string(),
+            epoch: token.epoch,
+            sequence: token.sequence,
+        });
+        mark.iter().try_for_each(|mark| self.fence(mark))?;
+        Ok(mark)
     }
 
     pub(super) fn fence(&self, mark: &Mark) -> Result<(), Refusal> {

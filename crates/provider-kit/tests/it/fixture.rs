@@ -138,13 +138,23 @@ impl Client {
     }
 
     pub(crate) async fn delete(&self, id: &str) -> Result<pb::TransitionAck, Status> {
+        self.send_delete(id, false).await
+    }
+
+    async fn send_delete(&self, id: &str, release_failed: bool) -> Result<pb::TransitionAck, Status> {
         let request = pb::DeleteRequest {
+            release_failed,
             machine_id: id.into(),
             shard_id: self.shard.clone(),
             shard_epoch: self.epoch,
             sequence_number: self.next(),
         };
         Ok(self.raw().delete(request).await?.into_inner())
+    }
+
+    /// Asks for the release of a Failed machine.
+    pub(crate) async fn release(&self, id: &str) -> Result<pb::TransitionAck, Status> {
+        self.send_delete(id, true).await
     }
 
     pub(crate) async fn get(&self, id: &str) -> Result<pb::Machine, Status> {

@@ -13,5 +13,6 @@ mod fixture;
 mod knobs;
 mod list;
 mod model;
+mod release;
 mod serving;
 mod tls;

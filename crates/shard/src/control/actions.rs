@@ -7,4 +7,5 @@ pub(super) mod drain;
 pub(super) mod execute;
 pub(super) mod outcome;
 pub(super) mod poll;
+pub(super) mod release;
 pub(super) mod watchdog;

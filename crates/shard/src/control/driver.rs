@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::Decisions;
-use bigfleet_proto::v1alpha1::ReclaimAck;
+use bigfleet_proto::v1alpha1::{NodeObservation, ReclaimAck};
 use bigfleet_proto::validate::rollup::{Heading, Ingest, Update};
 use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
@@ -29,6 +29,7 @@ use crate::control::cycle::obstacles::{Notes, ObstacleFinder};
 use crate::control::cycle::quotas::QuotaReviewer;
 use crate::control::cycle::verdicts::VerdictPublisher;
 use crate::control::effects::reads::ProviderReader;
+use crate::control::inputs::host_queries::HostQueryHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
 use crate::control::inputs::reconcile::ListHandler;
 use crate::control::inputs::rollups::RollupHandler;
@@ -153,7 +154,7 @@ impl Control {
             }
             Input::ReclaimAcked { session, instruction_id } => {
                 self.sessions.count_answer(session);
-                DrainHandler!(self).on_reclaim_acked(now, session, &instruction_id);
+                DrainHandler!(self).on_reclaim_acked(now, session, &instruction_id, false);
             }
             Input::DecisionAudited { cycle, result } => DecisionAuditor!(self).on_audit_result(cycle, result),
             Input::Paused(paused) => {
@@ -199,17 +200,16 @@ impl Control {
     }
 
     /// Applies an operator's answer to a reclaim instruction. Unlike [`Input::ReclaimAcked`], it refuses a
-    /// proposal if it reports no started node.
+    /// proposal if it reports no started node, and postpones the provider's Drain while pods are evicted.
     pub fn handle_reclaim_ack(&mut self, now: UnixNanos, session: SessionId, ack: &ReclaimAck) {
-        let instruction_id = ack.instruction_id.clone();
+        self.sessions.count_answer(session);
         let refused = self
             .placement
-            .proposal_of(&self.sessions, session, &instruction_id)
+            .proposal_of(&self.sessions, session, &ack.instruction_id)
             .filter(|_| ack.nodes_started <= 0);
         let Some((cluster, id)) = refused else {
-            return self.handle(now, Input::ReclaimAcked { session, instruction_id });
+            return DrainHandler!(self).on_reclaim_acked(now, session, &ack.instruction_id, ack.evicting);
         };
-        self.sessions.count_answer(session);
         if let Some(proposal) =
             self.placement.proposals.get(&cluster, &id).filter(|proposal| proposal.accepted.is_none())
         {
@@ -217,6 +217,13 @@ impl Control {
             self.dispatch.reclaim_limiter.refund(&cluster, proposal.sent);
         }
         ProposalHandler!(self).on_refused(now, &cluster, &id);
+    }
+
+    /// Takes an operator's question whether the host of a released node has stopped. The next List answers it.
+    pub fn handle_node_observation(&mut self, session: SessionId, observation: NodeObservation) {
+        if self.sessions.cluster_of(session).is_some() {
+            self.reconcile.host_queries.insert(session, observation);
+        }
     }
 
     /// Applies a List. The first successful one also releases what waited for the inventory.
@@ -231,7 +238,11 @@ impl Control {
         if is_first {
             ProtectionHandler!(self).start_protection(now);
         }
+        let is_listed = result.is_ok();
         ListHandler!(self).on_list_result(now, request, known, result);
+        if is_listed {
+            HostQueryHandler!(self).answer_queries();
+        }
         if is_first {
             info!(machines = self.inventory.len(), "first List applied; the shard is ready");
             self.effects.needs_cycle = true;
@@ -363,7 +374,7 @@ impl Control {
         self.schedule.last_cycle = Some(now);
         self.ctx.metrics.actuation_paused.set(i64::from(self.ctx.is_paused()));
         NodeReportSync!(self).apply_reports(now);
-        FailureHandler!(self).review_failures(now);
+        FailureHandler!(self).review_failures(now, &self.placement.proposals);
         if let Some(before) = LoanReviewer!(self).review_loans(now) {
             OwnershipHandler!(self).on_state_edited(now, &before);
         }

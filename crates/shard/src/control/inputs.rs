@@ -1,6 +1,7 @@
 //! Layer 5: handlers for sessions, roll-ups, Lists and the coordinator's answers.
 
 pub(super) mod coordinator;
+pub(super) mod host_queries;
 pub(super) mod instructions;
 pub(super) mod lending;
 pub(super) mod ownership;

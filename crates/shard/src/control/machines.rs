@@ -8,4 +8,5 @@ pub(super) mod observe;
 pub(super) mod proposals;
 pub(super) mod protection;
 pub(super) mod rollback;
+pub(super) mod unusable;
 pub(super) mod update;

@@ -36,7 +36,7 @@ impl SafetyMetrics {
             obstructed_needs: gauges(r, "obstructed_needs", "Needs whose machines are delayed, by cause"),
             lists: counters(r, "lists", "Provider Lists applied, by kind (full or delta)"),
         };
-        for operation in ["create", "join"] {
+        for operation in ["create", "join", "drain"] {
             drop(metrics.failure_breakers_open.get_or_create(&[("operation", operation)]));
         }
         for cause in Cause::ALL {

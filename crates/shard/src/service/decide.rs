@@ -8,8 +8,8 @@ use std::time::Duration;
 use bigfleet_net::admin::Readiness;
 use bigfleet_net::clock::SystemClock;
 use bigfleet_net::ids;
-use bigfleet_types::Clock;
 use bigfleet_types::chance::Rng;
+use bigfleet_types::{Clock, MachineState};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -21,7 +21,7 @@ use crate::control::Control;
 use crate::decision_audit::DecisionAudit;
 use crate::durable_file;
 use crate::epoch::{Epoch, Superseded};
-use crate::io::{AuditRecord, Input, Output, PlacementView, Published};
+use crate::io::{AuditRecord, Input, Mutation, Output, PlacementView, Published};
 use crate::provider_client::ProviderClient;
 use crate::session::{Message, Sessions};
 
@@ -81,10 +81,10 @@ impl Shell {
             let now = self.clock.now();
             core.poll_decisions(now);
             self.placement.send_replace(core.placement_view());
-            core.drain_outputs().for_each(|output| self.execute(output));
+            self.execute_all(&mut core);
             core.drain_audited().for_each(|(record, action)| self.record(record, Some(action)));
             core.copy_for_audit();
-            core.drain_outputs().for_each(|output| self.execute(output));
+            self.execute_all(&mut core);
             if let Some((version, bytes)) = core.take_ownership_write() {
                 self.write_assignments(version, bytes);
             }
@@ -145,7 +145,13 @@ impl Shell {
         }
     }
 
-    fn execute(&self, output: Output) {
+    fn execute_all(&self, core: &mut Control) {
+        for output in core.drain_outputs().collect::<Vec<_>>() {
+            self.execute(output, core);
+        }
+    }
+
+    fn execute(&self, output: Output, core: &Control) {
         let (provider, inputs) = (self.provider.clone(), self.inputs.clone());
         // Send errors are ignored: they mean that the decision thread has ended.
         match output {
@@ -164,8 +170,11 @@ impl Shell {
                 self.runtime.spawn(task.in_current_span());
             }
             Output::Mutate { call, machine, mutation } => {
+                // The public `Mutation` cannot gain a variant, so a release is the Delete of a Failed machine.
+                let is_release = matches!(mutation, Mutation::Delete)
+                    && core.machine(&machine).is_some_and(|machine| machine.state == MachineState::Failed);
                 let task = async move {
-                    let result = provider.mutate(&machine, mutation).await;
+                    let result = provider.send(&machine, mutation, is_release).await;
                     let _ = inputs.send(Input::Acked { call, result }.into()).await;
                 };
                 self.mutations.spawn_on(task.in_current_span(), &self.runtime);

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use bigfleet_proto::v1alpha1::{ReclaimAck, ReportAck, ShardReport};
+use bigfleet_proto::v1alpha1::{NodeObservation, ReclaimAck, ReportAck, ShardReport};
 use bigfleet_proto::validate::rollup::Update;
 use bigfleet_types::UnixNanos;
 use tokio::sync::oneshot;
@@ -27,6 +27,7 @@ pub(crate) enum Message {
     Input(Input),
     Rollup { position: Position, timestamp_unix_nanos: i64, update: Result<Update, String> },
     ReclaimAck { session: SessionId, ack: ReclaimAck },
+    NodeObservation { session: SessionId, observation: NodeObservation },
     Inspect(Query),
     Report(oneshot::Sender<ShardReport>),
     CoordinatorAnswer { cycle: i64, answer: Box<ReportAck> },
@@ -48,6 +49,9 @@ impl Message {
                 core.rollup(now, position, timestamp_unix_nanos, update);
             }
             Self::ReclaimAck { session, ack } => core.handle_reclaim_ack(now, session, &ack),
+            Self::NodeObservation { session, observation } => {
+                core.handle_node_observation(session, observation)
+            }
             Self::Inspect(Query(run)) => run(core, now),
             // The reporter may have gone.
             Self::Report(reply) => drop(reply.send(core.coordinator_report(now))),

@@ -129,7 +129,11 @@ impl Reporter {
     /// Answers the last instruction; 0 nodes refuses it.
     pub(crate) fn answer(&self, world: &mut World, nodes_started: i32) {
         let instruction_id = self.instructions(world).pop().expect("no instruction").instruction_id.clone();
-        world.core.handle_reclaim_ack(world.now, self.session, &ReclaimAck { instruction_id, nodes_started });
+        world.core.handle_reclaim_ack(
+            world.now,
+            self.session,
+            &ReclaimAck { instruction_id, nodes_started, evicting: false },
+        );
         world.run(Duration::from_millis(300));
     }
 }

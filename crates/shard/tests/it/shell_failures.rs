@@ -202,3 +202,24 @@ async fn reclaim_waits_for_its_operator() {
     stop(shard).await;
     cloud.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_machine_is_released_through_the_provider_and_its_slot_is_free_again() {
+    let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud([slot("s-0")]).await);
+    let (mut options, mut settings) = (options(dir.path(), cloud.dial_addr()), Settings::default());
+    settings.control.release_failed_after = Some(std::time::Duration::from_millis(100));
+    // An operator with aggregate roll-ups gets this long to empty the node.
+    options.control.policy.reclaim_grace = std::time::Duration::from_secs(1);
+    let shard = Shard::start_with(options, settings).await.unwrap();
+    ready(&shard).await;
+    let operator = Operator::hello(shard.grpc_addr(), "release").await;
+    let mut fixture = Fixture { cloud, shard, operator, _dir: dir };
+    fixture.operator.rollup(rows(1)).await;
+    fixture.operator.work_until_all(1, Wire::Configured, b"blob").await;
+    fixture.cloud.control().lose_host("s-0", "host gone").await.unwrap();
+    fixture.operator.work_until_all(1, Wire::Failed, b"blob").await;
+    fixture.operator.work_until_all(1, Wire::Configured, b"blob").await;
+    let actions = fixture.cloud.control().actions("s-0");
+    assert_eq!((actions.create, actions.delete), (2, 1));
+    fixture.stop().await;
+}

@@ -195,7 +195,7 @@ impl Operator {
     }
 
     pub(crate) async fn ack_reclaim(&self, instruction_id: String) {
-        self.say(Said::ReclaimAck(ReclaimAck { instruction_id, nodes_started: 1 })).await;
+        self.say(Said::ReclaimAck(ReclaimAck { instruction_id, nodes_started: 1, evicting: false })).await;
     }
 }
 

@@ -93,6 +93,11 @@ settings! {
         "boot-command" => boot_command: CommandLine = "",
         /// Program that exits with 0 once a joining node is Ready; also run for joins that a crash interrupted
         "ready-command" => ready_command: CommandLine = "",
+        /// Behave like the public providers: ids contain /, a Configure fails within --boot-time of the Create, a lost
+        /// host goes unnoticed until a Drain fails on it, and shards cannot release Failed machines
+        "like-public-providers" => like_public_providers: Switch = "false",
+        /// Time from the end of a Create until the host can be reached, with --like-public-providers
+        "boot-time" => boot_time: AnyDuration = "20s",
         /// Seed of the random number generator, to reproduce a run
         "random-seed" => random_seed: Count<u64> = "1",
     }
@@ -177,6 +182,9 @@ fn run(flags: &Flags) -> Outcome {
     let mut cloud = FakeCloud::new(options(flags)?).map_err(|error| Failure::Usage(error.to_string()))?;
     if let Some(command) = &flags.ready_command {
         cloud = cloud.ready_command(command.clone());
+    }
+    if flags.like_public_providers {
+        cloud = cloud.like_public_providers(flags.boot_time);
     }
     cloud = flags.async_stock_out.iter().map(String::as_str).fold(cloud, FakeCloud::async_stock_out);
     if let Some(store) = server.store()? {

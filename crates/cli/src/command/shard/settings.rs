@@ -24,6 +24,11 @@ settings! {
         /// Stop retrying an offering once its repeated failures have left this many Failed hosts, and a cluster at
         /// twice as many; at least 3
         "max-failed-hosts" => max_failed_hosts: Count<usize, 3> = "10",
+        /// Time after which a Failed machine is released, if its provider supports that. 0 means never, and also keeps
+        /// the bare-metal and reserved hosts of dead nodes
+        "release-failed-after" => release_failed_after: AnyDuration = "2m",
+        /// Wait between a Create and the first Configure, for a provider whose Create ends before the host has booted
+        "configure-delay" => configure_delay: AnyDuration = "0",
         /// Overrides of the --stuck-*-after flags for a capacity type, as comma-separated TYPE.OPERATION=DURATION
         "stuck-after-by-type" => stuck_after_by_type: Text = STUCK_BY_TYPE,
         /// Size in MiB at which the audit log is rotated; 8 older files are kept. 0 disables rotation
@@ -41,6 +46,8 @@ impl TuningFlags {
         control.full_reconcile_interval = self.full_reconcile_interval;
         control.silent_cluster_protection = Some(self.preempt_silent_after).filter(|after| !after.is_zero());
         control.max_failed_hosts = self.max_failed_hosts;
+        control.release_failed_after = Some(self.release_failed_after).filter(|after| !after.is_zero());
+        control.configure_delay = self.configure_delay;
         control.stuck_after_by_type = stuck_after_by_type(&self.stuck_after_by_type)
             .map_err(|problem| Failure::Usage(format!("--stuck-after-by-type: {problem}")))?;
         Ok(settings)

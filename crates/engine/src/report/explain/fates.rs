@@ -113,9 +113,7 @@ impl<'p, 'a> Fates<'p, 'a> {
             let spread = profile.spread().iter().map(|term| &term.topology_key);
             profile.requirements().iter().map(|requirement| &requirement.key).chain(spread).collect()
         };
-        let shown =
-            [keys::INSTANCE_TYPE, keys::INSTANCE_TYPE_BETA, keys::ZONE, keys::ZONE_BETA, keys::CAPACITY_TYPE];
-        let labels = asked.into_iter().filter(|key| !shown.contains(&&***key)).filter_map(|key| {
+        let labels = asked.into_iter().filter(|key| !keys::OF_FIELDS.contains(&&***key)).filter_map(|key| {
             let at = mentioned.iter().position(|known| known == key)?;
             Some((key.clone(), KeyIx::new(at)))
         });

@@ -18,12 +18,13 @@ use super::walk::{self, Reader};
 use super::{MAX_REVISION_BYTES, Record, Violation};
 use crate::v1alpha1::MachineList;
 use crate::validate::Unreadable;
-use crate::validate::cursor::{Cursor, Unusual, delimited};
+use crate::validate::cursor::{Cursor, Unusual, delimited, varint};
 use crate::validate::digest::Key;
 
 const MACHINES: u64 = delimited(1);
 const REVISION: u64 = delimited(2);
 const REMOVED_IDS: u64 = delimited(100);
+const RELEASES_FAILED: u64 = varint(101);
 
 /// The difference between a List and the previous one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,6 +73,7 @@ pub struct Known {
     revision: Option<Bytes>,
     /// The next List holds only the changes since `revision`.
     is_delta: bool,
+    releases_failed: bool,
 }
 
 /// The cache entry of one machine.
@@ -152,6 +154,17 @@ impl Known {
     #[must_use]
     pub fn since_revision(&self) -> Option<&Bytes> {
         self.revision.as_ref().filter(|_| self.is_delta)
+    }
+
+    /// Whether the provider can release Failed machines, according to its last List.
+    #[must_use]
+    pub fn releases_failed(&self) -> bool {
+        self.releases_failed
+    }
+
+    /// Sets [`Self::releases_failed`] for an in-process provider.
+    pub fn set_releases_failed(&mut self, releases: bool) {
+        self.releases_failed = releases;
     }
 
     /// Keeps `machine` in place of an equal record, so that the caller's copy is the only one in memory.
@@ -275,6 +288,7 @@ impl Known {
         };
         let (mut cursor, mut at) = (Cursor::new(bytes), 0);
         let (mut revision, mut removed): (&[u8], _) = (&[], Vec::new());
+        let mut releases_failed = false;
         loop {
             match cursor.key()? {
                 0 => break,
@@ -287,7 +301,8 @@ impl Known {
                     Ok(id) => removed.push(id),
                     Err(_) => walk.difference.violations.push(Violation::BadRemovedId),
                 },
-                key => cursor.skip_unless(key, &[1, 2, 100])?,
+                RELEASES_FAILED => releases_failed = cursor.int64()? != 0,
+                key => cursor.skip_unless(key, &[1, 2, 100, 101])?,
             }
         }
         let mut records = walk.end();
@@ -301,6 +316,7 @@ impl Known {
             }
         };
         (self.revision, self.is_delta) = (revision.clone(), false);
+        self.releases_failed = releases_failed;
         Ok(Listing { records, revision, removed })
     }
 

@@ -85,6 +85,7 @@ fn lists() -> impl Strategy<Value = MachineList> {
         machines,
         removed_ids,
         revision: Bytes::from_static(b"r"),
+        releases_failed: false,
     })
 }
 

@@ -336,6 +336,7 @@ fn a_bad_record_does_not_affect_others_and_the_last_duplicate_wins() {
         ],
         revision: Bytes::from_static(b"7"),
         removed_ids: vec!["gone".to_owned(), String::new()],
+        releases_failed: false,
     };
     let listing = list(&message);
     let seen: Vec<Option<&str>> =

@@ -104,7 +104,7 @@ fn frames_are_operator_messages_with_their_rollups_as_bytes() {
         ..Default::default()
     };
     let response = BootstrapBlobResponse { request_id: "r".to_owned(), ..BootstrapBlobResponse::default() };
-    let ack = ReclaimAck { instruction_id: "i".to_owned(), nodes_started: 2 };
+    let ack = ReclaimAck { instruction_id: "i".to_owned(), nodes_started: 2, evicting: false };
     let seen = NodeObservation { machine_id: "m".to_owned(), ready: true, ..NodeObservation::default() };
     for (said, read) in [
         (Payload::Hello(hello.clone()), Frame::Hello(hello)),

@@ -2,6 +2,7 @@
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
@@ -18,6 +19,18 @@ use crate::table::{Record, Table, Work, wire_state};
 
 pub(super) const MOVED_ON: &str = "it changed during the clean-up; list the Failed machines again";
 
+/// How long the Drain of a host may take that is deleted anyway. The host may be unreachable.
+const OPTIONAL_DRAIN: Duration = Duration::from_secs(60);
+
+/// How a release treats a machine that is bound to a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Drain {
+    Skip,
+    Required,
+    /// Tried briefly if the host is deleted, and required if it stays.
+    RequiredUnlessDeleted,
+}
+
 impl Provider {
     /// Releases a machine. `failed` is its record at the time of selection, and `instance` is the back end's
     /// description. Returns a summary of the resulting state and the steps taken.
@@ -27,6 +40,7 @@ impl Provider {
         failed: &Record,
         instance: Option<&Instance>,
         request: &Request,
+        drain: Drain,
     ) -> Result<String, String> {
         let backend = &self.shared.backend;
         let unchanged = |table: &Table| table.has_same_failure(id, failed);
@@ -47,7 +61,7 @@ impl Provider {
         let described = instance.and_then(|instance| instance.host.clone());
         let described = described.map(|host| pb::HostRef { provider: host.provider, r#ref: host.reference });
         machine.host = if backend.knows_hosts() { described } else { machine.host.or(described) };
-        let drains = machine.host.is_some() && !machine.cluster.is_empty() && !request.skip_drain;
+        let drains = machine.host.is_some() && !machine.cluster.is_empty() && drain != Drain::Skip;
         let deletes = machine.host.is_some() && backend.can_delete(&machine);
         let kept = machine.host.clone().filter(|_| !deletes);
         let state = if kept.is_some() { MachineState::Idle } else { MachineState::Speculative };
@@ -63,8 +77,15 @@ impl Provider {
                 return Err(MOVED_ON.to_owned());
             }
             if drains {
-                let drained = self.release_step(Kind::Drain, id, failed, &machine, request).await;
-                drained.map_err(|reason| format!("{reason}; --skip-drain releases it without a drain"))?;
+                let draining = self.release_step(Kind::Drain, id, failed, &machine, request);
+                if drain == Drain::RequiredUnlessDeleted && deletes {
+                    if !matches!(timeout(OPTIONAL_DRAIN, draining).await, Ok(Ok(()))) {
+                        tracing::info!(machine = %id, "cannot drain a Failed machine; deleting its host anyway");
+                    }
+                } else {
+                    let remedy = "`provider repair --release --skip-drain` releases it without a drain";
+                    draining.await.map_err(|reason| format!("{reason}; {remedy}"))?;
+                }
             }
             if deletes {
                 machine.cluster.clear();

@@ -1,6 +1,7 @@
 //! Checks whether a decided action may start. A safety limit that blocks single actions belongs here.
 
 use bigfleet_engine::{Action, ActionKind};
+use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{MachineState, NeedKey, UnixNanos};
 
 use crate::control::handler::handler;
@@ -50,9 +51,18 @@ impl Admission<'_> {
         !self.is_blocked(now, record, action)
     }
 
+    /// Whether a step in the release of an unusable machine may be queued.
+    pub(crate) fn admits_release(&self, now: UnixNanos, action: &Action) -> bool {
+        self.inventory.get(&action.machine).is_some_and(|record| !self.is_blocked(now, record, action))
+    }
+
     /// Whether the action must not start now, for a reason that the engine does not know or that arose after
     /// it decided.
     pub(crate) fn is_blocked(&self, now: UnixNanos, record: &Record, action: &Action) -> bool {
+        if record.state() == MachineState::Failed {
+            // A release does not depend on the provider's support for Drain or Delete.
+            return record.is_cooling_down(now) || !self.ownership.owns(&record.machine);
+        }
         let operation = match action.kind {
             ActionKind::Provision => Operation::Create,
             ActionKind::Bootstrap => Operation::Configure,
@@ -65,7 +75,8 @@ impl Admission<'_> {
             || !self.ownership.owns(&record.machine)
             || self.restrictions.cooldowns.is_unsupported(operation, record.machine.capacity_type)
             || action.need_key.as_ref().is_some_and(is_refused)
-            || !self.restrictions.failures.admits(now, action, &record.machine)
+            || !(self.restrictions.failures.admits(now, action, &record.machine)
+                || self.drains_dead_node(action))
         {
             return true;
         }
@@ -75,7 +86,10 @@ impl Admission<'_> {
                 self.restrictions.cooldowns.is_out_of_stock(&record.offering(), now)
                     || !self.ownership.may_buy(action, &record.machine)
             }
-            ActionKind::Bootstrap => self.operators.bootstraps.is_paused(cluster, now),
+            ActionKind::Bootstrap => {
+                self.operators.bootstraps.is_paused(cluster, now)
+                    || record.booted_at(self.ctx.settings.configure_delay).is_some_and(|at| now < at)
+            }
             ActionKind::Reclaim => {
                 self.sessions.of(cluster).is_some()
                     && self.placement.reclaim_step(self.ctx, self.sessions, now, cluster, &action.machine)
@@ -89,5 +103,12 @@ impl Admission<'_> {
                     })
             }
         }
+    }
+
+    /// A dead node serves no pod, so nothing is lost if its Drain fails too.
+    fn drains_dead_node(&self, action: &Action) -> bool {
+        let node_use = |cluster| self.placement.reports.node_use(cluster, &action.machine);
+        action.kind == ActionKind::Reclaim
+            && action.cluster.as_ref().and_then(node_use) == Some(NodeUse::Failed)
     }
 }

@@ -89,7 +89,7 @@ impl CallSender<'_> {
         let waiting: Vec<MachineId> = self
             .inventory
             .in_flight()
-            .filter(|(_, in_flight)| matches!(in_flight.stage, Stage::Blob { .. } | Stage::Instructed { .. }))
+            .filter(|(_, in_flight)| !matches!(in_flight.stage, Stage::Call { .. } | Stage::Poll(_)))
             .map(|(id, _)| id.clone())
             .collect();
         for id in waiting {

@@ -25,6 +25,12 @@ use crate::control::state::{
 };
 use crate::io::{Mutation, SessionId};
 
+/// How long after a drain's deadline the operator's report of its end is awaited.
+const EVICTIONS_REPORT_WAIT: Duration = Duration::from_secs(5);
+/// The least grace period that is left to the provider after the evictions. The public providers also use it as the
+/// timeout of their own drain.
+const MIN_PROVIDER_GRACE: Duration = Duration::from_secs(10);
+
 handler! {
     /// Executes Reclaim and Preempt actions.
     struct DrainHandler {
@@ -100,41 +106,81 @@ impl DrainHandler<'_> {
         self.operators.requests.insert(now, instruction, cluster, id);
     }
 
-    /// Handles the operator's acknowledgement of a reclaim instruction.
-    pub(crate) fn on_reclaim_acked(&mut self, now: UnixNanos, session: SessionId, instruction_id: &str) {
+    /// Handles the operator's acknowledgement of a reclaim instruction. With `evicting`, a second one follows.
+    pub(crate) fn on_reclaim_acked(
+        &mut self,
+        now: UnixNanos,
+        session: SessionId,
+        instruction_id: &str,
+        evicting: bool,
+    ) {
         self.placement.accept_proposal(self.sessions, session, instruction_id);
         let Some(cluster) = self.sessions.cluster_of(session) else { return };
-        let Some(id) = self.operators.requests.machine(instruction_id, cluster).cloned() else { return };
-        let ours = self.inventory.get(&id).is_some_and(|record| {
-            let awaited = record.in_flight.as_deref().map(|in_flight| &in_flight.stage);
-            record.machine.cluster.as_ref() == Some(cluster)
-                && matches!(awaited, Some(Stage::Instructed { instruction }) if instruction == instruction_id)
-        });
-        if ours {
-            self.drain(now, &id);
+        let requests = &self.operators.requests;
+        let id = requests.machine(instruction_id, cluster).or_else(|| requests.evicting.get(instruction_id));
+        let record = id.and_then(|id| self.inventory.get(id));
+        let Some(record) = record.filter(|record| record.machine.cluster.as_ref() == Some(cluster)) else {
+            return;
+        };
+        let id = record.machine.id.clone();
+        match record.in_flight.as_deref().map(|in_flight| &in_flight.stage) {
+            Some(Stage::Instructed { instruction }) if instruction == instruction_id && evicting => {
+                self.await_evictions(now, &id, instruction_id)
+            }
+            Some(Stage::Instructed { instruction }) if instruction == instruction_id => self.drain(now, &id),
+            Some(Stage::Evicting { .. }) if !evicting => self.on_evictions_ended(now, &id),
+            _ => {}
         }
+    }
+
+    /// Postpones the provider's Drain. Some providers stop the pods at once, and others fail on a pod that
+    /// uses its whole grace period.
+    fn await_evictions(&mut self, now: UnixNanos, id: &MachineId, instruction: &str) {
+        let Some(grace) = self.start_draining(now, id) else { return };
+        let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
+        in_flight.stage = Stage::Evicting { instruction: instruction.to_owned() };
+        in_flight.deadline = now.after(grace).after(EVICTIONS_REPORT_WAIT);
+        self.effects.timers.set(in_flight.deadline, Timer::Stage(id.clone()));
+        self.operators.requests.evicting.insert(instruction.to_owned(), id.clone());
+    }
+
+    /// Calls the provider's Drain with the rest of the grace period.
+    pub(crate) fn on_evictions_ended(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
+        self.operators.requests.cancel(&in_flight.stage);
+        let whole = self.ctx.drain_grace(Some(in_flight));
+        let used = Duration::from_secs(now.since(in_flight.began).as_secs());
+        let grace = whole.saturating_sub(used).max(whole.min(MIN_PROVIDER_GRACE));
+        // The time limit of an action does not include the evictions.
+        in_flight.began = now;
+        CallSender!(self).call(now, id, Mutation::Drain { grace }, Duration::MAX);
     }
 
     /// Calls the provider's Drain, after the operator has cordoned the node or the wait for it has timed out.
     pub(crate) fn drain(&mut self, now: UnixNanos, id: &MachineId) {
-        let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
+        if let Some(grace) = self.start_draining(now, id) {
+            CallSender!(self).call(now, id, Mutation::Drain { grace }, Duration::MAX);
+        }
+    }
+
+    /// Makes the machine Draining and returns its grace period, or abandons the action.
+    fn start_draining(&mut self, now: UnixNanos, id: &MachineId) -> Option<Duration> {
+        let in_flight = self.inventory.in_flight_mut(id)?;
         self.operators.requests.cancel(&in_flight.stage);
-        let Some(work) = in_flight.work.as_deref().cloned() else { return };
+        let work = in_flight.work.as_deref().cloned()?;
         let live = self.inventory.get(id).is_some_and(|record| record.state() == MachineState::Configured);
         if !live || !self.provider.breaker.allows(id, now) {
-            return RollbackHandler!(self).abandon(
-                now,
-                id,
-                "transition_error",
-                if live { "breaker_open" } else { "stale_state" },
-            );
+            let detail = if live { "breaker_open" } else { "stale_state" };
+            RollbackHandler!(self).abandon(now, id, "transition_error", detail);
+            return None;
         }
         let cluster = work.action.cluster.as_ref();
         if work.kind() == ActionKind::Preempt
             && cluster
                 .is_some_and(|cluster| self.restrictions.is_protected(self.ctx, self.ownership, now, cluster))
         {
-            return RollbackHandler!(self).abandon(now, id, "no_session", "the cluster stopped reporting");
+            RollbackHandler!(self).abandon(now, id, "no_session", "the cluster stopped reporting");
+            return None;
         }
         let failed_in =
             cluster.filter(|cluster| self.placement.reports.node_use(cluster, id) == Some(NodeUse::Failed));
@@ -155,18 +201,19 @@ impl DrainHandler<'_> {
             record.extra_mut().purpose = purpose;
             record.extra_mut().node_failed = node_failed;
         });
-        CallSender!(self).call(now, id, Mutation::Drain { grace: work.action.grace }, Duration::MAX);
+        Some(work.action.grace)
     }
 
     /// Logs what will happen to a machine whose node failed.
     fn log_failed_node(&self, machine: &Machine, reason: &str) {
-        let deletable = self.ctx.config.policy.idle_hold(machine.capacity_type).is_some()
+        let deletable = (self.ctx.config.policy.idle_hold(machine.capacity_type).is_some()
+            || self.ctx.settings.release_failed_after.is_some())
             && !self.restrictions.cooldowns.is_unsupported(Operation::Delete, machine.capacity_type);
         let next = if deletable {
-            "it is deleted after the drain"
+            "its host is deleted after the drain, if the provider supports that"
         } else {
-            "it cannot be deleted and stays Idle and unused: repair the host, then remove it from the provider's \
-             inventory and add it again, or restart the shard"
+            "it cannot be deleted and stays Idle and unused: stop its containers and delete its Node, repair the \
+             host, then restart the shard"
         };
         warn!(machine = %machine.id, reason, "draining a machine whose node failed; {next}");
     }

@@ -10,6 +10,7 @@ use crate::control::actions::admission::Admission;
 use crate::control::actions::bootstrap::BootstrapHandler;
 use crate::control::actions::calls::CallSender;
 use crate::control::actions::drain::DrainHandler;
+use crate::control::actions::release::ReleaseHandler;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::machines::update::MachineUpdater;
@@ -102,12 +103,15 @@ impl Executor<'_> {
         {
             return;
         }
-        let machine = record.machine.clone();
+        let (machine, is_unusable) = (record.machine.clone(), record.is_unusable());
         self.count_action(&work);
         // After a probe starts, the next cycle finds other machines for the rest of the demand.
         self.effects.needs_cycle |= self.restrictions.failures.begins(&work.action, &machine);
         let work = ActionRecorder!(self).mark_started(now, work);
         match work.kind() {
+            ActionKind::Reclaim | ActionKind::Delete if is_unusable => {
+                ReleaseHandler!(self).start_release(now, work)
+            }
             ActionKind::Provision => self.start_create(now, work, &machine),
             ActionKind::Bootstrap => BootstrapHandler!(self).start_bootstrap(now, work, &machine),
             ActionKind::Reclaim | ActionKind::Preempt => DrainHandler!(self).start_drain(now, work, &machine),
@@ -162,6 +166,7 @@ impl Executor<'_> {
                 BootstrapHandler!(self).on_blob_lost(now, id, "the operator did not answer in time")
             }
             Stage::Instructed { .. } => DrainHandler!(self).drain(now, id),
+            Stage::Evicting { .. } => DrainHandler!(self).on_evictions_ended(now, id),
             Stage::Call { .. } | Stage::Poll(_) => {}
         }
     }

@@ -61,9 +61,46 @@ impl OutcomeHandler<'_> {
             return;
         }
         self.update_breaker(now, id, &result);
+        if self.inventory.machine(id).is_some_and(|machine| machine.state == MachineState::Failed) {
+            return self.on_release_response(now, id, result);
+        }
         match result {
             Ok(ack) => self.on_accepted(now, id, &ack),
             Err(error) => self.on_error(now, id, &error),
+        }
+    }
+
+    /// Ends the call that releases a Failed machine. A List shows the result, and the call is repeated if none
+    /// does.
+    fn on_release_response(
+        &mut self,
+        now: UnixNanos,
+        id: &MachineId,
+        result: Result<Acknowledged, CallError>,
+    ) {
+        let work = self.inventory.finish_operation(id, now).and_then(|in_flight| in_flight.work);
+        self.provider.breaker.ends(id);
+        match result {
+            Ok(ack) => {
+                self.provider.fence.accepted();
+                self.record_outcome(
+                    work.as_deref(),
+                    "success",
+                    "accepted the release of a Failed machine",
+                    &ack,
+                );
+            }
+            Err(error) => {
+                warn!(machine = %id, "cannot release a Failed machine: {error}");
+                let is_fenced = matches!(error, CallError::Fenced(_));
+                if let Some(work) = &work {
+                    let outcome = if is_fenced { "fenced" } else { Operation::Delete.error_outcome() };
+                    ActionRecorder!(self).record_outcome(work, outcome, &error.to_string(), "");
+                }
+                if is_fenced {
+                    self.on_fenced(now, id);
+                }
+            }
         }
     }
 
@@ -121,6 +158,7 @@ impl OutcomeHandler<'_> {
         let failed = machine.state == MachineState::Failed;
         let continues = machine.state == MachineState::Idle
             && operation == Operation::Create
+            && self.ctx.settings.configure_delay.is_zero()
             && !self.provider.is_halted(self.ctx)
             && self.has_operator(work.as_deref());
         // Polling takes over. If the machine is already in its target state, `adopt` finishes the operation

@@ -10,6 +10,7 @@ use crate::control::actions::admission::Admission;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::inputs::lending::victim_rank;
+use crate::control::machines::unusable::UnusableMachines;
 use crate::control::state::dispatch::limits::cap_actions;
 use crate::control::state::dispatch::queue::work_key;
 use crate::control::state::inventory::operation::Work;
@@ -47,6 +48,7 @@ impl Dispatcher<'_> {
     /// Queues the actions that pass admission, the reclaim cap and the limit on actions per cycle.
     pub(crate) fn dispatch(&mut self, now: UnixNanos, decisions: &Decisions) {
         let for_other_shards = self.drains_for_other_shards();
+        let releases = UnusableMachines!(self).actions(now);
         let mut actions: Vec<&Action> = Vec::with_capacity(decisions.actions.len());
         // Proposals whose node is empty now. They counted against the reclaim cap when they were made.
         let mut drains: Vec<&Action> = Vec::new();
@@ -65,6 +67,8 @@ impl Dispatcher<'_> {
             }
         }
         self.order_proposals(now, &mut actions);
+        actions
+            .extend(releases.iter().filter(|action| !halted && Admission!(self).admits_release(now, action)));
         let inventory = self.inventory;
         let fraction = self.ctx.config.reclaim_cap_fraction;
         let capped = self

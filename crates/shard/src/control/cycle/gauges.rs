@@ -5,11 +5,11 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 use tracing::warn;
 
+use crate::cause::Cause;
 use crate::control::handler::handler;
 use crate::control::state::demand::Rows;
 use crate::control::state::demand::series::{OTHERS, cluster_labels};
 use crate::control::state::inventory::gauges::BUCKETS;
-use crate::control::state::restrictions::failures::FailureScope;
 use crate::control::state::shortfalls::ProfileDeficit;
 use crate::control::state::{
     BufferedEngine, Context, CycleResults, Demand, Dispatch, Effects, Inventory, Provider, Reconcile,
@@ -122,12 +122,14 @@ impl GaugePublisher<'_> {
     }
 
     fn publish_failures(&self) {
-        let (mut creates, mut joins) = (0, 0);
-        for (scope, _) in self.restrictions.failures.open() {
-            *(if matches!(scope, FailureScope::Creates(_)) { &mut creates } else { &mut joins }) += 1;
-        }
         let metrics = &self.ctx.safety_metrics;
-        for (operation, open) in [("create", creates), ("join", joins)] {
+        for (operation, cause) in [
+            ("create", Cause::CreatesFailing),
+            ("join", Cause::JoinsFailing),
+            ("drain", Cause::DrainsFailing),
+        ] {
+            let open =
+                self.restrictions.failures.open().map(|(scope, _)| i64::from(scope.cause() == cause)).sum();
             metrics.failure_breakers_open.get_or_create(&[("operation", operation)]).set(open);
         }
         metrics.failed_hosts.set(self.inventory.gauges().failed_hosts());

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_types::placement::{NodeReport, NodeUsage};
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use tracing::warn;
 
 use crate::control::handler::handler;
@@ -65,7 +65,10 @@ impl NodeReportSync<'_> {
         for id in known.report.usage.nodes.keys() {
             let Some(reason) = known.rejection(cluster, id, self.inventory) else { continue };
             Arc::make_mut(&mut applicable).nodes.remove(id);
-            if count {
+            // The entry of a Failed machine is for its release, which the engine has no part in.
+            let is_failed =
+                self.inventory.machine(id).is_some_and(|machine| machine.state == MachineState::Failed);
+            if count && !is_failed {
                 self.ctx.placement_metrics.report_entries_ignored.get_or_create(&[("reason", reason)]).inc();
                 foreign = foreign.or((reason == "other_cluster").then_some(id));
             }

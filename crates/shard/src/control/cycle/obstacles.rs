@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_engine::{Action, ActionKind, Decisions, Shortfall};
-use bigfleet_types::{Fingerprint, Need, NeedKey, Resources, UnixNanos, duration};
+use bigfleet_types::{Fingerprint, Machine, Need, NeedKey, Resources, UnixNanos, duration};
 
 use crate::cause::Cause;
 use crate::control::handler::handler;
@@ -159,9 +159,7 @@ impl ObstacleFinder<'_> {
         if self.restrictions.failures.is_empty() {
             return None;
         }
-        let [cluster, offering] = FailureScope::joins(&key.cluster, &record.machine);
-        let creates = (action.kind == ActionKind::Provision).then(|| FailureScope::creates(&record.machine));
-        let scopes = [offering, cluster].into_iter().chain(creates);
+        let scopes = FailureScope::of(action, &record.machine);
         let mut open: Vec<_> =
             scopes.filter_map(|scope| Some((self.restrictions.failures.get(&scope)?, scope))).collect();
         // Prefer a breaker that has stopped probing, because it needs manual repair.
@@ -207,6 +205,21 @@ impl ObstacleFinder<'_> {
             .chain(self.restrictions.cooldowns.stock_outs(now))
             .chain(self.ownership.withheld_offerings())
             .collect();
+        // With few slots, too few machines fail to open a breaker, and the pods must still learn why they wait.
+        let is_lost = |id| {
+            self.inventory.get(id).is_some_and(|record| record.is_unusable() || record.is_cooling_down(now))
+        };
+        let lost: Vec<_> = (self.restrictions.failures.iter())
+            .filter(|(_, streak)| is_lost(&streak.machine.id))
+            .filter_map(|(scope, streak)| {
+                let cluster = match scope {
+                    FailureScope::Creates(_) => None,
+                    FailureScope::JoinsOf(cluster, _) => Some(cluster.clone()),
+                    FailureScope::Joins(_) | FailureScope::Drains(_) => return None,
+                };
+                Some((cluster, streak.machine.clone(), streak.obstacle(scope)))
+            })
+            .collect();
         let no_domains = self.ownership.lack_of_domains(now);
         let mut by_profile: BTreeMap<Fingerprint, Option<Obstacle>> = BTreeMap::new();
         let mut found = Vec::new();
@@ -217,17 +230,20 @@ impl ObstacleFinder<'_> {
             .filter(|verdict| !verdict.satisfied && !known.contains_key(&verdict.key))
         {
             let profile = &verdict.need.profile;
-            let offering = offerings.iter().find(|(machine, _)| {
+            let would_serve = |machine: &Machine| {
                 machine.capacity().covers(&verdict.need.min_unit)
                     && bigfleet_engine::matches(profile, machine)
+            };
+            let offering = offerings.iter().find(|(machine, _)| would_serve(machine));
+            let lost = lost.iter().find(|(cluster, machine, _)| {
+                cluster.as_ref().is_none_or(|cluster| *cluster == verdict.key.cluster) && would_serve(machine)
             });
-            let obstacle =
-                offering.map(|(_, obstacle)| obstacle).or(no_domains.as_ref()).cloned().or_else(|| {
-                    let limit = self.ctx.settings.silent_cluster_protection;
-                    let protected =
-                        || self.restrictions.protection.obstacle(now, limit, profile, self.inventory);
-                    by_profile.entry(verdict.key.fingerprint).or_insert_with(protected).clone()
-                });
+            let withheld = offering.map(|(_, obstacle)| obstacle).or(lost.map(|(.., obstacle)| obstacle));
+            let obstacle = withheld.or(no_domains.as_ref()).cloned().or_else(|| {
+                let limit = self.ctx.settings.silent_cluster_protection;
+                let protected = || self.restrictions.protection.obstacle(now, limit, profile, self.inventory);
+                by_profile.entry(verdict.key.fingerprint).or_insert_with(protected).clone()
+            });
             found.extend(obstacle.map(|obstacle| (verdict.key.clone(), obstacle)));
         }
         found

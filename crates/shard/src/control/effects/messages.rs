@@ -23,7 +23,10 @@ impl OperatorSender<'_> {
     /// Sends a machine's state to a cluster's operator, if it is connected.
     pub(crate) fn send_node_state(&mut self, cluster: &ClusterId, machine: &Machine, state: MachineState) {
         let Some(session) = self.sessions.of(cluster) else { return };
-        let update = node_update(cluster, machine, state);
+        let releasable = state == MachineState::Failed
+            && machine.cluster.as_ref() == Some(cluster)
+            && self.inventory.releases_failed;
+        let update = wire::NodeStateUpdate { releasable, ..node_update(cluster, machine, state) };
         let lane = Lane::Coalescing(update.supersedes_key.clone());
         let message = Box::new(ShardMessage { payload: Some(Payload::NodeStateUpdate(update)) });
         self.effects.outputs.push_back(Output::Send { session, lane, message });
@@ -48,6 +51,7 @@ impl OperatorSender<'_> {
             preemptor_priority: action.preemptor_priority,
             machine_ids: vec![action.machine.to_string()],
             proposal,
+            awaits_evictions: !proposal,
         };
         // An earlier state update must not arrive later, because CONFIGURED after an instruction cancels the
         // drain.
@@ -67,9 +71,7 @@ pub(crate) fn seconds(duration: Duration) -> i64 {
 pub(crate) fn node_labels(machine: &Machine) -> std::collections::BTreeMap<String, String> {
     let mut labels: std::collections::BTreeMap<String, String> =
         machine.labels.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
-    for key in
-        [keys::INSTANCE_TYPE, keys::INSTANCE_TYPE_BETA, keys::ZONE, keys::ZONE_BETA, keys::CAPACITY_TYPE]
-    {
+    for &key in keys::OF_FIELDS {
         if let Some(value) = machine.attribute(key) {
             labels.insert(key.to_owned(), value.to_owned());
         }

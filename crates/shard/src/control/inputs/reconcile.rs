@@ -10,6 +10,7 @@ use std::time::Duration;
 use bigfleet_types::{ClusterId, Machine, MachineId, UnixNanos};
 use tracing::warn;
 
+use crate::control::effects::messages::OperatorSender;
 use crate::control::handler::handler;
 use crate::control::inputs::removals::RemovalHandler;
 use crate::control::machines::observe::Observer;
@@ -75,6 +76,7 @@ impl ListHandler<'_> {
         }
         let first = self.reconcile.lists.last.replace(now).is_none();
 
+        self.set_releases_failed(known.releases_failed() && self.ctx.settings.release_failed_after.is_some());
         self.ctx.count_violations(&violations);
         self.ctx
             .safety_metrics
@@ -120,6 +122,19 @@ impl ListHandler<'_> {
         self.review_ownership_after_list();
         if self.ownership.needs_whole_list() {
             self.reconcile.list_now(now);
+        }
+    }
+
+    /// Operators report on a Failed machine only if it can be released, so they must learn of a change.
+    fn set_releases_failed(&mut self, releases: bool) {
+        if std::mem::replace(&mut self.inventory.releases_failed, releases) == releases {
+            return;
+        }
+        let machines: Vec<_> = self.inventory.unusable().map(|record| record.machine.clone()).collect();
+        for machine in &machines {
+            if let Some(cluster) = &machine.cluster {
+                OperatorSender!(self).send_node_state(cluster, machine, machine.state);
+            }
         }
     }
 

@@ -13,6 +13,7 @@ use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{InFlight, Operation};
 use crate::control::state::inventory::record::{Offering, Record};
 use crate::control::state::obstacle::shortened;
+use crate::control::state::placement::proposals::Proposals;
 use crate::control::state::restrictions::failures::{FailureScope, subject};
 use crate::control::state::restrictions::shapes::has_no_host_yet;
 use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Ownership, Restrictions};
@@ -34,6 +35,12 @@ impl FailureHandler<'_> {
         in_flight: &InFlight,
         cause: &str,
     ) {
+        self.record_failure(id, in_flight, cause);
+        self.count_failure(now, id, in_flight, cause);
+    }
+
+    /// [`Self::operation_failed`] for a failure that must not open a breaker.
+    pub(crate) fn record_failure(&mut self, id: &MachineId, in_flight: &InFlight, cause: &str) {
         let holds_host = self.inventory.machine(id).is_some_and(|machine| machine.host.is_some());
         warn!(
             machine = %id, operation = %in_flight.operation.name(), holds_host, cause,
@@ -42,7 +49,6 @@ impl FailureHandler<'_> {
         if let Some(work) = &in_flight.work {
             ActionRecorder!(self).write_audit_record(work, "failed", cause, &in_flight.operation_id);
         }
-        self.count_failure(now, id, in_flight, cause);
     }
 
     /// Counts a failed or rejected operation against its offering or cluster.
@@ -90,17 +96,21 @@ impl FailureHandler<'_> {
         match (in_flight.operation, cluster.or(machine.cluster.as_ref())) {
             (Operation::Create, _) => vec![FailureScope::creates(machine)],
             (Operation::Configure, Some(cluster)) => FailureScope::joins(cluster, machine).into(),
+            (Operation::Drain, Some(cluster)) => vec![FailureScope::Drains(cluster.clone())],
             _ => Vec::new(),
         }
     }
 
     /// Runs before a decision. Ends abandoned probes, applies the limit on failed hosts, and refreshes the
     /// offerings whose breaker changed.
-    pub(crate) fn review_failures(&mut self, now: UnixNanos) {
+    pub(crate) fn review_failures(&mut self, now: UnixNanos, proposals: &Proposals) {
         // Between its Create or Drain and its Configure, a probe is Idle until a cycle has seen it.
         let between_stages = self.ctx.config.cycle_interval.saturating_mul(2);
+        let between_stages = between_stages.saturating_add(self.ctx.settings.configure_delay);
         let is_probing = |record: &Record| {
+            let machine = &record.machine;
             record.in_flight.is_some()
+                || machine.cluster.as_ref().is_some_and(|cluster| proposals.is_open(cluster, &machine.id))
                 || record.idle_since().is_some_and(|since| now.since(since) < between_stages)
         };
         let mut changed = Vec::new();

@@ -2,6 +2,7 @@
 //! the local one.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_proto::validate::machine::other_owner;
 use bigfleet_types::{
@@ -15,12 +16,16 @@ use crate::control::machines::failures::FailureHandler;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::operation::{InFlight, Operation, Poll, Stage};
-use crate::control::state::inventory::record::Offering;
+use crate::control::state::inventory::record::{Offering, Record, Release};
+use crate::control::state::restrictions::cooldowns::cooldown_after;
 use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Restrictions,
     Sessions, ShortfallTracker, Tombstones,
 };
 use crate::io::Refused;
+
+/// The shortest time for which hardware that failed is not used after its release.
+const REST_AFTER_RELEASE: Duration = Duration::from_secs(300);
 
 /// The error for a CONFIGURING record without a cluster, on a machine that this shard is not configuring.
 pub(crate) struct MissingCluster;
@@ -60,15 +65,17 @@ impl Observer<'_> {
             }
             MachineUpdater!(self).insert(now, reported.clone());
             self.effects.needs_cycle = true;
-            return self.sync_operation(now, id, reported.state);
+            return self.sync_operation(now, id, reported.state, false);
         };
         let before = record.machine.clone();
+        let was_released = matches!(record.extra().release, Release::Called(_));
+        let node_had_failed = record.extra().node_failed;
         let Ok(merged) = merge(&before, reported) else {
             return self.reject_record(now, Some(id), &no_cluster());
         };
         if let Some(machine) = merged {
             let after = machine.state;
-            self.count_transition(record.in_flight.as_deref(), &before, &machine);
+            self.count_transition(record, &machine);
             let owned = record.in_flight.is_some();
             let delivery = self.delivery(id, &machine);
             MachineUpdater!(self).change(now, id, |record| {
@@ -88,7 +95,27 @@ impl Observer<'_> {
                 FailureHandler!(self).learn_shape(now, class, &promised, &delivered);
             }
         }
-        self.sync_operation(now, id, before.state);
+        self.sync_operation(now, id, before.state, node_had_failed);
+        if was_released {
+            self.rest_released_hardware(now, id);
+        }
+    }
+
+    /// After a release, an owned or reserved machine is still the hardware that failed, so others are tried first.
+    fn rest_released_hardware(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(record) = self.inventory.get(id).filter(|record| !record.is_unusable()) else { return };
+        let is_same_hardware = match record.state() {
+            MachineState::Idle => true,
+            MachineState::Speculative => {
+                self.ctx.config.policy.idle_hold(record.machine.capacity_type).is_none()
+            }
+            _ => false,
+        };
+        if is_same_hardware {
+            let failures = record.extra().failures_in_a_row;
+            let until = now.after(cooldown_after(failures).max(REST_AFTER_RELEASE));
+            MachineUpdater!(self).cool_down(now, id, failures, until);
+        }
     }
 
     /// Counts and logs an invalid record. The last valid record stays in the inventory.
@@ -105,8 +132,14 @@ impl Observer<'_> {
         );
     }
 
-    fn count_transition(&self, in_flight: Option<&InFlight>, before: &Machine, after: &Machine) {
-        let observed = before.state.observe(after.state);
+    fn count_transition(&self, record: &Record, after: &Machine) {
+        let (before, in_flight) = (&record.machine, record.in_flight.as_deref());
+        let observed = match before.state.observe(after.state) {
+            Observed::Unexpected if matches!(record.extra().release, Release::Called(_)) => {
+                Observed::Expected
+            }
+            observed => observed,
+        };
         let rebound = after.cluster != before.cluster && before.state == after.state;
         if observed == Observed::Unchanged && !rebound {
             return;
@@ -139,7 +172,13 @@ impl Observer<'_> {
     }
 
     /// Finishes or starts the in-flight operation so that it matches the machine's state.
-    fn sync_operation(&mut self, now: UnixNanos, id: &MachineId, before: MachineState) {
+    fn sync_operation(
+        &mut self,
+        now: UnixNanos,
+        id: &MachineId,
+        before: MachineState,
+        node_had_failed: bool,
+    ) {
         let Some(record) = self.inventory.get(id) else { return };
         let state = record.state();
         let in_progress = Operation::of(state);
@@ -147,7 +186,7 @@ impl Observer<'_> {
             if !matches!(in_flight.stage, Stage::Poll(_)) || in_progress == Some(in_flight.operation) {
                 return;
             }
-            self.finish(now, id, before);
+            self.finish(now, id, before, node_had_failed);
         }
         if let Some(operation) = in_progress {
             PollScheduler!(self).poll_external_transition(now, id, operation);
@@ -155,7 +194,7 @@ impl Observer<'_> {
     }
 
     /// Finishes an operation and records whether it succeeded.
-    fn finish(&mut self, now: UnixNanos, id: &MachineId, before: MachineState) {
+    fn finish(&mut self, now: UnixNanos, id: &MachineId, before: MachineState, node_had_failed: bool) {
         let Some(in_flight) = self.inventory.finish_operation(id, now) else { return };
         self.provider.breaker.ends(id);
         self.effects.needs_cycle = true;
@@ -166,7 +205,12 @@ impl Observer<'_> {
             self.on_success(now, id, &in_flight);
         } else if state == MachineState::Failed {
             let cause = record.machine.last_error.clone();
-            FailureHandler!(self).operation_failed(now, id, &in_flight, &cause);
+            if node_had_failed {
+                // A Drain that cannot reach a dead host says nothing about the next Drain.
+                FailureHandler!(self).record_failure(id, &in_flight, &cause);
+            } else {
+                FailureHandler!(self).operation_failed(now, id, &in_flight, &cause);
+            }
             // A Failed machine needs no cooldown, but the failure must count if it is repaired.
             MachineUpdater!(self).change(now, id, |record| {
                 record.extra_mut().failures_in_a_row = record.extra().failures_in_a_row.saturating_add(1)

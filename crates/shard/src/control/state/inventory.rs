@@ -28,6 +28,8 @@ pub(crate) struct Inventory {
     /// Machines whose record the next List must apply even if it equals that of the previous List.
     unverified: BTreeSet<MachineId>,
     generation: u64,
+    /// Whether the provider can release Failed machines, and the settings allow it.
+    pub(crate) releases_failed: bool,
 }
 
 /// Derived from the records. Every change subtracts the old record and adds the new one, so they are never
@@ -36,6 +38,7 @@ pub(crate) struct Inventory {
 struct Indexes {
     by_cluster: BTreeMap<ClusterId, BTreeSet<MachineId>>,
     configured: BTreeMap<ClusterId, usize>,
+    unusable: BTreeSet<MachineId>,
     capacity_counts: CapacityCounts,
     gauges: InventoryGauges,
 }
@@ -87,6 +90,11 @@ impl Inventory {
     /// The machines whose state is sent to the cluster's operator, by id.
     pub(crate) fn of(&self, cluster: &ClusterId) -> impl Iterator<Item = &MachineId> {
         self.indexes.by_cluster.get(cluster).into_iter().flatten()
+    }
+
+    /// The Failed machines and the Idle ones whose node failed, by id.
+    pub(crate) fn unusable(&self) -> impl Iterator<Item = &Record> {
+        self.indexes.unusable.iter().filter_map(|id| self.get(id))
     }
 
     /// Configured machines of a cluster.
@@ -235,6 +243,13 @@ impl Indexes {
     fn count(&mut self, id: &MachineId, record: &Record, sign: i64) {
         self.gauges.count(record, sign);
         self.capacity_counts.count(record, sign > 0);
+        if record.is_unusable() {
+            if sign > 0 {
+                self.unusable.insert(id.clone())
+            } else {
+                self.unusable.remove(id)
+            };
+        }
         if let Some(cluster) = record.notified_cluster() {
             let ids = self.by_cluster.entry(cluster.clone()).or_default();
             if sign > 0 {

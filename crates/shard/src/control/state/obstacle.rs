@@ -8,7 +8,7 @@ use crate::cause::Cause;
 use crate::control::state::inventory::record::Offering;
 
 /// The most characters quoted from a peer's message.
-const QUOTED_CHARS: usize = 200;
+const QUOTED_CHARS: usize = 400;
 
 /// One reason for a delay.
 #[derive(Debug, Clone, PartialEq, Eq)]

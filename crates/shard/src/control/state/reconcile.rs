@@ -1,10 +1,12 @@
 //! The progress of reconciliation with the provider's Lists.
 
+pub(crate) mod host_queries;
 pub(crate) mod lists;
 pub(crate) mod removals;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
+use self::host_queries::HostQueries;
 use self::lists::Lists;
 use self::removals::Removals;
 use crate::control::state::context::Context;
@@ -14,6 +16,7 @@ use crate::control::state::context::Context;
 pub(crate) struct Reconcile {
     pub(crate) lists: Lists,
     pub(crate) removals: Removals,
+    pub(crate) host_queries: HostQueries,
 }
 
 impl Reconcile {

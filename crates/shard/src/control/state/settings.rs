@@ -20,6 +20,11 @@ pub struct Settings {
     /// How many hosts a run of failures may leave behind before its offering is no longer probed. The joins
     /// of one cluster stop at twice that, whatever the offerings.
     pub max_failed_hosts: usize,
+    /// How long a machine stays Failed before it is released. `None` means forever, and also keeps the hosts of
+    /// dead nodes whose capacity type has no idle hold.
+    pub release_failed_after: Option<Duration>,
+    /// How long a new host is Idle before its first Configure.
+    pub configure_delay: Duration,
     /// Overrides [`Config::stuck`](crate::control::Config::stuck) by capacity type and transitional state. A
     /// default entry is ignored if the general limit for its state is not the default.
     pub stuck_after_by_type: BTreeMap<(CapacityType, MachineState), Duration>,
@@ -33,6 +38,8 @@ impl Default for Settings {
             full_reconcile_interval: Duration::from_secs(300),
             silent_cluster_protection: None,
             max_failed_hosts: 10,
+            release_failed_after: Some(Duration::from_secs(120)),
+            configure_delay: Duration::ZERO,
             stuck_after_by_type: [
                 (MachineState::Creating, 6),
                 (MachineState::Configuring, 1),

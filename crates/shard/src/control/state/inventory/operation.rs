@@ -90,7 +90,7 @@ pub(crate) struct InFlight {
     pub(crate) stage: Stage,
     /// When this operation began.
     pub(crate) began: UnixNanos,
-    /// The timeout of the stages `Blob` and `Instructed`.
+    /// The timeout of the stages that wait for an operator.
     pub(crate) deadline: UnixNanos,
     pub(crate) operation_id: String,
     /// The watchdog has sent the call once more.
@@ -104,6 +104,9 @@ pub(crate) enum Stage {
     Blob { request: String, asked: UnixNanos, again: bool },
     /// Waiting for the operator to begin the drain.
     Instructed { instruction: String },
+    /// Waiting for the operator to empty the node. The machine is Draining here, so that the engine chooses no
+    /// other, and still Configured at the provider.
+    Evicting { instruction: String },
     /// Waiting for a free worker, or for the provider's acknowledgement.
     Call { call: CallId },
     /// Polling the machine with Get.

@@ -1,6 +1,7 @@
 //! The shard's record of one machine.
 
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use bigfleet_engine::{Handle, Purpose};
 use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Resources, UnixNanos};
@@ -24,6 +25,8 @@ pub(crate) struct Record {
     /// The advertised capacity, from Create or insertion until Configured. Empty at other times.
     pub(crate) advertised: Resources,
     pub(crate) in_flight: Option<Box<InFlight>>,
+    /// Whether it is Idle after a Create, or was Idle when the shard first saw it.
+    may_be_booting: bool,
     /// `None` while every field has its default.
     extra: Option<Box<Extra>>,
 }
@@ -50,6 +53,19 @@ pub(crate) struct Extra {
     /// Draining or Idle after its node was reported FAILED: not to be acquired until it is deleted or
     /// repaired.
     pub(crate) node_failed: bool,
+    /// Failed machines and those whose node failed: the progress of their release.
+    pub(crate) release: Release,
+}
+
+/// How far the release of an unusable machine has come.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Release {
+    #[default]
+    NotBegun,
+    /// The operator was asked to empty the node at this time.
+    Draining(UnixNanos),
+    /// The provider was called at this time.
+    Called(UnixNanos),
 }
 
 static NO_EXTRA: LazyLock<Extra> = LazyLock::new(Extra::default);
@@ -75,6 +91,7 @@ impl Record {
             settled: UnixNanos(i64::MIN),
             advertised: if joins_later { machine.capacity().clone() } else { Resources::EMPTY },
             in_flight: None,
+            may_be_booting: state == MachineState::Idle,
             extra: (state == MachineState::Draining).then(unknown_drain),
             machine,
         }
@@ -96,6 +113,17 @@ impl Record {
     /// Since when it is Idle, if it is.
     pub(crate) fn idle_since(&self) -> Option<UnixNanos> {
         (self.state() == MachineState::Idle).then_some(self.state_since)
+    }
+
+    /// When a new host has had `delay` to boot; `None` for other machines.
+    pub(crate) fn booted_at(&self, delay: Duration) -> Option<UnixNanos> {
+        (self.may_be_booting && !delay.is_zero()).then(|| self.state_since.after(delay))
+    }
+
+    /// Whether no cluster can use it until it has been released or repaired.
+    pub(crate) fn is_unusable(&self) -> bool {
+        self.state() == MachineState::Failed
+            || (self.state() == MachineState::Idle && self.extra().node_failed)
     }
 
     pub(crate) fn state(&self) -> MachineState {
@@ -121,6 +149,8 @@ impl Record {
     pub(crate) fn entered(&mut self, before: MachineState, now: UnixNanos) {
         let state = self.state();
         self.state_since = now;
+        self.may_be_booting = state == MachineState::Idle
+            && matches!(before, MachineState::Speculative | MachineState::Creating);
         if matches!(state, MachineState::Speculative | MachineState::Failed | MachineState::Configured) {
             self.advertised = Resources::EMPTY;
         }
@@ -142,6 +172,9 @@ impl Record {
         // host.
         extra.node_failed &=
             matches!(state, MachineState::Draining | MachineState::Idle | MachineState::Deleting);
+        if !extra.node_failed {
+            extra.release = Release::NotBegun;
+        }
         extra.failed_from = (state == MachineState::Failed).then_some(before);
     }
 }

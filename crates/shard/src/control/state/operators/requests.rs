@@ -16,6 +16,9 @@ const BURST: Duration = Duration::from_millis(20);
 pub(crate) struct Requests {
     by_id: BTreeMap<String, (ClusterId, MachineId)>,
     by_cluster: BTreeMap<ClusterId, Vec<MachineId>>,
+    /// Acknowledged instructions whose evictions have not ended. They can take minutes, so they do not count
+    /// against a cluster's limit of open requests.
+    pub(crate) evicting: BTreeMap<String, MachineId>,
     /// Clusters of which a request ended since [`Self::take_answered`].
     answered: Vec<ClusterId>,
     burst_start: UnixNanos,
@@ -52,8 +55,10 @@ impl Requests {
 
     /// Drops the request that a stage waits for; its answer will be ignored.
     pub(crate) fn cancel(&mut self, stage: &Stage) {
-        if let Stage::Blob { request: id, .. } | Stage::Instructed { instruction: id } = stage {
-            self.remove(id);
+        match stage {
+            Stage::Blob { request: id, .. } | Stage::Instructed { instruction: id } => self.remove(id),
+            Stage::Evicting { instruction } => drop(self.evicting.remove(instruction)),
+            Stage::Call { .. } | Stage::Poll(_) => {}
         }
     }
 

@@ -1,6 +1,6 @@
 //! Circuit breakers for operations that fail repeatedly.
 //!
-//! A failed Create or join costs a slot or a billed host, and the engine would replace it at once. Failures
+//! A failed Create, join or Drain costs a slot or a billed host, and the engine would go on at once. Failures
 //! are therefore also counted by offering and by cluster. Three in a row open a breaker, which admits one
 //! probe at a time with exponential back-off. One success closes it.
 
@@ -31,6 +31,8 @@ pub(crate) enum FailureScope {
     Joins(ClusterId),
     /// Joins of one offering in a cluster, so that a broken image does not take all of the cluster's probes.
     JoinsOf(ClusterId, Offering),
+    /// Drains of a cluster's machines. Nothing is reclaimed or preempted from it.
+    Drains(ClusterId),
 }
 
 impl FailureScope {
@@ -39,14 +41,16 @@ impl FailureScope {
     }
 
     pub(crate) fn joins(cluster: &ClusterId, machine: &Machine) -> [Self; 2] {
-        [Self::Joins(cluster.clone()), Self::JoinsOf(cluster.clone(), offering_of(machine))]
+        [Self::JoinsOf(cluster.clone(), offering_of(machine)), Self::Joins(cluster.clone())]
     }
 
     /// The scopes whose breakers must admit an action on `machine`.
-    fn of(action: &Action, machine: &Machine) -> impl Iterator<Item = Self> + use<> {
+    pub(crate) fn of(action: &Action, machine: &Machine) -> impl Iterator<Item = Self> + use<> {
         let joins = action.need_key.as_ref().map(|key| Self::joins(&key.cluster, machine));
         let creates = (action.kind == ActionKind::Provision).then(|| Self::creates(machine));
-        joins.into_iter().flatten().chain(creates)
+        let drains = matches!(action.kind, ActionKind::Reclaim | ActionKind::Preempt);
+        let drains = action.cluster.as_ref().filter(|_| drains).map(|cluster| Self::Drains(cluster.clone()));
+        joins.into_iter().flatten().chain(creates).chain(drains)
     }
 
     /// The first and the longest pause between probes. A cluster's pauses are half those of its offerings, so
@@ -56,6 +60,15 @@ impl FailureScope {
             Self::Creates(_) => (Duration::from_secs(30), Duration::from_mins(30)),
             Self::Joins(_) => (Duration::from_secs(15), Duration::from_mins(5)),
             Self::JoinsOf(..) => (Duration::from_secs(30), Duration::from_mins(10)),
+            Self::Drains(_) => (Duration::from_mins(5), Duration::from_mins(60)),
+        }
+    }
+
+    pub(crate) fn cause(&self) -> Cause {
+        match self {
+            Self::Creates(_) => Cause::CreatesFailing,
+            Self::Joins(_) | Self::JoinsOf(..) => Cause::JoinsFailing,
+            Self::Drains(_) => Cause::DrainsFailing,
         }
     }
 
@@ -88,8 +101,13 @@ pub(crate) struct Streak {
 }
 
 impl Streak {
-    /// Describes the open breaker of `scope`.
+    /// Describes the failures of `scope`.
     pub(crate) fn obstacle(&self, scope: &FailureScope) -> Obstacle {
+        if !self.is_open() {
+            let message =
+                format!("{} failed, last on machine {}: {}", subject(scope), self.machine.id, self.cause);
+            return Obstacle::new(scope.cause(), message, self.since);
+        }
         let next = if self.is_capped {
             format!(
                 "no more are tried while {} failed machines hold a host (--max-failed-hosts); fix the cause, then see \
@@ -99,18 +117,13 @@ impl Streak {
         } else {
             "one machine at a time is tried, with a growing pause".to_owned()
         };
-        let cause = if matches!(scope, FailureScope::Creates(_)) {
-            Cause::CreatesFailing
-        } else {
-            Cause::JoinsFailing
-        };
         let message = format!(
             "{} failed {THRESHOLD} or more times in a row, last on machine {}: {}; {next}",
             subject(scope),
             self.machine.id,
             self.cause
         );
-        Obstacle::new(cause, message, self.since)
+        Obstacle::new(scope.cause(), message, self.since)
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -205,6 +218,11 @@ impl Failures {
         self.0.get(scope).filter(|streak| streak.is_open())
     }
 
+    /// All streaks, including those too short to open a breaker.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&FailureScope, &Streak)> {
+        self.0.iter()
+    }
+
     /// The open breakers.
     pub(crate) fn open(&self) -> impl Iterator<Item = (&FailureScope, &Streak)> {
         self.0.iter().filter(|(_, streak)| streak.is_open())
@@ -222,6 +240,7 @@ pub(crate) fn subject(scope: &FailureScope) -> String {
     match scope {
         FailureScope::Creates(class) => format!("creates of {}", describe_offering(class)),
         FailureScope::Joins(cluster) => format!("joins to cluster {cluster}"),
+        FailureScope::Drains(cluster) => format!("drains in cluster {cluster}"),
         FailureScope::JoinsOf(cluster, class) => {
             format!("joins of {} to cluster {cluster}", describe_offering(class))
         }
