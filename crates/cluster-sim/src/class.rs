@@ -41,7 +41,7 @@ pub struct MachineClass {
     /// them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub reserved: BTreeMap<String, String>,
-    /// Labels that Nodes have but the provider does not declare.
+    /// Labels that Nodes have but the provider does not declare. `{zone}` in a value stands for the machine's zone.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub node_labels: BTreeMap<String, String>,
     /// Taints that kubelets register with.
@@ -106,9 +106,14 @@ impl MachineClass {
     }
 
     /// The Node that a host of this class registers, given the labels in its bootstrap data.
-    pub(crate) fn node(&self, host: &str, bootstrap_labels: &Labels) -> Node {
+    pub(crate) fn node(&self, host: &str, zone: &str, bootstrap_labels: &Labels) -> Node {
         let mut labels = text_map(&[(OS, "linux"), ("kubernetes.io/arch", "amd64")]);
-        labels.extend(bootstrap_labels.iter().chain(&self.node_labels).map(|(k, v)| (k.clone(), v.clone())));
+        labels.extend(
+            bootstrap_labels
+                .iter()
+                .chain(&self.node_labels)
+                .map(|(k, v)| (k.clone(), v.replace("{zone}", zone))),
+        );
         labels.insert(HOSTNAME.to_owned(), node_name(host));
         let mut capacity = text_map(&[("pods", "110"), ("ephemeral-storage", "100Gi")]);
         capacity.extend(self.resources.clone());

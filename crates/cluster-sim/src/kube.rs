@@ -80,6 +80,8 @@ pub(crate) struct Cluster {
     pub(crate) now: UnixNanos,
     pub(crate) pods: BTreeMap<String, Pod>,
     pub(crate) nodes: BTreeMap<String, Node>,
+    /// The names of the nodes whose host runs its containers, with or without a kubelet.
+    pub(crate) powered_on: BTreeSet<String>,
     pub(crate) requests: BTreeMap<String, CapacityRequest>,
     deployments: BTreeMap<String, Deployment>,
     pub(crate) replica_sets: BTreeMap<String, ReplicaSet>,
@@ -112,6 +114,7 @@ impl Cluster {
             now: START,
             pods: BTreeMap::new(),
             nodes: BTreeMap::new(),
+            powered_on: BTreeSet::new(),
             requests: BTreeMap::new(),
             deployments: BTreeMap::new(),
             replica_sets: BTreeMap::new(),

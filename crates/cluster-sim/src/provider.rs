@@ -2,6 +2,10 @@
 //!
 //! It has the limitations of a real one: a machine is Configured before its Node exists, only
 //! `spec.providerID` links the two, and Drain does not delete the Node.
+//!
+//! With `real_hosts` it behaves like the public providers on a kubeadm cluster without a cloud controller: Create
+//! ends before the host has booted, Configure and Drain fail on a host that they cannot reach, Drain leaves the
+//! kubelet and its containers running, and only a label links a machine to its Node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,12 +20,13 @@ use crate::class::{MachineClass, node_name};
 use crate::history::{Attempt, Call, Event};
 use crate::kube::Cluster;
 use crate::kube::matching::is_label_value;
-use crate::kube::objects::{Labels, Pod};
+use crate::kube::objects::{Labels, Node, Pod};
 use crate::settings::cluster_index;
 use crate::time::{Rng, Timers, seconds};
 
 const OPERATION_TIME: Duration = seconds(2);
 const DRAIN_POLL: Duration = seconds(2);
+const JOIN_RETRY: Duration = seconds(5);
 /// From a Node's registration until it is Ready.
 const READY_TIME: Duration = seconds(3);
 
@@ -36,6 +41,10 @@ pub(crate) struct Slot {
     labels: Labels,
     /// Counts its operations, so that the timers of earlier ones are ignored.
     operations: u64,
+    /// The cluster and name of the Node whose containers the host runs.
+    joined: Option<(usize, String)>,
+    /// From when the host can be reached; `None` if it has vanished.
+    reachable_from: Option<UnixNanos>,
 }
 
 impl Slot {
@@ -68,6 +77,8 @@ enum Stage {
     Register,
     /// Waits for the pods to leave, at most until this deadline.
     Drain(UnixNanos),
+    /// Deletes the host of a Failed machine.
+    Release,
 }
 
 #[derive(Debug)]
@@ -81,6 +92,12 @@ pub(crate) struct Provider {
     pub(crate) failing_joins: u32,
     /// While set, every Configure ends as Failed with this error and keeps its host.
     pub(crate) configure_error: Option<Arc<str>>,
+    /// While set, every Drain does the same.
+    pub(crate) drain_error: Option<Arc<str>>,
+    pub(crate) real_hosts: bool,
+    /// Whether it notices lost hosts and releases Failed machines, as the provider kit does.
+    pub(crate) has_extensions: bool,
+    pub(crate) can_delete: bool,
     boot_time: Duration,
     timers: Timers<(MachineId, u64, Stage)>,
     hosts: u64,
@@ -101,6 +118,8 @@ impl Provider {
                         owner: String::new(),
                         labels: Labels::new(),
                         operations: 0,
+                        joined: None,
+                        reachable_from: None,
                     },
                 );
             }
@@ -112,6 +131,10 @@ impl Provider {
             attempts: Vec::new(),
             failing_joins: 0,
             configure_error: None,
+            drain_error: None,
+            real_hosts: false,
+            has_extensions: true,
+            can_delete: true,
             boot_time,
             timers,
             hosts: 0,
@@ -146,6 +169,7 @@ impl Provider {
             Mutation::Drain { grace } => {
                 (Call::Drain, MachineState::Draining, Stage::Drain(now.after(*grace)))
             }
+            Mutation::Delete if !self.can_delete => return Err(CallError::Unimplemented),
             Mutation::Delete => (Call::Delete, MachineState::Deleting, Stage::Finish),
         };
         let state = slot.machine.state;
@@ -154,8 +178,12 @@ impl Provider {
             let is_accepted = during.origin() == Some(state);
             self.attempts.push(Attempt { shard, call, machine: id.clone(), owner, is_accepted });
         }
-        // Repeating a call that is under way is not an error.
-        if state != during {
+        if (call, state) == (Call::Delete, MachineState::Failed) && self.has_extensions {
+            slot.operations += 1;
+            self.timers.set(now.after(OPERATION_TIME), (id.clone(), slot.operations, Stage::Release));
+            self.events.push((slot.cluster(), Event::Called { call, machine: id.to_string() }));
+        } else if state != during {
+            // Repeating a call that is under way is not an error.
             if during.origin() != Some(state) {
                 return Err(CallError::Rejected(format!("cannot {call:?} {id}: it is {state}")));
             }
@@ -164,7 +192,7 @@ impl Provider {
             if let Mutation::Configure { cluster, blob, attribution } = mutation {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
                 caller.clone_into(&mut slot.owner);
-                slot.labels = serde_json::from_slice(&blob.into_bytes()).unwrap_or_default();
+                slot.labels = bootstrap_labels(&blob.into_bytes());
             }
             slot.operations += 1;
             self.timers.set(now.after(self.rng.jitter(OPERATION_TIME)), (id.clone(), slot.operations, stage));
@@ -180,6 +208,27 @@ impl Provider {
         }
     }
 
+    /// Switches off the host of a Node for good.
+    pub(crate) fn lose_host(&mut self, node: &str, clusters: &mut [impl AsMut<Cluster>]) {
+        let Some(slot) = self.slot_of(node) else { return };
+        stop_host(slot, clusters);
+        slot.reachable_from = None;
+        if self.has_extensions {
+            self.fail_machine(node, "host gone");
+        }
+    }
+
+    pub(crate) fn fail_machine(&mut self, node: &str, error: &str) {
+        if let Some(slot) = self.slot_of(node) {
+            slot.operations += 1;
+            fail(slot, error.into());
+        }
+    }
+
+    fn slot_of(&mut self, node: &str) -> Option<&mut Slot> {
+        self.slots.values_mut().find(|slot| slot.node().as_deref() == Some(node))
+    }
+
     pub(crate) fn next_wake(&self) -> Option<UnixNanos> {
         self.timers.next()
     }
@@ -189,10 +238,25 @@ impl Provider {
             let Some(slot) = self.slots.get_mut(&id).filter(|slot| slot.operations == operation) else {
                 continue;
             };
+            let state = slot.machine.state;
+            let needs_host = matches!(state, MachineState::Configuring | MachineState::Draining);
+            if self.real_hosts && needs_host && slot.reachable_from.is_none_or(|at| now < at) {
+                fail(slot, "cannot connect to the host".into());
+                continue;
+            }
+            if matches!(state, MachineState::Configuring | MachineState::Deleting | MachineState::Failed) {
+                stop_host(slot, clusters);
+            }
             let cluster = slot.cluster().and_then(|index| clusters.get_mut(index)).map(AsMut::as_mut);
             let node = slot.node().unwrap_or_default();
             match (stage, cluster) {
                 (Stage::Register, _) if self.failing_joins > 0 => self.failing_joins -= 1,
+                // kubeadm refuses the name of a Ready Node, and the template tries again.
+                (Stage::Register, Some(cluster))
+                    if self.real_hosts && cluster.nodes.get(&node).is_some_and(Node::is_ready) =>
+                {
+                    self.timers.set(now.after(JOIN_RETRY), (id, operation, stage))
+                }
                 (Stage::Register, Some(cluster)) => {
                     if let Some(label) = slot.labels.iter().find(|(_, value)| !is_label_value(value)) {
                         cluster
@@ -200,23 +264,37 @@ impl Provider {
                             .push(Event::Defect(format!("{id} is to join with the invalid label {label:?}")));
                     }
                     let host = slot.machine.host.as_ref().map_or("", |host| &host.reference);
-                    cluster.start_kubelet(slot.class.node(host, &slot.labels), self.rng.jitter(READY_TIME));
+                    let mut object = slot.class.node(host, &slot.machine.zone, &slot.labels);
+                    if self.real_hosts {
+                        object.spec.get_or_insert_default().provider_id = None;
+                    }
+                    cluster.start_kubelet(object, self.rng.jitter(READY_TIME));
+                    slot.joined = slot.cluster().map(|index| (index, node.clone()));
                     cluster.events.push(Event::Joined { node: node.clone() });
                     cluster.events.push(Event::Trace(format!("{node} is {id} in {}", slot.machine.zone)));
                 }
+                (Stage::Drain(_), _) if let Some(error) = &self.drain_error => fail(slot, error.clone()),
+                (Stage::Drain(_), _) if self.real_hosts => finish(slot, &mut self.hosts),
                 (Stage::Drain(deadline), Some(cluster)) => {
                     if now < deadline && cluster.pods_on(&node).any(Pod::is_workload) {
                         self.timers.set(now.after(DRAIN_POLL).min(deadline), (id, operation, stage));
                     } else {
-                        cluster.stop_host(&node);
+                        stop_host(slot, clusters);
                         finish(slot, &mut self.hosts);
                     }
                 }
                 (Stage::Finish, Some(_)) if let Some(error) = &self.configure_error => {
+                    fail(slot, error.clone())
+                }
+                (Stage::Release, _) => {
                     let machine = Arc::make_mut(&mut slot.machine);
-                    (machine.state, machine.last_error) = (MachineState::Failed, error.clone());
+                    (machine.state, machine.last_error) = (MachineState::Deleting, Arc::default());
+                    finish(slot, &mut self.hosts);
                 }
                 _ => {
+                    if state == MachineState::Creating {
+                        slot.reachable_from = Some(now.after(self.boot_time));
+                    }
                     finish(slot, &mut self.hosts);
                     if slot.machine.state == MachineState::Configured {
                         self.timers.set(
@@ -228,6 +306,28 @@ impl Provider {
             }
         }
     }
+}
+
+/// Reads the labels from JSON, or from the last line in the syntax of the kubelet's `--node-labels`.
+fn bootstrap_labels(blob: &[u8]) -> Labels {
+    serde_json::from_slice(blob).unwrap_or_else(|_| {
+        let text = String::from_utf8_lossy(blob);
+        let pairs =
+            text.lines().last().unwrap_or_default().split(',').filter_map(|pair| pair.split_once('='));
+        pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+    })
+}
+
+/// Stops the kubelet and the containers of a machine's host.
+fn stop_host(slot: &mut Slot, clusters: &mut [impl AsMut<Cluster>]) {
+    if let Some((index, node)) = slot.joined.take() {
+        clusters[index].as_mut().stop_host(&node);
+    }
+}
+
+fn fail(slot: &mut Slot, error: Arc<str>) {
+    let machine = Arc::make_mut(&mut slot.machine);
+    (machine.state, machine.last_error) = (MachineState::Failed, error);
 }
 
 /// Completes a machine's transition.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bigfleet_operator::placement::Stats;
+use bigfleet_shard::control;
 use bigfleet_types::UnixNanos;
 use serde_json::Value;
 
@@ -51,6 +52,7 @@ pub struct World {
     /// Cluster `n` connects to shard `n` modulo the number of shards.
     pub(crate) shards: Vec<Option<Shard>>,
     pub(crate) epoch: u32,
+    shard_settings: control::Settings,
     history: Vec<Entry>,
     steps_this_instant: u32,
     pub(crate) rng: Rng,
@@ -79,6 +81,7 @@ impl World {
             provider,
             shards: vec![None],
             epoch: 0,
+            shard_settings: control::Settings::default(),
             history,
             steps_this_instant: 0,
             rng,
@@ -110,11 +113,13 @@ impl World {
         match process {
             Process::Shard => {
                 self.epoch += 1;
-                self.shards[0].get_or_insert_with(|| Shard::start(self.now, self.epoch, &self.settings, rng));
+                let settings = (&self.settings, self.shard_settings.clone());
+                self.shards[0].get_or_insert_with(|| Shard::start(self.now, self.epoch, settings, rng));
             }
             Process::Operator(at) => {
                 let Site { cluster, stored, operator, .. } = &mut self.sites[at];
-                operator.get_or_insert_with(|| Operator::start(at, self.settings.mode, cluster, stored, rng));
+                let setup = (self.settings.mode, self.provider.real_hosts);
+                operator.get_or_insert_with(|| Operator::start(at, setup, cluster, stored, rng));
             }
             Process::PodController(at) => {
                 let Site { cluster, controller, .. } = &mut self.sites[at];
@@ -189,6 +194,55 @@ impl World {
     pub fn fail_configures(&mut self, error: Option<&str>) {
         self.note(None, format!("the error of every Configure is {error:?}"));
         self.provider.configure_error = error.map(Into::into);
+    }
+
+    /// From now on every Drain ends as Failed with this error; `None` ends the fault.
+    pub fn fail_drains(&mut self, error: Option<&str>) {
+        self.note(None, format!("the error of every Drain is {error:?}"));
+        self.provider.drain_error = error.map(Into::into);
+    }
+
+    /// Makes hosts behave as with the public providers and the kubeadm template: Configure fails before the host has
+    /// booted, Drain leaves the kubelet running, and Nodes have no provider ID. Call it before starting an operator.
+    pub fn use_real_hosts(&mut self) {
+        self.provider.real_hosts = true;
+    }
+
+    /// The provider neither notices lost hosts nor releases Failed machines, like the public providers.
+    pub fn disable_provider_extensions(&mut self) {
+        self.provider.has_extensions = false;
+    }
+
+    /// The provider answers Delete with UNIMPLEMENTED.
+    pub fn disable_delete(&mut self) {
+        self.provider.can_delete = false;
+    }
+
+    /// Sets `--configure-delay` for the shard's next start.
+    pub fn delay_configures(&mut self, delay: Duration) {
+        self.shard_settings.configure_delay = delay;
+    }
+
+    /// The host of a Node vanishes, as in a spot interruption.
+    pub fn lose_host(&mut self, node: &str) {
+        self.note(None, format!("the host of {node} vanishes"));
+        self.provider.lose_host(node, &mut self.sites);
+    }
+
+    /// The provider reports the machine of a Node as Failed, although its host keeps running.
+    pub fn fail_machine(&mut self, node: &str, error: &str) {
+        self.note(None, format!("the machine of {node} fails: {error}"));
+        self.provider.fail_machine(node, error);
+    }
+
+    /// The provider's records of all machines, by id.
+    pub fn provider_machines(&self) -> impl Iterator<Item = &bigfleet_types::Machine> {
+        self.provider.slots.values().map(|slot| &*slot.machine)
+    }
+
+    /// The Node objects of a cluster, including those that machines have left behind.
+    pub fn node_objects(&self, cluster: usize) -> impl Iterator<Item = &k8s_openapi::api::core::v1::Node> {
+        self.sites[cluster].cluster.nodes.values().map(|node| &*node.object)
     }
 
     /// The provider forgets the metadata that the shard stored with its machines.

@@ -6,6 +6,7 @@ pub(crate) mod constraints;
 mod storage;
 mod workloads;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_operator::placement::{Budget, NodeStatus, Observation};
@@ -37,6 +38,9 @@ pub fn node(object: &Node) -> Option<Observation> {
         .find(|condition| condition.type_ == "Ready")
         .map(|ready| ready.last_transition_time.as_ref().map_or(observed.created, unix_nanos));
     observed.deleting = meta.deletion_timestamp.is_some();
+    let attached = status.into_iter().flat_map(|status| status.volumes_attached.iter().flatten());
+    let in_use = status.into_iter().flat_map(|status| status.volumes_in_use.iter().flatten());
+    observed.volumes = attached.map(|volume| &volume.name).chain(in_use).collect::<BTreeSet<_>>().len();
     Some(Observation::Node(Arc::new(crate::convert::node(object)), observed))
 }
 

@@ -12,6 +12,8 @@ mod counters;
 mod demand;
 mod drain;
 mod hints;
+mod leftovers;
+mod linking;
 mod machines;
 pub mod names;
 mod nodes;
@@ -21,6 +23,7 @@ mod placement;
 mod reclaim;
 mod retry;
 mod reversal;
+mod unmatched;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -37,13 +40,14 @@ use counters::bump;
 use demand::{Demand, Session};
 use drain::Drain;
 use hints::Hint;
+use leftovers::Leftovers;
 use machines::Machine;
 use nodes::Nodes;
 use overhead::Overhead;
 use reclaim::PendingAck;
 use writes::Writes;
 
-use crate::io::{Input, Output, Render, Uid, Write, WriteId};
+use crate::io::{Input, Output, Render, Write, WriteId};
 pub use crate::node_annotations::Order;
 
 /// The interval between sweeps for stale objects.
@@ -64,7 +68,8 @@ pub struct Config {
     pub ack_concurrency: usize,
     /// Whether pods that remain at a drain's deadline are force-deleted.
     pub force_delete_at_deadline: bool,
-    /// Whether a released machine's Node object is deleted.
+    /// Whether a released machine's Node object is deleted. One that holds stuck pods is deleted in any case, once
+    /// its host has stopped.
     pub delete_node_on_release: bool,
     /// Whether CPU and memory sums are raised by the `DaemonSet` overhead on managed nodes. If so, no roll-up
     /// is sent until the `DaemonSet`s have been read.
@@ -86,7 +91,7 @@ impl Config {
             max_rollup_bytes: 64 << 20,
             ack_concurrency: 16,
             force_delete_at_deadline: false,
-            delete_node_on_release: false,
+            delete_node_on_release: true,
             daemonset_overhead: false,
             bootstrap_limit: bootstrap::Limit::default(),
             seed: 0,
@@ -117,13 +122,15 @@ pub struct Core {
     machines: BTreeMap<MachineId, Machine>,
     /// The machine of each node, by node name.
     owners: HashMap<String, MachineId>,
-    /// Nodes of released machines that are waiting for deletion.
-    leaving: BTreeMap<String, Uid>,
+    leftovers: Leftovers,
+    unmatched: unmatched::Unmatched,
     hints: BTreeMap<String, Hint>,
     writes: Writes,
     drains: BTreeMap<String, Drain>,
     drain_writes: HashMap<WriteId, String>,
     pending_acks: Vec<PendingAck>,
+    /// Instructions whose second acknowledgement is due when their drains end, in whichever session.
+    evicting_acks: Vec<PendingAck>,
     turns: bootstrap::RateLimiter,
     /// Nodes for which an uncordon was requested but is not yet visible in the watch.
     uncordoned: BTreeSet<String>,
@@ -177,12 +184,14 @@ impl Core {
             nodes_changed: false,
             machines: BTreeMap::new(),
             owners: HashMap::new(),
-            leaving: BTreeMap::new(),
+            leftovers: Leftovers::default(),
+            unmatched: unmatched::Unmatched::default(),
             hints: BTreeMap::new(),
             writes: Writes::default(),
             drains: BTreeMap::new(),
             drain_writes: HashMap::new(),
             pending_acks: Vec::new(),
+            evicting_acks: Vec::new(),
             turns: bootstrap::RateLimiter::default(),
             uncordoned: BTreeSet::new(),
             called_off: BTreeSet::new(),
@@ -220,9 +229,13 @@ impl Core {
                     // The Node was recreated under the same name, so discard the state of the old one.
                     self.on_node_gone(&name);
                 }
+                if self.nodes.get(&name).is_none() {
+                    self.on_new_node(now, &node);
+                }
                 if self.nodes.put(node) {
                     self.nodes_changed = true;
                     self.uncordoned.remove(&name);
+                    self.leftovers.node_changed(&name);
                 }
             }
             Input::NodeGone(name) => self.on_node_gone(&name),
@@ -230,12 +243,14 @@ impl Core {
                 if let Some(drain) = self.drains.get_mut(&pod.node).filter(|drain| drain.is_active()) {
                     drain.pod(now, &pod);
                 }
+                self.leftovers.pod(&pod);
             }
             Input::PodGone(uid) => self.drains.values_mut().for_each(|drain| drain.pod_gone(&uid)),
             Input::PodsListed(node) => {
                 if let Some(drain) = self.drains.get_mut(&node) {
                     drain.listed();
                 }
+                self.on_leftover_listed(now, &node);
             }
             Input::Connected => self.on_connected(now),
             Input::Disconnected => self.on_disconnected(now),
@@ -249,7 +264,8 @@ impl Core {
         self.nodes_changed |= self.nodes.remove(name).is_some();
         self.with_placement(|placement| placement.node_gone(name));
         self.uncordoned.remove(name);
-        self.leaving.remove(name);
+        self.forget_leftover(name);
+        self.unmatched.forget(name);
         if let Some(drain) = self.drains.get_mut(name) {
             drain.cordon = drain::Cordon::Gone;
         }
@@ -280,6 +296,7 @@ impl Core {
             self.housekeeping = now.after(HOUSEKEEPING);
             self.housekeep(now);
         }
+        self.poll_leftovers(now);
         while let Some((key, write)) = self.may_write().then(|| self.writes.next(now)).flatten() {
             let id = self.outputs.write(write);
             self.writes.started(id, key);
@@ -301,7 +318,7 @@ impl Core {
     /// input.
     #[must_use]
     pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
-        let mut wakes = [None; 8];
+        let mut wakes = [None; 9];
         wakes[0] = self.next_drain_wake();
         wakes[1] = self.nodes_changed.then_some(now);
         wakes[3] = self.writes.next_wake().filter(|_| self.may_write());
@@ -311,6 +328,7 @@ impl Core {
             wakes[2] = self.demand_is_known().then(|| session.cadence.next_wake());
             wakes[4] = self.demand.acks.next_wake(self.config.ack_concurrency);
             wakes[5] = Some(self.housekeeping);
+            wakes[8] = self.leftovers.next_wake();
         }
         wakes.into_iter().flatten().min()
     }
@@ -371,6 +389,9 @@ impl Core {
                 self.on_proposal(now, instruction)
             }
             Some(Payload::ReclaimInstruction(instruction)) => self.on_reclaim(now, instruction),
+            Some(Payload::NodeStateUpdate(update)) if update.host_stopped => {
+                self.leftovers.host_stopped(&update)
+            }
             Some(Payload::NodeStateUpdate(update)) => self.on_node_state(now, update),
             Some(Payload::AvailableCapacity(update)) => self.on_hint(now, update),
             Some(Payload::PlacementUpdate(update)) => self.on_placement_update(now, update),
@@ -409,9 +430,11 @@ impl Core {
     fn housekeep(&mut self, now: UnixNanos) {
         if self.session.as_ref().is_some_and(|session| !session.resynced) {
             self.sweep_unconfirmed(now);
+        } else {
+            self.find_leftovers(now);
+            self.report_unmatched(now);
         }
         self.sweep_hints(now);
-        self.delete_left_nodes(now);
     }
 
     /// The total duration of all sessions, including the current one.

@@ -314,7 +314,7 @@ pub enum Write {
         /// Its name.
         name: String,
     },
-    /// Cordon a node and set the drain annotations, in one patch.
+    /// Cordon a node and set the drain annotations and [`Write::cordon_label`], in one patch.
     Cordon {
         /// The node.
         node: String,
@@ -323,7 +323,7 @@ pub enum Write {
         /// Annotations to set.
         annotations: BTreeMap<String, String>,
     },
-    /// Uncordon a node that we cordoned and remove our annotations.
+    /// Uncordon a node that we cordoned and remove our annotations and [`Write::cordon_label`].
     Uncordon {
         /// The node.
         node: String,

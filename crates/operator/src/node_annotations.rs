@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
-use crate::io::Node;
+use crate::io::{Node, Write};
 
 /// The ID of the instruction that started the drain.
 pub(crate) const INSTRUCTION: &str = "bigfleet.lucy.sh/drain-instruction";
@@ -13,6 +13,10 @@ pub(crate) const DEADLINE: &str = "bigfleet.lucy.sh/drain-deadline";
 /// The component that cordoned the node.
 pub(crate) const CORDONED_BY: &str = "bigfleet.lucy.sh/cordoned-by";
 const US: &str = "bigfleet-operator";
+/// Marks [`NO_LOAD_BALANCERS`] as the operator's, so that an uncordon does not remove someone else's label.
+const OUR_EXCLUSION: &str = "bigfleet.lucy.sh/excluded-from-load-balancers";
+/// The service controller ignores cordons and readiness, and removes a node from load balancers only for this label.
+const NO_LOAD_BALANCERS: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 
 /// The prefix of the annotation value for a drain without an instruction.
 const UNASKED: &str = "draining/";
@@ -20,6 +24,20 @@ const UNASKED: &str = "draining/";
 /// The `INSTRUCTION` value for a drain without an instruction.
 pub(crate) fn unasked(machine: &MachineId) -> String {
     format!("{UNASKED}{machine}")
+}
+
+/// The prefix of the annotation value on a node whose machine has left.
+const RELEASED: &str = "released/";
+
+/// The `INSTRUCTION` value for a node whose machine has left.
+pub(crate) fn released(machine: &MachineId) -> String {
+    format!("{RELEASED}{machine}")
+}
+
+/// The machine that a node's annotations name.
+pub(crate) fn machine(node: &Node) -> Option<MachineId> {
+    let instruction = node.annotations.get(INSTRUCTION)?;
+    MachineId::parse([RELEASED, UNASKED].iter().find_map(|prefix| instruction.strip_prefix(prefix))?).ok()
 }
 
 /// The prefix of an instruction that is a proposal.
@@ -58,21 +76,43 @@ impl Order {
     }
 }
 
-/// The keys of all drain annotations.
-pub(crate) fn keys() -> Vec<String> {
-    [INSTRUCTION, DEADLINE, CORDONED_BY].map(str::to_owned).to_vec()
-}
-
-/// The annotations of a drain. `cordons` is false if someone else had already cordoned the node.
-pub(crate) fn of_drain(instruction: &str, deadline: UnixNanos, cordons: bool) -> BTreeMap<String, String> {
-    let mut all = BTreeMap::from([
+/// The write that cordons a node for a drain.
+pub(crate) fn cordon(node: &Node, instruction: &str, deadline: UnixNanos) -> Write {
+    let mut annotations = BTreeMap::from([
         (INSTRUCTION.to_owned(), instruction.to_owned()),
         (DEADLINE.to_owned(), print_time(deadline)),
     ]);
-    if cordons {
-        all.insert(CORDONED_BY.to_owned(), US.to_owned());
+    if !node.unschedulable || is_our_cordon(node) {
+        annotations.insert(CORDONED_BY.to_owned(), US.to_owned());
+        if !node.labels.contains_key(NO_LOAD_BALANCERS) {
+            annotations.insert(OUR_EXCLUSION.to_owned(), "true".to_owned());
+        }
     }
-    all
+    Write::Cordon { node: node.name.clone(), uid: node.uid.clone(), annotations }
+}
+
+/// The write that undoes [`cordon`].
+pub(crate) fn uncordon(node: &Node) -> Write {
+    let exclusion = node.annotations.contains_key(OUR_EXCLUSION).then_some(OUR_EXCLUSION);
+    let annotations = [INSTRUCTION, DEADLINE, CORDONED_BY].into_iter().chain(exclusion).map(str::to_owned);
+    Write::Uncordon { node: node.name.clone(), uid: node.uid.clone(), annotations: annotations.collect() }
+}
+
+impl Write {
+    /// The label that the patch of a [`Write::Cordon`] sets, or that of a [`Write::Uncordon`] removes (`None`),
+    /// together with the annotations.
+    #[must_use]
+    pub fn cordon_label(&self) -> Option<(&'static str, Option<&'static str>)> {
+        match self {
+            Self::Cordon { annotations, .. } if annotations.contains_key(OUR_EXCLUSION) => {
+                Some((NO_LOAD_BALANCERS, Some("bigfleet")))
+            }
+            Self::Uncordon { annotations, .. } if annotations.iter().any(|key| key == OUR_EXCLUSION) => {
+                Some((NO_LOAD_BALANCERS, None))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// Whether the operator cordoned the node.

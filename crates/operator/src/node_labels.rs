@@ -1,5 +1,8 @@
 //! The labels of a new node: which are valid, and which a kubelet may set itself.
 
+use bigfleet_types::keys;
+use sha2::{Digest as _, Sha256};
+
 use crate::io::Node;
 
 /// The maximum length of a DNS-1123 subdomain, in bytes.
@@ -23,6 +26,25 @@ const RESERVED_DOMAINS: [&str; 2] = ["kubernetes.io", "k8s.io"];
 /// These labels attract control-plane pods, so they are never copied from a provider.
 const CONTROL_PLANE_KEYS: [&str; 2] =
     ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
+
+/// The key and value of the label that names a machine on its Node.
+pub(crate) type MachineLabel = (&'static str, String);
+
+/// The label that names this machine. A hash has a key of its own, because older operators would take it for the
+/// id of another machine.
+pub(crate) fn of_machine(id: &str) -> MachineLabel {
+    if is_label_value(id) {
+        (keys::MACHINE_ID, id.to_owned())
+    } else {
+        (keys::MACHINE_HASH, hex::encode(&Sha256::digest(id)[..16]))
+    }
+}
+
+/// The label that names a node's machine, if it has one.
+pub(crate) fn machine_label(node: &Node) -> Option<MachineLabel> {
+    let of = |key| Some((key, node.labels.get(key).filter(|value| !value.is_empty())?.clone()));
+    of(keys::MACHINE_ID).or_else(|| of(keys::MACHINE_HASH))
+}
 
 /// Whether Kubernetes accepts this label, or a taint with this key and value.
 pub(crate) fn is_valid(key: &str, value: &str) -> bool {

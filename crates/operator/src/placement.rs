@@ -19,6 +19,7 @@ mod assign;
 mod attempts;
 mod choices;
 mod cluster;
+mod confirmed;
 mod evacuation;
 mod instance_types;
 mod io;
@@ -45,6 +46,7 @@ mod templates;
 mod topology;
 mod trial;
 mod volumes;
+mod zones;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -242,6 +244,14 @@ impl Placement {
     /// Whether a node has pods that must be evicted before it can be removed.
     pub(crate) fn has_pods(&self, node: &str) -> bool {
         self.cluster.nodes.get(node).is_some_and(|node| self.cluster.workload_pods(node).next().is_some())
+    }
+
+    /// Whether a Ready node has more volumes attached than its `DaemonSet` and mirror pods claim.
+    pub(crate) fn has_volumes_to_detach(&self, node: &str) -> bool {
+        self.cluster.node(node).is_some_and(|(node, object)| {
+            let staying = self.cluster.pods_on(node).filter(|pod| pod.template.is_per_node());
+            object.ready && node.status.volumes > staying.map(|pod| pod.pod.spec.claims.len()).sum()
+        })
     }
 
     pub(crate) fn has_planned(&self) -> bool {

@@ -93,8 +93,9 @@ settings! {
         "leader-elect" => leader_elect: Switch = "true",
         /// Delete the pods that are still on a node when its drain deadline passes
         "force-delete-at-deadline" => force_delete_at_deadline: Switch = "false",
-        /// Delete the Node object of a machine that has left the cluster, once it is no longer Ready
-        "delete-node-on-release" => delete_node_on_release: Switch = "false",
+        /// Delete the Node object of a machine that has left the cluster, once it is no longer Ready and its
+        /// pods have stopped
+        "delete-node-on-release" => delete_node_on_release: Switch = "true",
         /// With auto, aggregate roll-ups add the resources that DaemonSets use on the fleet's nodes to the demand
         "daemonset-overhead" => daemonset_overhead: OneOf<DaemonSetOverhead> = "off",
         /// Initial delay before reconnecting to the shard

@@ -32,6 +32,7 @@ impl Cluster {
             self.nodes.insert(name.clone(), node);
             self.changed(Kind::Node, &name);
         }
+        self.powered_on.insert(name.clone());
         self.set_kubelet(&name, true, ready_after);
     }
 
@@ -48,6 +49,7 @@ impl Cluster {
 
     /// Stops a host and records its remaining pods as killed or cut short. Its Node is not deleted.
     pub(crate) fn stop_host(&mut self, name: &str) {
+        self.powered_on.remove(name);
         if !self.nodes.get(name).is_some_and(|node| node.kubelet_runs) {
             return;
         }

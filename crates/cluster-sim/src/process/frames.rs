@@ -23,7 +23,9 @@ pub(super) fn strip_answer(mut payload: Payload) -> Option<Payload> {
     match &mut payload {
         Payload::PlacementUpdate(_) => return None,
         Payload::Ack(ack) => ack.placement = false,
-        Payload::ReclaimInstruction(instruction) => instruction.proposal = false,
+        Payload::ReclaimInstruction(instruction) => {
+            (instruction.proposal, instruction.awaits_evictions) = (false, false)
+        }
         Payload::NodeStateUpdate(update) => {
             (update.price_per_hour, update.interruption_probability) = (0.0, 0.0)
         }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use bigfleet_operator::core::{Config, Core};
 use bigfleet_operator::io::{Input, Output, Render, Rendered, Write, WriteId};
 use bigfleet_operator::placement::{self, Effect, Observation};
+use bigfleet_operator::template::Template;
+use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
 use bigfleet_proto::v1alpha1::BootstrapRequest;
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_types::UnixNanos;
@@ -26,6 +28,12 @@ impl Render for LabelsOnly {
         let labels = serde_json::to_vec(&request.labels).map_err(|error| error.to_string())?;
         Ok(Rendered { user_data: labels.into(), ttl: seconds(3600) })
     }
+}
+
+/// Bootstrap data with the parts of the kubeadm template that the operator and a kubelet read.
+fn like_kubeadm(cluster: usize) -> Arc<dyn Render> {
+    let template = Template::parse("# bigfleet: registers a new Node\n{{ .KubeletLabels }}").ok();
+    Arc::new(Bootstrap::new(cluster_id(cluster), template, Statics::default(), seconds(3600)))
 }
 
 enum Message {
@@ -57,10 +65,16 @@ pub(crate) struct Operator {
 }
 
 impl Operator {
-    pub(crate) fn start(index: usize, mode: Mode, cluster: &Cluster, stored: &Stored, mut rng: Rng) -> Self {
+    pub(crate) fn start(
+        index: usize,
+        (mode, real_hosts): (Mode, bool),
+        cluster: &Cluster,
+        stored: &Stored,
+        mut rng: Rng,
+    ) -> Self {
         let now = cluster.now;
         let config = Config { seed: rng.bits(), ..Config::new(cluster_id(index)) };
-        let mut core = Core::new(config, Arc::new(LabelsOnly));
+        let mut core = Core::new(config, if real_hosts { like_kubeadm(index) } else { Arc::new(LabelsOnly) });
         if mode != Mode::Aggregate {
             core.enable_placement(placement::Config::default());
         }

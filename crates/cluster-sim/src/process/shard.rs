@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, ShardMessage, operator_message, shard_message};
 use bigfleet_proto::validate;
-use bigfleet_shard::control::{Config, Control};
+use bigfleet_shard::control::{self, Config, Control};
 use bigfleet_shard::io::{Blob, Ingest, Input, Output, SessionId};
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_types::UnixNanos;
@@ -56,10 +56,15 @@ pub(crate) struct Shard {
 }
 
 impl Shard {
-    pub(crate) fn start(now: UnixNanos, epoch: u32, settings: &Settings, mut rng: Rng) -> Self {
+    pub(crate) fn start(
+        now: UnixNanos,
+        epoch: u32,
+        (settings, own): (&Settings, control::Settings),
+        mut rng: Rng,
+    ) -> Self {
         let config = Config { epoch: epoch.into(), ..Config::default() };
         let metrics = Metrics::register(&mut Registry::default());
-        let control = Control::new(config, Box::new(Seeded::new(rng.bits())), metrics);
+        let control = Control::new(config, Box::new(Seeded::new(rng.bits())), metrics).with_settings(own);
         Self::around(control, String::new(), now, epoch, settings, rng)
     }
 
@@ -162,6 +167,9 @@ impl Shard {
                 self.control.handle_reclaim_ack(now, session, &ack);
             }
             operator_message::Payload::Hello(_) => self.control.handle(now, Input::HelloAgain { session }),
+            operator_message::Payload::NodeObservation(observation) if !self.ignores_extensions => {
+                self.control.handle_node_observation(session, observation)
+            }
             operator_message::Payload::NodeObservation(_) => {}
         }
     }
@@ -189,7 +197,8 @@ impl Shard {
     /// Returns the answer, if the output has one.
     fn carry_out(&mut self, now: UnixNanos, provider: &mut Provider, output: Output) -> Option<Input> {
         match output {
-            Output::List { call, known } => {
+            Output::List { call, mut known } => {
+                known.set_releases_failed(provider.has_extensions && !self.ignores_extensions);
                 Some(Input::listed(call, known, Ok(provider.list(&self.control.own_ids()))))
             }
             Output::Get { call, machine } => {

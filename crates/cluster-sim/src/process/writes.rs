@@ -28,6 +28,12 @@ pub(super) fn write(
     stored: &mut Stored,
     write: Write,
 ) -> Result<Option<Input>, WriteError> {
+    let label = write.cordon_label().map(|(key, value)| (key.to_owned(), value.map(str::to_owned)));
+    let set_label = |object: &mut Node| match (label, object.metadata.labels.get_or_insert_default()) {
+        (Some((key, Some(value))), labels) => drop(labels.insert(key, value)),
+        (Some((key, None)), labels) => drop(labels.remove(&key)),
+        (None, _) => {}
+    };
     match write {
         Write::AcknowledgeRequest { name, .. } => {
             let request = cluster.requests.get_mut(&name).ok_or(WriteError::Gone)?;
@@ -38,6 +44,7 @@ pub(super) fn write(
             patch_node(cluster, &node, &uid, |object| {
                 object.metadata.annotations.get_or_insert_default().extend(annotations);
                 object.spec.get_or_insert_default().unschedulable = Some(true);
+                set_label(object);
             })?;
             cluster.events.push(Event::Cordoned { node });
         }
@@ -49,6 +56,7 @@ pub(super) fn write(
                     .get_or_insert_default()
                     .retain(|key, _| !annotations.contains(key));
                 object.spec.get_or_insert_default().unschedulable = None;
+                set_label(object);
             })?;
             cluster.events.push(Event::Uncordoned { node });
         }
@@ -85,6 +93,11 @@ pub(super) fn write(
         Write::DeleteNode { node, uid } => {
             patch_node(cluster, &node, &uid, |_| {})?;
             cluster.events.push(Event::Trace(format!("operator: deletes {node}")));
+            if cluster.powered_on.contains(&node) && cluster.pods_on(&node).any(objects::Pod::is_workload) {
+                cluster
+                    .events
+                    .push(Event::Defect(format!("the operator deletes {node}, whose pods may still run")));
+            }
             cluster.delete_node(&node);
         }
         Write::PutUpcomingNode(node) => {

@@ -61,7 +61,7 @@ impl<'a> Offer<'a> {
         labels.extend(
             keys.iter().filter_map(|key| Some(((*key).to_owned(), slot.machine.attribute(key)?.to_owned()))),
         );
-        let node = Node::new(slot.class.node("i-new", &labels));
+        let node = Node::new(slot.class.node("i-new", &slot.machine.zone, &labels));
         Self { slot, daemons: cluster.daemon_pods_for(&node), node }
     }
 

@@ -21,6 +21,8 @@ pub const RECLAMATION_PENALTY: &str = "bigfleet.lucy.sh/reclamation-penalty";
 pub const NEEDS_PLACEMENT: &str = "bigfleet.lucy.sh/needs-placement";
 /// Label of Nodes and UpcomingNodes: the machine's id, if it is a legal label value.
 pub const MACHINE_ID: &str = "bigfleet.lucy.sh/machine-id";
+/// The ConfigMap with the operator's state. `deploy/rbac/operator.yaml` repeats the name.
+pub(crate) const STATE_CONFIG_MAP: &str = "bigfleet-operator-state";
 /// AvailableCapacity annotation: the key that the name is a hash of.
 pub const SUPERSEDES_KEY: &str = "bigfleet.lucy.sh/supersedes-key";
 /// The label on objects that the operator manages.

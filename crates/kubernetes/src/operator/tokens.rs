@@ -1,6 +1,7 @@
 //! Short-lived bootstrap tokens, minted in the background so that rendering never waits for the API server.
 
-use std::collections::VecDeque;
+mod ledger;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,10 +14,12 @@ use kube::{Api, Client};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
+use self::ledger::Ledger;
 use crate::api_error;
 
 /// The only namespace in which the API server looks for bootstrap tokens.
 const NAMESPACE: &str = "kube-system";
+const SECRET_PREFIX: &str = "bootstrap-token-";
 const ALPHABET: &[u8; 36] = b"abcdefghijklmnopqrstuvwxyz0123456789";
 const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 /// A token with less remaining lifetime than this is not handed out.
@@ -80,17 +83,17 @@ impl Current {
 }
 
 /// Mints tokens and deletes them when they have expired, until it is dropped. Tokens that are still valid then stay,
-/// because machines may be booting with them; Kubernetes' token cleaner deletes those.
+/// because machines may be booting with them; the next process deletes those.
 pub(super) async fn mint_forever(client: Client, minting: Minting, current: watch::Sender<Current>) {
-    let secrets: Api<Secret> = Api::namespaced(client, NAMESPACE);
-    let (mut backoff, mut minted) = (Backoff::new(RETRY.0, RETRY.1), VecDeque::new());
+    let secrets: Api<Secret> = Api::namespaced(client.clone(), NAMESPACE);
+    let (mut backoff, mut ledger) = (Backoff::new(RETRY.0, RETRY.1), Ledger::new(client));
     loop {
         let began = Instant::now();
         let expires = began + 2 * minting.ttl;
         let next = match mint(&secrets, &minting).await {
-            Ok((name, token)) => {
+            Ok((name, token, expiration)) => {
                 tracing::info!(secret = name, "minted a bootstrap token");
-                minted.push_back((name, expires));
+                ledger.add(name, expiration);
                 let usable_until = Some(expires - MIN_LIFE.min(minting.ttl / 2));
                 current.send_replace(Current {
                     token: Some((token.into(), expires)),
@@ -109,27 +112,29 @@ pub(super) async fn mint_forever(client: Client, minting: Minting, current: watc
                 Instant::now() + backoff.next_delay_os()
             }
         };
-        while let Some((name, _)) = minted.pop_front_if(|(_, expires)| *expires <= Instant::now()) {
+        ledger.load().await;
+        for name in ledger.expired(Timestamp::now()) {
             match secrets.delete(&name, &DeleteParams::default()).await {
-                Err(kube::Error::Api(status)) if status.code == 404 => {}
+                Err(kube::Error::Api(status)) if status.code == 404 => ledger.remove(&name),
                 Err(error) => tracing::warn!(
                     secret = name,
                     error = explain(&error),
                     "cannot delete an expired bootstrap token"
                 ),
-                Ok(_) => {}
+                Ok(_) => ledger.remove(&name),
             }
         }
+        ledger.save().await;
         sleep_until(next).await;
     }
 }
 
-/// Returns the Secret's name and the token.
-async fn mint(secrets: &Api<Secret>, minting: &Minting) -> Result<(String, String), String> {
+/// Returns the Secret's name, the token and its expiration.
+async fn mint(secrets: &Api<Secret>, minting: &Minting) -> Result<(String, String, Timestamp), String> {
     let (id, secret) = (random_text(6)?, random_text(16)?);
     let expiration =
         Timestamp::now().checked_add(2 * minting.ttl).map_err(|error| format!("--bootstrap-ttl: {error}"))?;
-    let name = format!("bootstrap-token-{id}");
+    let name = format!("{SECRET_PREFIX}{id}");
     let fields = [
         ("description", "Lets machines from BigFleet join"),
         ("token-id", &id),
@@ -155,7 +160,7 @@ async fn mint(secrets: &Api<Secret>, minting: &Minting) -> Result<(String, Strin
     // A webhook's refusal may quote the object.
     let created = secrets.create(&PostParams::default(), &object).await;
     created.map_err(|error| explain(&error).replace(&secret, "[redacted]"))?;
-    Ok((name, format!("{id}.{secret}")))
+    Ok((name, format!("{id}.{secret}"), expiration))
 }
 
 fn random_text(length: usize) -> Result<String, String> {

@@ -53,6 +53,13 @@ pub(super) async fn execute(inner: &Inner, write: Write) -> Result<(), WriteErro
 
 async fn dispatch(inner: &Inner, write: Write) -> Result<(), WriteError> {
     let client = || inner.client.clone();
+    let label = write.cordon_label();
+    let with_label = |mut patch: Value| {
+        if let Some((key, value)) = label {
+            patch["metadata"]["labels"] = json!({ key: value });
+        }
+        patch
+    };
     match write {
         Write::AcknowledgeRequest { namespace, name, .. } => {
             let api: Api<CapacityRequest> = Api::namespaced(client(), &namespace);
@@ -64,12 +71,12 @@ async fn dispatch(inner: &Inner, write: Write) -> Result<(), WriteError> {
         }
         Write::Cordon { node, uid, annotations } => {
             let patch = json!({ "metadata": { "uid": &*uid, "annotations": annotations }, "spec": { "unschedulable": true } });
-            patch_node(inner, &node, patch).await
+            patch_node(inner, &node, with_label(patch)).await
         }
         Write::Uncordon { node, uid, annotations } => {
             let none: BTreeMap<&String, Value> = annotations.iter().map(|key| (key, Value::Null)).collect();
             let patch = json!({ "metadata": { "uid": &*uid, "annotations": none }, "spec": { "unschedulable": null } });
-            patch_node(inner, &node, patch).await
+            patch_node(inner, &node, with_label(patch)).await
         }
         Write::LabelNode { node, uid, labels } => {
             patch_node(inner, &node, json!({ "metadata": { "uid": &*uid, "labels": labels } })).await

@@ -243,3 +243,30 @@ async fn an_operator_that_loses_its_lease_ends_with_an_error() {
     assert!(error.to_string().contains("the leader lease sys/op was lost"), "{error}");
     assert_eq!(holder(&fake), "thief");
 }
+
+/// Uses the real clock, because it opens real sockets.
+#[tokio::test]
+async fn an_operator_deletes_the_expired_tokens_of_its_predecessor_and_records_its_own() {
+    let fake = Fake::default();
+    let state =
+        format!("namespaces/{}/configmaps/bigfleet-operator-state", fake.client().default_namespace());
+    let secret = |name: &str| format!("namespaces/kube-system/secrets/{name}");
+    let recorded =
+        json!({ "bootstrap-token-oldold": 1, "bootstrap-token-active": 4_000_000_000_u32, "other": 1 });
+    fake.put(&state, json!({ "metadata": {}, "data": { "tokens": recorded.to_string() } }), false);
+    for name in ["bootstrap-token-oldold", "bootstrap-token-active", "other"] {
+        fake.put(&secret(name), json!({ "metadata": {} }), false);
+    }
+    let mut features = operator::Features::default();
+    features.tokens = Some(operator::Minting::new(600 * S, "system:bootstrappers:test").unwrap());
+    let stop = CancellationToken::new();
+    let running = tokio::spawn(operator::run_with(fake.client(), options(), features, |_| {}, stop.clone()));
+    let saved = fake.called("PATCH", "configmaps/bigfleet-operator-state", 1).await;
+    let saved = saved[0].body["data"]["tokens"].as_str().unwrap();
+    assert!(saved.matches("bootstrap-token-").count() == 2 && saved.contains("active"), "{saved}");
+    let exists = ["bootstrap-token-oldold", "bootstrap-token-active", "other"]
+        .map(|name| fake.get(&secret(name)).is_some());
+    assert_eq!(exists, [false, true, true]);
+    stop.cancel();
+    running.await.unwrap().unwrap();
+}

@@ -99,6 +99,23 @@ async fn nodes_are_patched_and_only_what_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_cordon_and_an_uncordon_patch_the_load_balancer_label_too() {
+    let fake = Fake::default();
+    fake.put("nodes/n", json!({ "metadata": { "uid": "uid-n" } }), false);
+    let shell = shell(&fake).shell;
+    let (key, label) = (
+        "bigfleet.lucy.sh/excluded-from-load-balancers",
+        "node.kubernetes.io/exclude-from-external-load-balancers",
+    );
+    let annotations = BTreeMap::from([(key.to_owned(), "true".to_owned())]);
+    shell.write(Write::Cordon { node: "n".to_owned(), uid: "uid-n".into(), annotations }).await.unwrap();
+    assert_eq!(fake.get("nodes/n").unwrap()["metadata"]["labels"], json!({ label: "bigfleet" }));
+    let annotations = vec![key.to_owned()];
+    shell.write(Write::Uncordon { node: "n".to_owned(), uid: "uid-n".into(), annotations }).await.unwrap();
+    assert_eq!(fake.get("nodes/n").unwrap()["metadata"]["labels"], json!({}));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_request_is_acknowledged_in_its_status_alone() {
     let fake = Fake::default();
     put_request(&fake, "x", false);

@@ -74,7 +74,7 @@ impl Core {
                 }
             }
             (Key::Node(name), _) if there || outcome == "gone" => {
-                self.leaving.remove(&name);
+                self.leftovers.deleted(&name);
             }
             (Key::Cordon(name), _) if !there && !connected => {
                 self.uncordoned.remove(&name);

@@ -14,7 +14,7 @@ use bigfleet_proto::v1alpha1::{
 };
 use bigfleet_proto::validate::session::MAX_BLOB_BYTES;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{MachineId, UnixNanos};
 
 use super::Core;
 use super::counters::bump;
@@ -22,6 +22,8 @@ use crate::io::{Output, Rendered};
 
 /// The key of the requirement that lists acceptable kubelet versions.
 pub const KUBELET_VERSION: &str = "bigfleet.lucy.sh/kubelet-version";
+/// With this line, bootstrap data says that it stops the host's containers and starts a new kubelet.
+const NEW_NODE: &[u8] = b"# bigfleet: registers a new Node";
 /// The user-data limit of several clouds, in bytes.
 const COMMON_LIMIT: usize = 16 << 10;
 /// A kubelet may be this many minor versions behind its API server.
@@ -86,7 +88,7 @@ impl Core {
     pub(super) fn on_bootstrap_request(&mut self, now: UnixNanos, request: BootstrapRequest) {
         let limit = self.config.bootstrap_limit;
         match self.turns.take(now, limit) {
-            Some(turn) if turn <= now => self.answer_bootstrap(&request),
+            Some(turn) if turn <= now => self.answer_bootstrap(now, &request),
             Some(turn) => self.turns.waiting.push_back((turn, request)),
             None => {
                 let error = format!(
@@ -102,7 +104,7 @@ impl Core {
     pub(super) fn poll_bootstraps(&mut self, now: UnixNanos) {
         while self.turns.next_wake().is_some_and(|turn| turn <= now) {
             if let Some((_, request)) = self.turns.waiting.pop_front() {
-                self.answer_bootstrap(&request);
+                self.answer_bootstrap(now, &request);
             }
         }
     }
@@ -124,10 +126,14 @@ impl Core {
         self.outputs.push(Output::Send(Box::new(OperatorMessage { payload })));
     }
 
-    fn answer_bootstrap(&mut self, request: &BootstrapRequest) {
+    fn answer_bootstrap(&mut self, now: UnixNanos, request: &BootstrapRequest) {
         match self.render_checked(request) {
             Ok(Rendered { user_data, ttl }) => {
                 bump(&mut self.counters.bootstrap, "rendered");
+                let resets = user_data.split(|byte| *byte == b'\n').any(|line| line.trim_ascii() == NEW_NODE);
+                if let Some(id) = MachineId::parse(&request.machine_id).ok().filter(|_| resets) {
+                    self.replace_previous_node(now, &id);
+                }
                 self.send_bootstrap(BootstrapBlobResponse {
                     request_id: request.request_id.clone(),
                     user_data,

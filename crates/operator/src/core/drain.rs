@@ -17,6 +17,8 @@ pub(super) const NO_DEADLINE: UnixNanos = UnixNanos(i64::MAX);
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 /// An Event is emitted when an eviction has been blocked for longer than this.
 const BLOCKED: Duration = Duration::from_secs(30);
+/// How long an empty node waits for its volumes to be detached.
+const DETACH_WAIT: Duration = Duration::from_secs(60);
 /// The delays before the first cordon retries. Later retries use `FAILURE_PAUSE`.
 const CORDON_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
@@ -90,6 +92,11 @@ pub(super) struct Drain {
     pub(super) outcome: Option<Outcome>,
     /// The Event to emit once the node is cordoned.
     pub(super) notice: Option<Notice>,
+    /// Whether volumes of the evicted pods are still attached. If the kubelet stopped now, their next pods would
+    /// wait six minutes for them.
+    pub(super) has_volumes: bool,
+    /// Until when the empty node waits for its volumes.
+    detaching_until: Option<UnixNanos>,
     /// Whether the pod list that [`Drain::listed`] refers to has been requested.
     watched: bool,
     /// Whether [`Drain::pods`] is complete.
@@ -140,6 +147,8 @@ impl Drain {
             cordon,
             outcome: None,
             notice: None,
+            has_volumes: false,
+            detaching_until: None,
             watched: false,
             listed: false,
             pods,
@@ -160,6 +169,7 @@ impl Drain {
     pub(super) fn proposal_state(&self) -> Option<DrainState> {
         self.is_proposal().then_some(match (&self.outcome, self.cordon) {
             (Some(_), _) => DrainState::Empty,
+            (None, _) if self.detaching_until.is_some() => DrainState::Detaching,
             (None, Cordon::Done) => DrainState::Evicting,
             (None, _) => DrainState::Cordoning,
         })
@@ -283,8 +293,10 @@ impl Drain {
         let remaining = self.pods.values().filter(|evictee| counts(&evictee.pod)).count();
         // An empty node can receive new pods until it is cordoned.
         if self.listed && remaining == 0 && (self.cordon == Cordon::Done || now >= self.deadline) {
-            return self.end(Outcome::Drained, steps);
+            let until = *self.detaching_until.get_or_insert(now.after(DETACH_WAIT).min(self.deadline));
+            return if self.has_volumes && now < until { steps } else { self.end(Outcome::Drained, steps) };
         }
+        self.detaching_until = None;
         if now >= self.deadline {
             if force && self.listed {
                 let left = self.pods.values().filter(|evictee| counts(&evictee.pod));
@@ -396,7 +408,11 @@ impl Drain {
             _ => None,
         });
         let watch = (self.may_evict() && !self.watched).then_some(UnixNanos(i64::MIN));
-        asks.chain(cordon).chain(watch).chain((!self.is_proposal()).then_some(self.deadline)).min()
+        asks.chain(cordon)
+            .chain(watch)
+            .chain(self.detaching_until)
+            .chain((!self.is_proposal()).then_some(self.deadline))
+            .min()
     }
 }
 
@@ -404,7 +420,7 @@ impl Drain {
 pub(super) const DEADLINE_EXCEEDED: &str = "drain deadline exceeded";
 
 /// Whether the pod must leave before the node counts as empty.
-fn counts(pod: &Pod) -> bool {
+pub(super) fn counts(pod: &Pod) -> bool {
     !(pod.daemon_set || pod.mirror || pod.finished)
 }
 

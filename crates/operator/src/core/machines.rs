@@ -1,24 +1,24 @@
-//! Tracks the cluster's machines: writes UpcomingNodes from the shard's updates, links machines to Nodes, and
-//! deletes UpcomingNodes that the shard no longer confirms.
+//! Tracks the cluster's machines: writes UpcomingNodes from the shard's updates, and deletes those that
+//! the shard no longer confirms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::NodeStateUpdate;
-use bigfleet_types::{MachineId, MachineState, NanoDollars, Probability, Quantity, UnixNanos, keys};
+use bigfleet_types::{MachineId, MachineState, NanoDollars, Probability, Quantity, UnixNanos, is_extended};
 
 use super::Core;
 use super::counters::bump;
 use super::drain::{DEADLINE_EXCEEDED, Outcome};
-use super::names;
-use super::nodes::{self, Resolution};
 use super::phase::{Belongs, Verdict, verdict};
 use super::writes::Key;
 use crate::io::{Phase, UpcomingNode, Write};
-use crate::node_labels;
 
 /// Error messages are truncated to this many bytes.
 const ERROR_BYTES: usize = 1024;
+/// The API server refuses an UpcomingNode with a longer label value, or with more resources.
+const MAX_LABEL_CHARS: usize = 63;
+const MAX_RESOURCES: usize = 64;
 /// Without a marker at the end of the replay, an object without a Node is swept after this much connected time.
 const UNCONFIRMED: Duration = Duration::from_secs(600);
 /// A sweep of more objects than this, and of more than half of all, needs a second resync.
@@ -33,11 +33,11 @@ pub(super) struct Machine {
     pub(super) stored: Option<UpcomingNode>,
     /// The newest frame of this session, and the verdict computed when it arrived.
     pub(super) frame: Option<(Frame, Verdict)>,
-    node_name: String,
-    provider_id: String,
+    pub(super) node_name: String,
+    pub(super) provider_id: String,
     /// The name of the machine's Node.
     pub(super) node: Option<String>,
-    ambiguous: bool,
+    pub(super) ambiguous: bool,
     /// Connected time at its last frame.
     confirmed: Duration,
 }
@@ -46,7 +46,9 @@ pub(super) struct Machine {
 #[derive(Debug)]
 pub(super) struct Frame {
     pub(super) state: MachineState,
-    labels: BTreeMap<String, String>,
+    /// Whether the machine is Failed and the shard can release it.
+    pub(super) releasable: bool,
+    pub(super) labels: BTreeMap<String, String>,
     resources: BTreeMap<String, String>,
     taints: Vec<(String, String, String)>,
     last_error: String,
@@ -55,7 +57,7 @@ pub(super) struct Frame {
 }
 
 impl Core {
-    pub(super) fn on_node_state(&mut self, now: UnixNanos, update: NodeStateUpdate) {
+    pub(super) fn on_node_state(&mut self, now: UnixNanos, mut update: NodeStateUpdate) {
         let Ok(id) = MachineId::parse(&update.machine_id) else {
             return bump(&mut self.counters.frames_ignored, "machine_id");
         };
@@ -77,6 +79,17 @@ impl Core {
         if !known && !matches!(verdict, Verdict::Put(_)) {
             return bump(&mut self.counters.frames_ignored, "not_ours");
         }
+        if matches!(verdict, Verdict::Put(_)) {
+            self.on_rebinding(now, &id, state, &update.provider_id);
+        }
+        let omitted = omit_unstorable(&mut update);
+        if !omitted.is_empty() && !known {
+            tracing::warn!(
+                machine = %id, ?omitted,
+                "omitting labels and resources that an UpcomingNode cannot hold; a label value may have \
+                 {MAX_LABEL_CHARS} characters, and a machine {MAX_RESOURCES} resources: correct them at the provider"
+            );
+        }
         let confirmed = self.connected_time(now);
         let machine = self.machines.entry(id.clone()).or_insert_with(|| Machine::new(confirmed));
         machine.confirmed = confirmed;
@@ -93,13 +106,21 @@ impl Core {
         let resources = update.resources.unwrap_or_default().resources;
         let cost = NanoDollars::from_dollars(update.price_per_hour)
             .zip(Probability::new(update.interruption_probability));
-        let frame = Frame { state, labels: update.labels, resources, taints, last_error, cost };
+        let frame = Frame {
+            state,
+            releasable: update.releasable,
+            labels: update.labels,
+            resources,
+            taints,
+            last_error,
+            cost,
+        };
         let before = machine.frame.as_ref().map(|(frame, _)| frame.state);
         machine.frame = Some((frame, verdict));
         self.machines_changed();
         self.resolve(&id);
         match (state, verdict) {
-            (_, Verdict::Release) => self.release(&id),
+            (_, Verdict::Release) => self.release(now, &id, state),
             // A new binding begins. A Node that the old one left behind is uncordoned once the machine is Configured.
             (MachineState::Configuring, _) => {
                 self.cancel_drain(&id);
@@ -193,97 +214,10 @@ impl Core {
         true
     }
 
-    /// Matches a machine to its Node again. Returns `true` if the match changed.
-    fn resolve(&mut self, id: &MachineId) -> bool {
-        let Some(machine) = self.machines.get_mut(id) else {
-            return false;
-        };
-        let resolution = self.nodes.resolve(id, &machine.node_name, &machine.provider_id);
-        let ambiguous = resolution == Resolution::Ambiguous;
-        if ambiguous && !machine.ambiguous {
-            self.counters.identity_conflicts += 1;
-            tracing::warn!(machine = %id, "several nodes match this machine, so none is linked to it; check their machine-id labels \
-                 and provider IDs");
-        }
-        machine.ambiguous = ambiguous;
-        let node = match resolution {
-            Resolution::One(node) => Some(node),
-            Resolution::None | Resolution::Ambiguous => None,
-        };
-        if machine.node == node {
-            return false;
-        }
-        if let Some(old) = machine.node.take()
-            && self.owners.get(&old) == Some(id)
-        {
-            self.owners.remove(&old);
-        }
-        machine.node.clone_from(&node);
-        self.machines_changed();
-        if let Some(node) = node {
-            self.leaving.remove(&node);
-            self.owners.insert(node, id.clone());
-        }
-        true
-    }
-
-    /// Matches all machines to Nodes again after nodes changed.
-    pub(super) fn resolve_all(&mut self, now: UnixNanos) {
-        let ids: Vec<MachineId> = self.machines.keys().cloned().collect();
-        for id in ids {
-            if !self.resolve(&id) {
-                continue;
-            }
-            let draining =
-                self.machines.get(&id).and_then(|m| m.frame.as_ref()).is_some_and(|(frame, verdict)| {
-                    frame.state == MachineState::Draining && matches!(verdict, Verdict::Put(_))
-                });
-            if draining {
-                self.drain_without_instruction(now, &id);
-            }
-            self.settle(now, &id);
-            self.label_node(now, &id);
-        }
-        self.delete_left_nodes(now);
-    }
-
-    /// Adds missing labels to a machine's Node: the machine ID, and those that a kubelet may not set.
-    fn label_node(&mut self, now: UnixNanos, id: &MachineId) {
-        let Some(Machine { frame: Some((frame, Verdict::Put(_))), node: Some(name), .. }) =
-            self.machines.get(id)
-        else {
-            return;
-        };
-        let Some(node) = self.nodes.get(name) else { return };
-        let is_missing = |(key, value): &(&String, &String)| {
-            node_labels::is_set_by_operator(key, value) && !node.labels.contains_key(*key)
-        };
-        let mut labels: BTreeMap<String, String> =
-            frame.labels.iter().filter(is_missing).map(|(key, value)| (key.clone(), value.clone())).collect();
-        if nodes::label(node).is_none() && names::is_label_value(id.as_str()) {
-            labels.insert(keys::MACHINE_ID.to_owned(), id.to_string());
-        }
-        let key = Key::Label(node.name.clone());
-        if self.session.is_some() && !labels.is_empty() && self.writes.latest(&key).is_none() {
-            self.writes.want(
-                now,
-                key,
-                Write::LabelNode { node: node.name.clone(), uid: node.uid.clone(), labels },
-            );
-        }
-    }
-
     /// Cleans up after a machine that has left this cluster.
-    fn release(&mut self, id: &MachineId) {
+    fn release(&mut self, now: UnixNanos, id: &MachineId, state: MachineState) {
         self.forget_drain(id);
-        let node = self.machines.get(id).and_then(|machine| machine.node.clone());
-        if let Some(node) =
-            node.and_then(|name| self.nodes.get(&name)).filter(|n| !node_labels::is_control_plane(n))
-            && (self.config.delete_node_on_release || self.holds_stuck_pods(&node.name))
-        {
-            self.leaving.insert(node.name.clone(), node.uid.clone());
-            self.nodes_changed = true;
-        }
+        self.on_released(now, id, state);
         if self.upcoming(id).is_none() {
             self.forget_machine(id);
         }
@@ -295,21 +229,6 @@ impl Core {
             && self.owners.get(&node) == Some(id)
         {
             self.owners.remove(&node);
-        }
-    }
-
-    /// Deletes the Nodes of released machines once they are not Ready.
-    pub(super) fn delete_left_nodes(&mut self, now: UnixNanos) {
-        if self.session.is_none() {
-            return;
-        }
-        for (name, uid) in &self.leaving {
-            let gone = self.nodes.get(name).is_some_and(|node| node.uid == *uid && !node.ready);
-            let key = Key::Node(name.clone());
-            if gone && self.writes.latest(&key).is_none() {
-                let write = Write::DeleteNode { node: name.clone(), uid: uid.clone() };
-                self.writes.want(now, key, write);
-            }
         }
     }
 
@@ -411,6 +330,18 @@ impl Machine {
             confirmed,
         }
     }
+}
+
+/// Removes what would make the API server refuse the machine's UpcomingNode, and returns the names.
+fn omit_unstorable(update: &mut NodeStateUpdate) -> Vec<String> {
+    let long = update.labels.extract_if(.., |_, value| value.chars().count() > MAX_LABEL_CHARS);
+    let mut omitted: Vec<String> = long.map(|(key, _)| key).collect();
+    if let Some(all) = &mut update.resources {
+        let excess = all.resources.len().saturating_sub(MAX_RESOURCES);
+        let extended = all.resources.extract_if(.., |name, _| is_extended(name));
+        omitted.extend(extended.take(excess).map(|(name, _)| name));
+    }
+    omitted
 }
 
 fn is_drain_result(object: &UpcomingNode) -> bool {

@@ -1,12 +1,14 @@
 //! Matches machines to Nodes.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::Hash;
 use std::sync::Arc;
 
-use bigfleet_types::{MachineId, keys};
+use bigfleet_types::MachineId;
 
 use crate::io::Node;
 use crate::node_annotations;
+use crate::node_labels::{self, MachineLabel, machine_label};
 
 /// The provider id schemes whose host references are always a suffix of the id.
 const CLOUDS: [&str; 3] = ["aws://", "azure://", "gce://"];
@@ -15,7 +17,7 @@ const CLOUDS: [&str; 3] = ["aws://", "azure://", "gce://"];
 #[derive(Debug, Default)]
 pub(super) struct Nodes {
     by_name: BTreeMap<String, Arc<Node>>,
-    by_label: HashMap<String, BTreeSet<String>>,
+    by_label: HashMap<MachineLabel, BTreeSet<String>>,
     by_provider_id: HashMap<String, BTreeSet<String>>,
     /// Nodes that the operator cordoned.
     cordoned: BTreeSet<String>,
@@ -38,8 +40,8 @@ impl Nodes {
             return false;
         }
         self.remove(&node.name);
-        if let Some(machine) = label(&node) {
-            self.by_label.entry(machine.to_owned()).or_default().insert(node.name.clone());
+        if let Some(label) = machine_label(&node) {
+            self.by_label.entry(label).or_default().insert(node.name.clone());
         }
         for id in provider_ids(&node) {
             self.by_provider_id.entry(id).or_default().insert(node.name.clone());
@@ -53,19 +55,11 @@ impl Nodes {
 
     pub(super) fn remove(&mut self, name: &str) -> Option<Arc<Node>> {
         let node = self.by_name.remove(name)?;
-        let forget = |index: &mut HashMap<String, BTreeSet<String>>, key: &str| {
-            if let Some(names) = index.get_mut(key) {
-                names.remove(name);
-                if names.is_empty() {
-                    index.remove(key);
-                }
-            }
-        };
-        if let Some(machine) = label(&node) {
-            forget(&mut self.by_label, machine);
+        if let Some(label) = machine_label(&node) {
+            forget(&mut self.by_label, &label, name);
         }
         for id in provider_ids(&node) {
-            forget(&mut self.by_provider_id, &id);
+            forget(&mut self.by_provider_id, &id, name);
         }
         self.cordoned.remove(name);
         Some(node)
@@ -84,16 +78,23 @@ impl Nodes {
         self.cordoned.iter().filter_map(|name| self.by_name.get(name))
     }
 
-    /// Finds a machine's Node. A node labelled for another machine never matches.
+    /// Finds a machine's Node. A node labelled for another machine never matches, nor does one that `is_excluded`.
     ///
     /// The rules are tried in order: the machine-id label; the node name that the shard reported; a provider
     /// ID that ends in the host reference; a name equal to the machine ID; the last segment of a libvirt or
     /// Proxmox reference.
-    pub(super) fn resolve(&self, machine: &MachineId, node_name: &str, host: &str) -> Resolution {
+    pub(super) fn resolve(
+        &self,
+        machine: &MachineId,
+        (node_name, host): (&str, &str),
+        is_excluded: impl Fn(&str) -> bool,
+    ) -> Resolution {
         let id = machine.as_str();
+        let label = node_labels::of_machine(id);
         let node = |name: &String| self.by_name.get(name);
-        let unclaimed =
-            |name: &&String| node(name).is_some_and(|node| label(node).is_none_or(|other| other == id));
+        let unclaimed = |name: &&String| {
+            node(name).is_some_and(|node| machine_label(node).is_none_or(|other| other == label))
+        };
         let named = |name: &str| self.by_name.get_key_value(name).map(|(name, _)| name).into_iter();
         let ending_in = |suffix: &str| self.by_provider_id.get(suffix).into_iter().flatten();
         let host = host.trim_start_matches('/');
@@ -110,24 +111,39 @@ impl Nodes {
             node(name).is_some_and(|node| !CLOUDS.iter().any(|scheme| node.provider_id.starts_with(scheme)))
         };
         let by_last: BTreeSet<&String> = ending_in(last).chain(named(last)).filter(is_local).collect();
-        let levels: [Vec<&String>; 5] = [
-            self.by_label.get(id).into_iter().flatten().collect(),
+        let mut levels: [Vec<&String>; 5] = [
+            self.by_label.get(&label).into_iter().flatten().collect(),
             named(node_name).filter(unclaimed).collect(),
             ending_in(host).filter(unclaimed).collect(),
             named(id).filter(unclaimed).collect(),
             by_last.into_iter().filter(unclaimed).collect(),
         ];
-        match levels.iter().find(|names| !names.is_empty()).map(Vec::as_slice) {
-            None => Resolution::None,
-            Some([name]) => Resolution::One((*name).clone()),
-            Some(_) => Resolution::Ambiguous,
+        levels.iter_mut().for_each(|names| names.retain(|name| !is_excluded(name)));
+        let Some(mut names) = levels.into_iter().find(|names| !names.is_empty()) else {
+            return Resolution::None;
+        };
+        // The Node of a slot's previous host stays for a while, cordoned, and soon is not Ready either.
+        let rank =
+            |name: &String| node(name).map(|node| (!node_annotations::is_our_cordon(node), node.ready));
+        let best = names.iter().map(|name| rank(name)).max();
+        names.retain(|name| Some(rank(name)) == best);
+        match names[..] {
+            [name] => Resolution::One(name.clone()),
+            _ => Resolution::Ambiguous,
         }
+    }
+
+    /// Whether a Ready node other than `name` has this label.
+    pub(super) fn has_other_ready(&self, label: &MachineLabel, name: &str) -> bool {
+        let mut others = self.by_label.get(label).into_iter().flatten().filter(|other| *other != name);
+        others.any(|other| self.by_name.get(other).is_some_and(|node| node.ready))
     }
 }
 
-/// The value of a node's machine-id label.
-pub(super) fn label(node: &Node) -> Option<&str> {
-    node.labels.get(keys::MACHINE_ID).map(String::as_str).filter(|id| !id.is_empty())
+fn forget<K: Hash + Eq>(index: &mut HashMap<K, BTreeSet<String>>, key: &K, name: &str) {
+    if index.get_mut(key).is_some_and(|names| names.remove(name) && names.is_empty()) {
+        index.remove(key);
+    }
 }
 
 /// The whole provider id and each of its suffixes that begins at a segment.

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use bigfleet_types::UnixNanos;
 
-use super::{Core, nodes};
+use super::Core;
 use crate::aggregate::Raise;
 use crate::io::{Amounts, DaemonSet, Node};
+use crate::node_labels::machine_label;
 use crate::placement::matching::{Taint, admits, meets_any};
 
 /// Taints that the DaemonSet controller makes its pods tolerate.
@@ -44,7 +45,7 @@ impl Core {
         let fleet = self
             .nodes
             .all()
-            .filter(|node| nodes::label(node).is_some() || self.owners.contains_key(&node.name));
+            .filter(|node| machine_label(node).is_some() || self.owners.contains_key(&node.name));
         let (taken, offered) = sums(sets, fleet.map(|node| &**node));
         let raise = Raise {
             cpu: step(before.cpu, taken.cpu, offered.cpu),

@@ -144,10 +144,9 @@ impl Core {
         })
     }
 
-    /// Whether the node of a released machine still has pods. No kubelet will confirm their termination, and
-    /// a `StatefulSet` recreates a pod only once it is gone, so the Node has to be deleted.
-    pub(super) fn holds_stuck_pods(&self, node: &str) -> bool {
-        self.active_placement().is_some_and(|placement| placement.has_pods(node))
+    /// Whether a node has volumes attached that no pod which stays on it uses.
+    pub(super) fn has_volumes_to_detach(&self, node: &str) -> bool {
+        self.placement.as_ref().is_some_and(|placement| placement.model.has_volumes_to_detach(node))
     }
 
     pub(super) fn with_placement(&mut self, change: impl FnOnce(&mut Placement)) {
@@ -262,6 +261,7 @@ impl Core {
                     MachineState::Configuring => Binding::Configuring,
                     MachineState::Configured => Binding::Configured,
                     MachineState::Draining => Binding::Draining,
+                    MachineState::Failed if frame.releasable => Binding::Failed,
                     _ => return None,
                 },
                 // Use the stored object until the shard's replay arrives.

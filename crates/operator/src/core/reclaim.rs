@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{OperatorMessage, ReclaimAck, ReclaimInstruction};
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::{MachineId, UnixNanos, keys};
 
 use super::Core;
 use super::counters::bump;
 use super::drain::{Cordon, Drain, NO_DEADLINE, Notice, Outcome, Step};
-use super::nodes::{self, Resolution};
+use super::nodes::Resolution;
 use super::writes::Key;
 use crate::io::{Output, Write};
 use crate::node_annotations;
@@ -46,6 +46,8 @@ pub(super) struct PendingAck {
     instruction: String,
     nodes: Vec<String>,
     due: UnixNanos,
+    /// Whether the shard waits for a second acknowledgement at the end of the evictions.
+    is_awaited: bool,
 }
 
 impl Core {
@@ -85,7 +87,12 @@ impl Core {
                 }
             }
         }
-        self.pending_acks.push(PendingAck { instruction: id, nodes, due: now.after(ACK_WITHIN) });
+        self.pending_acks.push(PendingAck {
+            instruction: id,
+            nodes,
+            due: now.after(ACK_WITHIN),
+            is_awaited: instruction.awaits_evictions,
+        });
     }
 
     /// Cordons the accepted nodes of a proposal. Placement decides which of their pods are evicted, and when.
@@ -110,7 +117,12 @@ impl Core {
             );
         }
         let nodes = accepted.iter().map(|(node, _)| node.to_string()).collect();
-        self.pending_acks.push(PendingAck { instruction, nodes, due: now.after(ACK_WITHIN) });
+        self.pending_acks.push(PendingAck {
+            instruction,
+            nodes,
+            due: now.after(ACK_WITHIN),
+            is_awaited: false,
+        });
     }
 
     /// Resolves an instruction's entry, a machine ID or a node name, to a Node and its machine.
@@ -119,14 +131,14 @@ impl Core {
             let known = self.machines.get(&id);
             let resolution = match known.and_then(|machine| machine.node.clone()) {
                 Some(node) => Resolution::One(node),
-                None => self.nodes.resolve(&id, "", ""),
+                None => self.nodes.resolve(&id, ("", ""), |_| false),
             };
             match resolution {
                 Resolution::None => None,
                 Resolution::Ambiguous => Some(Err("ambiguous")),
                 Resolution::One(node) => {
-                    let labelled =
-                        self.nodes.get(&node).and_then(|node| nodes::label(node)) == Some(id.as_str());
+                    let label = self.nodes.get(&node).and_then(|node| node_labels::machine_label(node));
+                    let labelled = label == Some(node_labels::of_machine(id.as_str()));
                     Some(if known.is_some() || labelled { Ok((node, id)) } else { Err("not_ours") })
                 }
             }
@@ -135,7 +147,7 @@ impl Core {
             Some(found) => found?,
             None => {
                 let node = self.nodes.get(entry).ok_or("no_node")?;
-                let labelled = nodes::label(node).and_then(|id| MachineId::parse(id).ok());
+                let labelled = node.labels.get(keys::MACHINE_ID).and_then(|id| MachineId::parse(id).ok());
                 let machine = labelled.or_else(|| self.owners.get(entry).cloned()).ok_or("not_ours")?;
                 (entry.to_owned(), machine)
             }
@@ -251,9 +263,11 @@ impl Core {
         for name in names {
             let evict = evicting.contains(&name);
             let force = self.config.force_delete_at_deadline;
+            let has_volumes = self.has_volumes_to_detach(&name);
             let Some(drain) = self.drains.get_mut(&name) else {
                 continue;
             };
+            drain.has_volumes = has_volumes;
             for step in drain.step(now, evict, force) {
                 self.drain_step(now, &name, step);
             }
@@ -293,13 +307,7 @@ impl Core {
                 };
                 let deadline =
                     if drain.is_proposal() { now.after(PROPOSAL_ANNOTATION) } else { drain.deadline };
-                let cordons = !known.unschedulable || node_annotations::is_our_cordon(known);
-                let annotations = node_annotations::of_drain(&drain.instruction, deadline, cordons);
-                let id = self.outputs.write(Write::Cordon {
-                    node: node.to_owned(),
-                    uid: known.uid.clone(),
-                    annotations,
-                });
+                let id = self.outputs.write(node_annotations::cordon(known, &drain.instruction, deadline));
                 self.drain_writes.insert(id, node.to_owned());
                 if let Some(drain) = self.drains.get_mut(node)
                     && let Cordon::Due { tries, .. } = drain.cordon
@@ -355,27 +363,28 @@ impl Core {
         }
     }
 
-    /// Acknowledges instructions whose nodes are all cordoned (or gone), or that have waited long enough.
+    /// Acknowledges instructions whose nodes are all cordoned (or gone), or that have waited long enough, and
+    /// again those whose evictions have ended.
     fn poll_reclaim_acks(&mut self, now: UnixNanos) {
-        let mut pending = std::mem::take(&mut self.pending_acks);
-        pending.retain(|ack| {
-            let cordons = ack.nodes.iter().map(|node| self.drains.get(node).map(|drain| drain.cordon));
-            let settled = cordons
-                .clone()
-                .all(|cordon| !matches!(cordon, Some(Cordon::Due { .. } | Cordon::Asked { .. })));
-            if !settled && now < ack.due {
-                return true;
-            }
-            let started = cordons.filter(|cordon| *cordon == Some(Cordon::Done)).count();
+        let is_cordoning = |drain: &Drain| matches!(drain.cordon, Cordon::Due { .. } | Cordon::Asked { .. });
+        let any = |ack: &PendingAck, test: &dyn Fn(&Drain) -> bool| {
+            ack.nodes.iter().filter_map(|node| self.drains.get(node)).any(test)
+        };
+        let connected = self.session.is_some();
+        let ended = self.evicting_acks.extract_if(.., |ack| connected && !any(ack, &Drain::is_active));
+        let begun = self.pending_acks.extract_if(.., |ack| now >= ack.due || !any(ack, &is_cordoning));
+        for ack in begun.chain(ended).collect::<Vec<_>>() {
+            let drains = ack.nodes.iter().filter_map(|node| self.drains.get(node));
+            let started = drains.filter(|drain| drain.cordon == Cordon::Done).count();
+            let evicting = ack.is_awaited && any(&ack, &Drain::is_active);
             let payload = Some(Payload::ReclaimAck(ReclaimAck {
                 instruction_id: ack.instruction.clone(),
                 nodes_started: i32::try_from(started).unwrap_or(i32::MAX),
-                evicting: false,
+                evicting,
             }));
             self.outputs.push(Output::Send(Box::new(OperatorMessage { payload })));
-            false
-        });
-        self.pending_acks = pending;
+            self.evicting_acks.extend(evicting.then_some(ack));
+        }
     }
 
     /// When [`Core::poll_drains`] has something to do next.

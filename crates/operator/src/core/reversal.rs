@@ -18,7 +18,6 @@ use bigfleet_types::{MachineId, MachineState, UnixNanos};
 
 use super::Core;
 use super::writes::Key;
-use crate::io::Write;
 use crate::node_annotations;
 
 /// A drain is considered abandoned if its machine is still in use this long after the deadline.
@@ -64,16 +63,22 @@ impl Core {
         frame.is_some_and(|(frame, _)| frame.state == MachineState::Configured)
     }
 
+    fn is_releasable(&self, id: &MachineId) -> bool {
+        self.machines
+            .get(id)
+            .and_then(|machine| machine.frame.as_ref())
+            .is_some_and(|(frame, _)| frame.releasable)
+    }
+
     /// Uncordons the nodes of cancelled drains.
     pub(super) fn uncordon_due_nodes(&mut self, now: UnixNanos) {
         let due: Vec<_> = self.reversals().filter(|(at, ..)| *at < now).collect();
         for (_, node, machine) in due {
             self.forget_drain(&machine);
             self.uncordoned.insert(node.clone());
-            let Some(uid) = self.nodes.get(&node).map(|node| node.uid.clone()) else {
+            let Some(write) = self.nodes.get(&node).map(|node| node_annotations::uncordon(node)) else {
                 continue;
             };
-            let write = Write::Uncordon { node: node.clone(), uid, annotations: node_annotations::keys() };
             self.writes.want(now, Key::Cordon(node.clone()), write);
             let message = "the drain was cancelled; the machine stays in this cluster".to_owned();
             self.event(("Node", &node), false, "BigFleetUncordoned", message);
@@ -97,7 +102,11 @@ impl Core {
             let never_drained = self.placement.as_ref().filter(|_| proposal).is_some_and(|placement| {
                 placement.cancelled.contains(machine) || placement.model.has_pods(&node.name)
             });
-            (self.is_configured(machine) || (never_drained && self.session.is_none()))
+            // A Failed machine stays for as long as its pods cannot move.
+            let is_failed_in_use = self.is_releasable(machine)
+                && node.ready
+                && self.active_placement().is_some_and(|placement| placement.has_pods(&node.name));
+            (self.is_configured(machine) || is_failed_in_use || (never_drained && self.session.is_none()))
                 .then(|| (after, node.name.clone(), machine.clone()))
         })
     }

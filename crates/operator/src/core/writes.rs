@@ -151,7 +151,11 @@ impl Writes {
         let write = slot.writing.take()?;
         let at = match (&result, &write) {
             _ if slot.wanted.is_some() => Some(now),
-            (Ok(()), _) | (Err(WriteError::Gone), Write::Uncordon { .. } | Write::LabelNode { .. }) => None,
+            (Ok(()), _)
+            | (
+                Err(WriteError::Gone),
+                Write::Cordon { .. } | Write::Uncordon { .. } | Write::LabelNode { .. },
+            ) => None,
             (Err(WriteError::Gone), write) if deletes(write) => None,
             _ if !connected => None,
             (Err(error), _) => {

@@ -2,6 +2,8 @@
 //!
 //! A row can express only a conjunction, so a pod with OR-ed terms gets several alternatives, tried in order.
 
+use std::collections::BTreeSet;
+
 use bigfleet_proto::validate::rollup::MAX_VALUES;
 use bigfleet_types::keys;
 
@@ -10,6 +12,7 @@ use super::instance_types::{Facts, InstanceTypes, KUBELET_LABELS};
 use super::matching::{self, holds};
 use super::objects::{Labels, PodSpec};
 use super::supply::Supply;
+use super::zones;
 use crate::io::{NodeCondition, NodeTerm};
 
 /// Conditions on a machine that must all hold.
@@ -63,7 +66,24 @@ pub(super) struct Translator<'a> {
     pub(super) supply: &'a Supply,
 }
 
-impl Translator<'_> {
+impl<'a> Translator<'a> {
+    /// The values that a label can have on new Nodes; empty until the shard has sent them.
+    pub(super) fn domains(self, key: &str) -> BTreeSet<&'a str> {
+        let values = self.supply.values(key).unwrap_or_default().iter();
+        values
+            .map(|value| if zones::is_zone_key(key) { self.types.zones.node_name(value) } else { value })
+            .collect()
+    }
+
+    /// Replaces the Nodes' zone names with the provider's.
+    ///
+    /// # Errors
+    /// A message for the pod's owner: no Node will have the zone that it requires.
+    pub(super) fn for_provider(self, mut conditions: Conditions) -> Result<Conditions, String> {
+        self.types.zones.translate(&mut conditions, self.supply.values(keys::ZONE).unwrap_or_default())?;
+        Ok(conditions)
+    }
+
     /// The alternatives of a pod, at least one. `volumes` are the node terms of its claims.
     ///
     /// # Errors
@@ -87,9 +107,12 @@ impl Translator<'_> {
                 .to_owned();
         let mut alternatives = Vec::new();
         for conditions in &written {
-            for translated in
-                [Some(self.by_provider_labels(conditions, spec)), self.by_node_labels(conditions, spec)]
-            {
+            // Providers rarely declare the labels of CSI drivers, so those are also tried as zones.
+            let variants = [Some(conditions.clone()), self.with_driver_labels_as_zones(conditions)];
+            let translations = variants.into_iter().flatten().flat_map(|conditions| {
+                [Some(self.by_provider_labels(&conditions, spec)), self.by_node_labels(&conditions, spec)]
+            });
+            for translated in translations {
                 match translated {
                     Some(Ok(conditions)) if !alternatives.contains(&conditions) => {
                         alternatives.push(conditions)
@@ -102,6 +125,18 @@ impl Translator<'_> {
         if alternatives.is_empty() { Err(problem) } else { Ok(alternatives) }
     }
 
+    /// Replaces conditions on a driver's zonal label by conditions on the zone. `None` if there are none.
+    fn with_driver_labels_as_zones(&self, written: &[NodeCondition]) -> Option<Conditions> {
+        let as_zone = |one: &NodeCondition| {
+            let zones = (zones::is_driver_key(&one.key) && one.operator == "In")
+                .then(|| self.types.zones.meeting(one));
+            zones
+                .filter(|zones| !zones.is_empty())
+                .map_or_else(|| one.clone(), |zones| condition(keys::ZONE, "In", zones))
+        };
+        Some(written.iter().map(as_zone).collect()).filter(|conditions: &Conditions| conditions != written)
+    }
+
     /// The conditions for machines whose provider declares the labels.
     fn by_provider_labels(&self, written: &[NodeCondition], spec: &PodSpec) -> Result<Conditions, String> {
         let mut conditions = Vec::new();
@@ -111,6 +146,7 @@ impl Translator<'_> {
         let contradicts = |facts: &Facts| {
             written
                 .iter()
+                .filter(|one| !zones::is_zonal(&one.key))
                 .any(|one| facts.node_labels.get(&one.key).is_some_and(|value| !holds(one, Some(value))))
         };
         let rejecting =
@@ -131,7 +167,7 @@ impl Translator<'_> {
         let has = |facts: &Facts, one: &NodeCondition| {
             holds(one, facts.node_labels.get(&one.key).map(String::as_str))
         };
-        // All nodes of a cluster are in one region, so any node's label applies.
+        // Most clusters are in one region, so a zone that has had no node is assumed to be in it.
         let is_our_region = |one: &NodeCondition| {
             one.key == keys::REGION
                 && self.cluster.label_values(keys::REGION).any(|region| holds(one, Some(region)))
@@ -139,18 +175,23 @@ impl Translator<'_> {
         let (learned, rest): (Conditions, Conditions) = written.iter().cloned().partition(|one| {
             let needs_label =
                 !holds(one, None) && !usual_value(&one.key).is_some_and(|usual| holds(one, Some(usual)));
-            needs_label && (is_our_region(one) || self.types.types.values().any(|facts| has(facts, one)))
+            let is_of_type =
+                || !zones::is_driver_key(&one.key) && self.types.types.values().any(|facts| has(facts, one));
+            needs_label && (is_our_region(one) || is_of_type())
         });
         if learned.is_empty() {
             return None;
         }
-        let having = self.types_where(|facts| learned.iter().all(|one| has(facts, one)));
+        let having =
+            self.types_where(|facts| learned.iter().all(|one| one.key == keys::REGION || has(facts, one)));
         // A label that every known type has probably comes from the bootstrap template, so untried types may have it too.
         let everywhere = having.len() == self.types.types.len();
         Some(self.by_provider_labels(&rest, spec).map(|mut conditions| {
             if !everywhere {
                 conditions.push(condition(keys::INSTANCE_TYPE, "In", having));
             }
+            let elsewhere = self.types.zones.in_other_regions(&learned);
+            conditions.extend((!elsewhere.is_empty()).then(|| condition(keys::ZONE, "NotIn", elsewhere)));
             conditions
         }))
     }

@@ -128,14 +128,13 @@ impl<'a> Choices<'a> {
         let mut combinations = vec![Vec::new()];
         for key in &self.chosen_keys {
             let spread = || topology.spread.iter().filter(|spread| spread.constraint.topology_key == *key);
-            let in_fleet = self.translator.supply.values(key).unwrap_or_default().iter();
+            let in_fleet = self.translator.domains(key).into_iter();
             let mut domains: Vec<&str> = in_fleet
                 .filter(|domain| accept(&self.alternatives[at], key, domain))
                 .filter(|domain| {
                     topology.excluded.get(key).is_none_or(|excluded| !excluded.contains(*domain))
                 })
                 .filter(|domain| spread().all(|spread| spread.allows(domain)))
-                .map(String::as_str)
                 .collect();
             if domains.is_empty() {
                 return Err(format!(
@@ -158,7 +157,12 @@ impl<'a> Choices<'a> {
             .extend(self.chosen_keys.iter().zip(domains).map(|(key, domain)| condition(key, "In", [domain])));
         let labels = fixed_labels(&conditions);
         let row = Row {
-            profile: profile(conditions, self.same, self.spec.priority, self.penalties)?,
+            profile: profile(
+                self.translator.for_provider(conditions)?,
+                self.same,
+                self.spec.priority,
+                self.penalties,
+            )?,
             group: self.group.clone(),
             overhead: self.translator.types.overhead(self.translator.cluster, labels.clone()),
             max_effective_cost: None,

@@ -20,6 +20,8 @@ const SETTLE: Duration = Duration::from_secs(2);
 pub(crate) enum DrainState {
     Cordoning,
     Evicting,
+    /// The pods are gone, and the core waits, for a limited time, until their volumes are detached.
+    Detaching,
     /// A list made after the cordon shows no pod to evict.
     Empty,
 }
@@ -104,7 +106,8 @@ impl Evacuation {
         let leaving = || cluster.workload_pods(node).filter(|pod| pod.is_leaving(now));
         if now.since(self.progress) >= stall_timeout {
             // A pod may take its whole grace period.
-            let idle = leaving().next().is_none().then(|| "the node could not be emptied".to_owned());
+            let is_busy = leaving().next().is_some() || self.state == DrainState::Detaching;
+            let idle = (!is_busy).then(|| "the node could not be emptied".to_owned());
             if let Some(reason) = unbound.clone().or(refused.clone()).or(idle) {
                 return Step::Cancel(format!("{reason} within {}s", stall_timeout.as_secs()));
             }

@@ -2,7 +2,6 @@
 //! kubelet adds, or the resources that it reserves.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::TypeAllocatable;
 use bigfleet_proto::validate::MAX_TEXT_BYTES;
@@ -10,16 +9,14 @@ use bigfleet_types::{ResourceName, Resources, UnixNanos, keys};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, INDEXED, NodeState};
+use super::confirmed::Confirmed;
 use super::matching::{self, Taint};
 use super::objects::{Labels, PodSpec};
 use super::supply::parse;
 use super::templates::with_slot;
+use super::zones::{self, Zones};
 use crate::io::Node;
 
-/// Facts expire if no node confirms them for this long.
-const EXPIRY: Duration = Duration::from_secs(24 * 3600);
-/// A confirmation is recorded at most this often, because each one is a write to the cluster.
-const CONFIRM_EVERY: Duration = Duration::from_secs(3600);
 /// Taints that an agent removes once a new node is usable; a trailing `/` matches every key of that prefix.
 const STARTUP_TAINTS: [&str; 10] = [
     "node.kubernetes.io/not-ready",
@@ -54,7 +51,7 @@ pub(super) struct Facts {
     /// The labels that the node has and the provider does not declare.
     pub(super) node_labels: Labels,
     pub(super) taints: Vec<Taint>,
-    confirmed_unix_nanos: i64,
+    confirmed_unix_nanos: Confirmed,
 }
 
 impl Facts {
@@ -79,6 +76,8 @@ pub(super) struct InstanceTypes {
     pub(super) types: BTreeMap<String, Facts>,
     /// Keys of taints that were seen to disappear from a new node.
     startup_taints: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Zones::is_empty")]
+    pub(super) zones: Zones,
 }
 
 impl InstanceTypes {
@@ -109,13 +108,15 @@ impl InstanceTypes {
 
     /// Records a node that has just joined.
     pub(super) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
+        self.zones.confirm(now, sample.labels, &sample.object.labels);
         let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
         // A learned start-up taint that is still present after the node has joined was misclassified.
         self.startup_taints.retain(|key| sample.object.taints.iter().all(|taint| taint.0 != *key));
         let mut facts = label_facts(sample, |_| true);
         facts.taints =
             sample.object.taints.iter().filter(|taint| self.is_type_taint(taint)).cloned().collect();
-        facts.confirmed_unix_nanos = self.types.get(name).map_or(now.0, |known| known.confirmed_unix_nanos);
+        facts.confirmed_unix_nanos =
+            self.types.get(name).map(|known| known.confirmed_unix_nanos).unwrap_or_default();
         self.types.insert(name.clone(), facts);
         self.confirm(now, cluster, sample);
     }
@@ -134,13 +135,12 @@ impl InstanceTypes {
         facts.static_pods =
             mirrors.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size)).to_strings();
         facts.taints.retain(|taint| sample.object.taints.contains(taint));
-        if now.since(UnixNanos(facts.confirmed_unix_nanos)) >= CONFIRM_EVERY {
-            facts.confirmed_unix_nanos = now.0;
-        }
+        facts.confirmed_unix_nanos.renew(now);
     }
 
     pub(super) fn expire(&mut self, now: UnixNanos) {
-        self.types.retain(|_, facts| now.since(UnixNanos(facts.confirmed_unix_nanos)) < EXPIRY);
+        self.types.retain(|_, facts| !facts.confirmed_unix_nanos.is_expired(now));
+        self.zones.expire(now);
     }
 
     /// The `DaemonSet` requests on a new node with these labels, whatever its type. A `DaemonSet` that
@@ -182,7 +182,9 @@ fn is_kubelet_label(key: &str) -> bool {
 }
 
 fn label_facts(sample: &Sample<'_>, wanted: impl Fn(&str) -> bool) -> Facts {
-    let per_node = |key: &str| [keys::HOSTNAME, keys::MACHINE_ID].contains(&key) || key.ends_with("/zone");
+    let per_node = |key: &str| {
+        [keys::HOSTNAME, keys::MACHINE_ID, keys::MACHINE_HASH].contains(&key) || zones::is_zone_key(key)
+    };
     let mut node_labels = sample.object.labels.clone();
     node_labels.retain(|key, _| wanted(key) && !per_node(key) && !sample.labels.contains_key(key));
     Facts { declared_labels: sample.labels.clone(), node_labels, ..Facts::default() }

@@ -9,12 +9,12 @@ use bigfleet_types::{
 };
 use hashbrown::HashMap;
 
-use super::Config;
 use super::cluster::{Cluster, NodeState};
 use super::instance_types::{InstanceTypes, Sample};
 use super::matching::is_enforced;
 use super::objects::Labels;
 use super::supply::parse;
+use super::{Config, zones};
 use crate::io::{Node, UpcomingNode};
 
 /// The state of a machine's binding to this cluster.
@@ -23,6 +23,15 @@ pub(crate) enum Binding {
     Configuring,
     Configured,
     Draining,
+    /// The machine has failed, and the shard releases it once its node is empty or dead.
+    Failed,
+}
+
+impl Binding {
+    /// Whether the shard may propose to remove the machine's node.
+    pub(super) fn may_be_proposed(self) -> bool {
+        matches!(self, Self::Configured | Self::Failed)
+    }
 }
 
 /// The core's view of a bound machine.
@@ -54,6 +63,8 @@ pub(super) struct Machine {
     pub(super) health: Health,
     /// When this process first saw it bound.
     pub(super) bound_at: UnixNanos,
+    /// When this process first saw it Failed.
+    pub(super) failed_at: Option<UnixNanos>,
     configured_at: Option<UnixNanos>,
     /// When this process saw it join.
     joined_at: Option<UnixNanos>,
@@ -115,6 +126,11 @@ impl Machines {
             if view.binding != Binding::Configuring {
                 machine.configured_at.get_or_insert(now);
             }
+            machine.failed_at = (view.binding == Binding::Failed).then(|| machine.failed_at.unwrap_or(now));
+            // The shard counts this failure and explains it, so it must not also count as a purchase that did not help.
+            if machine.failed_at.is_some() && machine.health == Health::Joining {
+                machine.health = Health::NeverJoined(now);
+            }
             machine.cost = view.cost.or(machine.cost);
             self.all.insert(view.id.clone(), machine);
         }
@@ -163,7 +179,10 @@ impl Machines {
     pub(super) fn is_mass_failure(&self) -> bool {
         let unsettled = self.unsettled.iter().filter_map(|id| self.all.get(id));
         let unready = unsettled
-            .filter(|m| matches!(m.health, Health::Unready(_)) && m.binding != Binding::Draining)
+            .filter(|m| {
+                matches!(m.health, Health::Unready(_))
+                    && !matches!(m.binding, Binding::Draining | Binding::Failed)
+            })
             .count();
         unready > 2 && unready * 5 > self.all.len()
     }
@@ -215,15 +234,21 @@ impl Machines {
         settled
     }
 
-    /// Updates each instance type from its newest healthy node.
+    /// Updates each instance type and zone from its newest healthy node.
     pub(super) fn confirm_types(&self, now: UnixNanos, cluster: &Cluster, types: &mut InstanceTypes) {
         let mut newest: BTreeMap<&str, &Machine> = BTreeMap::new();
+        let mut newest_in_zone = newest.clone();
         for machine in self.all.values().filter(|machine| machine.health == Health::Healthy) {
-            let Some(name) = machine.labels.get(keys::INSTANCE_TYPE) else { continue };
-            let known = newest.entry(name).or_insert(machine);
-            if machine.joined_at > known.joined_at {
-                *known = machine;
+            for (key, newest) in [(keys::INSTANCE_TYPE, &mut newest), (keys::ZONE, &mut newest_in_zone)] {
+                let Some(name) = machine.labels.get(key) else { continue };
+                let known = newest.entry(name).or_insert(machine);
+                if machine.joined_at > known.joined_at {
+                    *known = machine;
+                }
             }
+        }
+        for sample in newest_in_zone.values().filter_map(|machine| machine.sample(cluster)) {
+            types.zones.confirm(now, sample.labels, &sample.object.labels);
         }
         for sample in newest.values().filter_map(|machine| machine.sample(cluster)) {
             types.confirm(now, cluster, &sample);
@@ -245,6 +270,7 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
             Health::Joining
         },
         bound_at: view.object.provisioning_start.unwrap_or(now),
+        failed_at: None,
         configured_at: None,
         joined_at: None,
         labels: Labels::new(),
@@ -290,9 +316,18 @@ impl Starting<'_> {
         }
         let ready_for = self.node.status.ready_changed.map(|at| self.now.since(at));
         let in_use = self.cluster.workload_pods(self.node).next().is_some();
-        (taints().next().is_none() && !self.object.unschedulable)
+        (taints().next().is_none() && !self.object.unschedulable && !self.awaits_csi_driver())
             || in_use
             || ready_for.is_none_or(|time| time >= self.config.startup_taint_timeout)
+    }
+
+    /// Whether a pending pod's volume needs a topology label that a CSI driver adds when it registers.
+    fn awaits_csi_driver(&self) -> bool {
+        let specs =
+            self.cluster.pending_pods().map(|pod| &pod.pod.spec).filter(|spec| !spec.claims.is_empty());
+        let terms = specs.filter_map(|spec| self.cluster.storage.node_terms(spec).ok()).flatten().flatten();
+        let mut conditions = terms.flat_map(|term| &term.labels);
+        conditions.any(|one| zones::is_driver_key(&one.key) && !self.object.labels.contains_key(&one.key))
     }
 
     fn awaits_device_plugin(&self, declared: &Resources) -> bool {

@@ -145,6 +145,8 @@ pub struct NodeStatus {
     pub ready_changed: Option<UnixNanos>,
     /// Whether the Node object is being deleted.
     pub deleting: bool,
+    /// The number of volumes that are attached or mounted.
+    pub volumes: usize,
 }
 
 /// A PodDisruptionBudget.

@@ -12,7 +12,7 @@ use super::assign::Outcomes;
 use super::cluster::Cluster;
 use super::evacuation::{DrainState, Evacuation, Step};
 use super::io::NodePatch;
-use super::machines::{Binding, Health, Machines};
+use super::machines::{Health, Machines};
 use super::node_marks::NodeMarks;
 use super::replacement::Replacement;
 use super::report::Report;
@@ -266,7 +266,7 @@ impl Removal {
                     .get(&id)
                     .is_some_and(|usage| matches!(usage.r#use(), Use::Empty | Use::Movable | Use::Drained));
                 let machine =
-                    machines.all.get(&id).filter(|machine| offered && machine.binding == Binding::Configured);
+                    machines.all.get(&id).filter(|machine| offered && machine.binding.may_be_proposed());
                 let node = machine.and_then(|machine| machine.node.clone());
                 *self.results.entry(if node.is_some() { "accepted" } else { "refused" }).or_default() += 1;
                 if let Some(node) = node {

@@ -153,7 +153,7 @@ fn request<'a>(
     let priority = pods.iter().map(|pod| pod.pod.spec.priority).max()?;
     let row = Row {
         overhead: translator.types.overhead(view.cluster, super::alternatives::fixed_labels(&conditions)),
-        profile: profile(conditions, None, priority, load.penalties).ok()?,
+        profile: profile(translator.for_provider(conditions).ok()?, None, priority, load.penalties).ok()?,
         group: Group::new(GROUP),
         max_effective_cost: Some(load.max_effective_cost),
     };

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_proto::v1alpha1::{NodeReport, NodeUsage, PenaltyBucket, TypeAllocatable};
@@ -14,6 +15,10 @@ use super::machines::{Health, Machine, Machines};
 use super::protection;
 use super::requests::Penalties;
 use super::scale_down::{IN_USE, RESERVED, ScaleDown};
+use crate::node_labels::machine_label;
+
+/// How long after the loss of its host a Node may still be Ready.
+const NODE_FAILS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The highest priority and penalties of some pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +55,7 @@ impl Classifier<'_> {
         let node = machine.node.as_ref().and_then(|name| self.cluster.nodes.get(name));
         let (node_use, reason) = match machine.health {
             Health::Joining => return None,
-            Health::Healthy => self.healthy(node?),
+            Health::Healthy => self.healthy(machine, node?),
             Health::Unready(since) if node.is_some() => {
                 self.unhealthy(machine, node, since, "its node is not Ready")
             }
@@ -77,7 +82,7 @@ impl Classifier<'_> {
         })
     }
 
-    fn healthy(&self, node: &NodeState) -> (Use, String) {
+    fn healthy(&self, machine: &Machine, node: &NodeState) -> (Use, String) {
         let busy = |reason: &str| (Use::Busy, reason.to_owned());
         if let Some(evacuation) = self.evacuations.get(&node.name) {
             return (if evacuation.finished { Use::Drained } else { Use::Movable }, String::new());
@@ -86,6 +91,10 @@ impl Classifier<'_> {
         if let Some(reason) = protected.or_else(|| protection::of_pods(self.cluster, node)) {
             (Use::Busy, reason)
         } else if node.schedulable_since.is_none() {
+            // The machine failed in its Drain, or the session of its proposal has ended.
+            if machine.failed_at.is_some() && self.cluster.workload_pods(node).next().is_none() {
+                return (Use::Drained, String::new());
+            }
             busy("the node is cordoned")
         } else if self.assigned.contains_key(&node.name) {
             busy("a pending pod is expected on it")
@@ -108,9 +117,11 @@ impl Classifier<'_> {
         problem: &str,
     ) -> (Use, String) {
         let object = node.and_then(|node| node.object.as_deref());
-        let kept = if self.now.since(since) < self.config.node_failure_timeout {
+        // A node that outlived the failure of its machine gets the usual time to recover.
+        let is_confirmed = machine.failed_at.is_some_and(|at| since < at.after(NODE_FAILS_WITHIN));
+        let kept = if !is_confirmed && self.now.since(since) < self.config.node_failure_timeout {
             Some("it may recover".to_owned())
-        } else if self.mass_failure {
+        } else if !is_confirmed && self.mass_failure {
             Some("over 20 % of the nodes are unready".to_owned())
         } else if let Some(object) = object {
             protection::of_node(object)
@@ -130,7 +141,11 @@ impl Classifier<'_> {
         let bound_at = machine.bound_at.0.saturating_sub(1_000_000_000);
         let mut nodes = self.cluster.all_nodes();
         let found = nodes.find(|(node, object)| {
-            object.ready && node.status.created.0 >= bound_at && self.machines.of_node(&node.name).is_none()
+            // Its label would have linked it to this machine.
+            machine_label(object).is_none()
+                && object.ready
+                && node.status.created.0 >= bound_at
+                && self.machines.of_node(&node.name).is_none()
         });
         found.map(|(node, _)| &node.name)
     }

@@ -11,7 +11,7 @@ use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
 
 use super::assign::{by_size, largest_first};
 use super::cluster::{Cluster, NodeState, PodState};
-use super::machines::{Binding, Health, Machines};
+use super::machines::{Health, Machines};
 use super::protection;
 use super::requests::Penalties;
 use super::search::Search;
@@ -256,9 +256,8 @@ pub(super) const RESERVED: &str = "it is the destination for the pods of another
 
 fn is_candidate(view: View<'_>, node: &NodeState) -> bool {
     let machine = view.machines.of_node(&node.name);
-    machine.is_some_and(|(_, machine)| {
-        (machine.binding, machine.health) == (Binding::Configured, Health::Healthy)
-    }) && !view.assigned.contains(&node.name)
+    machine.is_some_and(|(_, machine)| machine.binding.may_be_proposed() && machine.health == Health::Healthy)
+        && !view.assigned.contains(&node.name)
         && view.cluster.workload_pods(node).next().is_some()
 }
 

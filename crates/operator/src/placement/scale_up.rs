@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bigfleet_types::placement::MAX_UNITS;
-use bigfleet_types::{Resources, is_extended};
+use bigfleet_types::{Resources, is_extended, keys};
 use hashbrown::{HashMap, HashSet};
 
 use super::admission::Admission;
@@ -16,6 +16,7 @@ use super::cluster::{INDEXED, PodState};
 use super::listing::{Listing, UnitKey};
 use super::search::Search;
 use super::trial::{Site, Trial};
+use super::zones;
 use crate::io::Uid;
 
 /// When there are many shapes, amounts are rounded up to this many significant bits: by at most 6.25 %.
@@ -177,6 +178,12 @@ impl<'a> Lister<'a, '_> {
             *budget = budget.saturating_sub(&key.resources);
         }
         *listed += 1;
+        // The provider may have another name for the zone.
+        if servable.is_none()
+            && choice.row.profile.requirements().iter().any(|one| zones::is_zone_key(&one.key))
+        {
+            self.listed.label_keys.insert(keys::ZONE.to_owned());
+        }
         self.listed.avoided.extend(options().take(servable.unwrap_or(0)).map(|(_, key)| key.clone()));
         let position = listing.count(key);
         let row = listing.add(&choice.row, key, exclusion);

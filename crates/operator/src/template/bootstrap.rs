@@ -12,7 +12,6 @@ use bytes::Bytes;
 use super::untrusted::Untrusted;
 use super::{NodeTaints, RenderError, Template, Value, eval, taints};
 use crate::core::bootstrap::kubelet_version;
-use crate::core::names::is_label_value;
 use crate::io::{Render, Rendered};
 use crate::node_labels;
 
@@ -199,11 +198,12 @@ impl Bootstrap {
         };
         let mut labels: BTreeMap<String, String> = request.labels.clone();
         labels.retain(|key, value| node_labels::is_set_by_kubelet(key, value));
-        let own = Some((keys::MACHINE_ID, request.machine_id.as_str())).filter(|(_, id)| is_label_value(id));
+        let own = (!request.machine_id.is_empty()).then(|| node_labels::of_machine(&request.machine_id));
+        let own = own.as_ref().map(|(key, value)| (*key, value.as_str()));
         let others = labels
             .iter()
             .map(|(key, value)| (key.as_str(), value.as_str()))
-            .filter(|(key, _)| *key != keys::MACHINE_ID);
+            .filter(|(key, _)| ![keys::MACHINE_ID, keys::MACHINE_HASH].contains(key));
         let label_list =
             Vec::from_iter(own.into_iter().chain(others).map(|(key, value)| format!("{key}={value}")));
         let machine = match request.machine_id.as_str() {

@@ -114,3 +114,93 @@ fn the_operator_adds_the_labels_that_a_kubelet_may_not_set() {
     });
     assert_eq!(added, Some(strings(&[rack])));
 }
+
+#[test]
+fn a_label_value_that_the_api_server_would_refuse_is_left_out_of_the_upcoming_node() {
+    let mut rig = Rig::running();
+    let labels = strings(&[("long", &"x".repeat(64)), ("pool", "a")]);
+    rig.frame(Down::NodeStateUpdate(NodeStateUpdate {
+        labels,
+        ..state_update("m-1", MachineState::Configured)
+    }));
+    let [Write::PutUpcomingNode(object)] = &rig.take_writes()[..] else { panic!("expected one write") };
+    assert_eq!(object.labels, strings(&[("pool", "a")]));
+}
+
+fn unmatched(rig: &Rig) -> Vec<&str> {
+    let warnings = rig.events.iter().filter(|event| event.reason == "BigFleetNodeUnmatched");
+    warnings.map(|event| event.about.as_str()).collect()
+}
+
+#[test]
+fn a_joined_node_that_matches_no_machine_is_reported_once_within_a_minute() {
+    let mut rig = Rig::running();
+    let unlabelled = |name: &str| Input::Node(Arc::new(Node { labels: strings(&[]), ..node(name, "") }));
+    rig.input(unlabelled("unmanaged"));
+    rig.ack("resync");
+    rig.seconds(1);
+    rig.state("m-1", MachineState::Configured);
+    rig.state("m-2", MachineState::Configured);
+    rig.input(unlabelled("anonymous"));
+    rig.input(Input::Node(Arc::new(node("mislabelled", "m-9"))));
+    rig.input(Input::Node(Arc::new(node("linked", "m-2"))));
+    rig.seconds(60);
+    assert_eq!(unmatched(&rig), ["Node anonymous", "Node mislabelled"]);
+    rig.seconds(60);
+    assert_eq!(unmatched(&rig).len(), 2);
+}
+
+#[test]
+fn an_idle_host_that_registers_again_is_cordoned() {
+    let mut rig = Rig::running();
+    rig.input(Input::Node(Arc::new(node("n-1", "m-1"))));
+    rig.state("m-1", MachineState::Configured);
+    rig.state("m-1", MachineState::Idle);
+    rig.input(Input::NodeGone("n-1".to_owned()));
+    rig.take_writes();
+    rig.input(Input::Node(Arc::new(Node { uid: "second".into(), ready: false, ..node("n-1", "m-1") })));
+    assert!(matches!(&rig.take_writes()[..], [Write::Cordon { uid, .. }] if &**uid == "second"));
+}
+
+#[test]
+fn a_node_with_pods_is_deleted_only_when_the_shard_says_that_its_host_has_stopped() {
+    let mut rig = draining();
+    rig.input(Input::Node(Arc::new(Node { ready: false, ..node("n-1", "m-1") })));
+    rig.state("m-1", MachineState::Idle);
+    rig.seconds(120);
+    let deletes =
+        |rig: &mut Rig| rig.take_writes().iter().any(|write| matches!(write, Write::DeleteNode { .. }));
+    assert!(!deletes(&mut rig));
+    let answer = NodeStateUpdate { node_name: "n-1".to_owned(), host_stopped: true, ..Default::default() };
+    rig.frame(Down::NodeStateUpdate(NodeStateUpdate { machine_id: "other".to_owned(), ..answer.clone() }));
+    assert!(!deletes(&mut rig));
+    rig.frame(Down::NodeStateUpdate(NodeStateUpdate { machine_id: "m-1".to_owned(), ..answer }));
+    assert!(deletes(&mut rig));
+}
+
+#[test]
+fn an_uncordon_leaves_a_load_balancer_exclusion_that_is_not_the_operators() {
+    let mut rig = draining();
+    let mut excluded = node("n-1", "m-1");
+    excluded
+        .labels
+        .insert("node.kubernetes.io/exclude-from-external-load-balancers".to_owned(), String::new());
+    rig.input(Input::Node(Arc::new(excluded.clone())));
+    rig.frame(reclaim());
+    let mut writes = rig.take_writes();
+    let Some(Write::Cordon { annotations, .. }) =
+        writes.iter().find(|write| matches!(write, Write::Cordon { .. }))
+    else {
+        panic!("no cordon")
+    };
+    rig.input(Input::Node(Arc::new(Node {
+        unschedulable: true,
+        annotations: annotations.clone(),
+        ..excluded
+    })));
+    rig.state("m-1", MachineState::Draining);
+    rig.state("m-1", MachineState::Configured);
+    writes.extend(rig.take_writes());
+    assert!(writes.iter().any(|write| matches!(write, Write::Uncordon { .. })));
+    assert!(writes.iter().all(|write| write.cordon_label().is_none()));
+}

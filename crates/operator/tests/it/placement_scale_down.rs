@@ -138,3 +138,36 @@ fn a_drained_node_stays_cordoned_while_the_shard_is_away() {
     rig.state("m-1", bigfleet_proto::v1alpha1::MachineState::Configured);
     assert_eq!(next_writes(&mut rig), (vec![], true));
 }
+
+#[test]
+fn an_empty_node_is_drained_once_its_volumes_are_detached_or_after_a_minute() {
+    for detaches in [true, false] {
+        let mut rig = Rig::placing();
+        rig.add_machine(1);
+        rig.seconds(10);
+        let put_volumes = |rig: &mut Rig, volumes, cordon: Option<&Write>| {
+            let mut node = crate::core_kit::node("n-1", "m-1");
+            if let Some(Write::Cordon { annotations, .. }) = cordon {
+                (node.unschedulable, node.annotations) = (true, annotations.clone());
+            }
+            let mut status = bigfleet_operator::placement::NodeStatus::default();
+            status.volumes = volumes;
+            rig.observe(Observation::Node(node.into(), status));
+        };
+        put_volumes(&mut rig, 1, None);
+        let machine_ids = vec!["m-1".to_owned()];
+        rig.frame(Down::ReclaimInstruction(ReclaimInstruction {
+            machine_ids,
+            proposal: true,
+            ..Default::default()
+        }));
+        rig.seconds(1);
+        let cordon = rig.take_writes().into_iter().find(|write| matches!(write, Write::Cordon { .. }));
+        put_volumes(&mut rig, 1, cordon.as_ref());
+        rig.seconds(30);
+        assert_eq!(rig.uses(), [Use::Movable]);
+        put_volumes(&mut rig, usize::from(!detaches), cordon.as_ref());
+        rig.seconds(if detaches { 10 } else { 45 });
+        assert_eq!(rig.uses(), [Use::Drained]);
+    }
+}

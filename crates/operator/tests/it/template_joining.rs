@@ -12,6 +12,7 @@ use bigfleet_types::ClusterId;
 use crate::core_kit::strings;
 
 const HOSTILE: &str = "m'; echo $(echo ran) \"x\": [y";
+const HOSTILE_HASH: &str = "b5f667715342305ca045fe45ef29ffef";
 
 fn render(source: &str, machine: &str) -> Result<String, String> {
     let text = |text: &str| Some(text.to_owned());
@@ -53,7 +54,8 @@ fn the_shipped_templates_give_a_kubelet_only_valid_labels_that_it_may_set() {
     }
     let kubeadm = render(&shipped("kubeadm"), HOSTILE).unwrap();
     assert!(
-        kubeadm.contains("value: \"pool=gpu\"\n") && kubeadm.contains("Endpoint: \"api:6443\""),
+        kubeadm.contains(&format!("value: \"bigfleet.lucy.sh/machine-hash={HOSTILE_HASH},pool=gpu\"\n"))
+            && kubeadm.contains("Endpoint: \"api:6443\""),
         "{kubeadm}"
     );
     assert!(!kubeadm.contains("reboot") && !kubeadm.contains("echo"), "{kubeadm}");

@@ -17,8 +17,7 @@ use crate::api_error;
 use crate::crd::{OPERATOR, names};
 use crate::shell::Inner;
 
-/// The ConfigMap's name, which `deploy/rbac/operator.yaml` repeats.
-const NAME: &str = "bigfleet-operator-state";
+const NAME: &str = names::STATE_CONFIG_MAP;
 const KEY: &str = "placement";
 const READ_ATTEMPTS: u32 = 3;
 /// Reading delays the first roll-up, so each attempt is short.

@@ -1,0 +1,105 @@
+//! Keeps each machine linked to its Node, and labels the Node.
+
+use std::collections::BTreeMap;
+
+use bigfleet_types::{MachineId, MachineState, UnixNanos, keys};
+
+use super::Core;
+use super::machines::Machine;
+use super::nodes::Resolution;
+use super::phase::Verdict;
+use super::writes::Key;
+use crate::io::Write;
+use crate::node_labels;
+
+impl Core {
+    /// Matches a machine to its Node again. Returns `true` if the match changed.
+    pub(super) fn resolve(&mut self, id: &MachineId) -> bool {
+        let Some(machine) = self.machines.get_mut(id) else {
+            return false;
+        };
+        let resolution = self
+            .nodes
+            .resolve(id, (&machine.node_name, &machine.provider_id), |name| self.leftovers.is_replaced(name));
+        let ambiguous = resolution == Resolution::Ambiguous;
+        if ambiguous && !machine.ambiguous {
+            self.counters.identity_conflicts += 1;
+            tracing::warn!(machine = %id, "several nodes match this machine, so none is linked to it; check their machine-id labels \
+                 and provider IDs");
+        }
+        machine.ambiguous = ambiguous;
+        let node = match resolution {
+            Resolution::One(node) => Some(node),
+            Resolution::None | Resolution::Ambiguous => None,
+        };
+        let is_bound = machine.frame.as_ref().is_some_and(|(frame, verdict)| {
+            matches!(verdict, Verdict::Put(_))
+                && (frame.state.is_bound() || frame.state == MachineState::Failed)
+        });
+        if let Some(node) = node.as_ref().filter(|_| is_bound) {
+            self.forget_leftover(node);
+        }
+        let Some(machine) = self.machines.get_mut(id).filter(|machine| machine.node != node) else {
+            return false;
+        };
+        if let Some(old) = machine.node.take()
+            && self.owners.get(&old) == Some(id)
+        {
+            self.owners.remove(&old);
+        }
+        machine.node.clone_from(&node);
+        self.machines_changed();
+        if let Some(node) = node {
+            self.owners.insert(node, id.clone());
+        }
+        true
+    }
+
+    /// Matches all machines to Nodes again after nodes changed.
+    pub(super) fn resolve_all(&mut self, now: UnixNanos) {
+        let ids: Vec<MachineId> = self.machines.keys().cloned().collect();
+        for id in ids {
+            if !self.resolve(&id) {
+                continue;
+            }
+            let draining =
+                self.machines.get(&id).and_then(|m| m.frame.as_ref()).is_some_and(|(frame, verdict)| {
+                    frame.state == MachineState::Draining && matches!(verdict, Verdict::Put(_))
+                });
+            if draining {
+                self.drain_without_instruction(now, &id);
+            }
+            self.settle(now, &id);
+            self.label_node(now, &id);
+        }
+    }
+
+    /// Adds missing labels to a machine's Node: the machine ID, and those that a kubelet may not set.
+    pub(super) fn label_node(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(Machine { frame: Some((frame, Verdict::Put(_))), node: Some(name), .. }) =
+            self.machines.get(id)
+        else {
+            return;
+        };
+        let Some(node) = self.nodes.get(name) else { return };
+        let is_missing = |(key, value): &(&String, &String)| {
+            // Nodes that joined under an older release lack Karpenter's label.
+            (node_labels::is_set_by_operator(key, value) || *key == keys::CAPACITY_TYPE_KARPENTER)
+                && !node.labels.contains_key(*key)
+        };
+        let mut labels: BTreeMap<String, String> =
+            frame.labels.iter().filter(is_missing).map(|(key, value)| (key.clone(), value.clone())).collect();
+        if node_labels::machine_label(node).is_none() {
+            let (key, value) = node_labels::of_machine(id.as_str());
+            labels.insert(key.to_owned(), value);
+        }
+        let key = Key::Label(node.name.clone());
+        if self.session.is_some() && !labels.is_empty() && self.writes.latest(&key).is_none() {
+            self.writes.want(
+                now,
+                key,
+                Write::LabelNode { node: node.name.clone(), uid: node.uid.clone(), labels },
+            );
+        }
+    }
+}
