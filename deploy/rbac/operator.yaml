@@ -35,7 +35,7 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [nodes]
-    # delete: the Node of a released machine, when pods are stuck on it.
+    # delete: the Node of a released machine.
     verbs: [get, list, watch, patch, delete]
   - apiGroups: [""]
     resources: [pods]

@@ -61,6 +61,8 @@ imagePullSecrets: []
 # By default the namespace of the release.
 namespace: ""
 priorityClassName: ""
+# Creates the ResourceQuota without which GKE refuses pods of a system priority class.
+priorityQuota: true
 
 networkPolicy:
   enabled: true

@@ -27,6 +27,8 @@ imagePullSecrets: []
 namespace: ""
 # So that BigFleet's own pods are not preempted.
 priorityClassName: system-cluster-critical
+# Creates the ResourceQuota without which GKE refuses pods of a system priority class.
+priorityQuota: true
 
 rbac:
   create: true

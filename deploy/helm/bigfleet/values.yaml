@@ -9,6 +9,8 @@ imagePullSecrets: []
 namespace: ""
 # So that BigFleet's own pods are not preempted.
 priorityClassName: system-cluster-critical
+# Creates the ResourceQuota without which GKE refuses pods of a system priority class.
+priorityQuota: true
 
 tls:
   # Mutual TLS on every connection. The Secrets come from `bigfleet certs` or cert-manager. See docs/security.md.
@@ -75,6 +77,9 @@ shard:
     perOrdinal: false
   actuationPaused: false
   dryRun: false
+  # The wait between a Create and the first Configure, such as 60s, for a provider whose Create ends before the host
+  # has booted.
+  configureDelay: ""
   reclaimCapFraction: 0.05
   emptyRollupGuard: true
   # A file in dataDir. Rotation keeps up to 2.3 GiB, so raise storage.size too.

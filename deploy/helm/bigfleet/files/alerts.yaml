@@ -64,7 +64,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Machines keep failing to be created or to join"
+          summary: "Machines keep failing to be created, to join or to drain"
           runbook_url: docs/runbooks.md#bigfleetmachineskeepfailing
       - alert: BigFleetFailedMachines
         expr: >-

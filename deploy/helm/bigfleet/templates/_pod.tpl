@@ -25,6 +25,25 @@ labels:
   {{- include "bigfleet.labels" . | nindent 2 }}
 {{- end }}
 
+{{/* GKE admits pods of a system priority class outside kube-system only where a quota covers that class. Takes
+(list $ NAME). */}}
+{{- define "bigfleet.priorityQuota" -}}
+{{- $root := index . 0 }}
+{{- $class := $root.Values.priorityClassName | default "" }}
+{{- if and (hasPrefix "system-" $class) (ne (toString $root.Values.priorityQuota) "false") (ne (include "bigfleet.namespace" $root) "kube-system") -}}
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  {{- include "bigfleet.metadata" . | nindent 2 }}
+spec:
+  # It counts every pod of the class in the namespace, and is not meant to limit them.
+  hard: {pods: "100000"}
+  scopeSelector:
+    matchExpressions:
+      - {scopeName: PriorityClass, operator: In, values: [{{ quote $class }}]}
+{{- end }}
+{{- end }}
+
 {{/* A pod spec without containers and volumes. Takes (list $ NAME VALUES). */}}
 {{- define "bigfleet.pod" -}}
 {{- $root := index . 0 }}

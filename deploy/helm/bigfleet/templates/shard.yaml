@@ -53,6 +53,9 @@ spec:
             {{- end }}
             - --actuation-paused={{ $values.actuationPaused }}
             - --dry-run={{ $values.dryRun }}
+            {{- with $values.configureDelay }}
+            - {{ print "--configure-delay=" . | quote }}
+            {{- end }}
             - --reclaim-cap-fraction={{ $values.reclaimCapFraction }}
             - --empty-rollup-guard={{ $values.emptyRollupGuard }}
             {{- with $values.auditLog }}

@@ -1,0 +1,1 @@
+{{ include "bigfleet.priorityQuota" (list $ "bigfleet-unschedulable-pod-controller") }}
