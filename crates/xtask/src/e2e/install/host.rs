@@ -1,8 +1,6 @@
-//! A host that runs the rendered kubeadm script, and then does what kubeadm and a kubelet would do with its configuration.
+//! A host that does what kubeadm and a kubelet would do with the configuration in the rendered kubeadm script.
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result};
 use base64::Engine as _;
@@ -55,17 +53,13 @@ pub(super) fn as_token(it: &Installation, token: &str) -> Result<Kubectl> {
     Ok(it.kubectl.with_kubeconfig(&it.plane.kubeconfig("host", token, "default")?))
 }
 
-/// Runs the script with a `kubeadm` that prints the file of `join --config FILE`.
+/// The script's first here-document. The script is not run, because it would clean this machine for a join.
 fn join_configuration(it: &Installation, script: &Path) -> Result<Value> {
-    let kubeadm = it.folder.join("host-bin/kubeadm");
-    std::fs::create_dir_all(it.folder.join("host-bin"))?;
-    std::fs::write(&kubeadm, "#!/bin/sh\n[ \"$1\" != join ] || cat \"$3\"\n")?;
-    std::fs::set_permissions(&kubeadm, std::fs::Permissions::from_mode(0o755))?;
-    std::fs::copy(script, it.folder.join("join.sh"))?;
-    let join = ["-ec", "PATH=\"$PWD/host-bin:$PATH\" sh join.sh"];
-    let yaml = workspace::output(Command::new("sh").args(join).current_dir(&it.folder))?;
+    let script = std::fs::read_to_string(script)?;
+    let document = script.split_once("<<'EOF'\n").and_then(|(_, rest)| rest.split_once("\nEOF\n"));
+    let (yaml, _) = document.context("the bootstrap script has no here-document that ends in EOF")?;
     let to_json = ["patch", "--local", "--type=merge", "--patch={}", "--output=json", "--filename=-"];
-    Ok(serde_json::from_str(&it.kubectl.call(&to_json, &yaml)?)?)
+    Ok(serde_json::from_str(&it.kubectl.call(&to_json, yaml)?)?)
 }
 
 /// Obtains `kubelet.key` and `kubelet.crt` in the run's folder. The request must be approved automatically.

@@ -98,6 +98,7 @@ fn install(it: &mut Installation) -> Result<()> {
         it.helm.run(&["install", chart, chart, "--values", &file.to_string_lossy()])?;
     }
     it.until("all pods to be ready", |it| it.pods.ready(PODS))?;
+    quotas_cover_the_pods(it)?;
     // The chart's CRDs must match those of the executable.
     let definitions = it.bigfleet("crds print")?;
     it.kubectl.call(&["diff", "--server-side", "--force-conflicts", "-f", "-"], &definitions)?;
@@ -112,6 +113,24 @@ fn install(it: &mut Installation) -> Result<()> {
         ensure(shard_metric("bigfleet_shard_actions_dryrun_total", &[])? > 0.0, || "it has not".to_owned())
     })?;
     ensure(!it.folder.join(BOOTED).join("Configure").exists(), || "a host booted in dry-run mode".to_owned())
+}
+
+/// GKE admits a pod of a system priority class only if a ResourceQuota selects that class. Each chart must bring its own,
+/// because it may be alone in its namespace.
+fn quotas_cover_the_pods(it: &Installation) -> Result<()> {
+    let quotas = it.kubectl.list(&["resourcequotas", "-n", NAMESPACE])?;
+    let mut names = Vec::from_iter(quotas.iter().map(name));
+    names.sort_unstable();
+    ensure(names == [SERVERS, OPERATOR, POD_CONTROLLER], || format!("the ResourceQuotas are {names:?}"))?;
+    for pod in it.kubectl.list(&["pods", "-n", NAMESPACE])? {
+        let class = &pod["spec"]["priorityClassName"];
+        let selector = json!([{"scopeName": "PriorityClass", "operator": "In", "values": [class]}]);
+        let covers = |quota: &Value| quota["spec"]["scopeSelector"]["matchExpressions"] == selector;
+        ensure(quotas.iter().all(covers), || {
+            format!("a ResourceQuota does not select {class} of {}", name(&pod))
+        })?;
+    }
+    Ok(())
 }
 
 fn shard_metric(name: &str, labels: &[&str]) -> Result<f64> {
@@ -203,8 +222,7 @@ fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
     it.helm.run(&["uninstall", SERVERS, OPERATOR, POD_CONTROLLER])?;
     it.until("all pods to end", |it| it.pods.ready(0))?;
     ensure(name(&running_workload(it)?) == name(&before), || "the pod was replaced".to_owned())?;
-    let kinds =
-        "all,roles,rolebindings,clusterroles,clusterrolebindings,networkpolicies,validatingadmissionpolicies";
+    let kinds = "all,roles,rolebindings,clusterroles,clusterrolebindings,networkpolicies,resourcequotas,validatingadmissionpolicies";
     it.until("the charts' objects to be deleted", |it| {
         let left = it.kubectl.run(&[
             "get",

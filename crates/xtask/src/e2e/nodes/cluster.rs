@@ -127,6 +127,13 @@ impl Cluster {
         })
     }
 
+    /// BigFleet's Warning Event on an object with this reason.
+    pub(super) fn warning(&self, object: &str, reason: &str) -> Result<String> {
+        let warnings = self.warnings(object)?;
+        let found = warnings.iter().find(|warning| warning.starts_with(&format!("{reason}: ")));
+        found.cloned().with_context(|| format!("{object} has {warnings:?}"))
+    }
+
     /// BigFleet's Warning Events on an object, each as `REASON: MESSAGE`.
     pub(super) fn warnings(&self, object: &str) -> Result<Vec<String>> {
         let selector = format!("type%3DWarning,involvedObject.name%3D{object}");

@@ -208,7 +208,8 @@ impl Lab {
             Some(machine) => Ok(machine.clone()),
             None => {
                 let describe = |it: &Value| format!("{} {} {}", it["id"], it["state"], it["last_error"]);
-                bail!("the machines are {}", Vec::from_iter(machines.iter().map(describe)).join(", "))
+                let used = machines.iter().filter(|machine| machine["state"] != "Speculative");
+                bail!("the machines with a host are [{}]", Vec::from_iter(used.map(describe)).join(", "))
             }
         }
     }

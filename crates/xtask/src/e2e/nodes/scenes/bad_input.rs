@@ -29,8 +29,8 @@ pub(super) fn wrong_address(lab: &mut Lab) -> Result<()> {
 }
 
 pub(super) fn expired_token(lab: &mut Lab) -> Result<()> {
-    // A token lasts twice the TTL.
-    join_fails(lab, "sleep 25; sh", &["--bootstrap-ttl=10s"], &["token", "expired"])
+    // A token lasts twice the TTL, and the shard refuses data that is valid for 30 s or less.
+    join_fails(lab, "sleep 72; sh", &["--bootstrap-ttl=35s"], &["token", "expired"])
 }
 
 pub(super) fn refused_label(lab: &mut Lab) -> Result<()> {
@@ -87,9 +87,7 @@ fn unmatched(lab: &mut Lab, configure: &'static str) -> Result<()> {
         Ok(host)
     })?;
     let event = lab.within(60, "its Node gets a Warning within a minute", |lab| {
-        let warnings = lab.a().warnings(&host.name())?;
-        let found = warnings.iter().find(|warning| warning.starts_with("BigFleetNodeUnmatched: "));
-        found.cloned().with_context(|| format!("it has {warnings:?}"))
+        lab.a().warning(&host.name(), "BigFleetNodeUnmatched")
     })?;
     event.iter().for_each(|event| println!("              {event}"));
     Ok(())

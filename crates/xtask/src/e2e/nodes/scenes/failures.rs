@@ -100,7 +100,11 @@ pub(super) fn dead_kept(lab: &mut Lab) -> Result<()> {
     lab.until("the machine is drained after --node-failure-timeout", |lab| lab.operations(&[("drain", 1)]))?;
     lab.during(90, "the Node stays while its container runs", |lab| {
         ensure(!may_run_twice(lab, &host)?, || "the pod can run twice".to_owned())
-    })
+    })?;
+    lab.check("the Node has a Warning that says so", |lab| {
+        lab.a().warning(&host.name(), "BigFleetHostNotStopped").map(drop)
+    });
+    Ok(())
 }
 
 pub(super) fn vanished(lab: &mut Lab) -> Result<()> {

@@ -7,7 +7,7 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::life::HETZNER_PREFIX;
 use crate::e2e::fleet::NAMESPACE;
@@ -72,8 +72,11 @@ pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
         lab.operations(&[("create", 1), ("configure", 1), ("drain", 1), ("delete", 1)])
     });
     lab.check("the public provider's Drain succeeded", |lab| {
-        let actions = lab.ctl(&["actions"])?;
-        ensure(!actions.contains("failed"), || actions.clone())
+        let actions = lab.ctl(&["actions", "--output=json"])?;
+        // A machine whose Drain fails is deleted too, but leaves a record with this outcome.
+        let actions: Vec<Value> = serde_json::from_str(&actions)?;
+        let failed = Vec::from_iter(actions.iter().filter(|action| action["outcome"] == "failed"));
+        ensure(!actions.is_empty() && failed.is_empty(), || format!("the shard recorded {failed:?}"))
     });
     Ok(())
 }

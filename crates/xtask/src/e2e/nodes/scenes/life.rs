@@ -118,11 +118,11 @@ pub(super) fn new_host(lab: &mut Lab) -> Result<()> {
 }
 
 pub(super) fn slash(lab: &mut Lab) -> Result<()> {
-    lab.start(&Catalogue { prefix: HETZNER_PREFIX, ..Catalogue::default() })?;
+    lab.start(&Catalogue { prefix: HETZNER_PREFIX, capacity_type: "spot", ..Catalogue::default() })?;
     let host = run_web(lab, &App::new("web"))?;
     lab.within(30, "the UpcomingNode names the Node", |lab| lab.a().links(&host))?;
     leave(lab)?;
-    lab.until("its Node is deleted", |lab| lab.a().lacks_node(&host))
+    lab.until("its host is deleted after the idle hold", Lab::no_host)
 }
 
 pub(super) fn small(lab: &mut Lab) -> Result<()> {

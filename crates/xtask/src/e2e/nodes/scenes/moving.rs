@@ -57,7 +57,7 @@ pub(super) fn between_clusters(lab: &mut Lab) -> Result<()> {
     // On the host's network, so that only the image can keep it from running.
     lab.b().create(&App::new("borrower").container("image", image).pod("hostNetwork", json!(true)))?;
     lab.within(60, "b cannot run a's private image", |lab| {
-        let state = lab.b().pod("borrower")?["status"]["containerStatuses"][0]["state"].take();
+        let state = lab.b().pod("borrower")?["status"]["containerStatuses"][0]["state"].clone();
         let reason = state["waiting"]["reason"].as_str().unwrap_or_default();
         ensure(["ErrImagePull", "ImagePullBackOff"].contains(&reason), || format!("its container is {state}"))
     })?;
