@@ -14,6 +14,8 @@ use crate::outcome::Failure;
 
 /// Limits the harm that a leaked bootstrap token can do.
 const LONGEST_TOKEN_TTL: Duration = Duration::from_hours(24);
+/// The shard discards bootstrap data that is valid for this long or less, so no machine would ever join.
+const UNUSABLE_TTL: Duration = Duration::from_secs(30);
 
 settings! {
     pub(crate) struct JoiningFlags {
@@ -48,6 +50,9 @@ impl Joining {
     pub(super) fn read(flags: &JoiningFlags) -> Result<Self, Failure> {
         let usage = |flag: &str, problem: &str| Failure::Usage(format!("--{flag}: {problem}"));
         let (path, ttl) = (flags.template_file.clone(), flags.ttl);
+        if ttl <= UNUSABLE_TTL {
+            return Err(usage("bootstrap-ttl", "must be over 30s, or the data expires before it is used"));
+        }
         let tokens = match flags.mint_tokens {
             false => None,
             true if path.is_none() => {
