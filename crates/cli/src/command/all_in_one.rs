@@ -111,7 +111,7 @@ fn run(flags: &Flags) -> Outcome {
                 let client = Client::new(&coordinator.grpc_addr().to_string())?.with_tls(tls.as_ref());
                 let start =
                     start_reporting_shard_with_metrics(options, settings, client, REPORT_INTERVAL, registry);
-                start.await.map(|(shard, reporter)| (shard, Some(reporter)))?
+                Box::pin(start).await.map(|(shard, reporter)| (shard, Some(reporter)))?
             }
             None => (Shard::start_with(options, settings).await?, None),
         };

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{self, ContainerStatus, Taint, Toleration};
 
 use super::matching::toleration_for;
@@ -78,9 +79,13 @@ impl Cluster {
     }
 
     pub(super) fn remove_pod(&mut self, name: &str) {
-        if let Some(pod) = self.pods.remove(name) {
-            self.deleted(Kind::Pod, pod.meta());
+        let Some(pod) = self.pods.remove(name) else { return };
+        // A Job does not run a finished pod again when that pod is deleted with its Node.
+        let is_owner = |job: &&mut Job| job.metadata.uid.as_deref() == pod.owner_uid();
+        if let Some(job) = self.jobs.values_mut().find(is_owner).filter(|_| pod.phase == Phase::Succeeded) {
+            *job.status.get_or_insert_default().succeeded.get_or_insert(0) += 1;
         }
+        self.deleted(Kind::Pod, pod.meta());
     }
 
     /// The kubelet's sync of one pod. Without a kubelet, a pod neither starts nor terminates.

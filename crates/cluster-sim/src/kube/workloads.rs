@@ -148,7 +148,8 @@ impl Plan {
 
     fn job(&mut self, job: &Job, pods: &[&Pod]) {
         let Some(spec) = &job.spec else { return };
-        let succeeded = pods.iter().filter(|pod| pod.phase == Phase::Succeeded).count();
+        let deleted = count(job.status.as_ref().and_then(|status| status.succeeded).or(Some(0)));
+        let succeeded = deleted + pods.iter().filter(|pod| pod.phase == Phase::Succeeded).count();
         let remaining = count(spec.completions.or(spec.parallelism)).saturating_sub(succeeded);
         let active = pods.iter().filter(|pod| pod.is_active()).count();
         let missing = active..remaining.min(count(spec.parallelism));

@@ -7,8 +7,8 @@ use bigfleet_cluster_sim::property::{self, Rule};
 
 const SEEDS: u64 = 24;
 /// Additional seeds, each of which once exposed a bug in BigFleet or in a check.
-const REGRESSION_SEEDS: [u64; 16] =
-    [96, 181, 276, 475, 489, 1152, 1180, 1422, 1749, 1910, 3564, 3733, 4939, 5459, 6388, 6536];
+const REGRESSION_SEEDS: [u64; 17] =
+    [96, 181, 276, 475, 489, 733, 1152, 1180, 1422, 1749, 1910, 3564, 3733, 4939, 5459, 6388, 6536];
 
 #[test]
 fn the_guarantees_hold_on_random_scenarios() {
@@ -22,13 +22,6 @@ fn the_guarantees_hold_on_random_scenarios() {
     for kind in ["joins", "reclaims", "evictions", "warnings"] {
         assert!(seen.contains(kind), "the scenarios have no {kind}");
     }
-}
-
-/// In this scenario the scheduler gives an evicted pod the room that another one needs, on either of two nodes.
-#[test]
-fn a_scale_down_that_the_scheduler_defeats_is_not_repeated_every_hour() {
-    let counts = property::check(733, Mode::Placement).unwrap();
-    assert!(counts["uncordons"] > 0, "no scale-down is cancelled");
 }
 
 /// In this scenario two workloads have pods of one size, and one of them must stay in its zone.

@@ -252,3 +252,27 @@ fn daemon_set_pods_keep_no_node() {
     sim.wait(200);
     sim.expect("machines==0 evictions==0");
 }
+
+/// Pods of 3, 2 and 2 CPUs fit into rooms of 4 and 3 CPUs, but not once the scheduler has given the first one the
+/// larger room.
+#[test]
+fn a_scale_down_that_the_scheduler_defeats_is_not_repeated_every_hour() {
+    for has_failed_before in [false, true] {
+        let mut sim = Sim::new();
+        let kept =
+            |name, cpu| Workload::deployment(name, 1, cpu).annotation("karpenter.sh/do-not-disrupt", "true");
+        let workloads = [kept("five", "5"), kept("four", "4"), kept("fill-4", "4"), kept("fill-3", "3")];
+        workloads.iter().zip(1..).for_each(|(workload, running)| sim.run(workload, running));
+        sim.run(&Workload::deployment("large", 1, "3"), 5);
+        sim.run(&Workload::deployment("small", 2, "2"), 7);
+        if has_failed_before {
+            let node = sim.world.node_of(0, "large").unwrap();
+            sim.kubectl(&format!("annotate node {node} bigfleet.lucy.sh/keep-until=2001-01-01T00:00:00Z"));
+        }
+        sim.kubectl("delete deployment fill-4 fill-3");
+        sim.wait(2 * 3600);
+        let attempts = usize::from(!has_failed_before);
+        assert_eq!(sim.count(|event| matches!(event, Event::Uncordoned { .. })), attempts);
+        sim.expect(&format!("running==5 machines==3 evictions=={attempts}"));
+    }
+}

@@ -106,6 +106,7 @@ fn a_drain_from_instruction_to_drained() {
         ("bigfleet.lucy.sh/drain-instruction", "i-1"),
         (DEADLINE, "2023-11-14T22:15:20Z"),
         (CORDONED_BY, "bigfleet-operator"),
+        ("bigfleet.lucy.sh/excluded-from-load-balancers", "true"),
     ]);
     assert_eq!((name, annotations), ("n-1", &expected));
     assert_eq!(evictions(&writes), [("a", 30), ("b", 30)]);

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::node_usage::Use::{Busy, Drained, Empty, Failed, Movable};
 use bigfleet_shard::control::Config;
-use bigfleet_shard::io::Input;
+use bigfleet_shard::io::{CallError, Input};
 use bigfleet_types::MachineState::{Configured, Idle, Speculative};
 use bigfleet_types::{CapacityType, Machine, MachineState, NanoDollars};
 
-use crate::core_model::{Op, id};
+use crate::core_model::{Fault, Op, id};
 use crate::core_reporter::{Reporter, listed, node, world};
 use crate::core_world::{World, config};
 
@@ -244,8 +244,9 @@ fn failed_machines_are_drained_without_a_proposal_under_the_cap_and_deleted() {
 }
 
 #[test]
-fn failed_bare_metal_is_not_used_again_until_it_is_repaired() {
+fn failed_bare_metal_that_cannot_be_deleted_is_not_used_again_until_it_is_repaired() {
     let mut world = world(config(), [Machine { capacity_type: CapacityType::BareMetal, ..node("m", "a") }]);
+    world.model.always.insert(Op::Delete, Fault::Refuse(CallError::Unimplemented));
     let mut a = Reporter::connect(&mut world, "a");
     a.rollup.needs = vec![listed(0, &[(1, 5)])];
     a.report(&mut world, &[("m", Failed)]);
