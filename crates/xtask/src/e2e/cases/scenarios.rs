@@ -88,9 +88,9 @@ fn least_harmful_node_is_preempted(bed: &mut Testbed) -> Result<String> {
     Ok(victim)
 }
 
-/// Checks that the machine can reuse the Node that it left behind in cluster b.
+/// Checks that the machine leaves no Node in cluster b, and that it can join that cluster again.
 fn returning_machine_is_schedulable(bed: &mut Testbed, node: &str) -> Result<()> {
-    ensure(bed.clusters[B].node(node).is_some(), || format!("{node} was not left behind"))?;
+    bed.until("the old Node to be deleted", |bed| Ok(bed.clusters[B].node(node).is_none()))?;
     bed.clusters[A].kubectl().run(&["delete", "deployment", "urgent"])?;
     let back = node_running(bed, B, "low")?;
     let figure = bed.figure(B)?;
