@@ -25,7 +25,7 @@ fn a_template_or_flag_that_would_fail_every_machine_ends_the_operator_at_its_sta
         ("{{ .Token }}{{ .CAHash }}", &[mint], 1, "the kubeconfig names no certificate authority"),
         ("x", &["--node-taints=a=b:NoSchedule,gpu"], 2, "--node-taints: \"gpu\" is no taint"),
         ("x", &[mint, "--bootstrap-token-groups=system:masters"], 2, "must be system:bootstrappers:NAME"),
-        ("x", &["--bootstrap-ttl=30s"], 2, "--bootstrap-ttl: must be over 30s"),
+        ("{{ .Oops }}", &["--bootstrap-ttl=30s"], 1, "--bootstrap-ttl is 30s or less"),
         ("x", &[mint, "--bootstrap-ttl=48h"], 2, "--bootstrap-ttl: must be at most 24h"),
     ] {
         std::fs::write(&template, source).unwrap();

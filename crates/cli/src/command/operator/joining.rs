@@ -51,7 +51,9 @@ impl Joining {
         let usage = |flag: &str, problem: &str| Failure::Usage(format!("--{flag}: {problem}"));
         let (path, ttl) = (flags.template_file.clone(), flags.ttl);
         if ttl <= UNUSABLE_TTL {
-            return Err(usage("bootstrap-ttl", "must be over 30s, or the data expires before it is used"));
+            tracing::warn!(
+                "--bootstrap-ttl is 30s or less, so bootstrap data expires before it is used; raise it"
+            );
         }
         let tokens = match flags.mint_tokens {
             false => None,
