@@ -1,75 +1,46 @@
 //! Placement determines which pods need another machine and which nodes may be removed. It never binds a pod.
 //!
-//! The watches keep a model of the cluster current (`cluster`). A *plan* runs shortly after each change:
+//! The watches keep the `model` of the cluster current, and a `plan` runs shortly after each change:
 //!
-//! 1. `machines` decides which machines have joined. From then on the operator counts their capacity, and the
+//! 1. `model` decides which machines have joined. From then on the operator counts their capacity, and the
 //!    shard does not.
-//! 2. `assign` assigns pending pods to free capacity on existing nodes, in a simulation (`trial`).
-//! 3. `scale_up` lists the remaining Unschedulable pods as units; `attempts` stops buying when that does not
-//!    help.
-//! 4. `scale_down` finds nodes whose pods fit elsewhere, `replacement` asks for cheaper machines, and
-//!    `evacuation` supervises the evictions once the shard has proposed a node.
-//! 5. `report` builds the node report for the shard, and `notices` emits Events on pods.
+//! 2. `provisioning` assigns pending pods to free capacity on existing nodes, lists the remaining ones as units, and
+//!    stops buying when that does not help. It finds nodes and requirements with `scheduling`.
+//! 3. `disruption` finds the nodes that can be removed, in the same simulation, and supervises the evictions once
+//!    the shard has proposed one.
+//! 4. `report` encodes the results, so the units and the node report of a roll-up come from the same plan.
 //!
-//! The units and the node report of a roll-up always come from the same plan.
+//! Each of these modules uses only those named before it.
 
-mod admission;
-mod alternatives;
-mod assign;
-mod attempts;
-mod choices;
-mod cluster;
-mod confirmed;
-mod evacuation;
-mod instance_types;
-mod io;
-mod listing;
-mod machines;
-pub(crate) mod matching;
-mod node_marks;
-mod notices;
-mod objects;
-mod pending;
+mod disruption;
+mod model;
 mod plan;
-mod protection;
-mod removal;
-mod replacement;
+mod provisioning;
 mod report;
-mod requests;
-mod rollup;
-mod saved;
-mod scale_down;
-mod scale_up;
-mod search;
-mod supply;
-mod templates;
-mod topology;
-mod trial;
-mod volumes;
-mod zones;
+mod scheduling;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::PlacementUpdate;
 use bigfleet_types::{MachineId, UnixNanos};
 
-use self::cluster::Cluster;
-pub(crate) use self::evacuation::DrainState;
-use self::instance_types::InstanceTypes;
-pub use self::io::{CANDIDATE_TAINT, Config, Effect, NodePatch, Observation, PodEvent, Stats};
-use self::machines::Machines;
-pub(crate) use self::machines::{Binding, MachineView};
-pub use self::objects::{
+use self::disruption::controller::DisruptionController;
+pub(crate) use self::disruption::evacuation::{Command, DrainState};
+use self::model::cluster::Cluster;
+use self::model::instance_types::InstanceTypes;
+pub use self::model::io::{CANDIDATE_TAINT, Config, Effect, NodePatch, Observation, PodEvent, Stats};
+use self::model::machines::Machines;
+pub(crate) use self::model::machines::{Binding, MachineView};
+pub(crate) use self::model::matching;
+pub use self::model::objects::{
     Budget, Claim, HostPort, Labels, NodeStatus, Owner, Pod, PodSpec, PodTerm, Spread, StorageClass, Volume,
 };
-use self::pending::Pending;
-pub(crate) use self::removal::Command;
-use self::removal::Removal;
-use self::report::Report;
-use self::saved::Saved;
-use self::supply::Supply;
+use self::model::supply::Supply;
+use self::model::volumes;
+use self::provisioning::pending::Pending;
+use self::report::node_report::Report;
+use self::report::saved::Saved;
 use crate::io::Uid;
 
 /// The minimum time between two plans.
@@ -87,7 +58,7 @@ pub(crate) struct Placement {
     types: InstanceTypes,
     supply: Supply,
     pending: Pending,
-    removal: Removal,
+    disruption: DisruptionController,
     report: Report,
     saved: Saved,
     effects: Vec<Effect>,
@@ -155,7 +126,7 @@ impl Placement {
 
     fn invalidate(&mut self) {
         self.dirty = true;
-        self.removal.invalidate();
+        self.disruption.invalidate();
     }
 
     /// Marks the node of a pod as changed; `false` when the pod is not known.
@@ -211,7 +182,7 @@ impl Placement {
     pub(crate) fn restart_machine(&mut self, id: &MachineId) {
         self.machines.forget(id);
         // Remove the entry now, so that no roll-up describes the new binding with the old one's entry.
-        self.report.set(id, None, None);
+        self.report.set(id, None);
         self.invalidate();
     }
 
@@ -222,13 +193,14 @@ impl Placement {
 
     /// Queues the shard's proposal to reclaim these machines. The next plan answers with [`Command::Answer`].
     pub(crate) fn propose(&mut self, instruction: String, machines: Vec<MachineId>) {
-        self.removal.proposals.push((instruction, machines));
+        self.disruption.propose(instruction, machines);
         self.dirty = true;
     }
 
     /// Updates the drain state of each proposed node. `state` returns `None` if the core has ended the drain.
     pub(crate) fn sync_drains(&mut self, state: impl Fn(&str) -> Option<DrainState>) {
-        if self.removal.sync_drains(state, &mut self.machines) {
+        for node in self.disruption.sync_drains(state) {
+            self.machines.touch(&node);
             self.invalidate();
         }
     }
@@ -238,12 +210,18 @@ impl Placement {
     pub(crate) fn disconnected(&mut self) -> Vec<MachineId> {
         self.supply.disconnected();
         self.invalidate();
-        self.removal.disconnected(&mut self.machines, &mut self.report)
+        let mut unfinished = Vec::new();
+        for evacuation in self.disruption.disconnected() {
+            self.machines.changed.insert(evacuation.machine.clone());
+            self.report.withdraw(&evacuation.machine);
+            unfinished.extend((!evacuation.finished).then_some(evacuation.machine));
+        }
+        unfinished
     }
 
     /// Whether a node has pods that must be evicted before it can be removed.
     pub(crate) fn has_pods(&self, node: &str) -> bool {
-        self.cluster.nodes.get(node).is_some_and(|node| self.cluster.workload_pods(node).next().is_some())
+        self.cluster.nodes.get(node).is_some_and(|node| self.cluster.has_workload(node))
     }
 
     /// Whether a Ready node has more volumes attached than its `DaemonSet` and mirror pods claim.
@@ -268,15 +246,16 @@ impl Placement {
     /// When the next plan is due.
     pub(crate) fn next_plan(&self) -> UnixNanos {
         let Some(last) = self.last_plan else { return UnixNanos(i64::MIN) };
-        let timers = [self.pending.next_wake(last), self.removal.next_wake(last), self.dirty.then_some(last)];
+        let timers =
+            [self.pending.next_wake(last), self.disruption.next_wake(last), self.dirty.then_some(last)];
         let tick =
-            if self.has_timers() { self.next_tick } else { self.next_tick.max(self.removal.next_scan()) };
+            if self.has_timers() { self.next_tick } else { self.next_tick.max(self.disruption.next_scan()) };
         timers.into_iter().flatten().fold(tick, Ord::min).max(self.earliest_plan())
     }
 
     /// Whether time alone can change the next plan, apart from the scale-down scan.
     fn has_timers(&self) -> bool {
-        !(self.cluster.pending.is_empty() && self.machines.unsettled.is_empty() && self.removal.is_idle())
+        !(self.cluster.pending.is_empty() && self.machines.unsettled.is_empty() && self.disruption.is_idle())
     }
 
     pub(crate) fn drain_effects(&mut self) -> Vec<Effect> {
@@ -284,16 +263,13 @@ impl Placement {
     }
 
     pub(crate) fn drain_commands(&mut self) -> Vec<Command> {
-        std::mem::take(&mut self.removal.commands)
+        self.disruption.drain_commands()
     }
 
     pub(crate) fn stats(&self) -> &Stats {
         &self.stats
     }
 }
-
-/// A map keyed by node name.
-type ByNode<T> = BTreeMap<Arc<str>, T>;
 
 /// Stores or removes a value; `true` when that changed the map.
 fn set<K: Ord, V: PartialEq>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> bool {

@@ -1,17 +1,18 @@
 //! One plan, from the machines' health to the node report.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
-use super::alternatives::Translator;
-use super::machines::Machines;
-use super::report::{Classifier, Report};
-use super::saved::Saved;
-use super::scale_down::View;
-use super::trial::Trial;
-use super::{Effect, Placement, pending};
+use super::disruption::context::DisruptionContext;
+use super::disruption::controller::{DisruptionController, Progress};
+use super::provisioning::pending;
+use super::report::node_report::usage;
+use super::report::saved::Saved;
+use super::scheduling::requirements::RequirementBuilder;
+use super::scheduling::simulation::Simulation;
+use super::{Effect, Placement};
 
 /// Timers are checked and nodes are scanned this often, or more often when the configured timers are shorter.
 const TICK: Duration = Duration::from_secs(5);
@@ -32,17 +33,12 @@ impl Placement {
             urgent |= self.report.set_types(self.types.report(&self.cluster));
         }
         urgent |= self.plan_pods(now, tick, &settled);
-        self.removal.answer_proposals(now, &mut self.machines, &self.report);
-        self.effects.extend(
-            self.removal.patches(now, &self.cluster, &self.report).into_iter().map(Effect::PatchNode),
-        );
+        self.effects.extend(self.disruption.patches(now, &self.cluster).into_iter().map(Effect::PatchNode));
         if tick {
             self.save();
         }
         self.stats.nodes = self.report.counts(self.machines.all.len());
-        let results = ["accepted", "refused", "cancelled"];
-        self.stats.proposals =
-            results.map(|result| (result, self.removal.results.get(result).copied().unwrap_or(0))).into();
+        self.stats.proposals = self.disruption.results();
         urgent
     }
 
@@ -54,12 +50,12 @@ impl Placement {
         }
         for node in self.cluster.settle() {
             self.machines.touch(&node);
-            self.removal.marks.observe(&self.cluster, &node);
+            self.disruption.node_changed(&self.cluster, &node);
         }
         let settled = self.machines.update_health(now, &self.config, &self.cluster, &mut self.types);
         for node in settled.iter().filter_map(|id| self.machines.all.get(id)?.node.as_ref()) {
             self.cluster.renew_node(now, node);
-            self.removal.invalidate();
+            self.disruption.invalidate();
         }
         if tick {
             self.machines.confirm_types(now, &self.cluster, &mut self.types);
@@ -79,55 +75,41 @@ impl Placement {
     /// Plans scale-up, then scale-down, in the same simulation. Returns `true` if the units or the node
     /// report changed.
     fn plan_pods(&mut self, now: UnixNanos, tick: bool, settled: &[MachineId]) -> bool {
-        let Self { config, cluster, machines, types, supply, pending, removal, report, .. } = self;
+        let Self { config, cluster, machines, types, supply, pending, disruption, report, .. } = self;
         let (config, cluster) = (&*config, &*cluster);
-        let translator = Translator { cluster, types, supply };
-        let mut trial = Trial::new(cluster);
-        trial
-            .vacated
-            .extend(removal.evacuations.keys().filter_map(|name| Some(&*cluster.nodes.get(name)?.name)));
+        let builder = RequirementBuilder { cluster, types, supply };
+        let mut simulation = Simulation::new(cluster);
+        let interned = |name: &Arc<str>| Some(&*cluster.nodes.get(name)?.name);
+        simulation.vacated.extend(disruption.evacuating().filter_map(interned));
+        simulation.joining.extend(machines.joining_nodes().filter_map(interned));
 
-        trial
-            .joining
-            .extend(machines.joining_nodes().filter_map(|name| Some(&*cluster.nodes.get(name)?.name)));
-
-        let moving = removal.moving(now);
+        let moving = disruption.moving(now);
         let (outcomes, mut listed) =
-            pending.plan(now, &mut trial, (translator, machines), settled, moving.clone());
+            pending.plan(now, &mut simulation, (builder, machines), settled, moving.clone());
         self.dirty |= pending.detect_rejections(now, config, cluster, &outcomes, &moving);
         pending.record(now, cluster, &outcomes).iter().for_each(|node| machines.touch(node));
-        let events = pending.notices.due(now, cluster, &outcomes, (&listed.listing, supply));
-        self.effects.extend(events.into_iter().map(Effect::PodEvent));
+        self.effects.extend(
+            pending.events(now, builder, &outcomes, &listed.listing).into_iter().map(Effect::PodEvent),
+        );
         self.stats.pending_pods = pending::counts(cluster, &outcomes);
 
-        // Runs before scale-down as well as after it, because scale-down needs to know which nodes are empty.
-        let mass_failure = self.stats.mass_failure;
-        let classify = |machines: &mut Machines, report: &mut Report, removal: &super::Removal| {
-            let changed = std::mem::take(&mut machines.changed);
-            let (scale_down, evacuations, assigned) =
-                (&removal.scale_down, &removal.evacuations, &pending.assigned);
-            let classifier = Classifier {
-                now,
-                config,
-                cluster,
-                machines,
-                scale_down,
-                evacuations,
-                assigned,
-                mass_failure,
-            };
-            report.update(&classifier, &changed)
+        let changed = std::mem::take(&mut machines.changed);
+        let (assigned, mass_failure) = (&pending.assigned, self.stats.mass_failure);
+        let context = DisruptionContext { now, config, cluster, machines, assigned, mass_failure };
+        let mut classify = |disruption: &mut DisruptionController, id: &MachineId| {
+            report
+                .set(id, disruption.classify(context, id).map(|disposition| usage(context, id, disposition)))
         };
-        let mut urgent = classify(machines, report, removal);
-        let assigned: BTreeSet<_> = pending.assigned.keys().cloned().collect();
-        let view = View { now, cluster, machines, assigned: &assigned, empty: &report.empty };
-        removal.plan(trial, (view, translator), config, &outcomes, (tick, settled));
-        std::mem::take(&mut removal.scale_down.changed).iter().for_each(|node| machines.touch(node));
-        urgent |= classify(machines, report, removal);
-
-        if let Some(request) = &removal.replacement.current {
-            listed.listing.add(&request.row, &request.key, 0);
+        // Machines are classified before scale-down as well as after it, because it needs to know the empty nodes.
+        let mut urgent = changed.iter().fold(false, |urgent, id| classify(disruption, id) | urgent);
+        let changed =
+            disruption.plan(simulation, context, builder, Progress { tick, settled, outcomes: &outcomes });
+        for (id, _) in changed.iter().filter_map(|node| context.machines.of_node(node)) {
+            urgent |= classify(disruption, id);
         }
+        disruption.answer_proposals(context).iter().for_each(|node| machines.touch(node));
+        disruption.list_replacement(&mut listed.listing);
+
         supply.expire_limits(now, listed.avoided.iter().map(|key| &**key));
         if supply.ask(&listed.label_keys) {
             report.version += 1;

@@ -1,0 +1,41 @@
+//! The inputs of every scale-down decision.
+
+use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
+
+use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
+use crate::placement::model::io::Config;
+use crate::placement::model::machines::Machines;
+use crate::placement::model::requests::{Importance, Penalties};
+
+/// The state of the cluster after the scale-up half of a plan.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct DisruptionContext<'a> {
+    pub(crate) now: UnixNanos,
+    pub(crate) config: &'a Config,
+    pub(crate) cluster: &'a Cluster,
+    pub(crate) machines: &'a Machines,
+    /// The highest priority and penalties of the pending pods that are assigned to each node.
+    pub(crate) assigned: &'a ByNode<Importance>,
+    pub(crate) mass_failure: bool,
+}
+
+impl DisruptionContext<'_> {
+    /// The highest penalties of a node's pods.
+    pub(super) fn penalties(&self, node: &NodeState) -> Penalties {
+        let pods = self.cluster.workload_pods(node);
+        pods.fold(Penalties::NONE, |highest, pod| highest.max(self.cluster.requests.penalties(&pod.pod)))
+    }
+
+    /// The hourly effective cost, or `None` if the node is unmanaged or its cost is unknown or infinite.
+    pub(super) fn cost(&self, node: &str, penalty: PenaltyBucket) -> Option<NanoDollars> {
+        self.machines.of_node(node)?.1.effective_cost(penalty)
+    }
+
+    /// Whether a managed node has no workload or assigned pods. Moving pods there would prevent its own
+    /// removal.
+    pub(super) fn is_unused(&self, node: &NodeState) -> bool {
+        self.machines.of_node(&node.name).is_some()
+            && !self.assigned.contains_key(&node.name)
+            && !self.cluster.has_workload(node)
+    }
+}

@@ -1,0 +1,166 @@
+//! Supervises the scale-down of one node. Pods are evicted one workload at a time, largest first, and the next ones
+//! only after the replacements are bound, so that a wrong prediction costs one pod a short wait.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{MachineId, UnixNanos};
+
+use super::context::DisruptionContext;
+use super::relocation::pods_to_move;
+use crate::io::Uid;
+use crate::placement::model::cluster::{NodeState, PodState};
+use crate::placement::provisioning::assign::{Outcome, Outcomes};
+use crate::placement::scheduling::topology::is_follower;
+
+/// The time that a controller gets to create the replacement of an evicted pod.
+const SETTLE: Duration = Duration::from_secs(2);
+
+/// The core's progress in cordoning the node and listing its pods.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DrainState {
+    Cordoning,
+    Evicting,
+    /// The pods are gone, and the core waits, for a limited time, until their volumes are detached.
+    Detaching,
+    /// A list made after the cordon shows no pod to evict.
+    Empty,
+}
+
+/// An action for the operator's core to execute.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Command {
+    /// Cordon these nodes, then acknowledge the proposal. An empty list refuses it.
+    Answer { instruction: String, accepted: Vec<(Arc<str>, MachineId)> },
+    /// Evict these pods of a node.
+    Evict { node: Arc<str>, pods: Vec<Uid> },
+    /// Stop evicting and uncordon.
+    Cancel { node: Arc<str>, machine: MachineId, reason: String },
+}
+
+/// The next action of an evacuation.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Wait,
+    Evict(Vec<Uid>),
+    /// Cancel the evacuation, for this reason.
+    Cancel(String),
+}
+
+#[derive(Debug)]
+pub(crate) struct Evacuation {
+    pub(crate) machine: MachineId,
+    pub(crate) state: DrainState,
+    /// Whether the node may be reported as drained.
+    pub(crate) finished: bool,
+    /// The workloads for which at least one eviction has been permitted.
+    pub(crate) workloads: BTreeSet<Uid>,
+    permitted: BTreeSet<Uid>,
+    /// The pods on the node, and how many of them are not terminating, at the last progress.
+    counts: (usize, usize),
+    progress: UnixNanos,
+    started: UnixNanos,
+}
+
+impl Evacuation {
+    pub(super) fn new(now: UnixNanos, machine: MachineId) -> Self {
+        let (workloads, permitted) = Default::default();
+        Self {
+            machine,
+            state: DrainState::Cordoning,
+            finished: false,
+            workloads,
+            permitted,
+            counts: (0, 0),
+            progress: now,
+            started: now,
+        }
+    }
+
+    /// When the wait for a controller ends.
+    pub(super) fn settles(&self) -> UnixNanos {
+        self.progress.after(SETTLE)
+    }
+
+    /// The next step, given that the node's remaining pods may be evicted. `room` is an error if they do not
+    /// all fit elsewhere.
+    pub(super) fn step(
+        &mut self,
+        context: DisruptionContext<'_>,
+        node: &NodeState,
+        outcomes: &Outcomes<'_>,
+        room: Result<(), String>,
+    ) -> Step {
+        let DisruptionContext { now, cluster, .. } = context;
+        let stall_timeout = context.config.drain_stall_timeout;
+        let running = || cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
+        let counts = (cluster.workload_pods(node).count(), running().count());
+        if std::mem::replace(&mut self.counts, counts) != counts {
+            self.progress = now;
+        }
+        if let Err(reason) = room {
+            // Until an evicted pod is recreated, the pods with affinity to it fit nowhere.
+            let may_lack_anchor = !self.workloads.is_empty()
+                && now < self.settles()
+                && running().any(|pod| is_follower(cluster, &pod.pod.spec));
+            return if may_lack_anchor { Step::Wait } else { Step::Cancel(reason) };
+        }
+        // A pod that was pending before the evacuation is not a replacement, and may never fit anywhere.
+        let is_replacement =
+            |pod: &PodState| pod.since >= self.started && self.workloads.contains(pod.workload());
+        let replacements = || outcomes.iter().filter(|(pod, _)| is_replacement(pod));
+        if let Some((pod, _)) = replacements().find(|(_, outcome)| !matches!(outcome, Outcome::Assigned(_))) {
+            return Step::Cancel(format!("pod {} found no room on another node", pod.display()));
+        }
+        let unbound =
+            replacements().next().map(|(pod, _)| format!("pod {} was not scheduled", pod.display()));
+        let refused = running().find(|pod| self.permitted.contains(&pod.pod.uid));
+        let refused = refused.map(|pod| format!("the eviction of pod {} was refused", pod.display()));
+        let leaving = || cluster.workload_pods(node).filter(|pod| pod.is_leaving(now));
+        if now.since(self.progress) >= stall_timeout {
+            // A pod may take its whole grace period.
+            let is_busy = leaving().next().is_some() || self.state == DrainState::Detaching;
+            let idle = (!is_busy).then(|| "the node could not be emptied".to_owned());
+            if let Some(reason) = unbound.clone().or(refused.clone()).or(idle) {
+                return Step::Cancel(format!("{reason} within {}s", stall_timeout.as_secs()));
+            }
+        }
+        let settling = counts != (0, 0) || !self.workloads.is_empty();
+        if unbound.is_some() || refused.is_some() || (settling && now < self.settles()) {
+            return Step::Wait;
+        }
+        // Somebody may have uncordoned it, and evicted pods would then come back.
+        if node.object.as_ref().is_none_or(|object| !object.unschedulable) {
+            return Step::Wait;
+        }
+        self.finished = self.state == DrainState::Empty && counts.0 == 0;
+        let pods = pods_to_move(cluster, node);
+        // A terminating pod in this list has no replacement yet, and smaller pods must not take the capacity
+        // that it needs.
+        if self.state != DrainState::Evicting || pods.iter().any(|pod| pod.pod.deletion.is_some()) {
+            return Step::Wait;
+        }
+        // The scheduler retries an Unschedulable pod only after a back-off, and prefers empty nodes: evicted pods would take
+        // the node that was just added for it. The wait is bounded, because a busy cluster always has such pods.
+        let awaits_retry = |(pod, outcome): &(&PodState, Outcome)| {
+            pod.pod.unschedulable && matches!(outcome, Outcome::Assigned(_))
+        };
+        if now.since(self.progress) < stall_timeout / 2 && outcomes.iter().any(awaits_retry) {
+            return Step::Wait;
+        }
+        let Some(replicas) = pods.chunk_by(|a, b| a.template.id == b.template.id).next() else {
+            return Step::Wait;
+        };
+        // Evict a single pod first, to check that the scheduler accepts this workload elsewhere.
+        let is_first = self.workloads.insert(replicas[0].workload().clone());
+        let wave: Vec<Uid> = replicas
+            .iter()
+            .take(if is_first { 1 } else { usize::MAX })
+            .map(|pod| pod.pod.uid.clone())
+            .collect();
+        self.permitted.extend(wave.iter().cloned());
+        self.progress = now;
+        Step::Evict(wave)
+    }
+}

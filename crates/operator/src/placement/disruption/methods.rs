@@ -1,0 +1,12 @@
+//! The reasons to remove a node.
+
+mod cheaper;
+mod consolidation;
+mod emptiness;
+mod repair;
+
+use super::method::Method;
+
+/// In the order in which they run: the least disruptive first.
+pub(super) static METHODS: &[&dyn Method] =
+    &[&repair::Repair, &emptiness::Emptiness, &consolidation::Consolidation, &cheaper::Cheaper];

@@ -1,0 +1,120 @@
+//! Simulates the move of one node's pods to other nodes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bigfleet_types::chance::Seeded;
+
+use super::context::DisruptionContext;
+use crate::placement::model::cluster::{Cluster, NodeState, PodState};
+use crate::placement::provisioning::assign::{by_size, largest_first};
+use crate::placement::scheduling::search::Search;
+use crate::placement::scheduling::simulation::Simulation;
+use crate::placement::scheduling::topology::is_follower;
+
+/// How many random placements must succeed before a scale-down that has failed is tried again.
+const RANDOM_PLACEMENTS: u64 = 32;
+
+/// Why a node is not offered.
+#[derive(Debug)]
+pub(super) enum Blocked {
+    /// Its pods may be evicted, but the named pod fits on no other node.
+    NoRoom(String),
+    Other(String),
+}
+
+impl Blocked {
+    pub(super) fn reason(self) -> String {
+        match self {
+            Self::NoRoom(pod) => format!("pod {pod} fits on no other node"),
+            Self::Other(reason) => reason,
+        }
+    }
+}
+
+/// The pods of a node that need capacity elsewhere, in eviction order. Followers come after their anchors.
+///
+/// Terminating `StatefulSet` pods are included, because they are recreated only once they are gone. Other
+/// controllers have already created the replacement.
+pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec<&'a PodState> {
+    let pods = cluster.workload_pods(node);
+    let mut pods: Vec<_> =
+        pods.filter(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet")).collect();
+    pods.sort_by_cached_key(|pod| {
+        let follows = is_follower(cluster, &pod.pod.spec);
+        (pod.pod.operator_itself, follows, largest_first(pod), runs_anywhere(pod), by_size(pod))
+    });
+    pods
+}
+
+/// Whether a pod has no placement constraints. It moves after constrained pods of the same size, so that it
+/// does not take their only destination.
+fn runs_anywhere(pod: &PodState) -> bool {
+    let spec = &pod.pod.spec;
+    spec.node_selector.is_empty()
+        && spec.node_terms.is_none()
+        && spec.claims.is_empty()
+        && spec.host_ports.is_empty()
+        && spec.affinity.is_empty()
+        && spec.anti_affinity.is_empty()
+        && spec.spread.is_empty()
+}
+
+/// How a moved pod's destination is chosen among the nodes that fit it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PlacementStrategy {
+    Fullest,
+    Emptiest,
+    /// The emptiest, and the pods must also fit when each goes to a random node.
+    Any,
+}
+
+/// Places a node's pods in the simulation and returns the destinations.
+///
+/// # Errors
+/// A pod has no destination. The simulation is then unchanged.
+pub(super) fn move_pods<'a>(
+    simulation: &mut Simulation<'a>,
+    context: DisruptionContext<'a>,
+    node: &'a NodeState,
+    strategy: PlacementStrategy,
+    accepts: impl Fn(&NodeState) -> bool,
+) -> Result<BTreeSet<Arc<str>>, Blocked> {
+    let (checkpoint, newly_vacated) = (simulation.checkpoint(), simulation.vacated.insert(&node.name));
+    let usable = |other: &NodeState| !context.machines.is_joining(&other.name) && accepts(other);
+    let pods = pods_to_move(context.cluster, node);
+    let place_all = |simulation: &mut Simulation<'a>, mut chance: Option<Seeded>| {
+        let mut destinations = BTreeSet::new();
+        for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {
+            let first = replicas[0];
+            let search = Search::new(simulation, &first.template, context.cluster.replacement_size(first));
+            let mut search = search
+                .map_err(|why| Blocked::Other(format!("pod {} cannot move: {why}", first.display())))?;
+            for pod in replicas {
+                let destination = if strategy == PlacementStrategy::Fullest {
+                    search.place(simulation, &usable)
+                } else {
+                    search.place_like_scheduler(simulation, &usable, chance.as_mut())
+                };
+                destinations.insert(destination.ok_or_else(|| Blocked::NoRoom(pod.display()))?.name.clone());
+            }
+        }
+        Ok(destinations)
+    };
+    // The seeds are fixed, so that every scan of an unchanged cluster has the same result.
+    let mut seeds =
+        0..if strategy == PlacementStrategy::Any && pods.len() > 1 { RANDOM_PLACEMENTS } else { 0 };
+    let random = seeds.try_for_each(|seed| {
+        place_all(simulation, Some(Seeded::new(seed))).map(|_| simulation.roll_back(checkpoint))
+    });
+    let result = random.and_then(|()| place_all(simulation, None));
+    if result.is_ok() {
+        simulation.finish_move(checkpoint);
+    } else {
+        simulation.roll_back(checkpoint);
+        if newly_vacated {
+            simulation.vacated.remove(&*node.name);
+        }
+    }
+    result
+}

@@ -1,0 +1,134 @@
+//! Builds the request for one machine that holds all pods of a node.
+
+use std::sync::Arc;
+
+use bigfleet_types::{Group, NanoDollars, Resources, keys};
+
+use super::context::DisruptionContext;
+use super::relocation::pods_to_move;
+use crate::placement::model::cluster::{NodeState, PodState};
+use crate::placement::model::listing::{Row, UnitKey};
+use crate::placement::model::matching::{holds, selects};
+use crate::placement::model::objects::PodSpec;
+use crate::placement::model::requests::Penalties;
+use crate::placement::scheduling::choices::{affinity_conditions, exclusion_conditions, profile};
+use crate::placement::scheduling::requirements::{Conditions, RequirementBuilder, condition, fixed_labels};
+use crate::placement::scheduling::search::Search;
+use crate::placement::scheduling::simulation::Simulation;
+use crate::placement::scheduling::topology::{SpreadCounts, is_anchor};
+
+/// The group of the replacement row.
+const GROUP: &str = "replacement";
+
+/// A request for the replacement of one node.
+#[derive(Debug, Clone)]
+pub(super) struct ReplacementRequest {
+    pub(super) node: Arc<str>,
+    pub(super) row: Row,
+    /// All pods of the node as one unit, so that they get one machine.
+    pub(super) key: Arc<UnitKey>,
+}
+
+/// The part of a request that is cheap to compute, because it does not depend on other nodes.
+pub(super) struct Load<'a> {
+    pods: Vec<&'a PodState>,
+    penalties: Penalties,
+    pub(super) size: Resources,
+    /// Per hour.
+    pub(super) max_effective_cost: NanoDollars,
+}
+
+impl<'a> Load<'a> {
+    pub(super) fn of(
+        context: DisruptionContext<'a>,
+        node: &'a NodeState,
+        max_effective_cost: NanoDollars,
+    ) -> Self {
+        let pods = pods_to_move(context.cluster, node);
+        let size =
+            pods.iter().fold(Resources::EMPTY, |sum, pod| sum.add(&context.cluster.replacement_size(pod)));
+        Self { pods, penalties: context.penalties(node), size, max_effective_cost }
+    }
+}
+
+impl ReplacementRequest {
+    /// Returns `None` if the node's pods could not move to any new machine.
+    pub(super) fn new<'a>(
+        simulation: &Simulation<'a>,
+        builder: RequirementBuilder<'a>,
+        node: &'a NodeState,
+        load: &Load<'a>,
+    ) -> Option<Self> {
+        let pods = &load.pods;
+        let mut conditions = Conditions::new();
+        for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {
+            for condition in pod_conditions(simulation, builder, node, replicas[0], pods)? {
+                if !conditions.contains(&condition) {
+                    conditions.push(condition);
+                }
+            }
+        }
+        let priority = pods.iter().map(|pod| pod.pod.spec.priority).max()?;
+        let row = Row {
+            overhead: builder.types.overhead(builder.cluster, fixed_labels(&conditions)),
+            profile: profile(builder.for_provider(conditions).ok()?, None, priority, load.penalties).ok()?,
+            group: Group::new(GROUP),
+            max_effective_cost: Some(load.max_effective_cost),
+        };
+        let key = Arc::new(row.unit(&load.size, 0));
+        Some(Self { node: node.name.clone(), row, key })
+    }
+}
+
+/// What one pod requires of the new machine, to which all `neighbours` move in their order.
+fn pod_conditions<'a>(
+    simulation: &Simulation<'a>,
+    builder: RequirementBuilder<'a>,
+    node: &NodeState,
+    pod: &'a PodState,
+    neighbours: &[&PodState],
+) -> Option<Conditions> {
+    let spec = &pod.pod.spec;
+    let search = Search::new(simulation, &pod.template, Resources::EMPTY).ok()?;
+    if search.topology.starts_group() {
+        return None;
+    }
+    let mut alternatives = builder.alternatives(spec, search.volumes()).ok()?;
+    // Prefer an alternative that the current machine meets, because it is known to exist in the fleet.
+    let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
+    let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));
+    conditions.extend(exclusion_conditions(&search.topology));
+    let mut earlier = neighbours.iter().take_while(|other| other.template.id != pod.template.id);
+    // An anchor that moves first meets the affinity wherever the new machine is.
+    if search.topology.self_affine
+        || !earlier.any(|other| is_anchor(simulation.cluster, spec, &other.pod.spec))
+    {
+        conditions.extend(affinity_conditions(&search.topology).ok()?);
+    }
+    for spread in &search.topology.spread {
+        let counts = |other: &PodSpec| {
+            other.namespace == spec.namespace && selects(spread.constraint.selector.as_ref(), &other.labels)
+        };
+        let pods = neighbours.iter().filter(|other| counts(&other.pod.spec)).count();
+        conditions.extend(spread_conditions(spread, u32::try_from(pods).ok()?)?);
+    }
+    Some(conditions)
+}
+
+/// Conditions for the domains that can take `pods` more matching pods within the skew, or `None` if none can.
+fn spread_conditions(spread: &SpreadCounts<'_>, pods: u32) -> Option<Conditions> {
+    let key = &spread.constraint.topology_key;
+    if key == keys::HOSTNAME {
+        // The emptied node remains a domain without pods, which caps every other node at the skew.
+        return (pods <= spread.constraint.max_skew).then(Conditions::new);
+    }
+    let any_new_domain = spread.takes(None, pods);
+    let listed: Vec<_> = spread.domains(pods, !any_new_domain).collect();
+    let exists = condition::<&str>(key, "Exists", []);
+    match (any_new_domain, listed.is_empty()) {
+        (true, true) => Some(vec![exists]),
+        (true, false) => Some(vec![exists, condition(key, "NotIn", listed)]),
+        (false, true) => None,
+        (false, false) => Some(vec![condition(key, "In", listed)]),
+    }
+}

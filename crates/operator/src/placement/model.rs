@@ -1,0 +1,15 @@
+//! What placement knows: the cluster's objects, its machines, and the shard's answers. It decides nothing.
+
+pub(super) mod cluster;
+mod confirmed;
+pub(super) mod instance_types;
+pub(super) mod io;
+pub(super) mod listing;
+pub(super) mod machines;
+pub(crate) mod matching;
+pub(super) mod objects;
+pub(super) mod requests;
+pub(super) mod supply;
+pub(super) mod templates;
+pub(super) mod volumes;
+pub(super) mod zones;

@@ -1,0 +1,351 @@
+//! Placement's model of the cluster.
+//!
+//! Node usage is updated incrementally, so no event needs a pass over all pods. Free capacity and its index
+//! are updated once per plan, however many pods of a node have changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{Resources, UnixNanos};
+use hashbrown::HashMap;
+
+use super::objects::{Budget, Labels, NodeStatus, Pod, PodSpec};
+use super::requests::Requests;
+use super::templates::{PODS, Template, Templates};
+use super::volumes::Storage;
+use crate::io::{Node, Uid};
+
+/// A terminating pod's resources count as free if its grace period ends within this time, because waiting is
+/// faster than adding a machine.
+const ENDS_SOON: Duration = Duration::from_secs(60);
+/// A pod that still exists this long after its grace period is stuck, and its resources count as used again.
+const STUCK_AFTER: Duration = Duration::from_secs(30);
+/// The resources by which nodes with room are indexed.
+pub(crate) const INDEXED: [&str; 2] = ["cpu", "memory"];
+
+/// A map keyed by node name.
+pub(crate) type ByNode<T> = BTreeMap<Arc<str>, T>;
+
+/// A pod and its template.
+#[derive(Debug)]
+pub(crate) struct PodState {
+    pub(crate) pod: Pod,
+    pub(crate) template: Arc<Template>,
+    /// When this process first saw it ready to be scheduled.
+    pub(crate) since: UnixNanos,
+    /// Whether its requests are part of its node's `used`.
+    occupies: bool,
+}
+
+impl PodState {
+    /// The workload's ID: the UID of the pod's controller, or its own if it has none.
+    pub(crate) fn workload(&self) -> &Uid {
+        self.pod.spec.owner.as_ref().map_or(&self.pod.uid, |owner| &owner.uid)
+    }
+
+    /// `namespace/name`.
+    pub(crate) fn display(&self) -> String {
+        format!("{}/{}", self.pod.spec.namespace, self.pod.name)
+    }
+
+    /// Whether it is terminating and not stuck.
+    pub(crate) fn is_leaving(&self, now: UnixNanos) -> bool {
+        self.pod.deletion.is_some_and(|end| now < end.after(STUCK_AFTER))
+    }
+
+    fn should_occupy(&self, now: UnixNanos) -> bool {
+        !(self.is_leaving(now) && self.pod.deletion.is_some_and(|end| end <= now.after(ENDS_SOON)))
+    }
+}
+
+/// A node and its pods.
+#[derive(Debug, Default)]
+pub(crate) struct NodeState {
+    pub(crate) name: Arc<str>,
+    /// `None` if pods refer to the node but no Node object is known.
+    pub(crate) object: Option<Arc<Node>>,
+    pub(crate) status: NodeStatus,
+    pub(crate) pods: BTreeSet<Uid>,
+    pub(crate) used: Resources,
+    /// As of [`Cluster::settle`].
+    pub(crate) free: Resources,
+    /// When it became schedulable, or `None` if it is not.
+    pub(crate) schedulable_since: Option<UnixNanos>,
+    /// When a pod was last added or removed.
+    pub(crate) pods_changed: UnixNanos,
+    /// The amounts under which it is in [`Cluster::room`].
+    indexed: Option<[i64; 2]>,
+    /// Whether it is in [`Cluster::edited`].
+    is_edited: bool,
+}
+
+impl NodeState {
+    /// Its free amounts of [`INDEXED`], or `None` if it is unschedulable or has no free pod slot.
+    fn room(&self) -> Option<[i64; 2]> {
+        let takes_pods = self.schedulable_since.is_some() && self.free.get(PODS) > 0;
+        takes_pods.then(|| INDEXED.map(|resource| self.free.get(resource)))
+    }
+
+    pub(crate) fn label(&self, key: &str) -> Option<&str> {
+        self.object.as_ref()?.labels.get(key).map(String::as_str)
+    }
+}
+
+/// Everything that the watches have delivered.
+#[derive(Debug, Default)]
+pub(crate) struct Cluster {
+    pub(crate) pods: HashMap<Uid, PodState>,
+    pub(crate) templates: Templates,
+    pub(crate) nodes: BTreeMap<Arc<str>, NodeState>,
+    /// Schedulable nodes with a free `pods` slot, by their free amount of each of [`INDEXED`].
+    pub(crate) room: [BTreeSet<(i64, Arc<str>)>; 2],
+    /// Nodes that changed since [`Self::settle`].
+    edited: BTreeSet<Arc<str>>,
+    /// The names of the nodes by label key and value.
+    pub(crate) domains: HashMap<String, BTreeMap<String, BTreeSet<Arc<str>>>>,
+    /// Unbound pods that are neither gated nor being deleted.
+    pub(crate) pending: BTreeSet<Uid>,
+    terminating: BTreeSet<Uid>,
+    pub(crate) requests: Requests,
+    pub(crate) storage: Storage,
+    pub(crate) daemon_sets: BTreeMap<Uid, Arc<PodSpec>>,
+    /// The requests of pod templates, by the controller's uid.
+    pub(crate) controllers: BTreeMap<Uid, Resources>,
+    /// By namespace, then name.
+    pub(crate) budgets: BTreeMap<String, BTreeMap<String, Budget>>,
+    pub(crate) namespaces: BTreeMap<String, Labels>,
+    /// Workloads of which a pod was bound since the last plan.
+    pub(crate) bound_workloads: BTreeSet<Uid>,
+    /// When the scheduler last bound a pod that it had marked Unschedulable.
+    pub(crate) last_retry_bound: Option<UnixNanos>,
+}
+
+/// Updates a node's entries in the indexes of free capacity.
+fn reindex(indexes: &mut [BTreeSet<(i64, Arc<str>)>; 2], node: &mut NodeState) {
+    let room = node.room();
+    let before = std::mem::replace(&mut node.indexed, room);
+    for (at, index) in indexes.iter_mut().enumerate().filter(|_| before != room) {
+        let entry = |amounts: [i64; 2]| (amounts[at], node.name.clone());
+        if let Some(before) = before {
+            index.remove(&entry(before));
+        }
+        index.extend(room.map(entry));
+    }
+}
+
+impl Cluster {
+    /// Inserts or updates a pod. Returns `false` if it is unchanged.
+    pub(crate) fn put_pod(&mut self, now: UnixNanos, mut pod: Pod) -> bool {
+        if self.pods.get(&pod.uid).is_some_and(|known| known.pod == pod) {
+            return false;
+        }
+        // Acquire before releasing the old template, so that an unchanged one keeps its ID.
+        let template = self.templates.acquire(&pod.spec);
+        pod.spec = template.spec.clone();
+        let before = self.remove_pod(now, &pod.uid);
+        let since = before.as_ref().filter(|before| !before.pod.gated).map_or(now, |before| before.since);
+        let mut state = PodState { pod, template, since, occupies: false };
+        let uid = state.pod.uid.clone();
+        match state.pod.node.take() {
+            Some(name) => {
+                if let Some(before) = before.filter(|before| before.pod.node.is_none()) {
+                    self.bound_workloads.insert(state.workload().clone());
+                    if before.pod.unschedulable {
+                        self.last_retry_bound = Some(now);
+                    }
+                }
+                let name = self.edit_node(&name, |node| {
+                    node.pods.insert(uid.clone());
+                    node.pods_changed = now;
+                });
+                state.pod.node = Some(name);
+                if state.pod.deletion.is_some() {
+                    self.terminating.insert(uid.clone());
+                }
+                let occupies = state.should_occupy(now);
+                self.occupy(&mut state, occupies);
+            }
+            None if state.pod.gated || state.pod.deletion.is_some() => {}
+            None => {
+                self.pending.insert(uid.clone());
+            }
+        }
+        self.pods.insert(uid, state);
+        true
+    }
+
+    pub(crate) fn remove_pod(&mut self, now: UnixNanos, uid: &str) -> Option<PodState> {
+        let mut state = self.pods.remove(uid)?;
+        self.pending.remove(uid);
+        self.terminating.remove(uid);
+        self.occupy(&mut state, false);
+        if let Some(name) = &state.pod.node {
+            self.edit_node(name, |node| {
+                node.pods.remove(uid);
+                node.pods_changed = now;
+            });
+        }
+        self.templates.release(&state.template);
+        Some(state)
+    }
+
+    /// Frees the resources of pods that terminate soon, and counts those of stuck pods as used again.
+    pub(crate) fn update_terminating(&mut self, now: UnixNanos) {
+        let differs =
+            |uid: &&Uid| self.pods.get(*uid).is_some_and(|pod| pod.occupies != pod.should_occupy(now));
+        for uid in self.terminating.iter().filter(differs).cloned().collect::<Vec<_>>() {
+            if let Some(mut state) = self.pods.remove(&uid) {
+                let occupies = !state.occupies;
+                self.occupy(&mut state, occupies);
+                self.pods.insert(uid, state);
+            }
+        }
+    }
+
+    fn occupy(&mut self, state: &mut PodState, occupies: bool) {
+        let Some(name) = state.pod.node.as_ref().filter(|_| state.occupies != occupies) else { return };
+        state.occupies = occupies;
+        let size = &state.template.size;
+        self.edit_node(name, |node| {
+            node.used = if occupies { node.used.add(size) } else { node.used.saturating_sub(size) };
+        });
+        self.templates.count(&state.template, name, state.pod.deletion.is_none(), occupies);
+    }
+
+    /// Inserts or updates a node. Returns `false` if it is unchanged.
+    pub(crate) fn put_node(&mut self, now: UnixNanos, object: Arc<Node>, status: NodeStatus) -> bool {
+        let known = self.nodes.get(object.name.as_str());
+        if known.is_some_and(|known| known.object.as_ref() == Some(&object) && known.status == status) {
+            return false;
+        }
+        let schedulable = object.ready && !object.unschedulable && !status.deleting;
+        self.index_labels(&object.name, &object.labels);
+        self.edit_node(&object.name.clone(), |node| {
+            node.schedulable_since = schedulable.then(|| node.schedulable_since.unwrap_or(now));
+            node.object = Some(object);
+            node.status = status;
+        });
+        true
+    }
+
+    pub(crate) fn remove_node(&mut self, name: &str) {
+        self.index_labels(name, &Labels::new());
+        self.edit_node(name, |node| {
+            node.object = None;
+            node.schedulable_since = None;
+        });
+    }
+
+    /// Replaces the entries of a node in `domains`, before its object is replaced.
+    fn index_labels(&mut self, name: &str, labels: &Labels) {
+        let before = self.nodes.get(name).and_then(|node| node.object.as_ref()).map(|node| &node.labels);
+        if before == Some(labels) {
+            return;
+        }
+        for (key, value) in before.into_iter().flatten() {
+            let Some(values) = self.domains.get_mut(key) else { continue };
+            if values.get_mut(value).is_some_and(|nodes| nodes.remove(name) && nodes.is_empty()) {
+                values.remove(value);
+            }
+            if values.is_empty() {
+                self.domains.remove(key);
+            }
+        }
+        let name: Arc<str> = name.into();
+        for (key, value) in labels {
+            self.domains.entry_ref(key).or_default().entry(value.clone()).or_default().insert(name.clone());
+        }
+    }
+
+    /// The values that a label has on the cluster's nodes.
+    pub(crate) fn label_values(&self, key: &str) -> impl Iterator<Item = &String> {
+        self.domains.get(key).into_iter().flat_map(BTreeMap::keys)
+    }
+
+    /// Resets `schedulable_since` when a node has finished joining, so that previously rejected pods may use
+    /// it.
+    pub(crate) fn renew_node(&mut self, now: UnixNanos, name: &str) {
+        self.edit_node(name, |node| node.schedulable_since = node.schedulable_since.and(Some(now)));
+    }
+
+    /// Modifies a node, creating its entry if needed, and returns its interned name.
+    fn edit_node(&mut self, name: &str, edit: impl FnOnce(&mut NodeState)) -> Arc<str> {
+        let node = match self.nodes.get_mut(name) {
+            Some(node) => node,
+            None => {
+                let new = |name: &Arc<str>| NodeState { name: name.clone(), ..NodeState::default() };
+                self.nodes.entry(name.into()).or_insert_with_key(new)
+            }
+        };
+        edit(node);
+        let name = node.name.clone();
+        if !std::mem::replace(&mut node.is_edited, true) {
+            self.edited.insert(name.clone());
+        }
+        if node.object.is_none() && node.pods.is_empty() {
+            reindex(&mut self.room, node);
+            self.nodes.remove(&name);
+        }
+        name
+    }
+
+    /// Marks a node as changed.
+    pub(crate) fn touch_node(&mut self, name: &str) {
+        self.edit_node(name, |_| ());
+    }
+
+    /// Recomputes the free capacity of the changed nodes and returns their names.
+    pub(crate) fn settle(&mut self) -> BTreeSet<Arc<str>> {
+        let edited = std::mem::take(&mut self.edited);
+        for name in &edited {
+            let Some(node) = self.nodes.get_mut(name) else { continue };
+            node.is_edited = false;
+            node.free = node.status.allocatable.saturating_sub(&node.used);
+            reindex(&mut self.room, node);
+        }
+        edited
+    }
+
+    /// A node whose object exists.
+    pub(crate) fn node(&self, name: &str) -> Option<(&NodeState, &Arc<Node>)> {
+        let node = self.nodes.get(name)?;
+        Some((node, node.object.as_ref()?))
+    }
+
+    /// All nodes whose object exists.
+    pub(crate) fn all_nodes(&self) -> impl Iterator<Item = (&NodeState, &Arc<Node>)> {
+        self.nodes.values().filter_map(|node| Some((node, node.object.as_ref()?)))
+    }
+
+    /// All pods of a node.
+    pub(crate) fn pods_on<'a>(&'a self, node: &'a NodeState) -> impl Iterator<Item = &'a PodState> {
+        node.pods.iter().filter_map(|uid| self.pods.get(uid))
+    }
+
+    /// The pods that must be evicted before a node is removed: all but `DaemonSet` and mirror pods.
+    pub(crate) fn workload_pods<'a>(&'a self, node: &'a NodeState) -> impl Iterator<Item = &'a PodState> {
+        self.pods_on(node).filter(|pod| !pod.template.is_per_node())
+    }
+
+    pub(crate) fn has_workload(&self, node: &NodeState) -> bool {
+        self.workload_pods(node).next().is_some()
+    }
+
+    /// The specs of the pods that are terminating and not stuck, by template ID.
+    pub(crate) fn leaving_specs(&self, now: UnixNanos) -> BTreeMap<u64, &PodSpec> {
+        let pods = self.terminating.iter().filter_map(|uid| self.pods.get(uid));
+        pods.filter(|pod| pod.is_leaving(now)).map(|pod| (pod.template.id, &*pod.template.spec)).collect()
+    }
+
+    pub(crate) fn pending_pods(&self) -> impl Iterator<Item = &PodState> {
+        self.pending.iter().filter_map(|uid| self.pods.get(uid))
+    }
+
+    /// The size of a pod's replacement. After an in-place resize, the controller's template may request more
+    /// than the pod does.
+    pub(crate) fn replacement_size(&self, pod: &PodState) -> Resources {
+        let size = &pod.template.size;
+        self.controllers.get(pod.workload()).map_or_else(|| size.clone(), |requests| size.max(requests))
+    }
+}

@@ -1,0 +1,204 @@
+//! Properties of each instance type, learned from its nodes. Providers do not declare taints, the labels that a
+//! kubelet adds, or the resources that it reserves.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bigfleet_proto::v1alpha1::TypeAllocatable;
+use bigfleet_proto::validate::MAX_TEXT_BYTES;
+use bigfleet_types::{ResourceName, Resources, UnixNanos, keys};
+use serde::{Deserialize, Serialize};
+
+use super::cluster::{Cluster, INDEXED, NodeState};
+use super::confirmed::Confirmed;
+use super::matching::{self, Taint};
+use super::objects::{Labels, PodSpec};
+use super::supply::parse;
+use super::templates::with_slot;
+use super::zones::{self, Zones};
+use crate::io::Node;
+
+/// Taints that an agent removes once a new node is usable; a trailing `/` matches every key of that prefix.
+const STARTUP_TAINTS: [&str; 10] = [
+    "node.kubernetes.io/not-ready",
+    "node.kubernetes.io/unreachable",
+    "node.kubernetes.io/network-unavailable",
+    "node.cloudprovider.kubernetes.io/uninitialized",
+    "node.cilium.io/agent-not-ready",
+    "ebs.csi.aws.com/agent-not-ready",
+    "efs.csi.aws.com/agent-not-ready",
+    "cni.istio.io/not-ready",
+    "startup-taint.cluster-autoscaler.kubernetes.io/",
+    "ignore-taint.cluster-autoscaler.kubernetes.io/",
+];
+/// The labels that every kubelet sets, with their usual values.
+pub(crate) const KUBELET_LABELS: [(&str, &str); 4] = [
+    ("kubernetes.io/os", "linux"),
+    ("beta.kubernetes.io/os", "linux"),
+    ("kubernetes.io/arch", "amd64"),
+    ("beta.kubernetes.io/arch", "amd64"),
+];
+
+/// The properties of one instance type, as observed on its latest node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Facts {
+    allocatable: BTreeMap<String, String>,
+    /// The provider's declared resources minus the allocatable ones.
+    reserved: BTreeMap<String, String>,
+    /// The total requests of its static pods.
+    static_pods: BTreeMap<String, String>,
+    declared_labels: Labels,
+    /// The labels that the node has and the provider does not declare.
+    pub(crate) node_labels: Labels,
+    pub(crate) taints: Vec<Taint>,
+    confirmed_unix_nanos: Confirmed,
+}
+
+impl Facts {
+    fn sample_node(&self) -> Node {
+        let labels = self.declared_labels.iter().chain(&self.node_labels);
+        let labels = labels.map(|(key, value)| (key.clone(), value.clone())).collect();
+        Node { labels, taints: self.taints.clone(), ..Node::default() }
+    }
+}
+
+/// A healthy node and what its provider declares.
+pub(crate) struct Sample<'a> {
+    pub(crate) node: &'a NodeState,
+    pub(crate) object: &'a Node,
+    pub(crate) labels: &'a Labels,
+    pub(crate) resources: &'a Resources,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct InstanceTypes {
+    pub(crate) types: BTreeMap<String, Facts>,
+    /// Keys of taints that were seen to disappear from a new node.
+    startup_taints: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Zones::is_empty")]
+    pub(crate) zones: Zones,
+}
+
+impl InstanceTypes {
+    /// Whether a new node with this taint is still starting.
+    pub(crate) fn is_startup_taint(&self, key: &str) -> bool {
+        let is_key = |known: &&str| if known.ends_with('/') { key.starts_with(known) } else { *known == key };
+        STARTUP_TAINTS.iter().any(is_key) || self.startup_taints.contains(key)
+    }
+
+    /// Whether a taint is a property of the instance type rather than the state of one node.
+    pub(crate) fn is_type_taint(&self, taint: &Taint) -> bool {
+        matching::is_enforced(taint)
+            && !taint.0.starts_with("node.kubernetes.io/")
+            && !self.is_startup_taint(&taint.0)
+    }
+
+    /// Records that a taint was removed from a new node. It then excludes no type, and later nodes count as
+    /// joining until it is removed.
+    pub(crate) fn learn_startup_taint(&mut self, key: &str) {
+        if self.startup_taints.insert(key.to_owned()) {
+            tracing::info!(
+                taint = key,
+                "a taint was removed from a new node; treating it as a start-up taint from now on"
+            );
+        }
+        self.types.values_mut().for_each(|facts| facts.taints.retain(|taint| taint.0 != key));
+    }
+
+    /// Records a node that has just joined.
+    pub(crate) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
+        self.zones.confirm(now, sample.labels, &sample.object.labels);
+        let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
+        // A learned start-up taint that is still present after the node has joined was misclassified.
+        self.startup_taints.retain(|key| sample.object.taints.iter().all(|taint| taint.0 != *key));
+        let mut facts = label_facts(sample, |_| true);
+        facts.taints =
+            sample.object.taints.iter().filter(|taint| self.is_type_taint(taint)).cloned().collect();
+        facts.confirmed_unix_nanos =
+            self.types.get(name).map(|known| known.confirmed_unix_nanos).unwrap_or_default();
+        self.types.insert(name.clone(), facts);
+        self.confirm(now, cluster, sample);
+    }
+
+    /// Updates a type from its newest node. Taints and custom labels of an older node may have been set by hand,
+    /// so none is added.
+    pub(crate) fn confirm(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
+        let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
+        let standard = || label_facts(sample, |key| key.starts_with("topology.") || is_kubelet_label(key));
+        let facts = self.types.entry(name.clone()).or_insert_with(standard);
+        let allocatable = &sample.node.status.allocatable;
+        let missing = |name| (ResourceName::new(name), sample.resources.get(name) - allocatable.get(name));
+        let mirrors = cluster.pods_on(sample.node).filter(|pod| pod.pod.spec.mirror);
+        facts.allocatable = allocatable.to_strings();
+        facts.reserved = Resources::from_amounts(INDEXED.map(missing)).to_strings();
+        facts.static_pods =
+            mirrors.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size)).to_strings();
+        facts.taints.retain(|taint| sample.object.taints.contains(taint));
+        facts.confirmed_unix_nanos.renew(now);
+    }
+
+    pub(crate) fn expire(&mut self, now: UnixNanos) {
+        self.types.retain(|_, facts| !facts.confirmed_unix_nanos.is_expired(now));
+        self.zones.expire(now);
+    }
+
+    /// The `DaemonSet` requests on a new node with these labels, whatever its type. A `DaemonSet` that
+    /// selects a known type is reported with that type instead.
+    pub(crate) fn overhead(&self, cluster: &Cluster, labels: Labels) -> Resources {
+        let (plain, labelled) = (plain_node(Labels::new()), plain_node(labels));
+        let of_known_type =
+            |set: &PodSpec| self.types.values().any(|facts| matching::allows(set, &facts.sample_node()));
+        daemon_sets(cluster, |set| {
+            matching::allows(set, &plain) || (matching::allows(set, &labelled) && !of_known_type(set))
+        })
+    }
+
+    /// The types for the node report.
+    pub(crate) fn report(&self, cluster: &Cluster) -> Vec<TypeAllocatable> {
+        let plain = plain_node(Labels::new());
+        let report = |(name, facts): (&String, &Facts)| {
+            let node = facts.sample_node();
+            let sets =
+                daemon_sets(cluster, |set| matching::allows(set, &node) && !matching::allows(set, &plain));
+            // Facts come from a ConfigMap too, and a malformed one must not get the roll-up refused.
+            Some(TypeAllocatable {
+                instance_type: name.clone(),
+                allocatable: parse(&facts.allocatable).filter(|all| !all.is_empty())?.to_strings(),
+                overhead: sets.add(&parse(&facts.static_pods)?).to_strings(),
+                reserved: parse(&facts.reserved)?.to_strings(),
+            })
+        };
+        self.types
+            .iter()
+            .filter(|(name, _)| (1..=MAX_TEXT_BYTES).contains(&name.len()))
+            .filter_map(report)
+            .collect()
+    }
+}
+
+fn is_kubelet_label(key: &str) -> bool {
+    KUBELET_LABELS.iter().any(|(known, _)| *known == key)
+}
+
+fn label_facts(sample: &Sample<'_>, wanted: impl Fn(&str) -> bool) -> Facts {
+    let per_node = |key: &str| {
+        [keys::HOSTNAME, keys::MACHINE_ID, keys::MACHINE_HASH].contains(&key) || zones::is_zone_key(key)
+    };
+    let mut node_labels = sample.object.labels.clone();
+    node_labels.retain(|key, _| wanted(key) && !per_node(key) && !sample.labels.contains_key(key));
+    Facts { declared_labels: sample.labels.clone(), node_labels, ..Facts::default() }
+}
+
+/// An untainted node with the kubelet's labels and these.
+fn plain_node(mut labels: Labels) -> Node {
+    for (key, value) in KUBELET_LABELS {
+        labels.entry(key.to_owned()).or_insert_with(|| value.to_owned());
+    }
+    Node { labels, ..Node::default() }
+}
+
+fn daemon_sets(cluster: &Cluster, runs: impl Fn(&PodSpec) -> bool) -> Resources {
+    let sets = cluster.daemon_sets.values().filter(|set| runs(set));
+    sets.fold(Resources::EMPTY, |sum, set| sum.add(&with_slot(&set.requests)))
+}

@@ -1,0 +1,347 @@
+//! The cluster's machines: whether each has finished joining, and whether its node is healthy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_types::{
+    EffectiveCost, MachineId, NanoDollars, PenaltyBucket, Probability, Resources, UnixNanos, is_extended,
+    keys,
+};
+use hashbrown::HashMap;
+
+use super::cluster::{Cluster, NodeState};
+use super::instance_types::{InstanceTypes, Sample};
+use super::io::Config;
+use super::matching::is_enforced;
+use super::objects::Labels;
+use super::supply::parse;
+use super::zones;
+use crate::io::{Node, UpcomingNode};
+
+/// The state of a machine's binding to this cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Binding {
+    Configuring,
+    Configured,
+    Draining,
+    /// The machine has failed, and the shard releases it once its node is empty or dead.
+    Failed,
+}
+
+impl Binding {
+    /// Whether the shard may propose to remove the machine's node.
+    pub(crate) fn may_be_proposed(self) -> bool {
+        matches!(self, Self::Configured | Self::Failed)
+    }
+}
+
+/// The core's view of a bound machine.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct MachineView<'a> {
+    pub(crate) id: &'a MachineId,
+    pub(crate) binding: Binding,
+    pub(crate) node: Option<&'a str>,
+    pub(crate) object: &'a UpcomingNode,
+    /// Hourly price and interruption probability, or `None` until the shard has sent them.
+    pub(crate) cost: Option<(NanoDollars, Probability)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Health {
+    /// Not in the node report yet, so the shard still counts its capacity.
+    Joining,
+    Healthy,
+    /// Its node has been unready or missing since this time.
+    Unready(UnixNanos),
+    /// It was configured at this time and has had no Ready node since.
+    NeverJoined(UnixNanos),
+}
+
+#[derive(Debug)]
+pub(crate) struct Machine {
+    pub(crate) binding: Binding,
+    pub(crate) node: Option<Arc<str>>,
+    pub(crate) health: Health,
+    /// When this process first saw it bound.
+    pub(crate) bound_at: UnixNanos,
+    /// When this process first saw it Failed.
+    pub(crate) failed_at: Option<UnixNanos>,
+    configured_at: Option<UnixNanos>,
+    /// When this process saw it join.
+    joined_at: Option<UnixNanos>,
+    labels: Labels,
+    resources: Resources,
+    cost: Option<(NanoDollars, Probability)>,
+    /// The keys of the unknown taints that its node had while it was new.
+    early_taints: BTreeSet<String>,
+}
+
+impl Machine {
+    /// The hourly effective cost for pods with this interruption penalty, or `None` if it is unknown or
+    /// infinite.
+    pub(crate) fn effective_cost(&self, penalty: PenaltyBucket) -> Option<NanoDollars> {
+        let (price, probability) = self.cost?;
+        let cost = EffectiveCost::new(price, probability, penalty);
+        i64::try_from(cost.half_nano / 2).ok().filter(|_| !cost.infinite).map(NanoDollars::from_nano)
+    }
+
+    fn sample<'a>(&'a self, cluster: &'a Cluster) -> Option<Sample<'a>> {
+        let (node, object) = cluster.node(self.node.as_deref()?)?;
+        Some(Sample { node, object, labels: &self.labels, resources: &self.resources })
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Machines {
+    pub(crate) all: BTreeMap<MachineId, Machine>,
+    by_node: HashMap<Arc<str>, MachineId>,
+    /// Machines that are not healthy. Time alone can change their state.
+    pub(crate) unsettled: BTreeSet<MachineId>,
+    /// Machines whose entry in the node report must be recomputed.
+    pub(crate) changed: BTreeSet<MachineId>,
+}
+
+impl Machines {
+    /// Replaces the set of bound machines.
+    pub(crate) fn sync<'a>(
+        &mut self,
+        now: UnixNanos,
+        config: &Config,
+        views: impl Iterator<Item = MachineView<'a>>,
+    ) {
+        let mut before = std::mem::take(&mut self.all);
+        for view in views {
+            let known = before.remove(view.id);
+            let is_new = known.is_none();
+            let mut machine = known.unwrap_or_else(|| newly_observed(now, config, &view));
+            if is_new || (machine.binding, machine.node.as_deref()) != (view.binding, view.node) {
+                self.unlink(view.id, &machine);
+                machine.binding = view.binding;
+                machine.node = view.node.map(Arc::from);
+                self.by_node.extend(machine.node.clone().map(|node| (node, view.id.clone())));
+            }
+            if machine.labels != view.object.labels || is_new {
+                machine.labels.clone_from(&view.object.labels);
+                machine.resources = parse(&view.object.resources).unwrap_or_default();
+            }
+            if view.binding != Binding::Configuring {
+                machine.configured_at.get_or_insert(now);
+            }
+            machine.failed_at = (view.binding == Binding::Failed).then(|| machine.failed_at.unwrap_or(now));
+            // The shard counts this failure and explains it, so it must not also count as a purchase that did not help.
+            if machine.failed_at.is_some() && machine.health == Health::Joining {
+                machine.health = Health::NeverJoined(now);
+            }
+            machine.cost = view.cost.or(machine.cost);
+            self.all.insert(view.id.clone(), machine);
+        }
+        for (id, machine) in before {
+            self.unlink(&id, &machine);
+            self.unsettled.remove(&id);
+        }
+    }
+
+    /// Forgets a machine whose binding has ended, so that its next one starts as joining.
+    pub(crate) fn forget(&mut self, id: &MachineId) {
+        if let Some(machine) = self.all.remove(id) {
+            self.unlink(id, &machine);
+            self.unsettled.remove(id);
+        }
+    }
+
+    fn unlink(&mut self, id: &MachineId, machine: &Machine) {
+        self.changed.insert(id.clone());
+        if let Some(node) = machine.node.as_ref().filter(|node| self.by_node.get(*node) == Some(id)) {
+            self.by_node.remove(node);
+        }
+    }
+
+    pub(crate) fn of_node(&self, node: &str) -> Option<(&MachineId, &Machine)> {
+        self.all.get_key_value(self.by_node.get(node)?)
+    }
+
+    /// Marks the machine of a node as changed.
+    pub(crate) fn touch(&mut self, node: &str) {
+        self.changed.extend(self.by_node.get(node).cloned());
+    }
+
+    pub(crate) fn is_joining(&self, node: &str) -> bool {
+        self.of_node(node).is_some_and(|(_, machine)| machine.health == Health::Joining)
+    }
+
+    pub(crate) fn any_joining(&self) -> bool {
+        self.unsettled
+            .iter()
+            .filter_map(|id| self.all.get(id))
+            .any(|machine| machine.health == Health::Joining)
+    }
+
+    pub(crate) fn joining_nodes(&self) -> impl Iterator<Item = &Arc<str>> {
+        let unsettled = self.unsettled.iter().filter_map(|id| self.all.get(id));
+        unsettled
+            .filter(|machine| machine.health == Health::Joining)
+            .filter_map(|machine| machine.node.as_ref())
+    }
+
+    /// Whether so many nodes are unready that the cause is probably not in the machines: over 20 %, and more than two.
+    pub(crate) fn is_mass_failure(&self) -> bool {
+        let unsettled = self.unsettled.iter().filter_map(|id| self.all.get(id));
+        let unready = unsettled
+            .filter(|m| {
+                matches!(m.health, Health::Unready(_))
+                    && !matches!(m.binding, Binding::Draining | Binding::Failed)
+            })
+            .count();
+        unready > 2 && unready * 5 > self.all.len()
+    }
+
+    /// Updates the health of changed and unsettled machines. Returns those that have stopped joining.
+    pub(crate) fn update_health(
+        &mut self,
+        now: UnixNanos,
+        config: &Config,
+        cluster: &Cluster,
+        types: &mut InstanceTypes,
+    ) -> Vec<MachineId> {
+        self.changed.extend(self.unsettled.iter().cloned());
+        let mut settled = Vec::new();
+        for id in &self.changed {
+            let Some(machine) = self.all.get_mut(id) else { continue };
+            let node = machine.node.as_deref().and_then(|name| cluster.node(name));
+            let is_new = machine.joined_at.is_some_and(|at| now.since(at) < config.node_failure_timeout);
+            if let Some((_, object)) = node.filter(|_| is_new || machine.health == Health::Joining) {
+                learn_taints(machine, object, types);
+            }
+            let ready = node.filter(|(_, object)| object.ready);
+            let waited = machine.configured_at.filter(|at| now.since(*at) >= config.node_failure_timeout);
+            let before = machine.health;
+            machine.health = match (before, ready, waited) {
+                (Health::Joining, Some((node, object)), None) => {
+                    let starting = Starting { now, config, cluster, types, node, object };
+                    if starting.is_over(&machine.resources) { Health::Healthy } else { Health::Joining }
+                }
+                (_, Some(_), _) => Health::Healthy,
+                (Health::Joining, None, Some(since)) => Health::NeverJoined(since),
+                (Health::Healthy, None, _) => Health::Unready(
+                    node.and_then(|(node, _)| node.status.ready_changed).map_or(now, |at| at.min(now)),
+                ),
+                (unchanged, None, _) => unchanged,
+            };
+            if before == Health::Joining && machine.health != before {
+                machine.joined_at = Some(now);
+                settled.push(id.clone());
+                if let Some(sample) = machine.sample(cluster).filter(|_| ready.is_some()) {
+                    types.joined(now, cluster, &sample);
+                }
+            }
+            match machine.health {
+                Health::Healthy => self.unsettled.remove(id),
+                _ => self.unsettled.insert(id.clone()),
+            };
+        }
+        settled
+    }
+
+    /// Updates each instance type and zone from its newest healthy node.
+    pub(crate) fn confirm_types(&self, now: UnixNanos, cluster: &Cluster, types: &mut InstanceTypes) {
+        let mut newest: BTreeMap<&str, &Machine> = BTreeMap::new();
+        let mut newest_in_zone = newest.clone();
+        for machine in self.all.values().filter(|machine| machine.health == Health::Healthy) {
+            for (key, newest) in [(keys::INSTANCE_TYPE, &mut newest), (keys::ZONE, &mut newest_in_zone)] {
+                let Some(name) = machine.labels.get(key) else { continue };
+                let known = newest.entry(name).or_insert(machine);
+                if machine.joined_at > known.joined_at {
+                    *known = machine;
+                }
+            }
+        }
+        for sample in newest_in_zone.values().filter_map(|machine| machine.sample(cluster)) {
+            types.zones.confirm(now, sample.labels, &sample.object.labels);
+        }
+        for sample in newest.values().filter_map(|machine| machine.sample(cluster)) {
+            types.confirm(now, cluster, &sample);
+        }
+        types.expire(now);
+    }
+}
+
+fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Machine {
+    // After a restart, a machine that was bound long ago is not joining, whatever the state of its node.
+    let is_old =
+        view.object.provisioning_start.is_some_and(|at| now.since(at) >= config.node_failure_timeout);
+    Machine {
+        binding: view.binding,
+        node: None,
+        health: if is_old && view.binding != Binding::Configuring {
+            Health::Healthy
+        } else {
+            Health::Joining
+        },
+        bound_at: view.object.provisioning_start.unwrap_or(now),
+        failed_at: None,
+        configured_at: None,
+        joined_at: None,
+        labels: Labels::new(),
+        resources: Resources::EMPTY,
+        cost: None,
+        early_taints: BTreeSet::new(),
+    }
+}
+
+fn learn_taints(machine: &mut Machine, node: &Node, types: &mut InstanceTypes) {
+    let present = node.taints.iter().filter(|taint| types.is_type_taint(taint)).map(|taint| taint.0.clone());
+    let present: BTreeSet<String> = present.collect();
+    for key in machine.early_taints.difference(&present) {
+        types.learn_startup_taint(key);
+    }
+    // A taint added after joining is specific to this node, so nothing is learned from it.
+    machine.early_taints =
+        if machine.health == Health::Joining { present } else { &machine.early_taints & &present };
+}
+
+/// A Ready node of a joining machine.
+struct Starting<'a> {
+    now: UnixNanos,
+    config: &'a Config,
+    cluster: &'a Cluster,
+    types: &'a InstanceTypes,
+    node: &'a NodeState,
+    object: &'a Node,
+}
+
+impl Starting<'_> {
+    /// Whether the node has finished starting. Reporting it earlier would cause another purchase for its
+    /// pods.
+    fn is_over(&self, declared: &Resources) -> bool {
+        let taints = || self.object.taints.iter().filter(|taint| is_enforced(taint));
+        if taints().any(|taint| self.types.is_startup_taint(&taint.0)) || self.awaits_device_plugin(declared)
+        {
+            return false;
+        }
+        // A reused node keeps the operator's cordon until the machine is Configured.
+        if crate::node_annotations::is_our_cordon(self.object) {
+            return false;
+        }
+        let ready_for = self.node.status.ready_changed.map(|at| self.now.since(at));
+        let in_use = self.cluster.has_workload(self.node);
+        (taints().next().is_none() && !self.object.unschedulable && !self.awaits_csi_driver())
+            || in_use
+            || ready_for.is_none_or(|time| time >= self.config.startup_taint_timeout)
+    }
+
+    /// Whether a pending pod's volume needs a topology label that a CSI driver adds when it registers.
+    fn awaits_csi_driver(&self) -> bool {
+        let specs =
+            self.cluster.pending_pods().map(|pod| &pod.pod.spec).filter(|spec| !spec.claims.is_empty());
+        let terms = specs.filter_map(|spec| self.cluster.storage.node_terms(spec).ok()).flatten().flatten();
+        let mut conditions = terms.flat_map(|term| &term.labels);
+        conditions.any(|one| zones::is_driver_key(&one.key) && !self.object.labels.contains_key(&one.key))
+    }
+
+    fn awaits_device_plugin(&self, declared: &Resources) -> bool {
+        let names = declared.iter().map(|(name, _)| name.as_str());
+        let mut missing =
+            names.filter(|name| is_extended(name) && self.node.status.allocatable.get(name) == 0);
+        missing.any(|name| self.cluster.pending_pods().any(|pod| pod.pod.spec.requests.get(name) > 0))
+    }
+}

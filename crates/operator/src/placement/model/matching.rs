@@ -1,0 +1,93 @@
+//! Kubernetes' rules for label selectors, node selectors and tolerations.
+
+use super::objects::{Labels, PodSpec};
+use crate::io::{LabelSelector, Node, NodeCondition, NodeTerm, Toleration};
+
+/// Key, value and effect.
+pub(crate) type Taint = (String, String, String);
+
+/// The only field that a node selector term can test.
+pub(crate) const NODE_NAME_FIELD: &str = "metadata.name";
+
+/// Whether a selector matches the labels. An absent selector matches nothing, an empty one everything.
+pub(crate) fn selects(selector: Option<&LabelSelector>, labels: &Labels) -> bool {
+    selector.is_some_and(|selector| {
+        has_labels(labels, &selector.match_labels)
+            && selector
+                .match_expressions
+                .iter()
+                .all(|(key, operator, values)| compare(operator, values, labels.get(key).map(String::as_str)))
+    })
+}
+
+fn has_labels(labels: &Labels, wanted: &Labels) -> bool {
+    wanted.iter().all(|(key, value)| labels.get(key) == Some(value))
+}
+
+/// Whether a condition holds for a label's value; `None` when the label is absent.
+pub(crate) fn holds(condition: &NodeCondition, value: Option<&str>) -> bool {
+    compare(&condition.operator, &condition.values, value)
+}
+
+fn compare(operator: &str, values: &[String], value: Option<&str>) -> bool {
+    let listed = || value.is_some_and(|value| values.iter().any(|one| one == value));
+    let numbers = || Some((value?.parse::<i64>().ok()?, values.first()?.parse::<i64>().ok()?));
+    match operator {
+        "In" => listed(),
+        "NotIn" => !listed(),
+        "Exists" => value.is_some(),
+        "DoesNotExist" => value.is_none(),
+        "Gt" => numbers().is_some_and(|(value, bound)| value > bound),
+        "Lt" => numbers().is_some_and(|(value, bound)| value < bound),
+        _ => false,
+    }
+}
+
+/// Whether a node meets one of the terms. A term without conditions matches nothing.
+pub(crate) fn meets_any(terms: &[NodeTerm], node: &Node) -> bool {
+    terms.iter().any(|term| {
+        let field = |one: &NodeCondition| holds(one, (one.key == NODE_NAME_FIELD).then_some(&node.name));
+        !(term.labels.is_empty() && term.fields.is_empty())
+            && term.labels.iter().all(|one| holds(one, node.labels.get(&one.key).map(String::as_str)))
+            && term.fields.iter().all(field)
+    })
+}
+
+/// Whether a node meets a pod's node selector and required node affinity.
+pub(crate) fn selects_node(spec: &PodSpec, node: &Node) -> bool {
+    has_labels(&node.labels, &spec.node_selector)
+        && spec.node_terms.as_ref().is_none_or(|terms| meets_any(terms, node))
+}
+
+/// Whether a taint blocks pods that do not tolerate it.
+pub(crate) fn is_enforced((_, _, effect): &Taint) -> bool {
+    matches!(effect.as_str(), "NoSchedule" | "NoExecute")
+}
+
+/// Whether a taint lets a pod with these tolerations be scheduled.
+pub(crate) fn admits(taint: &Taint, tolerations: &[Toleration]) -> bool {
+    let (key, value, effect) = taint;
+    let tolerates = |toleration: &Toleration| {
+        let of_value = match toleration.operator.as_str() {
+            "Exists" => true,
+            "Gt" | "Lt" => {
+                compare(&toleration.operator, std::slice::from_ref(&toleration.value), Some(value))
+            }
+            _ => toleration.value == *value,
+        };
+        // Without a key, Exists means every taint.
+        let of_key = toleration.key == *key || (toleration.key.is_empty() && toleration.operator == "Exists");
+        of_key && of_value && (toleration.effect.is_empty() || toleration.effect == *effect)
+    };
+    !is_enforced(taint) || tolerations.iter().any(tolerates)
+}
+
+/// Whether a pod tolerates all of these taints.
+pub(crate) fn tolerates(spec: &PodSpec, taints: &[Taint]) -> bool {
+    taints.iter().all(|taint| admits(taint, &spec.tolerations))
+}
+
+/// Whether a node's labels and taints allow a pod.
+pub(crate) fn allows(spec: &PodSpec, node: &Node) -> bool {
+    selects_node(spec, node) && tolerates(spec, &node.taints)
+}

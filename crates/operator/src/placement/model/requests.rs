@@ -1,0 +1,99 @@
+//! Maps pods to their `CapacityRequest`s and penalties.
+
+use bigfleet_types::{PenaltyBucket, Quantity};
+use hashbrown::HashMap;
+
+use super::objects::Pod;
+use crate::io::{CapacityRequest, Uid};
+
+/// The interruption and reclamation penalty of a pod.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Penalties {
+    pub(crate) interruption: PenaltyBucket,
+    pub(crate) reclamation: PenaltyBucket,
+}
+
+impl Penalties {
+    pub(crate) const NONE: Self =
+        Self { interruption: PenaltyBucket::ZERO, reclamation: PenaltyBucket::ZERO };
+
+    /// The field-wise maximum.
+    pub(crate) fn max(self, other: Self) -> Self {
+        Self {
+            interruption: self.interruption.max(other.interruption),
+            reclamation: self.reclamation.max(other.reclamation),
+        }
+    }
+
+    pub(crate) fn is_pinned(self) -> bool {
+        self.interruption.max(self.reclamation) == PenaltyBucket::PINNED
+    }
+}
+
+/// The highest priority and penalties of some pods.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Importance {
+    pub(crate) priority: i32,
+    pub(crate) penalties: Penalties,
+}
+
+impl Importance {
+    pub(crate) const NONE: Self = Self { priority: i32::MIN, penalties: Penalties::NONE };
+
+    pub(crate) fn max(self, priority: i32, penalties: Penalties) -> Self {
+        Self { priority: self.priority.max(priority), penalties: self.penalties.max(penalties) }
+    }
+}
+
+/// The requests that pods own.
+#[derive(Debug, Default)]
+pub(crate) struct Requests {
+    by_pod: HashMap<Uid, (Uid, Penalties)>,
+    owners: HashMap<Uid, Uid>,
+}
+
+impl Requests {
+    /// Inserts or updates a pod's request. Returns `false` if its UID and penalties are unchanged.
+    pub(crate) fn put(&mut self, request: &CapacityRequest, pod: &Uid) -> bool {
+        let bucket = |dollars: &Option<String>| {
+            let dollars = dollars.as_deref().and_then(|text| Quantity::parse(text).ok());
+            dollars.map_or(PenaltyBucket::ZERO, PenaltyBucket::from_dollars)
+        };
+        let penalties = Penalties {
+            interruption: bucket(&request.interruption_penalty),
+            reclamation: bucket(&request.reclamation_penalty),
+        };
+        let entry = (request.uid.clone(), penalties);
+        self.owners.insert(request.uid.clone(), pod.clone());
+        self.by_pod.insert(pod.clone(), entry.clone()) != Some(entry)
+    }
+
+    /// Removes a request and returns the pod that owned it.
+    pub(crate) fn remove(&mut self, request: &str) -> Option<Uid> {
+        let pod = self.owners.remove(request)?;
+        // The pod may already have a newer request.
+        if self.by_pod.get(&pod).is_some_and(|(known, _)| &**known == request) {
+            self.by_pod.remove(&pod);
+        }
+        Some(pod)
+    }
+
+    /// The uids of all requests.
+    pub(crate) fn uids(&self) -> impl Iterator<Item = &Uid> {
+        self.owners.keys()
+    }
+
+    /// The uid of a pod's request.
+    pub(crate) fn of(&self, pod: &Pod) -> Option<&Uid> {
+        self.by_pod.get(&pod.uid).map(|(request, _)| request)
+    }
+
+    /// A pod's penalties. Its annotations count too, so that a pinned pod is protected before it has a request.
+    pub(crate) fn penalties(&self, pod: &Pod) -> Penalties {
+        let annotated = Penalties {
+            interruption: pod.spec.interruption.unwrap_or(PenaltyBucket::ZERO),
+            reclamation: pod.spec.reclamation.unwrap_or(PenaltyBucket::ZERO),
+        };
+        self.by_pod.get(&pod.uid).map_or(annotated, |(_, penalties)| penalties.max(annotated))
+    }
+}

@@ -1,0 +1,133 @@
+//! Caches the shard's information about the fleet: label values, and the verdict on each unit.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_proto::v1alpha1::unit_verdict::Reason;
+use bigfleet_proto::v1alpha1::{MachineComing, PlacementUpdate};
+use bigfleet_types::{Fingerprint, Group, Resources, Rounding, UnixNanos};
+use hashbrown::HashMap;
+
+use super::listing::{UnitKey, without_part};
+
+/// A unit that could not be served is tried again after this time, unless its pods are served elsewhere.
+pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(60);
+/// The maximum number of label keys that a node report may ask for.
+const MAX_KEYS: usize = 64;
+
+/// The verdict on all units with one key.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Verdict {
+    pub(crate) served: u64,
+    pub(crate) unserved: u64,
+    pub(crate) reason: Reason,
+    pub(crate) largest: Resources,
+    pub(crate) machines: Vec<MachineComing>,
+    /// Why the machines are not being delivered; empty when they are.
+    pub(crate) note: String,
+}
+
+/// How many pods of a unit the fleet could serve when it last fell short.
+#[derive(Debug)]
+struct Limit {
+    pods: u64,
+    until: UnixNanos,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Supply {
+    verdicts: HashMap<UnitKey, Verdict>,
+    limits: HashMap<UnitKey, Limit>,
+    labels: BTreeMap<String, Vec<String>>,
+    /// The label keys that the node report asks for.
+    pub(crate) asked: BTreeSet<String>,
+}
+
+impl Supply {
+    /// Replaces the labels and verdicts with the shard's update. Malformed entries are skipped, so their pods
+    /// keep waiting.
+    pub(crate) fn update(&mut self, now: UnixNanos, update: PlacementUpdate) {
+        self.labels = update.labels.into_iter().map(|label| (label.key, label.values)).collect();
+        self.verdicts.clear();
+        for row in update.rows {
+            let Some(fingerprint) = Fingerprint::parse(&row.profile_fingerprint) else { continue };
+            let group = Group::new(without_part(&row.group));
+            for answer in row.units {
+                let reason = answer.reason();
+                let Some(unit) = answer.unit else { continue };
+                let Some(resources) = parse(&unit.resources) else { continue };
+                let max_per_machine = u32::try_from(unit.max_per_machine).unwrap_or(0);
+                let key = UnitKey { fingerprint, group: group.clone(), resources, max_per_machine };
+                let verdict = self.verdicts.entry(key).or_default();
+                let unserved = u64::try_from(answer.unserved).unwrap_or(0);
+                let served = u64::try_from(unit.count).unwrap_or(0).saturating_sub(unserved);
+                verdict.served = verdict.served.saturating_add(served);
+                verdict.unserved = verdict.unserved.saturating_add(unserved);
+                verdict.machines.extend(answer.machines);
+                verdict.note.clone_from(&row.note);
+                if unserved > 0 {
+                    verdict.reason = reason;
+                    verdict.largest = parse(&answer.largest).unwrap_or_default();
+                }
+            }
+        }
+        for (key, verdict) in &self.verdicts {
+            if verdict.unserved > 0 {
+                self.limits
+                    .insert(key.clone(), Limit { pods: verdict.served, until: now.after(RETRY_AFTER) });
+            } else if self.limits.get(key).is_some_and(|limit| verdict.served > limit.pods) {
+                self.limits.remove(key);
+            }
+        }
+    }
+
+    /// Discards the verdicts, which are valid only for their session.
+    pub(crate) fn disconnected(&mut self) {
+        self.verdicts.clear();
+    }
+
+    pub(crate) fn verdict(&self, key: &UnitKey) -> Option<&Verdict> {
+        self.verdicts.get(key)
+    }
+
+    /// How many pods of a unit can be served; `None` when no shortage is known.
+    pub(crate) fn limit(&self, key: &UnitKey) -> Option<u64> {
+        self.limits.get(key).map(|limit| limit.pods)
+    }
+
+    /// Expires old shortages. Those in `avoided` are extended, because retrying them would take pods from
+    /// machines that are coming.
+    pub(crate) fn expire_limits<'a>(&mut self, now: UnixNanos, avoided: impl Iterator<Item = &'a UnitKey>) {
+        for key in avoided {
+            if let Some(limit) = self.limits.get_mut(key) {
+                limit.until = now.after(RETRY_AFTER);
+            }
+        }
+        let verdicts = &self.verdicts;
+        self.limits
+            .retain(|key, limit| now < limit.until || verdicts.get(key).is_some_and(|v| v.unserved > 0));
+    }
+
+    /// The values of a label in the fleet; `None` until the shard has answered.
+    pub(crate) fn values(&self, key: &str) -> Option<&[String]> {
+        self.labels.get(key).map(Vec::as_slice)
+    }
+
+    /// Asks for the values of these keys; `true` when that changes the node report.
+    pub(crate) fn ask(&mut self, keys: &BTreeSet<String>) -> bool {
+        if keys.is_subset(&self.asked) {
+            return false;
+        }
+        // Keep unused keys up to the limit, so that the next pod need not wait for their values.
+        let mut asked = keys | &self.asked;
+        if asked.len() > MAX_KEYS {
+            asked = keys.iter().take(MAX_KEYS).cloned().collect();
+        }
+        std::mem::replace(&mut self.asked, asked) != self.asked
+    }
+}
+
+/// Parses quantity strings, or returns `None` if one is malformed.
+pub(crate) fn parse(amounts: &BTreeMap<String, String>) -> Option<Resources> {
+    Resources::parse(amounts.iter().map(|(name, text)| (name.as_str(), text.as_str())), Rounding::Up).ok()
+}

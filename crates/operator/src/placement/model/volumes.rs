@@ -1,0 +1,82 @@
+//! Derives node constraints from a pod's volumes.
+
+use std::collections::BTreeMap;
+
+use bigfleet_types::keys;
+
+use super::objects::{Claim, PodSpec, StorageClass, Volume};
+use crate::io::NodeTerm;
+
+/// Claims, volumes and storage classes.
+#[derive(Debug, Default)]
+pub(crate) struct Storage {
+    /// By namespace and name.
+    pub(crate) claims: BTreeMap<(String, String), Claim>,
+    pub(crate) volumes: BTreeMap<String, Volume>,
+    pub(crate) classes: BTreeMap<String, StorageClass>,
+}
+
+impl Storage {
+    /// One list of terms for each claim that restricts nodes. A node must meet one term of each list.
+    ///
+    /// # Errors
+    /// A message for the pod's owner: why no new node could mount a claim, and what to do.
+    pub(crate) fn node_terms(&self, spec: &PodSpec) -> Result<Vec<&[NodeTerm]>, String> {
+        let terms = spec.claims.iter().map(|name| {
+            self.of_claim(&spec.namespace, name)
+                .map_err(|why| format!("its PersistentVolumeClaim {name} {why}"))
+        });
+        terms.filter_map(Result::transpose).collect()
+    }
+
+    /// Whether one of a pod's volumes is still to be provisioned.
+    pub(crate) fn has_unbound_claim(&self, spec: &PodSpec) -> bool {
+        let mut claims =
+            spec.claims.iter().filter_map(|name| self.claims.get(&(spec.namespace.clone(), name.clone())));
+        claims.any(|claim| claim.volume.is_none())
+    }
+
+    fn of_claim(&self, namespace: &str, name: &str) -> Result<Option<&[NodeTerm]>, String> {
+        let claim = self.claims.get(&(namespace.to_owned(), name.to_owned()));
+        let claim = claim.ok_or("does not exist; create it")?;
+        if claim.deleting {
+            return Err("is being deleted; create a new one".to_owned());
+        }
+        if let Some(volume) = &claim.volume {
+            let missing = || format!("names the PersistentVolume {volume}, which does not exist; create it");
+            return Ok(self.volumes.get(volume).ok_or_else(missing)?.node_terms.as_deref());
+        }
+        let class_name = claim.storage_class.as_ref();
+        let class_name = class_name.ok_or("is not bound and has no storage class; create a volume for it")?;
+        let missing =
+            || format!("uses the storage class {class_name}, which does not exist; correct the name");
+        match self.classes.get(class_name).ok_or_else(missing)? {
+            class if !class.provisions => {
+                Err(format!("needs an existing volume of the storage class {class_name}; create one"))
+            }
+            class if !class.waits_for_consumer => {
+                Err(format!("is not bound yet; check the provisioner of the storage class {class_name}"))
+            }
+            class => Ok(class.node_terms.as_deref()),
+        }
+    }
+}
+
+/// Rewrites the zone keys of CSI drivers, such as `topology.ebs.csi.aws.com/zone`, to the standard one, and drops
+/// the region beside a zone. Providers declare neither, and a node gets them only after it has joined.
+pub(crate) fn normalise(terms: &mut [NodeTerm]) {
+    for term in terms {
+        for condition in &mut term.labels {
+            let is_zone = condition.key.starts_with("topology.") && condition.key.ends_with("/zone");
+            // Azure marks volumes without a zone by an empty value, which only its own key has.
+            if (is_zone || condition.key == keys::ZONE_BETA)
+                && condition.values.iter().all(|zone| !zone.is_empty())
+            {
+                keys::ZONE.clone_into(&mut condition.key);
+            }
+        }
+        if term.labels.iter().any(|condition| condition.key == keys::ZONE && condition.operator == "In") {
+            term.labels.retain(|condition| !condition.key.ends_with("kubernetes.io/region"));
+        }
+    }
+}

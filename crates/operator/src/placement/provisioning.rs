@@ -1,0 +1,8 @@
+//! Scale-up: which pending pods need another machine, and what their owners are told.
+
+mod admission;
+pub(super) mod assign;
+pub(super) mod attempts;
+mod notices;
+pub(super) mod pending;
+mod scale_up;

@@ -1,0 +1,61 @@
+//! Batches pods that become Unschedulable together, so that machines are chosen for all of them at once.
+
+use std::time::Duration;
+
+use bigfleet_types::UnixNanos;
+use hashbrown::HashMap;
+
+use crate::io::Uid;
+use crate::placement::model::cluster::{Cluster, PodState};
+use crate::placement::model::supply::RETRY_AFTER;
+
+/// A batch closes when no pod has joined it for this long.
+const QUIET: Duration = Duration::from_secs(1);
+/// The maximum time that a batch stays open.
+const LONGEST: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Default)]
+pub(crate) struct Admission {
+    /// Unschedulable pods with a CapacityRequest, and whether their batch has closed.
+    pods: HashMap<Uid, bool>,
+    /// When the first and the last pod joined the open batch.
+    batch: Option<(UnixNanos, UnixNanos)>,
+    /// When the first plan ran.
+    started: Option<UnixNanos>,
+}
+
+impl Admission {
+    pub(crate) fn update(&mut self, now: UnixNanos, cluster: &Cluster) {
+        self.pods.retain(|uid, _| cluster.pending.contains(uid));
+        // Pods that were pending before this process started may already have machines coming, so list them
+        // immediately.
+        let admitted = self.started.is_none();
+        self.started.get_or_insert(now);
+        for pod in cluster.pending_pods().map(|pod| &pod.pod) {
+            if pod.unschedulable && !self.pods.contains_key(&pod.uid) && cluster.requests.of(pod).is_some() {
+                self.pods.insert(pod.uid.clone(), admitted);
+                self.batch = Some((self.batch.map_or(now, |(first, _)| first), now));
+            }
+        }
+        if self.closes().is_some_and(|at| at <= now) {
+            self.batch = None;
+            self.pods.values_mut().for_each(|admitted| *admitted = true);
+        }
+    }
+
+    /// Whether a pod may be listed.
+    pub(crate) fn admits(&self, pod: &str) -> bool {
+        self.pods.get(pod) == Some(&true)
+    }
+
+    /// Whether a pod may be pending because of a shortage that has expired from the cache or predates this
+    /// process.
+    pub(crate) fn is_retry(&self, now: UnixNanos, pod: &PodState) -> bool {
+        Some(pod.since) <= self.started || now.since(pod.since) >= RETRY_AFTER
+    }
+
+    /// When the open batch closes.
+    pub(crate) fn closes(&self) -> Option<UnixNanos> {
+        self.batch.map(|(first, last)| first.after(LONGEST).min(last.after(QUIET)))
+    }
+}

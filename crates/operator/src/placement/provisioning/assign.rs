@@ -1,0 +1,126 @@
+//! Assigns pending pods, in memory, to free capacity on existing nodes.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::UnixNanos;
+
+use super::attempts::Attempts;
+use crate::placement::model::cluster::{Cluster, NodeState, PodState};
+use crate::placement::model::listing::UnitKey;
+use crate::placement::model::machines::Machines;
+use crate::placement::scheduling::search::Search;
+use crate::placement::scheduling::simulation::{Simulation, Site};
+
+/// A pod that no scheduler has attempted for this long no longer reserves capacity.
+const UNATTENDED_AFTER: Duration = Duration::from_secs(600);
+
+/// A plan's result for one pending pod.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    /// It fits on no node and cannot be listed yet.
+    Waiting,
+    /// It fits on this node.
+    Assigned(Arc<str>),
+    /// It is in a unit.
+    Listed {
+        key: Arc<UnitKey>,
+        /// The index of its row in the listing.
+        row: usize,
+        /// How many pods were listed under the key before it.
+        position: u64,
+        /// Whether the fleet is known to lack machines for all of its choices.
+        short: bool,
+    },
+    /// No machine is requested for it: the cause and the remedy.
+    Blocked(Arc<str>),
+}
+
+/// Pending pods with their outcomes, highest priority first, then largest first.
+pub(crate) type Outcomes<'a> = Vec<(&'a PodState, Outcome)>;
+
+/// The state that determines which nodes a pod may be assigned to.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Scope<'a> {
+    pub(crate) now: UnixNanos,
+    pub(crate) machines: &'a Machines,
+    pub(crate) attempts: &'a Attempts,
+}
+
+impl<'a> Scope<'a> {
+    /// A filter for the nodes that a pod may use. It excludes joining nodes, whose capacity the shard counts.
+    pub(crate) fn usable(self, pod: &PodState) -> impl Fn(&NodeState) -> bool + use<'a> {
+        let attempt = self.attempts.get(pod.workload()).filter(|_| pod.pod.unschedulable);
+        let rejected_at = attempt.and_then(|attempt| attempt.rejected_at);
+        move |node| node.schedulable_since > rejected_at && !self.machines.is_joining(&node.name)
+    }
+}
+
+/// Whether two pods can share one search.
+pub(crate) fn are_alike(one: &PodState, other: &PodState) -> bool {
+    (one.template.id, one.pod.unschedulable, one.workload())
+        == (other.template.id, other.pod.unschedulable, other.workload())
+}
+
+/// Orders pods largest first, with replicas next to each other.
+pub(crate) fn by_size(pod: &PodState) -> impl Ord + use<'_> {
+    let spec = &pod.pod.spec;
+    (largest_first(pod), &spec.namespace, pod.workload(), pod.pod.unschedulable, &pod.pod.name)
+}
+
+/// A sort key that puts the largest pods first and is equal for pods of the same size.
+pub(crate) fn largest_first(pod: &PodState) -> impl Ord + use<> {
+    let requests = &pod.pod.spec.requests;
+    Reverse((requests.len() > 2, requests.get("cpu"), requests.get("memory")))
+}
+
+/// Assigns every pending pod that fits. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
+pub(crate) fn run<'a>(simulation: &mut Simulation<'a>, scope: Scope<'_>) -> Outcomes<'a> {
+    let cluster = simulation.cluster;
+    let mut outcomes: Outcomes<'a> = cluster.pending_pods().map(|pod| (pod, Outcome::Waiting)).collect();
+    outcomes.sort_by_cached_key(|(pod, _)| (Reverse(pod.pod.spec.priority), by_size(pod)));
+    for (pod, outcome) in &mut outcomes {
+        if let Some(node) = nominated(cluster, pod, scope) {
+            simulation.put(&pod.pod.spec, &pod.template.size, Site::Node(node));
+            *outcome = Outcome::Assigned(node.name.clone());
+        }
+    }
+    outcomes.retain(|(pod, _)| !pod.template.is_per_node());
+    for replicas in outcomes.chunk_by_mut(|a, b| are_alike(a.0, b.0)) {
+        assign_replicas(simulation, scope, replicas);
+    }
+    outcomes
+}
+
+/// The node that the scheduler or the DaemonSet controller has chosen for a pod.
+fn nominated<'a>(cluster: &'a Cluster, pod: &PodState, scope: Scope<'_>) -> Option<&'a NodeState> {
+    let (node, _) = cluster.node(pod.pod.nominated.as_deref()?)?;
+    let victims_leave = || cluster.pods_on(node).any(|other| other.is_leaving(scope.now));
+    (pod.template.is_per_node() || scope.usable(pod)(node) || victims_leave()).then_some(node)
+}
+
+fn assign_replicas<'a>(
+    simulation: &mut Simulation<'a>,
+    scope: Scope<'_>,
+    replicas: &mut [(&'a PodState, Outcome)],
+) {
+    let first = replicas[0].0;
+    let usable = scope.usable(first);
+    let mut search = Search::new(simulation, &first.template, first.template.size.clone()).map_err(Arc::from);
+    let mut full = false;
+    for (pod, outcome) in replicas.iter_mut().filter(|(_, outcome)| *outcome == Outcome::Waiting) {
+        match &mut search {
+            Err(why) => *outcome = Outcome::Blocked(Arc::clone(why)),
+            Ok(_) if !pod.pod.unschedulable && scope.now.since(pod.since) > UNATTENDED_AFTER => {
+                let why = "no scheduler has tried to place it; check spec.schedulerName and that the scheduler runs";
+                *outcome = Outcome::Blocked(why.into());
+            }
+            Ok(_) if full => {}
+            Ok(search) => match search.place(simulation, &usable) {
+                Some(node) => *outcome = Outcome::Assigned(node.name.clone()),
+                None => full = true,
+            },
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Limits purchases for workloads that new nodes do not help. The scheduler knows constraints that placement does not.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_net::backoff::exponential;
+use bigfleet_types::{MachineId, UnixNanos};
+use serde::{Deserialize, Serialize};
+
+use crate::io::Uid;
+
+/// Buying stops after this many rounds without a binding.
+const ROUNDS: u32 = 2;
+const FIRST_BACKOFF: Duration = Duration::from_secs(300);
+const MAX_BACKOFF: Duration = Duration::from_secs(3600);
+
+/// The rounds of purchases that did not help a workload. Survives restarts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Failures {
+    pub(crate) rounds: u32,
+    retry_unix_nanos: i64,
+}
+
+/// One workload with pending pods.
+#[derive(Debug, Default)]
+pub(crate) struct Attempt {
+    pub(crate) failures: Failures,
+    /// Since when its Unschedulable pods have fitted without any being bound, and when the scheduler last had
+    /// a known reason to wait.
+    pub(crate) waiting: Option<(UnixNanos, UnixNanos)>,
+    /// When the scheduler was found to reject the nodes that seemed to fit. Only newer nodes count for these
+    /// pods.
+    pub(crate) rejected_at: Option<UnixNanos>,
+    /// The machines of the current round.
+    coming: BTreeSet<MachineId>,
+    /// Machines of rounds that have already failed.
+    counted: BTreeSet<MachineId>,
+    /// Whether a machine of the current round has joined.
+    delivered: bool,
+    last_pending: Option<UnixNanos>,
+}
+
+impl Attempt {
+    /// How many of its pods may be listed.
+    pub(crate) fn allowance(&self, now: UnixNanos) -> u64 {
+        match self.failures {
+            Failures { rounds: ..ROUNDS, .. } => u64::MAX,
+            Failures { retry_unix_nanos, .. } => u64::from(now.0 >= retry_unix_nanos),
+        }
+    }
+
+    pub(crate) fn expect(&mut self, machines: impl Iterator<Item = MachineId>) {
+        self.coming.extend(machines.filter(|machine| !self.counted.contains(machine)));
+    }
+
+    /// Records that a machine joined or failed to. `useless` means that it holds no pod although this
+    /// workload still needs capacity.
+    pub(crate) fn machine_settled(&mut self, now: UnixNanos, machine: &MachineId, useless: bool) {
+        self.counted.remove(machine);
+        if self.coming.remove(machine) {
+            self.delivered = true;
+            if useless {
+                self.fail_round(now);
+            }
+        }
+    }
+
+    /// Records that the scheduler does not bind the pods to the nodes that seem to fit them.
+    pub(crate) fn reject(&mut self, now: UnixNanos) {
+        self.waiting = None;
+        self.rejected_at = Some(now);
+        if self.delivered {
+            self.fail_round(now);
+        }
+    }
+
+    /// Resets the failures because one of the workload's pods was bound.
+    pub(crate) fn bound(&mut self) {
+        self.failures = Failures::default();
+        self.waiting = None;
+        self.delivered = false;
+    }
+
+    fn fail_round(&mut self, now: UnixNanos) {
+        self.delivered = false;
+        self.counted.append(&mut self.coming);
+        let rounds = self.failures.rounds.saturating_add(1);
+        let backoff = exponential(FIRST_BACKOFF, MAX_BACKOFF, rounds.saturating_sub(ROUNDS));
+        self.failures = Failures { rounds, retry_unix_nanos: now.after(backoff).0 };
+    }
+}
+
+/// The purchase attempts, by workload UID.
+#[derive(Debug, Default)]
+pub(crate) struct Attempts(BTreeMap<Uid, Attempt>);
+
+impl Attempts {
+    pub(crate) fn get(&self, workload: &str) -> Option<&Attempt> {
+        self.0.get(workload)
+    }
+
+    pub(crate) fn get_mut(&mut self, workload: &str) -> Option<&mut Attempt> {
+        self.0.get_mut(workload)
+    }
+
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&Uid, &mut Attempt)> {
+        self.0.iter_mut()
+    }
+
+    /// Keeps the workloads that have pending pods. Failures are kept longer, because a controller may recreate its pods.
+    pub(crate) fn track<'a>(&mut self, now: UnixNanos, pending: impl Iterator<Item = &'a Uid>) {
+        for workload in pending {
+            self.0.entry(workload.clone()).or_default().last_pending = Some(now);
+        }
+        self.0.retain(|_, attempt| {
+            let idle = now.since(*attempt.last_pending.get_or_insert(now));
+            idle.is_zero() || (attempt.failures.rounds > 0 && idle < MAX_BACKOFF)
+        });
+    }
+
+    /// The failures to save, of at most `limit` workloads.
+    pub(crate) fn failures(&self, limit: usize) -> BTreeMap<String, Failures> {
+        let failed = self.0.iter().filter(|(_, attempt)| attempt.failures.rounds > 0).take(limit);
+        failed.map(|(workload, attempt)| (workload.to_string(), attempt.failures)).collect()
+    }
+
+    pub(crate) fn restore(&mut self, saved: BTreeMap<String, Failures>) {
+        for (workload, failures) in saved {
+            self.0.entry(workload.into()).or_default().failures = failures;
+        }
+    }
+}

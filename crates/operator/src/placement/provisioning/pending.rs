@@ -1,0 +1,267 @@
+//! The scale-up half of a plan: from pending pods to assignments, units and Events.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{MachineId, Resources, UnixNanos};
+use hashbrown::HashSet;
+
+use super::admission::Admission;
+use super::assign::{self, Outcome, Outcomes, Scope};
+use super::attempts::Attempts;
+use super::notices::{self, Notices};
+use super::scale_up::{self, Inputs, Listed};
+use crate::io::Uid;
+use crate::placement::model::cluster::{ByNode, Cluster};
+use crate::placement::model::io::{Config, PodEvent};
+use crate::placement::model::listing::Listing;
+use crate::placement::model::machines::{Health, Machines};
+use crate::placement::model::requests::Importance;
+use crate::placement::model::supply::Supply;
+use crate::placement::scheduling::requirements::RequirementBuilder;
+use crate::placement::scheduling::simulation::Simulation;
+use crate::placement::scheduling::topology::repel_across_nodes;
+
+/// A busy scheduler, terminating pods or a new volume can extend the scheduler timeout by at most this
+/// factor.
+const MAX_EXTENSION: u32 = 10;
+/// During a mass failure, at most 1/20 of the machines are requested at once, the same cap as for reclaims.
+const MASS_FAILURE_DIVISOR: usize = 20;
+
+/// A pending pod with a CapacityRequest, as a roll-up shows it.
+#[derive(Debug)]
+pub(crate) struct PendingPod {
+    pub(crate) uid: Uid,
+    /// The index of its row in the listing, if it is listed.
+    pub(crate) row: Option<usize>,
+    /// Why no machine is requested for it.
+    pub(crate) blocked: Option<Arc<str>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Pending {
+    pub(crate) attempts: Attempts,
+    admission: Admission,
+    notices: Notices,
+    // The results of the last plan:
+    pub(crate) listing: Listing,
+    pub(crate) requests: Vec<PendingPod>,
+    pub(crate) assigned: ByNode<Importance>,
+}
+
+impl Pending {
+    pub(crate) fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
+        let events = self.notices.behind.then(|| now.after(Duration::from_secs(1)));
+        self.admission.closes().into_iter().chain(events).min()
+    }
+
+    /// Assigns and lists the pending pods. `settled` are the machines that have just stopped joining.
+    pub(crate) fn plan<'a>(
+        &mut self,
+        now: UnixNanos,
+        simulation: &mut Simulation<'a>,
+        (builder, machines): (RequirementBuilder<'a>, &Machines),
+        settled: &[MachineId],
+        moving: BTreeSet<&Uid>,
+    ) -> (Outcomes<'a>, Listed) {
+        let cluster = simulation.cluster;
+        self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
+        self.admission.update(now, cluster);
+        let mut outcomes = assign::run(simulation, Scope { now, machines, attempts: &self.attempts });
+        self.record_purchase_results(now, simulation, machines, settled, &outcomes);
+        let inputs = Inputs {
+            builder,
+            scope: Scope { now, machines, attempts: &self.attempts },
+            admission: &self.admission,
+            moving,
+            budget: machines.is_mass_failure().then(|| mass_failure_budget(cluster, machines)),
+        };
+        let listed = scale_up::run(simulation, inputs, &mut outcomes);
+        debug_assert!(
+            outcomes.iter().all(|(_, outcome)| match outcome {
+                Outcome::Listed { key, position, .. } => *position < listed.listing.count(key),
+                Outcome::Assigned(node) => cluster.nodes.contains_key(node),
+                Outcome::Waiting | Outcome::Blocked(_) => true,
+            }),
+            "a pod counts on a unit or a node that does not exist"
+        );
+        self.expect_machines(builder.supply, machines, &outcomes);
+        (outcomes, listed)
+    }
+
+    /// Records for each workload whether the machines bought for it were used.
+    fn record_purchase_results(
+        &mut self,
+        now: UnixNanos,
+        simulation: &Simulation<'_>,
+        machines: &Machines,
+        settled: &[MachineId],
+        outcomes: &Outcomes<'_>,
+    ) {
+        if settled.is_empty() {
+            return;
+        }
+        let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting);
+        let without_room: HashSet<&Uid> = waiting.map(|(pod, _)| pod.workload()).collect();
+        let assigned: HashSet<&str> = assigned_nodes(outcomes).map(|node| &**node).collect();
+        for id in settled {
+            let node =
+                machines.all.get(id).and_then(|machine| simulation.cluster.nodes.get(machine.node.as_ref()?));
+            let used = node
+                .is_some_and(|node| assigned.contains(&*node.name) || simulation.cluster.has_workload(node));
+            for (workload, attempt) in self.attempts.iter_mut() {
+                attempt.machine_settled(now, id, !used && without_room.contains(workload));
+            }
+        }
+    }
+
+    fn expect_machines(&mut self, supply: &Supply, machines: &Machines, outcomes: &Outcomes<'_>) {
+        // A verdict still names a machine until the shard has seen it in the report.
+        let is_coming =
+            |id: &MachineId| machines.all.get(id).is_none_or(|machine| machine.health == Health::Joining);
+        let mut seen = HashSet::new();
+        for (pod, outcome) in outcomes {
+            if let Outcome::Listed { key, .. } = outcome
+                && seen.insert((pod.workload(), key))
+                && let (Some(verdict), Some(attempt)) =
+                    (supply.verdict(key), self.attempts.get_mut(pod.workload()))
+            {
+                let named =
+                    verdict.machines.iter().filter_map(|coming| MachineId::parse(&coming.machine_id).ok());
+                attempt.expect(named.filter(is_coming));
+            }
+        }
+    }
+
+    /// Finds workloads whose Unschedulable pods have seemed to fit for too long. Returns `true` if there are
+    /// any.
+    pub(crate) fn detect_rejections(
+        &mut self,
+        now: UnixNanos,
+        config: &Config,
+        cluster: &Cluster,
+        outcomes: &Outcomes<'_>,
+        moving: &BTreeSet<&Uid>,
+    ) -> bool {
+        let mut leaving: BTreeMap<&str, bool> = BTreeMap::new();
+        // By template: whether a terminating pod, on whichever node, may still hold the domain that it needs.
+        let (mut repelled, leaving_specs) = (BTreeMap::new(), LazyCell::new(|| cluster.leaving_specs(now)));
+        // By workload: whether the scheduler has a known reason to wait.
+        let (mut with_room, mut expecting) = (BTreeMap::new(), HashSet::new());
+        for (pod, outcome) in outcomes {
+            match outcome {
+                Outcome::Assigned(name) if pod.pod.unschedulable => {
+                    let pods = || cluster.nodes.get(name).into_iter().flat_map(|node| cluster.pods_on(node));
+                    let leaves =
+                        leaving.entry(name).or_insert_with(|| pods().any(|other| other.is_leaving(now)));
+                    // The condition stays Unschedulable while the scheduler waits for a volume on the node it chose.
+                    let provisions = cluster.storage.has_unbound_claim(&pod.pod.spec);
+                    let repelled = repelled.entry(pod.template.id).or_insert_with(|| {
+                        leaving_specs.values().any(|other| repel_across_nodes(cluster, &pod.pod.spec, other))
+                    });
+                    *with_room.entry(pod.workload()).or_insert(false) |= *leaves || *repelled || provisions;
+                }
+                // Its assigned pods may depend on the machines that are coming, as under a spread.
+                Outcome::Listed { short: false, .. } => drop(expecting.insert(pod.workload())),
+                _ => {}
+            }
+        }
+        let mut any = false;
+        for (workload, attempt) in self.attempts.iter_mut() {
+            let waits = with_room
+                .get(workload)
+                .filter(|_| !expecting.contains(workload) && !moving.contains(workload));
+            let Some(has_reason) = waits else {
+                attempt.waiting = None;
+                continue;
+            };
+            let (since, excused) = attempt.waiting.get_or_insert((now, now));
+            *excused = if *has_reason {
+                now
+            } else {
+                cluster.last_retry_bound.map_or(*excused, |at| at.max(*excused))
+            };
+            let timeout = config.scheduler_timeout;
+            if now.since(*excused) >= timeout || now.since(*since) >= timeout.saturating_mul(MAX_EXTENSION) {
+                tracing::info!(%workload, "pods stay Pending although nodes appear to have room; see their FailedScheduling events");
+                attempt.reject(now);
+                any = true;
+            }
+        }
+        any
+    }
+
+    /// The Events on pending pods that are due.
+    pub(crate) fn events(
+        &mut self,
+        now: UnixNanos,
+        builder: RequirementBuilder<'_>,
+        outcomes: &Outcomes<'_>,
+        listing: &Listing,
+    ) -> Vec<PodEvent> {
+        self.notices.due(now, builder.cluster, outcomes, (listing, builder.supply))
+    }
+
+    /// Stores the outcomes that a roll-up needs. Returns the nodes whose assigned pods changed.
+    pub(crate) fn record(
+        &mut self,
+        now: UnixNanos,
+        cluster: &Cluster,
+        outcomes: &Outcomes<'_>,
+    ) -> Vec<Arc<str>> {
+        let mut assigned = ByNode::new();
+        self.requests.clear();
+        for (pod, outcome) in outcomes {
+            let (mut row, mut blocked) = (None, None);
+            match outcome {
+                Outcome::Assigned(node) => {
+                    let highest = assigned.entry(node.clone()).or_insert(Importance::NONE);
+                    *highest = highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod));
+                }
+                Outcome::Listed { row: number, .. } => row = Some(*number),
+                Outcome::Blocked(why) => blocked = notices::is_lasting(now, pod).then(|| why.clone()),
+                Outcome::Waiting => {}
+            }
+            self.requests.extend(cluster.requests.of(&pod.pod).map(|uid| PendingPod {
+                uid: uid.clone(),
+                row,
+                blocked,
+            }));
+        }
+        let before = std::mem::replace(&mut self.assigned, assigned);
+        let names = before.keys().chain(self.assigned.keys());
+        names.filter(|name| before.get(*name) != self.assigned.get(*name)).cloned().collect()
+    }
+}
+
+fn assigned_nodes<'a>(outcomes: &'a Outcomes<'_>) -> impl Iterator<Item = &'a Arc<str>> {
+    outcomes
+        .iter()
+        .filter_map(|(_, outcome)| if let Outcome::Assigned(node) = outcome { Some(node) } else { None })
+}
+
+/// The capacity of 5% of the machines, and of at least one, at the size of the largest node.
+fn mass_failure_budget(cluster: &Cluster, machines: &Machines) -> Resources {
+    let nodes = machines.all.values().filter_map(|machine| cluster.nodes.get(machine.node.as_ref()?));
+    let largest = nodes.fold(Resources::EMPTY, |largest, node| largest.max(&node.status.allocatable));
+    largest.scale(i64::try_from(machines.all.len() / MASS_FAILURE_DIVISOR).unwrap_or(i64::MAX).max(1))
+}
+
+/// How many pending pods with a CapacityRequest are in each state.
+pub(crate) fn counts(cluster: &Cluster, outcomes: &Outcomes<'_>) -> BTreeMap<&'static str, u64> {
+    let mut counts =
+        BTreeMap::from(["waiting", "assigned", "listed", "unserved", "blocked"].map(|state| (state, 0)));
+    for (_, outcome) in outcomes.iter().filter(|(pod, _)| cluster.requests.of(&pod.pod).is_some()) {
+        let state = match outcome {
+            Outcome::Waiting => "waiting",
+            Outcome::Assigned(_) => "assigned",
+            Outcome::Listed { short: false, .. } => "listed",
+            Outcome::Listed { short: true, .. } => "unserved",
+            Outcome::Blocked(_) => "blocked",
+        };
+        *counts.entry(state).or_default() += 1;
+    }
+    counts
+}

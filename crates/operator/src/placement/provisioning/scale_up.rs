@@ -1,0 +1,240 @@
+//! Lists the pods that fit on no node as units, each in the first of its choices that the fleet can serve.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use bigfleet_types::placement::MAX_UNITS;
+use bigfleet_types::{Resources, is_extended, keys};
+use hashbrown::{HashMap, HashSet};
+
+use super::admission::Admission;
+use super::assign::{Outcome, Outcomes, Scope, are_alike};
+use crate::io::Uid;
+use crate::placement::model::cluster::{INDEXED, PodState};
+use crate::placement::model::listing::{Listing, UnitKey};
+use crate::placement::model::zones;
+use crate::placement::scheduling::choices::{Choice, Choices, exclusion};
+use crate::placement::scheduling::requirements::{RequirementBuilder, needed_keys};
+use crate::placement::scheduling::search::Search;
+use crate::placement::scheduling::simulation::{Simulation, Site};
+
+/// When there are many shapes, amounts are rounded up to this many significant bits: by at most 6.25 %.
+const SIGNIFICANT_BITS: u32 = 5;
+/// The maximum number of resource names in one unit.
+const MAX_RESOURCES: usize = 32;
+
+const NOT_HELPED: &str = "the machines that were added for it did not get it scheduled, so BigFleet now tries one \
+                          machine at a time, every 5 to 60 minutes; see its FailedScheduling events, and check that new \
+                          nodes join";
+const MASS_FAILURE: &str =
+    "over 20 % of the nodes are unready, so machines are added slowly; find out why those nodes are unready";
+
+/// The inputs for listing pods.
+#[derive(Debug)]
+pub(crate) struct Inputs<'a, 's> {
+    pub(crate) builder: RequirementBuilder<'a>,
+    pub(crate) scope: Scope<'s>,
+    pub(crate) admission: &'s Admission,
+    /// Workloads whose pods are being moved: they get their old node back, not a new one.
+    pub(crate) moving: BTreeSet<&'s Uid>,
+    /// During a mass failure, the limit on the total resources listed.
+    pub(crate) budget: Option<Resources>,
+}
+
+/// The result of listing pods.
+#[derive(Debug, Default)]
+pub(crate) struct Listed {
+    pub(crate) listing: Listing,
+    /// The label keys whose values the listed pods depend on.
+    pub(crate) label_keys: BTreeSet<String>,
+    /// Units that pods passed over for another choice.
+    pub(crate) avoided: HashSet<Arc<UnitKey>>,
+}
+
+struct Lister<'a, 's> {
+    inputs: Inputs<'a, 's>,
+    listed: Listed,
+    shapes: Shapes,
+    /// How many pods of each workload are listed.
+    per_workload: BTreeMap<&'a Uid, u64>,
+    budget_used: bool,
+}
+
+/// Turns the waiting pods into listed, assigned or blocked ones.
+pub(crate) fn run<'a>(
+    simulation: &mut Simulation<'a>,
+    inputs: Inputs<'a, '_>,
+    outcomes: &mut Outcomes<'a>,
+) -> Listed {
+    let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
+    let shapes = Shapes::of(waiting);
+    let mut lister = Lister {
+        inputs,
+        listed: Listed::default(),
+        shapes,
+        per_workload: BTreeMap::new(),
+        budget_used: false,
+    };
+    let penalties = |pod: &PodState| simulation.cluster.requests.penalties(&pod.pod);
+    let runs: Vec<_> =
+        outcomes.chunk_by_mut(|a, b| are_alike(a.0, b.0) && penalties(a.0) == penalties(b.0)).collect();
+    for replicas in runs {
+        lister.list_replicas(simulation, replicas);
+    }
+    lister.listed
+}
+
+impl<'a> Lister<'a, '_> {
+    fn list_replicas(&mut self, simulation: &mut Simulation<'a>, replicas: &mut [(&'a PodState, Outcome)]) {
+        let (first, admission) = (replicas[0].0, self.inputs.admission);
+        let (spec, builder) = (&*first.pod.spec, self.inputs.builder);
+        // Request the label values before the batch closes, so that waiting for them does not split the
+        // batch.
+        self.listed.label_keys.extend(needed_keys(spec).cloned());
+        let is_due = |(pod, outcome): &(&PodState, Outcome)| {
+            *outcome == Outcome::Waiting && admission.admits(&pod.pod.uid)
+        };
+        if !replicas.iter().any(is_due) || self.inputs.moving.contains(first.workload()) {
+            return;
+        }
+        if needed_keys(spec).any(|key| builder.supply.values(key).is_none()) {
+            return;
+        }
+        let Ok(mut search) = Search::new(simulation, &first.template, first.template.size.clone()) else {
+            return;
+        };
+        let penalties = simulation.cluster.requests.penalties(&first.pod);
+        let mut choices = if spec.requests.len() > MAX_RESOURCES {
+            Err(format!("it requests more than {MAX_RESOURCES} kinds of resources; request fewer"))
+        } else {
+            Choices::new(
+                builder,
+                spec,
+                (&search.topology, search.volumes()),
+                penalties,
+                self.shapes.of_pod(first),
+            )
+        };
+        let (usable, exclusion) = (self.inputs.scope.usable(first), exclusion(spec));
+        // The spread limits before the first retried pod for which the shard has not confirmed a machine.
+        let mut confirmed_limits = None;
+        for (pod, outcome) in replicas.iter_mut().filter(|replica| is_due(replica)) {
+            if confirmed_limits
+                .as_ref()
+                .is_some_and(|limits: &Vec<_>| search.topology.allows_more_than(limits))
+            {
+                // If that pod's domain has no machine left, machines for the next pods would not be used.
+                break;
+            }
+            // A pod listed in one domain can raise the spread's minimum, which makes existing capacity in
+            // another usable.
+            if let Some(node) = (!spec.spread.is_empty()).then(|| search.place(simulation, &usable)).flatten()
+            {
+                *outcome = Outcome::Assigned(node.name.clone());
+                continue;
+            }
+            let choices =
+                choices.as_mut().map_err(|why| why.clone()).and_then(|all| all.next(&search.topology));
+            *outcome = match choices.and_then(|choices| self.list(pod, &choices, exclusion)) {
+                Ok((outcome, site)) => {
+                    if let Outcome::Listed { key, .. } = &outcome
+                        && builder.supply.verdict(key).is_none()
+                        && admission.is_retry(self.inputs.scope.now, pod)
+                    {
+                        confirmed_limits.get_or_insert_with(|| search.topology.spread_limits());
+                    }
+                    site.into_iter().for_each(|site| search.put(simulation, site));
+                    outcome
+                }
+                Err(why) => Outcome::Blocked(why.into()),
+            };
+        }
+    }
+
+    /// Lists one pod. Also returns where it is expected to run, unless the fleet lacks machines for it.
+    fn list(
+        &mut self,
+        pod: &'a PodState,
+        choices: &[Rc<Choice>],
+        exclusion: u64,
+    ) -> Result<(Outcome, Option<Site<'a>>), String> {
+        let Scope { now, attempts, .. } = self.inputs.scope;
+        let (listing, supply) = (&mut self.listed.listing, self.inputs.builder.supply);
+        let options = || choices.iter().flat_map(|choice| choice.units.iter().map(move |key| (choice, key)));
+        let servable =
+            options().position(|(_, key)| supply.limit(key).is_none_or(|limit| listing.count(key) < limit));
+        // A pod that cannot be served stays listed under its own shape, so that it is served once the fleet
+        // has capacity.
+        let fallback = choices.first().map_or(0, |choice| choice.units.len() - 1);
+        let (choice, key) = options().nth(servable.unwrap_or(fallback)).ok_or_else(String::new)?;
+
+        let listed = self.per_workload.entry(pod.workload()).or_default();
+        if attempts.get(pod.workload()).is_some_and(|attempt| *listed >= attempt.allowance(now)) {
+            return Err(NOT_HELPED.to_owned());
+        }
+        if let (Some(budget), Some(_)) = (&mut self.inputs.budget, servable) {
+            // The first pod always passes, so that there is progress even if every Node was deleted.
+            if std::mem::replace(&mut self.budget_used, true)
+                && INDEXED.iter().any(|name| budget.get(name) < key.resources.get(name))
+            {
+                return Err(MASS_FAILURE.to_owned());
+            }
+            *budget = budget.saturating_sub(&key.resources);
+        }
+        *listed += 1;
+        // The provider may have another name for the zone.
+        if servable.is_none()
+            && choice.row.profile.requirements().iter().any(|one| zones::is_zone_key(&one.key))
+        {
+            self.listed.label_keys.insert(keys::ZONE.to_owned());
+        }
+        self.listed.avoided.extend(options().take(servable.unwrap_or(0)).map(|(_, key)| key.clone()));
+        let position = listing.count(key);
+        let row = listing.add(&choice.row, key, exclusion);
+        let outcome = Outcome::Listed { key: key.clone(), row, position, short: servable.is_none() };
+        Ok((outcome, servable.map(|_| Site::Planned(choice.labels.clone()))))
+    }
+}
+
+/// Merges shapes upward where separate units would be wrong or too many.
+struct Shapes {
+    /// The largest requests among pods that limit each other per machine: only one unit can express that limit.
+    exclusive: HashMap<u64, Resources>,
+    round: bool,
+}
+
+impl Shapes {
+    fn of<'a>(pods: impl Iterator<Item = &'a PodState>) -> Self {
+        let (mut exclusive, mut distinct, mut templates) = (HashMap::new(), HashSet::new(), HashSet::new());
+        for spec in pods.filter(|pod| templates.insert(pod.template.id)).map(|pod| &pod.pod.spec) {
+            distinct.insert(&spec.requests);
+            let largest: &mut Resources = exclusive.entry(exclusion(spec)).or_default();
+            *largest = Resources::max(largest, &common(&spec.requests));
+        }
+        exclusive.remove(&0);
+        Self { exclusive, round: distinct.len() > MAX_UNITS }
+    }
+
+    /// The shapes under which a pod may be listed: the merged one, then its own.
+    fn of_pod(&self, pod: &PodState) -> Vec<Resources> {
+        let own = &pod.pod.spec.requests;
+        let merged =
+            self.exclusive.get(&exclusion(&pod.pod.spec)).map_or_else(|| own.clone(), |max| own.max(max));
+        let merged = if self.round { merged.max(&rounded(&common(&merged))) } else { merged };
+        if merged == *own { vec![merged] } else { vec![merged, own.clone()] }
+    }
+}
+
+/// The requests without devices, which must never be asked for on behalf of another pod.
+fn common(requests: &Resources) -> Resources {
+    let common = requests.iter().filter(|(name, _)| !is_extended(name.as_str()));
+    Resources::from_amounts(common.map(|(name, amount)| (name.clone(), amount)))
+}
+
+fn rounded(requests: &Resources) -> Resources {
+    Resources::from_amounts(requests.iter().map(|(name, amount)| {
+        let step = 1_i64 << (amount.ilog2() + 1).saturating_sub(SIGNIFICANT_BITS);
+        (name.clone(), amount.saturating_add(step - 1) / step * step)
+    }))
+}

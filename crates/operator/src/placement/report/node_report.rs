@@ -1,0 +1,110 @@
+//! The node report: how each machine that has joined is used.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bigfleet_proto::v1alpha1::node_usage::Use;
+use bigfleet_proto::v1alpha1::{NodeReport, NodeUsage, PenaltyBucket, TypeAllocatable};
+use bigfleet_types::MachineId;
+
+use crate::placement::disruption::context::DisruptionContext;
+use crate::placement::disruption::method::Disposition;
+use crate::placement::model::requests::Importance;
+
+/// The entry of a machine: its disposition, and the highest priority and penalties of its pods.
+pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, disposition: Disposition) -> NodeUsage {
+    let cluster = context.cluster;
+    let node = context.machines.all.get(id).and_then(|machine| cluster.nodes.get(machine.node.as_ref()?));
+    let (node_use, reason) = match disposition {
+        Disposition::Keep(reason) => (Use::Busy, reason),
+        Disposition::Empty => (Use::Empty, String::new()),
+        Disposition::Movable => (Use::Movable, String::new()),
+        Disposition::Drained => (Use::Drained, String::new()),
+        Disposition::Failed(reason) => (Use::Failed, reason),
+    };
+    let assigned =
+        node.and_then(|node| context.assigned.get(&node.name)).copied().unwrap_or(Importance::NONE);
+    let pods = node.into_iter().flat_map(|node| cluster.workload_pods(node));
+    let Importance { mut priority, penalties } = pods.fold(assigned, |highest, pod| {
+        highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod))
+    });
+    // The lowest priority lets any other cluster take the machine, which is right only if nothing keeps it here.
+    if node_use == Use::Busy && priority == i32::MIN {
+        priority = 0;
+    }
+    NodeUsage {
+        machine_id: id.to_string(),
+        r#use: node_use.into(),
+        reason,
+        priority,
+        interruption_penalty_bucket: PenaltyBucket::from(penalties.interruption).into(),
+        reclamation_penalty_bucket: PenaltyBucket::from(penalties.reclamation).into(),
+    }
+}
+
+/// The current report. A roll-up carries it only while the shard has not confirmed this version.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    nodes: BTreeMap<MachineId, NodeUsage>,
+    types: Vec<TypeAllocatable>,
+    pub(crate) version: u64,
+    counts: BTreeMap<Use, u64>,
+}
+
+impl Report {
+    /// Sets the entry of a machine; `true` when the change can alter a decision.
+    pub(crate) fn set(&mut self, id: &MachineId, usage: Option<NodeUsage>) -> bool {
+        if self.nodes.get(id) == usage.as_ref() {
+            return false;
+        }
+        self.version += 1;
+        let before = self.nodes.remove(id);
+        if let Some(before) = &before {
+            *self.counts.entry(before.r#use()).or_default() -= 1;
+        }
+        if let Some(usage) = &usage {
+            *self.counts.entry(usage.r#use()).or_default() += 1;
+            self.nodes.insert(id.clone(), usage.clone());
+        }
+        let decisive = |usage: NodeUsage| NodeUsage { reason: String::new(), ..usage };
+        before.map(decisive) != usage.map(decisive)
+    }
+
+    /// Stops offering a machine at once, without waiting for a plan.
+    pub(crate) fn withdraw(&mut self, id: &MachineId) {
+        let busy = |usage| NodeUsage {
+            r#use: Use::Busy.into(),
+            reason: "its scale-down has ended".to_owned(),
+            ..usage
+        };
+        self.set(id, self.nodes.get(id).cloned().map(busy));
+    }
+
+    /// Sets the instance types; `true` when they changed.
+    pub(crate) fn set_types(&mut self, types: Vec<TypeAllocatable>) -> bool {
+        let changed = self.types != types;
+        self.version += u64::from(changed);
+        self.types = types;
+        changed
+    }
+
+    /// Counts machines by use. `machines` is the total; those without an entry count as joining.
+    pub(crate) fn counts(&self, machines: usize) -> BTreeMap<&'static str, u64> {
+        let names = [
+            (Use::Empty, "empty"),
+            (Use::Movable, "movable"),
+            (Use::Drained, "drained"),
+            (Use::Failed, "failed"),
+            (Use::Busy, "busy"),
+        ];
+        let reported = names.map(|(node_use, name)| (name, self.counts.get(&node_use).copied().unwrap_or(0)));
+        reported.into_iter().chain([("joining", machines.saturating_sub(self.nodes.len()) as u64)]).collect()
+    }
+
+    pub(crate) fn message(&self, label_keys: &BTreeSet<String>) -> NodeReport {
+        NodeReport {
+            nodes: self.nodes.values().cloned().collect(),
+            types: self.types.clone(),
+            label_keys: label_keys.iter().cloned().collect(),
+        }
+    }
+}

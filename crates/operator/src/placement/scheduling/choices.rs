@@ -1,0 +1,264 @@
+//! Computes the rows in which a pod can be listed, best first: each alternative, narrowed to the domains that
+//! other pods allow.
+
+use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use bigfleet_proto::validate::rollup::MAX_REQUIREMENTS;
+use bigfleet_types::{Group, Operator, Profile, Requirement, Resources, keys};
+use hashbrown::HashMap;
+
+use super::requirements::{Conditions, RequirementBuilder, accept, condition, fixed_labels};
+use super::topology::Topology;
+use crate::aggregate::{self, SkipReason, gang_group, kinds_group, pods_group};
+use crate::io::{CoLocation, NodeCondition, NodeTerm};
+use crate::placement::model::listing::{Row, UnitKey};
+use crate::placement::model::objects::{Labels, PodSpec};
+use crate::placement::model::requests::Penalties;
+
+/// The maximum number of domain combinations tried for one pod and alternative.
+const MAX_COMBINATIONS: usize = 64;
+
+/// One domain for each chosen topology key.
+type Domains<'a> = Vec<&'a str>;
+
+/// One way to list a pod.
+#[derive(Debug)]
+pub(crate) struct Choice {
+    pub(crate) row: Row,
+    /// One key for each shape under which the pod may be listed, best first.
+    pub(crate) units: Vec<Arc<UnitKey>>,
+    /// The labels that its machine will have.
+    pub(crate) labels: Rc<Labels>,
+}
+
+/// The choices for consecutive pods of one spec.
+#[derive(Debug)]
+pub(crate) struct Choices<'a> {
+    builder: RequirementBuilder<'a>,
+    spec: &'a PodSpec,
+    penalties: Penalties,
+    shapes: Vec<Resources>,
+    max_per_machine: u32,
+    alternatives: Vec<Conditions>,
+    /// The topology keys for which a domain is chosen per pod.
+    chosen_keys: BTreeSet<&'a str>,
+    /// The key whose domain the shard chooses for the whole group.
+    same: Option<&'a str>,
+    group: Group,
+    /// By alternative and chosen domains.
+    cache: HashMap<(usize, Domains<'a>), Result<Rc<Choice>, String>>,
+}
+
+impl<'a> Choices<'a> {
+    /// `shapes` are the requests under which the pods may be listed, best first.
+    ///
+    /// # Errors
+    /// A message for the pods' owner: why no new machine can help, and what to do.
+    pub(crate) fn new(
+        builder: RequirementBuilder<'a>,
+        spec: &'a PodSpec,
+        (topology, volumes): (&Topology<'a>, &[&[NodeTerm]]),
+        penalties: Penalties,
+        shapes: Vec<Resources>,
+    ) -> Result<Self, String> {
+        let mut alternatives = builder.alternatives(spec, volumes)?;
+        let near = affinity_conditions(topology)?;
+        let apart = exclusion_conditions(topology);
+        alternatives.iter_mut().for_each(|conditions| conditions.extend(near.iter().chain(&apart).cloned()));
+
+        let spread = topology.spread.iter().map(|spread| &*spread.constraint.topology_key);
+        // Anti-affinity on a label that no machine has excludes nothing.
+        let in_fleet = |key: &&str| builder.supply.values(key).is_some_and(|values| !values.is_empty());
+        let exclusive = topology.self_excluding.iter().map(|term| &*term.topology_key).filter(in_fleet);
+        let chosen_keys = spread.chain(exclusive).filter(|key| *key != keys::HOSTNAME).collect();
+
+        let gang = spec.affinity.first().filter(|_| topology.self_affine);
+        let group = match gang {
+            Some(term) => {
+                let place =
+                    CoLocation { topology_key: term.topology_key.clone(), selector: term.selector.clone() };
+                gang_group(&spec.namespace, &place)
+            }
+            None => kinds_group(spec.requests.iter().map(|(name, _)| name.as_str())),
+        };
+        Ok(Self {
+            builder,
+            spec,
+            penalties,
+            shapes,
+            max_per_machine: max_per_machine(spec, topology),
+            alternatives,
+            chosen_keys,
+            same: gang.filter(|_| topology.starts_group()).map(|term| &*term.topology_key),
+            group: pods_group(&group),
+            cache: HashMap::new(),
+        })
+    }
+
+    /// The choices for the next pod, at least one.
+    ///
+    /// # Errors
+    /// A message for the pod's owner: why there is no choice, and what to do.
+    pub(crate) fn next(&mut self, topology: &Topology<'a>) -> Result<Vec<Rc<Choice>>, String> {
+        let (mut choices, mut problem) = (Vec::new(), String::new());
+        for at in 0..self.alternatives.len() {
+            let combinations = self.combinations(at, topology).unwrap_or_else(|why| {
+                problem = why;
+                Vec::new()
+            });
+            for domains in combinations {
+                let key = (at, domains);
+                if !self.cache.contains_key(&key) {
+                    self.cache.insert(key.clone(), self.choice(at, &key.1).map(Rc::new));
+                }
+                match &self.cache[&key] {
+                    Ok(choice) => choices.push(choice.clone()),
+                    Err(why) => problem.clone_from(why),
+                }
+            }
+        }
+        if choices.is_empty() { Err(problem) } else { Ok(choices) }
+    }
+
+    /// The allowed domains, one for each chosen key, least populated first.
+    fn combinations(&self, at: usize, topology: &Topology<'a>) -> Result<Vec<Domains<'a>>, String> {
+        let mut combinations = vec![Vec::new()];
+        for key in &self.chosen_keys {
+            let spread = || topology.spread.iter().filter(|spread| spread.constraint.topology_key == *key);
+            let in_fleet = self.builder.domains(key).into_iter();
+            let mut domains: Vec<&str> = in_fleet
+                .filter(|domain| accept(&self.alternatives[at], key, domain))
+                .filter(|domain| {
+                    topology.excluded.get(key).is_none_or(|excluded| !excluded.contains(*domain))
+                })
+                .filter(|domain| spread().all(|spread| spread.allows(domain)))
+                .collect();
+            if domains.is_empty() {
+                return Err(format!(
+                    "the fleet has no machine in any {key} that its topology spread or anti-affinity allows; \
+                     relax the constraint or add machines in another domain"
+                ));
+            }
+            domains.sort_by_key(|domain| spread().map(|spread| spread.count(domain)).sum::<u32>());
+            let longer = combinations
+                .iter()
+                .flat_map(|known| domains.iter().map(|next| [&known[..], &[*next]].concat()));
+            combinations = longer.take(MAX_COMBINATIONS).collect();
+        }
+        Ok(combinations)
+    }
+
+    fn choice(&self, at: usize, domains: &[&str]) -> Result<Choice, String> {
+        let mut conditions = self.alternatives[at].clone();
+        conditions
+            .extend(self.chosen_keys.iter().zip(domains).map(|(key, domain)| condition(key, "In", [domain])));
+        let labels = fixed_labels(&conditions);
+        let row = Row {
+            profile: profile(
+                self.builder.for_provider(conditions)?,
+                self.same,
+                self.spec.priority,
+                self.penalties,
+            )?,
+            group: self.group.clone(),
+            overhead: self.builder.types.overhead(self.builder.cluster, labels.clone()),
+            max_effective_cost: None,
+        };
+        let units = self.shapes.iter().map(|shape| Arc::new(row.unit(shape, self.max_per_machine))).collect();
+        Ok(Choice { row, units, labels: Rc::new(labels) })
+    }
+}
+
+/// The profile of a row.
+///
+/// # Errors
+/// The conditions contradict each other or exceed the limits of a row.
+pub(crate) fn profile(
+    mut conditions: Conditions,
+    same: Option<&str>,
+    priority: i32,
+    penalties: Penalties,
+) -> Result<Arc<Profile>, String> {
+    if conditions.is_empty() {
+        // As in a CapacityRequest, so that pending and running replicas share a row.
+        conditions.push(condition::<&str>(keys::INSTANCE_TYPE, "Exists", []));
+    }
+    let terms: Vec<_> = conditions.into_iter().map(|one| (one.key, one.operator, one.values)).collect();
+    let mut requirements = aggregate::requirements(&terms).map_err(|skip| {
+        let detail = skip.detail.replace("spec.requirements", "its node constraints");
+        match skip.reason {
+            SkipReason::Contradiction => {
+                format!(
+                    "{detail}; check its node selector, affinity, tolerations and volumes against each other"
+                )
+            }
+            _ => format!("{detail}; simplify them"),
+        }
+    })?;
+    requirements.extend(same.map(|key| Requirement {
+        key: key.into(),
+        operator: Operator::Same,
+        values: Vec::new(),
+    }));
+    if requirements.len() > MAX_REQUIREMENTS {
+        return Err(format!("it has more than {MAX_REQUIREMENTS} node constraints; simplify them"));
+    }
+    let Penalties { interruption, reclamation } = penalties;
+    Ok(Arc::new(Profile::new(requirements, Vec::new(), priority, interruption, reclamation)))
+}
+
+/// Conditions that select the domains of the pods for which a pod has affinity.
+pub(crate) fn affinity_conditions(topology: &Topology<'_>) -> Result<Conditions, String> {
+    if topology.starts_group() {
+        return Ok(Vec::new());
+    }
+    let near = |(key, domains): (&&str, &BTreeSet<String>)| match (*key, domains.is_empty()) {
+        (_, true) => {
+            Err(format!("its pod affinity requires the {key} of a pod that is not running; start that pod"))
+        }
+        (keys::HOSTNAME, false) => {
+            Err("its pod affinity requires the node of another pod, and that node is full; make room there"
+                .to_owned())
+        }
+        (_, false) => Ok(condition(key, "In", domains)),
+    };
+    topology.required.iter().map(near).collect()
+}
+
+/// The domains that anti-affinity excludes. A new machine is a new host, so hosts do not matter.
+pub(crate) fn exclusion_conditions(topology: &Topology<'_>) -> Vec<NodeCondition> {
+    let excluded = topology.excluded.iter().filter(|(key, _)| **key != keys::HOSTNAME);
+    excluded.map(|(key, domains)| condition(key, "NotIn", domains)).collect()
+}
+
+/// How many pods of a spec a new node may hold; 0 for no limit.
+fn max_per_machine(spec: &PodSpec, topology: &Topology<'_>) -> u32 {
+    let alone = topology.self_excluding.iter().any(|term| term.topology_key == keys::HOSTNAME);
+    if alone || !spec.host_ports.is_empty() {
+        return 1;
+    }
+    let by_host = topology.spread.iter().filter(|spread| spread.constraint.topology_key == keys::HOSTNAME);
+    by_host.filter(|spread| spread.counts_itself).filter_map(|spread| spread.limit()).min().unwrap_or(0)
+}
+
+/// A hash that is equal for pods that limit each other per machine, and 0 for pods without such a limit.
+pub(crate) fn exclusion(spec: &PodSpec) -> u64 {
+    let own =
+        |selector: &Option<_>| crate::placement::model::matching::selects(selector.as_ref(), &spec.labels);
+    let apart =
+        spec.anti_affinity.iter().find(|term| term.topology_key == keys::HOSTNAME && own(&term.selector));
+    let spread =
+        spec.spread.iter().find(|spread| spread.topology_key == keys::HOSTNAME && own(&spread.selector));
+    // `DefaultHasher::new` uses fixed keys, so the result is the same in every process.
+    let mut hasher = DefaultHasher::new();
+    match (spec.host_ports.first(), apart, spread) {
+        (Some(port), ..) => port.hash(&mut hasher),
+        (_, Some(term), _) => term.hash(&mut hasher),
+        (.., Some(spread)) => (&spec.namespace, spread).hash(&mut hasher),
+        (None, None, None) => return 0,
+    }
+    hasher.finish()
+}

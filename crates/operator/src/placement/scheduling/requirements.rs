@@ -1,0 +1,252 @@
+//! Translates a pod's node selector, node affinity, volumes and tolerations into conditions on machines.
+//!
+//! A row can express only a conjunction, so a pod with OR-ed terms gets several alternatives, tried in order.
+
+use std::collections::BTreeSet;
+
+use bigfleet_proto::validate::rollup::MAX_VALUES;
+use bigfleet_types::keys;
+
+use crate::io::{NodeCondition, NodeTerm};
+use crate::placement::model::cluster::Cluster;
+use crate::placement::model::instance_types::{Facts, InstanceTypes, KUBELET_LABELS};
+use crate::placement::model::matching::{self, holds};
+use crate::placement::model::objects::{Labels, PodSpec};
+use crate::placement::model::supply::Supply;
+use crate::placement::model::zones;
+
+/// Conditions on a machine that must all hold.
+pub(crate) type Conditions = Vec<NodeCondition>;
+
+/// The maximum number of alternatives tried for one pod.
+const MAX_ALTERNATIVES: usize = 32;
+/// The values of the OS and architecture labels other than `linux` and `amd64`.
+const OTHER_SYSTEMS: [&str; 3] = ["darwin", "freebsd", "windows"];
+const OTHER_ARCHITECTURES: [&str; 7] = ["386", "arm", "arm64", "loong64", "ppc64le", "riscv64", "s390x"];
+
+/// Builds a condition, truncating its values to the limit of a row.
+pub(crate) fn condition<V: ToString>(
+    key: &str,
+    operator: &str,
+    values: impl IntoIterator<Item = V>,
+) -> NodeCondition {
+    let values = values.into_iter().take(MAX_VALUES).map(|value| value.to_string()).collect();
+    NodeCondition { key: key.to_owned(), operator: operator.to_owned(), values }
+}
+
+/// Whether the conditions accept a value of one label.
+pub(crate) fn accept(conditions: &[NodeCondition], key: &str, value: &str) -> bool {
+    conditions.iter().filter(|one| one.key == key).all(|one| holds(one, Some(value)))
+}
+
+/// The labels whose value the conditions fix.
+pub(crate) fn fixed_labels(conditions: &[NodeCondition]) -> Labels {
+    let fixed = conditions.iter().filter(|one| one.operator == "In" && one.values.len() == 1);
+    fixed.map(|one| (one.key.clone(), one.values[0].clone())).collect()
+}
+
+/// The label keys whose values in the fleet must be known before a pod can be listed.
+pub(crate) fn needed_keys(spec: &PodSpec) -> impl Iterator<Item = &String> {
+    let conditions = spec.node_terms.iter().flatten().flat_map(|term| &term.labels);
+    let numeric = conditions.filter(|one| is_numeric(one)).map(|one| &one.key);
+    let spread = spec.spread.iter().map(|spread| &spread.topology_key);
+    let anti_affinity = spec.anti_affinity.iter().map(|term| &term.topology_key);
+    numeric.chain(spread).chain(anti_affinity).filter(|key| *key != keys::HOSTNAME)
+}
+
+fn is_numeric(condition: &NodeCondition) -> bool {
+    matches!(condition.operator.as_str(), "Gt" | "Lt")
+}
+
+/// The inputs of the translation.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RequirementBuilder<'a> {
+    pub(crate) cluster: &'a Cluster,
+    pub(crate) types: &'a InstanceTypes,
+    pub(crate) supply: &'a Supply,
+}
+
+impl<'a> RequirementBuilder<'a> {
+    /// The values that a label can have on new Nodes; empty until the shard has sent them.
+    pub(crate) fn domains(self, key: &str) -> BTreeSet<&'a str> {
+        let values = self.supply.values(key).unwrap_or_default().iter();
+        values
+            .map(|value| if zones::is_zone_key(key) { self.types.zones.node_name(value) } else { value })
+            .collect()
+    }
+
+    /// Replaces the Nodes' zone names with the provider's.
+    ///
+    /// # Errors
+    /// A message for the pod's owner: no Node will have the zone that it requires.
+    pub(crate) fn for_provider(self, mut conditions: Conditions) -> Result<Conditions, String> {
+        self.types.zones.translate(&mut conditions, self.supply.values(keys::ZONE).unwrap_or_default())?;
+        Ok(conditions)
+    }
+
+    /// The alternatives of a pod, at least one. `volumes` are the node terms of its claims.
+    ///
+    /// # Errors
+    /// A message for the pod's owner: why no new machine can meet the constraints, and what to do.
+    pub(crate) fn alternatives(
+        &self,
+        spec: &PodSpec,
+        volumes: &[&[NodeTerm]],
+    ) -> Result<Vec<Conditions>, String> {
+        let selector = spec.node_selector.iter().map(|(key, value)| condition(key, "In", [value]));
+        let mut written: Vec<Conditions> = vec![selector.collect()];
+        for terms in spec.node_terms.as_deref().into_iter().chain(volumes.iter().copied()) {
+            let pins = |term: &NodeTerm| term.fields.iter().any(|field| field.operator == "In");
+            let usable = terms.iter().filter(|term| !pins(term) && term.labels.len() + term.fields.len() > 0);
+            let both =
+                usable.flat_map(|term| written.iter().map(|known| [&known[..], &term.labels].concat()));
+            written = both.take(MAX_ALTERNATIVES).collect();
+        }
+        let mut problem =
+            "its node affinity or volume names specific nodes, or none; make room there or relax it"
+                .to_owned();
+        let mut alternatives = Vec::new();
+        for conditions in &written {
+            // Providers rarely declare the labels of CSI drivers, so those are also tried as zones.
+            let variants = [Some(conditions.clone()), self.with_driver_labels_as_zones(conditions)];
+            let translations = variants.into_iter().flatten().flat_map(|conditions| {
+                [Some(self.by_provider_labels(&conditions, spec)), self.by_node_labels(&conditions, spec)]
+            });
+            for translated in translations {
+                match translated {
+                    Some(Ok(conditions)) if !alternatives.contains(&conditions) => {
+                        alternatives.push(conditions)
+                    }
+                    Some(Err(why)) => problem = why,
+                    _ => {}
+                }
+            }
+        }
+        if alternatives.is_empty() { Err(problem) } else { Ok(alternatives) }
+    }
+
+    /// Replaces conditions on a driver's zonal label by conditions on the zone. `None` if there are none.
+    fn with_driver_labels_as_zones(&self, written: &[NodeCondition]) -> Option<Conditions> {
+        let as_zone = |one: &NodeCondition| {
+            let zones = (zones::is_driver_key(&one.key) && one.operator == "In")
+                .then(|| self.types.zones.meeting(one));
+            zones
+                .filter(|zones| !zones.is_empty())
+                .map_or_else(|| one.clone(), |zones| condition(keys::ZONE, "In", zones))
+        };
+        Some(written.iter().map(as_zone).collect()).filter(|conditions: &Conditions| conditions != written)
+    }
+
+    /// The conditions for machines whose provider declares the labels.
+    fn by_provider_labels(&self, written: &[NodeCondition], spec: &PodSpec) -> Result<Conditions, String> {
+        let mut conditions = Vec::new();
+        for one in written {
+            self.translate(one, &mut conditions)?;
+        }
+        let contradicts = |facts: &Facts| {
+            written
+                .iter()
+                .filter(|one| !zones::is_zonal(&one.key))
+                .any(|one| facts.node_labels.get(&one.key).is_some_and(|value| !holds(one, Some(value))))
+        };
+        let rejecting =
+            self.types_where(|facts| contradicts(facts) || !matching::tolerates(spec, &facts.taints));
+        if !rejecting.is_empty() {
+            conditions.push(condition(keys::INSTANCE_TYPE, "NotIn", rejecting));
+        }
+        Ok(conditions)
+    }
+
+    /// The conditions for machines whose labels appear only on their nodes. `None` if no such label has been
+    /// observed.
+    fn by_node_labels(
+        &self,
+        written: &[NodeCondition],
+        spec: &PodSpec,
+    ) -> Option<Result<Conditions, String>> {
+        let has = |facts: &Facts, one: &NodeCondition| {
+            holds(one, facts.node_labels.get(&one.key).map(String::as_str))
+        };
+        // Most clusters are in one region, so a zone that has had no node is assumed to be in it.
+        let is_our_region = |one: &NodeCondition| {
+            one.key == keys::REGION
+                && self.cluster.label_values(keys::REGION).any(|region| holds(one, Some(region)))
+        };
+        let (learned, rest): (Conditions, Conditions) = written.iter().cloned().partition(|one| {
+            let needs_label =
+                !holds(one, None) && !usual_value(&one.key).is_some_and(|usual| holds(one, Some(usual)));
+            let is_of_type =
+                || !zones::is_driver_key(&one.key) && self.types.types.values().any(|facts| has(facts, one));
+            needs_label && (is_our_region(one) || is_of_type())
+        });
+        if learned.is_empty() {
+            return None;
+        }
+        let having =
+            self.types_where(|facts| learned.iter().all(|one| one.key == keys::REGION || has(facts, one)));
+        // A label that every known type has probably comes from the bootstrap template, so untried types may have it too.
+        let everywhere = having.len() == self.types.types.len();
+        Some(self.by_provider_labels(&rest, spec).map(|mut conditions| {
+            if !everywhere {
+                conditions.push(condition(keys::INSTANCE_TYPE, "In", having));
+            }
+            let elsewhere = self.types.zones.in_other_regions(&learned);
+            conditions.extend((!elsewhere.is_empty()).then(|| condition(keys::ZONE, "NotIn", elsewhere)));
+            conditions
+        }))
+    }
+
+    fn types_where(&self, test: impl Fn(&Facts) -> bool) -> Vec<&String> {
+        self.types.types.iter().filter(|(_, facts)| test(facts)).map(|(name, _)| name).collect()
+    }
+
+    fn translate(&self, one: &NodeCondition, out: &mut Conditions) -> Result<(), String> {
+        if let Some(usual) = usual_value(&one.key) {
+            let key = one.key.trim_start_matches("beta.");
+            let others = if usual == "linux" { &OTHER_SYSTEMS[..] } else { &OTHER_ARCHITECTURES[..] };
+            // Assume the usual value for a machine that does not declare the label.
+            let with_usual = holds(one, Some(usual));
+            let values: Vec<_> =
+                others.iter().filter(|value| holds(one, Some(value)) != with_usual).collect();
+            match (with_usual, values.is_empty()) {
+                (true, true) => {}
+                (true, false) => out.push(condition(key, "NotIn", values)),
+                (false, false) => out.push(condition(key, "In", values)),
+                (false, true) => out.push(one.clone()),
+            }
+        } else if one.key == keys::HOSTNAME || one.key == keys::MACHINE_ID {
+            let exists = |name: &String| {
+                self.cluster.domains.get(&one.key).is_some_and(|values| values.contains_key(name))
+            };
+            match one.operator.as_str() {
+                "In" if one.values.iter().all(exists) => {
+                    return Err(format!(
+                        "it or its volume is tied to the node {}; make room there or relax the constraint",
+                        one.values.join(", ")
+                    ));
+                }
+                "NotIn" | "Exists" => {}
+                _ => out.push(one.clone()),
+            }
+        } else if is_numeric(one) {
+            let known = self.supply.values(&one.key).unwrap_or_default().iter();
+            let values: Vec<_> = known.filter(|value| holds(one, Some(value))).collect();
+            if values.is_empty() {
+                return Err(format!(
+                    "no machine in the fleet has the label {} {} {}; relax the node affinity or add such machines",
+                    one.key,
+                    one.operator,
+                    one.values.join(", ")
+                ));
+            }
+            out.push(condition(&one.key, "In", values));
+        } else {
+            out.push(one.clone());
+        }
+        Ok(())
+    }
+}
+
+fn usual_value(key: &str) -> Option<&'static str> {
+    KUBELET_LABELS.iter().find(|(known, _)| *known == key).map(|(_, usual)| *usual)
+}
