@@ -43,6 +43,9 @@ pub struct UnitDemand {
     /// If set, this is a replacement row: it accepts only machines up to this effective cost per hour, is
     /// served last, never preempts and is never a shortfall.
     pub max_effective_cost: Option<NanoDollars>,
+    /// Whether the row takes no machine that has pods from another cluster. Its priority still decides who gets a
+    /// free machine.
+    pub never_preempts: bool,
 }
 
 /// How a machine's node is used.

@@ -14,6 +14,7 @@ pub(super) fn strip_rollup(rollup: ClusterCapacityNeeds) -> ClusterCapacityNeeds
         pending_pods: 0,
         blocked_pods: 0,
         blocked_reason: String::new(),
+        never_preempts: false,
         ..need
     });
     ClusterCapacityNeeds { needs: needs.collect(), placement: false, node_report: None, ..rollup }

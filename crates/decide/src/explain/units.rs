@@ -20,6 +20,9 @@ pub(super) fn write(page: &mut Page, demand: &UnitDemand, packing: Option<&Packi
     if let Some(limit) = demand.max_effective_cost {
         page.line(1, format_args!("replaces    a node, with a machine of at most {}", price(limit)));
     }
+    if demand.never_preempts {
+        page.line(1, format_args!("preempts    no machine that has pods"));
+    }
 }
 
 fn unit(page: &mut Page, packed: &UnitPacking) {

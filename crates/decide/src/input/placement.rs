@@ -21,6 +21,7 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     let by_units = need.take("byUnits", Node::boolean).unwrap_or_default() || !demand.units.is_empty();
     demand.overhead = need.take("overhead", |node| amounts(node, Rounding::Up)).unwrap_or_default();
     demand.max_effective_cost = need.take("maxEffectiveCost", price);
+    demand.never_preempts = need.take("neverPreempts", Node::boolean).unwrap_or_default();
     // For display only, and accepted so that a roll-up can be copied from the wire.
     need.take("pendingPods", |node| node.integer(0, i64::MAX));
     need.take("blockedPods", |node| node.integer(0, i64::MAX));
@@ -31,6 +32,7 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
         true => Ok(Some(demand)),
         false if !demand.overhead.is_empty() => needs_units("overhead"),
         false if demand.max_effective_cost.is_some() => needs_units("maxEffectiveCost"),
+        false if demand.never_preempts => needs_units("neverPreempts"),
         false => Ok(None),
     }
 }
@@ -68,6 +70,9 @@ pub(super) fn merge(first: Option<&mut UnitDemand>, other: Option<UnitDemand>) -
     };
     if first.max_effective_cost != other.max_effective_cost {
         return refuse("but another maxEffectiveCost; give it another group");
+    }
+    if first.never_preempts != other.never_preempts {
+        return refuse("but another neverPreempts; give it another group");
     }
     if first.units.len() + other.units.len() > MAX_UNITS {
         return refuse(&format!("and together they have more than {MAX_UNITS} units"));

@@ -20,6 +20,8 @@ pub(super) struct UnitDemandView {
     overhead: Amounts,
     #[serde(skip_serializing_if = "Option::is_none")]
     max_effective_cost: Option<f64>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    never_preempts: bool,
 }
 
 #[derive(Serialize)]
@@ -42,6 +44,7 @@ pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
         units: demand.units.iter().map(unit).collect(),
         overhead: demand.overhead.to_strings(),
         max_effective_cost: demand.max_effective_cost.map(NanoDollars::dollars),
+        never_preempts: demand.never_preempts,
     }
 }
 

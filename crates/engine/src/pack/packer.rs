@@ -146,7 +146,9 @@ impl<'a> Packer<'a> {
     pub(crate) fn preemptor(&self, handle: RowHandle) -> Option<i32> {
         let cluster = self.clusters.get(&handle.cluster)?;
         let jobs = cluster.members[*cluster.numbers.get(&handle.at)?].iter().map(|job| &cluster.jobs[*job]);
-        jobs.map(|job| job.row.need.profile.priority()).min()
+        // An empty node has the lowest priority, and taking it displaces nobody.
+        jobs.map(|job| if job.demand.never_preempts { i32::MIN + 1 } else { job.row.need.profile.priority() })
+            .min()
     }
 
     /// Returns a test for whether a class holds an unserved pod of a row or its gang.

@@ -384,11 +384,12 @@ impl<'p, 'a> Fates<'p, 'a> {
             false if is_unserved => Rule::NoProgress,
             _ => Rule::NotNeeded,
         };
+        let spares_it = row.mode() == Mode::Replacement
+            || (row.units.as_ref().is_some_and(|units| units.never_preempts)
+                && fleet.node_use(slot) != Some(NodeUse::Empty));
         match place {
             Place::Bound(_) if fleet.node_use(slot) == Some(NodeUse::Failed) => Rule::NotUsable,
-            Place::Bound(_) if is_elsewhere && (!would_help || row.mode() == Mode::Replacement) => {
-                Rule::BoundElsewhere
-            }
+            Place::Bound(_) if is_elsewhere && (!would_help || spares_it) => Rule::BoundElsewhere,
             Place::Bound(binding) if is_elsewhere => self.not_preempted(slot, binding).unwrap_or(unused),
             Place::Bound(_) if fleet.node_use(slot).is_some() => Rule::NoProgress,
             Place::CreatingFor { .. } if is_elsewhere => Rule::ForAnotherNeed,

@@ -4,7 +4,7 @@ use bigfleet_engine::{Purpose, UnmetReason, Unserved};
 use bigfleet_types::placement::NodeUse::{Busy, Empty, Failed, Movable};
 use bigfleet_types::{MachineState, PenaltyBucket};
 
-use super::scene::{QUIET, Scene, pods, report, row, slot, used};
+use super::scene::{QUIET, Scene, pods, report, row, slot, units, used};
 use crate::dsl::{M, need, reclaim_after, verdict};
 
 fn node(id: &str, cores: u32) -> M {
@@ -51,6 +51,15 @@ fn an_empty_machine_goes_to_equal_priority_unless_a_row_credits_it() {
     }
     scene.want("a", &row(0, ""), &[pods(1, "cpu=1")]);
     assert_eq!(scene.apply("b", &need(0, "cpu=8"), None).decide(), QUIET);
+}
+
+#[test]
+fn a_row_that_never_preempts_takes_only_empty_machines() {
+    let mut scene = Scene::with(reclaim_after(600), &[node("busy", 8), node("empty", 8)]);
+    scene.report("b", report(&[("busy", used(Busy, -100)), ("empty", used(Empty, 0))]));
+    let mut demand = units(&[pods(2, "cpu=8")]);
+    demand.never_preempts = true;
+    assert_eq!(scene.apply("a", &row(1000, ""), Some(demand)).decide(), ["Preempt empty b"]);
 }
 
 #[test]

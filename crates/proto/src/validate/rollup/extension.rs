@@ -108,6 +108,7 @@ fn accept_demand(row: &wire::CapacityNeed, texts: &mut Texts) -> Result<Option<A
         return Ok(None);
     }
     let mut demand = UnitDemand::default();
+    demand.never_preempts = row.never_preempts;
     demand.overhead = amounts::demand(&row.overhead, texts).map_err(|error| error.within("overhead"))?;
     limit("units", row.units.len(), MAX_UNITS)?;
     for (i, unit) in row.units.iter().enumerate() {

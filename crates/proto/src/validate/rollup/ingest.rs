@@ -306,6 +306,7 @@ fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
         pending_pods: _,
         blocked_pods: _,
         blocked_reason: _,
+        never_preempts: _,
     } = row;
     requirements.len().hash(hasher);
     for NodeSelectorRequirement { key, operator, values } in requirements {
