@@ -6,15 +6,16 @@ use serde_json::Value;
 
 use crate::settings::Settings;
 use crate::time::seconds;
-use crate::world::World;
+use crate::world::{Process, World};
 
-/// How long `running` and `settle` steps may take.
+/// How long `running`, `reach` and `settle` steps may take.
 const STEP_LIMIT_SECONDS: u64 = 300;
 
 /// A parsed case file.
 #[derive(Debug, Clone)]
 pub struct Case {
     settings: Settings,
+    flags: Vec<String>,
     steps: Vec<String>,
     expect: String,
     manifests: Vec<Value>,
@@ -28,17 +29,13 @@ impl Case {
     pub fn parse(text: &str) -> Result<Self> {
         let header = |prefix: &'static str| text.lines().filter_map(move |line| line.strip_prefix(prefix));
         let class = |line: &str| serde_json::from_str(line).with_context(|| format!("# fleet: {line}"));
-        let mut settings =
+        let settings =
             Settings { fleet: header("# fleet: ").map(class).collect::<Result<_>>()?, ..Settings::default() };
-        for line in header("# flags: ") {
-            let selector = line.strip_prefix("pod-controller --unmanaged-node-selector=");
-            let (label, value) = selector
-                .and_then(|selector| selector.split_once('='))
-                .with_context(|| format!("the simulator does not support `# flags: {line}`"))?;
-            settings.unmanaged_nodes = Some((label.to_owned(), value.to_owned()));
-        }
+        let flags: Vec<String> = header("# flags: ").map(str::to_owned).collect();
+        set_flags(&mut World::new(Settings::default())?, &flags)?;
         Ok(Self {
             settings,
+            flags,
             steps: header("# step: ").map(str::to_owned).collect(),
             expect: header("# expect: ").next().context("the case has no `# expect:` line")?.to_owned(),
             manifests: bigfleet_input::manifests(text, Limits::SETTINGS)
@@ -52,6 +49,7 @@ impl Case {
     /// A step failed or the expectation does not hold. The message begins with the timeline.
     pub fn play(&self, seed: u64) -> Result<()> {
         let mut world = World::new(Settings { seed, ..self.settings.clone() })?;
+        set_flags(&mut world, &self.flags)?;
         let played = self.steps.iter().try_for_each(|step| self.step(&mut world, step).context(step.clone()));
         played
             .and_then(|()| world.expect(0, &self.expect))
@@ -76,6 +74,24 @@ impl Case {
             }
             ("settle", time) => world.settle(seconds(time.parse()?), limit),
             ("wait", time) => world.run_for(seconds(time.parse()?)),
+            ("reach", expectation) => world.run_until(limit, |world| holds(world, expectation)),
+            ("until", arguments) => {
+                let (expectation, time) =
+                    arguments.split_once(' ').context("write `until NAME==N SECONDS`")?;
+                // The time may pass, because only the `# expect:` line decides.
+                let end = world.now.after(seconds(time.parse()?));
+                while !holds(world, expectation) && world.step(end)? {}
+                Ok(())
+            }
+            ("track", app) => {
+                world.track(0, app);
+                Ok(())
+            }
+            ("outage", zone) => {
+                world.fail_zone(zone);
+                Ok(())
+            }
+            ("restart", arguments) => restart(world, arguments),
             ("kubectl", command) => {
                 let first = world.nodes(0).into_iter().next().unwrap_or_default();
                 world.kubectl(0, &command.replace("NODE", &first))
@@ -83,4 +99,32 @@ impl Case {
             _ => bail!("there is no such step"),
         }
     }
+}
+
+fn holds(world: &World, expectation: &str) -> bool {
+    world.figure(0).expect(expectation).is_ok()
+}
+
+/// Each line is a program's name followed by its flags.
+fn set_flags(world: &mut World, lines: &[String]) -> Result<()> {
+    lines.iter().try_for_each(|line| {
+        let (program, flags) = line.split_once(' ').unwrap_or((line, ""));
+        world.set_flags(program, flags)
+    })
+}
+
+fn restart(world: &mut World, arguments: &str) -> Result<()> {
+    let (program, flags) = arguments.split_once(' ').unwrap_or((arguments, ""));
+    let process = match program {
+        "shard" => Process::Shard,
+        "operator" => Process::Operator(0),
+        "pod-controller" => Process::PodController(0),
+        _ => bail!("the simulator cannot restart {program}"),
+    };
+    if !flags.is_empty() {
+        world.set_flags(program, flags)?;
+    }
+    world.kill(process);
+    world.start(process);
+    world.run_for(seconds(4))
 }

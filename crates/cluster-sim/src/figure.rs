@@ -27,6 +27,8 @@ use crate::world::World;
 /// | `evictions` | accepted evictions |
 /// | `killed` | pods that still ran when their host was stopped |
 /// | `grace_cut` | pods that got less than their termination grace period |
+/// | `cents` | the hourly price of the bound machines |
+/// | `fewest_ready` | after [`World::track`], the lowest number of the app's Ready pods |
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Figure(BTreeMap<&'static str, usize>);
 
@@ -67,7 +69,8 @@ impl World {
             Event::GraceCut { pod, node } if entry.cluster == Some(cluster) => Some((pod, node)),
             _ => None,
         });
-        Figure(BTreeMap::from([
+        let mut counts = BTreeMap::from([
+            ("cents", self.provider.bound_to(cluster).map(Slot::cents).sum()),
             ("running", self.running(cluster)),
             ("pending", self.pending_pods(cluster).count()),
             ("untold", self.pending_pods(cluster).filter(|pod| pod.warned.is_none()).count()),
@@ -79,7 +82,22 @@ impl World {
             ("evictions", count(|event| matches!(event, Event::Evicted { .. }))),
             ("killed", count(|event| matches!(event, Event::Killed { .. }))),
             ("grace_cut", cut.collect::<BTreeSet<_>>().len()),
-        ]))
+        ]);
+        counts.extend(self.tracked.as_ref().map(|(.., fewest)| ("fewest_ready", *fewest)));
+        Figure(counts)
+    }
+
+    /// From now on, `fewest_ready` follows the pods that have this value in their `app` label.
+    pub fn track(&mut self, cluster: usize, app: &str) {
+        self.tracked = Some((cluster, app.to_owned(), usize::MAX));
+        self.update_tracked();
+    }
+
+    pub(crate) fn update_tracked(&mut self) {
+        let Some((cluster, app, fewest)) = &mut self.tracked else { return };
+        let pods = self.sites[*cluster].cluster.pods.values();
+        let ready = pods.filter(|pod| pod.serves() && pod.labels().get("app") == Some(app));
+        *fewest = ready.count().min(*fewest);
     }
 
     /// Checks expectations about a cluster's [`Figure`], and that the history has no defect.

@@ -3,10 +3,12 @@
 //! It is written from the documented behaviour of Kubernetes and shares no fit logic with the operator. Objects are
 //! stored by name alone, so names must differ across namespaces.
 
+mod admission;
 pub(crate) mod amounts;
 mod apply;
 mod budgets;
 mod controllers;
+mod cron_jobs;
 pub(crate) mod filter;
 mod kubectl;
 pub(crate) mod matching;
@@ -24,14 +26,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_kubernetes::crd::CapacityRequest;
 use bigfleet_types::UnixNanos;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet, StatefulSet};
-use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::api::batch::v1::{CronJob, Job};
+use k8s_openapi::api::core::v1::{LimitRange, PersistentVolume, PersistentVolumeClaim, ResourceQuota};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 pub(crate) use self::budgets::EvictionRefused;
 use self::objects::{Node, Pod};
+pub(crate) use self::pods::CRASHES;
 use crate::history::Event;
 use crate::time::{Rng, START, Timers, api_time, earliest};
 
@@ -72,6 +75,8 @@ enum Timer {
     SyncNode(String),
     /// Pods bound to this node are removed unless it exists again.
     CollectPods(String),
+    /// The named CronJob is due.
+    RunCronJob(String),
 }
 
 /// One cluster.
@@ -88,6 +93,9 @@ pub(crate) struct Cluster {
     pub(crate) stateful_sets: BTreeMap<String, StatefulSet>,
     pub(crate) daemon_sets: BTreeMap<String, DaemonSet>,
     jobs: BTreeMap<String, Job>,
+    pub(crate) cron_jobs: BTreeMap<String, CronJob>,
+    limit_ranges: BTreeMap<String, LimitRange>,
+    quotas: BTreeMap<String, ResourceQuota>,
     pub(crate) budgets: BTreeMap<String, PodDisruptionBudget>,
     pub(crate) claims: BTreeMap<String, PersistentVolumeClaim>,
     pub(crate) volumes: BTreeMap<String, PersistentVolume>,
@@ -121,6 +129,9 @@ impl Cluster {
             stateful_sets: BTreeMap::new(),
             daemon_sets: BTreeMap::new(),
             jobs: BTreeMap::new(),
+            cron_jobs: BTreeMap::new(),
+            limit_ranges: BTreeMap::new(),
+            quotas: BTreeMap::new(),
             budgets: BTreeMap::new(),
             claims: BTreeMap::new(),
             volumes: BTreeMap::new(),
@@ -150,6 +161,7 @@ impl Cluster {
                 Timer::SyncPod(name) => self.sync_pod(&name),
                 Timer::SyncNode(name) => self.sync_node(&name),
                 Timer::CollectPods(node) => self.collect_pods(&node),
+                Timer::RunCronJob(name) => self.run_cron_job(&name),
             }
         }
         if self.controllers_at.take_if(|at| *at <= now).is_some() {

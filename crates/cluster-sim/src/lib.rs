@@ -9,6 +9,7 @@
 mod case;
 mod class;
 mod figure;
+mod flags;
 mod history;
 mod kube;
 pub mod mix;

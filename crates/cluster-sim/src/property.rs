@@ -1,7 +1,9 @@
-//! The placement guarantees, checked on random scenarios in several clusters that grow, shrink, lose nodes and restart
-//! processes. Every check uses the simulator's own fit logic.
+//! The placement guarantees, checked on random scenarios in several clusters that grow, shrink, lose nodes and zones,
+//! restart processes and run workloads that misbehave. Every check uses the simulator's own fit logic.
 
+mod awkward;
 mod monitor;
+mod replicas;
 mod scenario;
 mod settled;
 
@@ -13,6 +15,7 @@ use bigfleet_types::UnixNanos;
 
 use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
+use self::settled::Costs;
 use crate::history::Event;
 use crate::settings::{Mode, Settings};
 use crate::time::seconds;
@@ -26,6 +29,9 @@ const AFTER_RESTARTS: Duration = seconds(200);
 /// How long settling may take, including the hour for which a cancelled scale-down is not repeated.
 const SETTLE_LIMIT: Duration = seconds(4 * 3600);
 
+/// The share of all settled nodes' cost, in percent, that may go to nodes whose pods fit elsewhere only with luck.
+const MAX_EXCUSED_PERCENT: usize = 2;
+
 /// A guarantee.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
@@ -34,6 +40,7 @@ pub enum Rule {
     /// A pod that cannot run gets a Warning.
     UserIsTold,
     /// Scale-down takes empty nodes first, evicts no protected pod, cuts no grace period and leaves no pod Pending.
+    /// It takes no workload's last Ready replica, and its evictions are bounded.
     ScaleDownIsHarmless,
     /// Machines are bought only for pods that they can help, and not repeatedly.
     PurchasesAreBounded,
@@ -77,10 +84,37 @@ fn violated(rule: Rule, message: String) -> Result<(), Violation> {
 /// # Errors
 /// The first violation.
 pub fn check(seed: u64, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Violation> {
-    let scenario = Scenario::generate(seed);
+    check_scenario(Scenario::generate(seed).make_awkward(), mode)
+}
+
+/// Like [`check`], but every workload behaves well and no zone fails.
+///
+/// # Errors
+/// The first violation.
+pub fn check_well_behaved(seed: u64) -> Result<BTreeMap<&'static str, usize>, Violation> {
+    check_scenario(Scenario::generate(seed), Mode::Placement)
+}
+
+/// Checks the sums of many results of [`check`]: nodes that it excuses because their pods' fit elsewhere is not
+/// certain must cost little.
+///
+/// # Errors
+/// They are more than 2 % of the cost of all settled nodes.
+pub fn check_excused_cost(sums: &BTreeMap<&'static str, usize>) -> Result<(), Violation> {
+    let [all, excused] = ["settled_cents", "excused_cents"].map(|name| sums.get(name).copied().unwrap_or(0));
+    if 100 * excused <= MAX_EXCUSED_PERCENT * all {
+        return Ok(());
+    }
+    violated(
+        Rule::WasteIsReleased,
+        format!("nodes whose pods may fit elsewhere cost {excused} of {all} cents"),
+    )
+}
+
+fn check_scenario(scenario: Scenario, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Violation> {
     let mut run = Run::new(&Settings { mode, ..scenario.settings })?;
     run.play(&scenario.steps)?;
-    let mut counts = BTreeMap::new();
+    let mut counts = BTreeMap::from([("settled_cents", run.costs.all), ("excused_cents", run.costs.excused)]);
     for entry in run.world.history() {
         let kind = match entry.event {
             Event::Joined { .. } => "joins",
@@ -102,7 +136,7 @@ pub fn check(seed: u64, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Vio
 /// # Errors
 /// The same report, if the run ends with a violation.
 pub fn explain(seed: u64, shrink: bool) -> Result<String, String> {
-    let mut scenario = Scenario::generate(seed);
+    let mut scenario = Scenario::generate(seed).make_awkward();
     let broken_rule =
         |settings: &Settings, steps: &[Step]| Some(Run::new(settings).ok()?.play(steps).err()?.rule);
     if let Some(rule) = broken_rule(&scenario.settings, &scenario.steps).filter(|_| shrink) {
@@ -123,11 +157,13 @@ pub fn explain(seed: u64, shrink: bool) -> Result<String, String> {
 struct Run {
     world: World,
     monitor: Monitor,
+    costs: Costs,
 }
 
 impl Run {
     fn new(settings: &Settings) -> Result<Self, Violation> {
-        Ok(Self { world: World::new(settings.clone())?, monitor: Monitor::new(settings.clusters) })
+        let (world, monitor) = (World::new(settings.clone())?, Monitor::new(settings.clusters));
+        Ok(Self { world, monitor, costs: Costs::default() })
     }
 
     fn play(&mut self, steps: &[Step]) -> Result<(), Violation> {
@@ -162,6 +198,18 @@ impl Run {
             }
             Step::Fault(cluster, fault, choice) => self.inject(*cluster, *fault, *choice)?,
             Step::LoseMetadata => self.world.lose_provider_metadata(),
+            Step::Manifest(cluster, manifest) => {
+                self.world.apply(*cluster, std::slice::from_ref(manifest))?
+            }
+            Step::BreakNewPods(cluster, app) => self.world.break_new_pods(*cluster, app),
+            Step::Outage(zone, time) => {
+                self.monitor.had_fault = true;
+                self.world.fail_zone(zone);
+                self.wait(seconds((*time).into()))?;
+                (0..self.world.sites.len())
+                    .try_for_each(|at| settled::check_outage(&self.world, at, zone))?;
+                self.world.recover_zone(zone);
+            }
             Step::Settle => self.settle()?,
         }
         Ok(())
@@ -206,7 +254,7 @@ impl Run {
             self.wait_for_quiet(start)?;
             is_final = true;
             for cluster in 0..self.world.sites.len() {
-                is_final &= settled::check(&self.world, cluster, &self.monitor)?;
+                is_final &= settled::check(&self.world, cluster, &self.monitor, &mut self.costs)?;
             }
         }
         self.monitor.end_phase()

@@ -7,7 +7,7 @@
 //! ends before the host has booted, Configure and Drain fail on a host that they cannot reach, Drain leaves the
 //! kubelet and its containers running, and only a label links a machine to its Node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use anyhow::{Context, Result};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
 use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, UnixNanos};
+use k8s_openapi::api::core::v1::Taint;
 
 use crate::class::{MachineClass, node_name};
 use crate::history::{Attempt, Call, Event};
@@ -27,6 +28,8 @@ use crate::time::{Rng, Timers, seconds};
 const OPERATION_TIME: Duration = seconds(2);
 const DRAIN_POLL: Duration = seconds(2);
 const JOIN_RETRY: Duration = seconds(5);
+/// How long a Configure waits for a host that does not boot.
+const CONFIGURE_TIMEOUT: Duration = seconds(600);
 /// From a Node's registration until it is Ready.
 const READY_TIME: Duration = seconds(3);
 
@@ -39,6 +42,8 @@ pub(crate) struct Slot {
     owner: String,
     /// The labels in its bootstrap data.
     labels: Labels,
+    /// The taints in its bootstrap data.
+    taints: Vec<Taint>,
     /// Counts its operations, so that the timers of earlier ones are ignored.
     operations: u64,
     /// The cluster and name of the Node whose containers the host runs.
@@ -55,6 +60,11 @@ impl Slot {
     /// The name that its Node has or would have.
     pub(crate) fn node(&self) -> Option<String> {
         self.machine.host.as_ref().map(|host| node_name(&host.reference))
+    }
+
+    /// Its hourly price.
+    pub(crate) fn cents(&self) -> usize {
+        usize::try_from((self.machine.price.nano() + 5_000_000) / 10_000_000).unwrap_or(0)
     }
 
     /// The shard whose id is in its metadata.
@@ -79,6 +89,7 @@ enum Stage {
     Drain(UnixNanos),
     /// Deletes the host of a Failed machine.
     Release,
+    TimeOut,
 }
 
 #[derive(Debug)]
@@ -94,6 +105,11 @@ pub(crate) struct Provider {
     pub(crate) configure_error: Option<Arc<str>>,
     /// While set, every Drain does the same.
     pub(crate) drain_error: Option<Arc<str>>,
+    /// The zones whose new hosts never boot. Calls for them are still accepted.
+    pub(crate) dead_zones: BTreeSet<String>,
+    /// The taints that operators put into bootstrap data.
+    pub(crate) bootstrap_taints: Vec<Taint>,
+    pub(crate) configure_time: Duration,
     pub(crate) real_hosts: bool,
     /// Whether it notices lost hosts and releases Failed machines, as the provider kit does.
     pub(crate) has_extensions: bool,
@@ -117,6 +133,7 @@ impl Provider {
                         class: class.clone(),
                         owner: String::new(),
                         labels: Labels::new(),
+                        taints: Vec::new(),
                         operations: 0,
                         joined: None,
                         reachable_from: None,
@@ -132,6 +149,9 @@ impl Provider {
             failing_joins: 0,
             configure_error: None,
             drain_error: None,
+            dead_zones: BTreeSet::new(),
+            bootstrap_taints: Vec::new(),
+            configure_time: OPERATION_TIME,
             real_hosts: false,
             has_extensions: true,
             can_delete: true,
@@ -193,9 +213,11 @@ impl Provider {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
                 caller.clone_into(&mut slot.owner);
                 slot.labels = bootstrap_labels(&blob.into_bytes());
+                slot.taints.clone_from(&self.bootstrap_taints);
             }
             slot.operations += 1;
-            self.timers.set(now.after(self.rng.jitter(OPERATION_TIME)), (id.clone(), slot.operations, stage));
+            let time = if call == Call::Configure { self.configure_time } else { OPERATION_TIME };
+            self.timers.set(now.after(self.rng.jitter(time)), (id.clone(), slot.operations, stage));
             self.events.push((slot.cluster(), Event::Called { call, machine: id.to_string() }));
         }
         Ok(Acknowledged { operation_id: format!("{id}#{}", slot.operations), machine: slot.reported(reader) })
@@ -249,7 +271,13 @@ impl Provider {
             }
             let cluster = slot.cluster().and_then(|index| clusters.get_mut(index)).map(AsMut::as_mut);
             let node = slot.node().unwrap_or_default();
+            let is_dead = self.dead_zones.contains(&*slot.machine.zone);
             match (stage, cluster) {
+                (Stage::Register, _) if is_dead => {}
+                (Stage::Finish, Some(_)) if is_dead => {
+                    self.timers.set(now.after(CONFIGURE_TIMEOUT), (id, operation, Stage::TimeOut))
+                }
+                (Stage::TimeOut, _) => fail(slot, "the host did not boot".into()),
                 (Stage::Register, _) if self.failing_joins > 0 => self.failing_joins -= 1,
                 // kubeadm refuses the name of a Ready Node, and the template tries again.
                 (Stage::Register, Some(cluster))
@@ -265,8 +293,10 @@ impl Provider {
                     }
                     let host = slot.machine.host.as_ref().map_or("", |host| &host.reference);
                     let mut object = slot.class.node(host, &slot.machine.zone, &slot.labels);
+                    let spec = object.spec.get_or_insert_default();
+                    spec.taints.get_or_insert_default().extend(slot.taints.iter().cloned());
                     if self.real_hosts {
-                        object.spec.get_or_insert_default().provider_id = None;
+                        spec.provider_id = None;
                     }
                     cluster.start_kubelet(object, self.rng.jitter(READY_TIME));
                     slot.joined = slot.cluster().map(|index| (index, node.clone()));

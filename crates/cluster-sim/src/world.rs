@@ -8,8 +8,10 @@ use bigfleet_shard::control;
 use bigfleet_types::UnixNanos;
 use serde_json::Value;
 
+use crate::flags::Flags;
 use crate::history::{Entry, Event};
 use crate::kube::Cluster;
+use crate::kube::objects::ZONE;
 use crate::process::{Operator, PodController, Shard, Stored, ToOperator};
 use crate::provider::Provider;
 use crate::settings::Settings;
@@ -53,6 +55,9 @@ pub struct World {
     pub(crate) shards: Vec<Option<Shard>>,
     pub(crate) epoch: u32,
     shard_settings: control::Settings,
+    pub(crate) flags: Flags,
+    /// The cluster and app of [`World::track`], and the fewest Ready pods that it has had.
+    pub(crate) tracked: Option<(usize, String, usize)>,
     history: Vec<Entry>,
     steps_this_instant: u32,
     pub(crate) rng: Rng,
@@ -82,6 +87,8 @@ impl World {
             shards: vec![None],
             epoch: 0,
             shard_settings: control::Settings::default(),
+            flags: Flags::default(),
+            tracked: None,
             history,
             steps_this_instant: 0,
             rng,
@@ -113,12 +120,12 @@ impl World {
         match process {
             Process::Shard => {
                 self.epoch += 1;
-                let settings = (&self.settings, self.shard_settings.clone());
+                let settings = (&self.settings, self.flags.shard.clone(), self.shard_settings.clone());
                 self.shards[0].get_or_insert_with(|| Shard::start(self.now, self.epoch, settings, rng));
             }
             Process::Operator(at) => {
                 let Site { cluster, stored, operator, .. } = &mut self.sites[at];
-                let setup = (self.settings.mode, self.provider.real_hosts);
+                let setup = (self.settings.mode, self.provider.real_hosts, self.flags.operator.clone());
                 operator.get_or_insert_with(|| Operator::start(at, setup, cluster, stored, rng));
             }
             Process::PodController(at) => {
@@ -227,6 +234,36 @@ impl World {
     pub fn lose_host(&mut self, node: &str) {
         self.note(None, format!("the host of {node} vanishes"));
         self.provider.lose_host(node, &mut self.sites);
+    }
+
+    /// The kubelets of a zone die, and its new hosts never boot, although the provider accepts calls for them.
+    pub fn fail_zone(&mut self, zone: &str) {
+        self.note(None, format!("{zone} fails"));
+        self.provider.dead_zones.insert(zone.to_owned());
+        self.switch_kubelets(zone, false);
+    }
+
+    /// Ends [`World::fail_zone`]. Hosts that have failed to boot stay down.
+    pub fn recover_zone(&mut self, zone: &str) {
+        self.note(None, format!("{zone} recovers"));
+        self.provider.dead_zones.remove(zone);
+        self.switch_kubelets(zone, true);
+    }
+
+    fn switch_kubelets(&mut self, zone: &str, run: bool) {
+        for Site { cluster, .. } in &mut self.sites {
+            let is_in_zone =
+                |name: &&String| cluster.nodes.get(*name).is_some_and(|node| node.label(ZONE) == Some(zone));
+            for name in cluster.powered_on.iter().filter(is_in_zone).cloned().collect::<Vec<_>>() {
+                cluster.set_kubelet(&name, run, Duration::from_secs(1));
+            }
+        }
+    }
+
+    /// The pods with the label `app` that are created from now on never become Ready. A rollout ends that.
+    pub fn break_new_pods(&mut self, cluster: usize, app: &str) {
+        self.note(Some(cluster), format!("new pods of {app} crash"));
+        self.sites[cluster].cluster.break_new_pods(app);
     }
 
     /// The provider reports the machine of a Node as Failed, although its host keeps running.
@@ -353,6 +390,7 @@ impl World {
             }
             events.extend(cluster.events.drain(..).map(|event| (Some(at), event)));
         }
+        self.update_tracked();
         let at = self.elapsed();
         events.retain(|(_, event)| self.settings.trace || !matches!(event, Event::Trace(_)));
         self.history.extend(events.into_iter().map(|(cluster, event)| Entry { at, cluster, event }));

@@ -1,7 +1,9 @@
 //! Runs the closed-loop property on many seeds, and generates and plays case files.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result};
 use bigfleet_cluster_sim::property;
@@ -50,9 +52,7 @@ fn main() -> Result<ExitCode> {
             .inspect(|text| println!("{text}"))
             .inspect_err(|text| println!("{text}"))
             .is_ok(),
-        Command::Pods { seeds, first, .. } => {
-            run_seeds("pods", first, seeds, |seed| property::check(seed, Mode::Placement))?
-        }
+        Command::Pods { seeds, first, .. } => check_seeds(first, seeds)?,
         Command::Mixes { directory, count } => write_mixes(&directory, count).map(|()| true)?,
         Command::Play { file, seed } => {
             let text = bigfleet_input::read_text(&file, bigfleet_input::Limits::SETTINGS)
@@ -61,6 +61,17 @@ fn main() -> Result<ExitCode> {
         }
     };
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn check_seeds(first: u64, count: u64) -> Result<bool> {
+    let sums = Mutex::new(BTreeMap::new());
+    let add = |counts: &BTreeMap<&'static str, usize>| {
+        let mut sums = sums.lock().unwrap_or_else(PoisonError::into_inner);
+        counts.iter().for_each(|(name, count)| *sums.entry(*name).or_default() += count);
+    };
+    let passed = run_seeds("pods", first, count, |seed| property::check(seed, Mode::Placement).inspect(add))?;
+    let cost = property::check_excused_cost(&sums.into_inner().unwrap_or_else(PoisonError::into_inner));
+    Ok(cost.inspect_err(|violation| println!("{violation}")).is_ok() && passed)
 }
 
 fn write_mixes(directory: &Path, count: u64) -> Result<()> {

@@ -21,6 +21,12 @@ impl Cluster {
         match manifest["kind"].as_str().context("a manifest has no kind")? {
             "Deployment" => self.store(manifest, None, |cluster| &mut cluster.deployments)?,
             "Job" => self.store(manifest, None, |cluster| &mut cluster.jobs)?,
+            "CronJob" => {
+                self.store(manifest, None, |cluster| &mut cluster.cron_jobs)?;
+                self.schedule_cron_job(manifest["metadata"]["name"].as_str().unwrap_or_default());
+            }
+            "LimitRange" => self.store(manifest, None, |cluster| &mut cluster.limit_ranges)?,
+            "ResourceQuota" => self.store(manifest, None, |cluster| &mut cluster.quotas)?,
             "StatefulSet" => {
                 self.store(manifest, Some(Kind::StatefulSet), |cluster| &mut cluster.stateful_sets)?
             }
@@ -97,6 +103,8 @@ impl Cluster {
         match kind {
             "deployment" => drop(self.deployments.remove(name).with_context(missing)?),
             "job" => drop(self.jobs.remove(name).with_context(missing)?),
+            "cronjob" => drop(self.cron_jobs.remove(name).with_context(missing)?),
+            "resourcequota" => drop(self.quotas.remove(name).with_context(missing)?),
             "statefulset" => {
                 let set = self.stateful_sets.remove(name).with_context(missing)?;
                 self.deleted(Kind::StatefulSet, &set.metadata);

@@ -40,10 +40,23 @@ fn allowed(budget: &PodDisruptionBudget) -> i32 {
     budget.status.as_ref().and_then(|status| status.disruptions_allowed).unwrap_or(0)
 }
 
+/// An unready pod uses no budget while the application as a whole is healthy, or under `AlwaysAllow`.
+fn uses_budget(budget: &PodDisruptionBudget, pod: &Pod) -> bool {
+    let policy = budget.spec.as_ref().and_then(|spec| spec.unhealthy_pod_eviction_policy.as_deref());
+    let is_healthy = budget.status.as_ref().is_some_and(|status| {
+        status.current_healthy >= status.desired_healthy && status.desired_healthy > Some(0)
+    });
+    pod.ready || !(is_healthy || policy == Some("AlwaysAllow"))
+}
+
 impl Cluster {
-    /// The disruptions that the pod's strictest budget allows now; `None` without a budget.
+    /// The disruptions that the pod's strictest budget allows now; `None` if its eviction uses no budget.
     pub(crate) fn disruptions_allowed(&self, pod: &Pod) -> Option<i32> {
-        self.budgets.values().filter(|budget| covers(budget, pod)).map(allowed).min()
+        self.budgets
+            .values()
+            .filter(|budget| covers(budget, pod) && uses_budget(budget, pod))
+            .map(allowed)
+            .min()
     }
 
     pub(crate) fn evict(&mut self, name: &str, grace: Duration) -> Result<(), EvictionRefused> {
@@ -56,13 +69,11 @@ impl Cluster {
             }
             if let Some((budget_name, budget)) = budgets.into_iter().next() {
                 let (budget_name, left) = (budget_name.clone(), allowed(budget));
-                let status = budget.status.get_or_insert_default();
-                // Evicting an unready pod uses no budget while the application as a whole is healthy.
-                if pod.ready || status.current_healthy < status.desired_healthy {
+                if uses_budget(budget, pod) {
                     if left == 0 {
                         return Err(EvictionRefused::Budget(budget_name));
                     }
-                    status.disruptions_allowed = Some(left - 1);
+                    budget.status.get_or_insert_default().disruptions_allowed = Some(left - 1);
                     self.changed(Kind::Budget, &budget_name);
                 }
             }
@@ -109,7 +120,7 @@ impl Cluster {
     }
 
     /// The name and replica count of a pod's Deployment or StatefulSet.
-    fn scale_of<'a>(&'a self, pod: &'a Pod) -> Option<(&'a str, i32)> {
+    pub(crate) fn scale_of<'a>(&'a self, pod: &'a Pod) -> Option<(&'a str, i32)> {
         let owner = objects::owner(pod.meta())?;
         if let Some(set) = self.stateful_sets.get(&owner.name) {
             return Some((&owner.name, set.spec.replicas.unwrap_or(1)));

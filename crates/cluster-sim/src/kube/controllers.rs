@@ -18,7 +18,7 @@ pub(super) fn owned_by(kind: &str, owner: &ObjectMeta, name: String) -> ObjectMe
         name: Some(name),
         namespace: owner.namespace.clone(),
         owner_references: Some(vec![OwnerReference {
-            api_version: if kind == "Job" { "batch/v1" } else { "apps/v1" }.to_owned(),
+            api_version: if kind.ends_with("Job") { "batch/v1" } else { "apps/v1" }.to_owned(),
             kind: kind.to_owned(),
             name: objects::name(owner).to_owned(),
             uid: objects::uid(owner).to_owned(),
@@ -55,6 +55,8 @@ impl Cluster {
             let owner = objects::owner(meta)?;
             let exists = match owner.kind.as_str() {
                 "Pod" => self.pods.get(&owner.name).is_some_and(|pod| pod.uid() == owner.uid),
+                // Objects of other API groups are not simulated, and are taken to exist.
+                _ if owner.api_version.contains('.') => true,
                 _ => owners.contains(owner.uid.as_str()),
             };
             (!exists).then(|| objects::name(meta).to_owned())

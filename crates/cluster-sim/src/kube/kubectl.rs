@@ -6,7 +6,7 @@ use k8s_openapi::serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use super::amounts::Amounts;
-use super::{Cluster, Kind};
+use super::{CRASHES, Cluster, Kind, objects};
 use crate::time::{api_time, seconds};
 
 /// The annotation that stops a node's kubelet, here as on the real test control plane. Removing it starts it again.
@@ -69,8 +69,22 @@ impl Cluster {
             _ => None,
         };
         *field.with_context(|| format!("there is no {kind} {name} to scale"))? = Some(replicas);
+        if kind == "statefulset" {
+            self.changed(Kind::StatefulSet, name);
+        }
         self.wake_controllers();
         Ok(())
+    }
+
+    /// The pods that a workload creates from now on never become Ready, as when its image or a secret was deleted.
+    pub(crate) fn break_new_pods(&mut self, app: &str) {
+        let templates = (self.replica_sets.values_mut().filter_map(|set| set.spec.template.as_mut()))
+            .chain(self.stateful_sets.values_mut().map(|set| &mut set.spec.template));
+        for meta in templates.filter_map(|template| template.metadata.as_mut()) {
+            if objects::labels(meta).get("app").is_some_and(|name| name == app) {
+                meta.annotations.get_or_insert_default().insert(CRASHES.to_owned(), "yes".to_owned());
+            }
+        }
     }
 
     fn edit_existing_node(&mut self, name: &str, edit: impl FnOnce(&mut v1::Node)) -> Result<()> {

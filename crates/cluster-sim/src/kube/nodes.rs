@@ -53,11 +53,12 @@ impl Cluster {
         if !self.nodes.get(name).is_some_and(|node| node.kubelet_runs) {
             return;
         }
-        let harm = self.pods_on(name).filter(|pod| pod.is_workload()).map(|pod| {
-            let (is_terminating, pod, node) =
-                (pod.deletion.is_some(), pod.name().to_owned(), name.to_owned());
-            if is_terminating { Event::GraceCut { pod, node } } else { Event::Killed { pod, node } }
-        });
+        let harm =
+            self.pods_on(name).filter(|pod| pod.is_workload() && !pod.is_overdue(self.now)).map(|pod| {
+                let (is_terminating, pod, node) =
+                    (pod.deletion.is_some(), pod.name().to_owned(), name.to_owned());
+                if is_terminating { Event::GraceCut { pod, node } } else { Event::Killed { pod, node } }
+            });
         let harm: Vec<Event> = harm.collect();
         self.events.extend(harm);
         self.stop_kubelet(name);

@@ -61,6 +61,10 @@ pub(crate) struct Pod {
     pub(super) serial: u64,
     /// When its grace period ends, once it is being deleted.
     pub(crate) deletion: Option<UnixNanos>,
+    /// When its containers have stopped, once it is being deleted.
+    pub(super) stops: UnixNanos,
+    /// From when its readiness probe passes; `None` if it never does or the pod has not started.
+    pub(super) ready_from: Option<UnixNanos>,
     /// When its containers exit by themselves.
     pub(super) exits: Option<UnixNanos>,
     /// When the scheduler first found no node for it; `None` once it is bound.
@@ -83,6 +87,8 @@ impl Pod {
             created: now,
             serial,
             deletion: None,
+            stops: now,
+            ready_from: None,
             exits: None,
             unschedulable_since: None,
             warned: None,
@@ -148,6 +154,16 @@ impl Pod {
     /// Whether it has not finished and is not being deleted.
     pub(crate) fn is_active(&self) -> bool {
         self.phase != Phase::Succeeded && self.deletion.is_none()
+    }
+
+    /// Whether it is Ready and not being deleted.
+    pub(crate) fn serves(&self) -> bool {
+        self.ready && self.is_active()
+    }
+
+    /// Whether it has had its whole grace period and still exists.
+    pub(crate) fn is_overdue(&self, now: UnixNanos) -> bool {
+        self.deletion.is_some_and(|end| end < now)
     }
 
     pub(super) fn status_mut(&mut self) -> &mut PodStatus {

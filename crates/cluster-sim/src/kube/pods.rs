@@ -1,48 +1,28 @@
-//! The pod lifecycle: admission, start, exit and graceful deletion.
+//! The pod lifecycle: start, readiness, exit and graceful deletion.
+//!
+//! The annotations `kubelet.example/starts-in`, `stops-in` and `runs-for` set a pod's durations, and with
+//! `kubelet.example/crashes` it never becomes Ready.
 
 use std::time::Duration;
 
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{self, ContainerStatus, Taint, Toleration};
+use k8s_openapi::api::core::v1::{self, ContainerStatus, Toleration};
 
-use super::matching::toleration_for;
-use super::nodes::{NOT_READY, UNREACHABLE};
-use super::objects::{Phase, Pod};
+use super::objects::{Phase, Pod, annotation};
 use super::{Cluster, Kind, Timer};
 use crate::history::Event;
 use crate::time::{api_time, seconds};
 
-impl Cluster {
-    /// A pod with the defaults that the API server and its admission plug-ins set.
-    pub(super) fn with_defaults(&self, mut object: v1::Pod) -> Pod {
-        let spec = object.spec.get_or_insert_default();
-        spec.termination_grace_period_seconds.get_or_insert(30);
-        let class = spec.priority_class_name.as_ref().and_then(|name| self.priorities.get(name));
-        spec.priority = Some(class.copied().unwrap_or(0));
-        for resources in spec.containers.iter_mut().filter_map(|container| container.resources.as_mut()) {
-            for (name, limit) in resources.limits.iter().flatten() {
-                resources
-                    .requests
-                    .get_or_insert_default()
-                    .entry(name.clone())
-                    .or_insert_with(|| limit.clone());
-            }
-        }
-        for key in [NOT_READY, UNREACHABLE] {
-            let taint = Taint { key: key.to_owned(), effect: "NoExecute".to_owned(), ..Taint::default() };
-            if toleration_for(spec, &taint).is_none() {
-                let toleration = Toleration { toleration_seconds: Some(300), ..tolerate(key, "NoExecute") };
-                spec.tolerations.get_or_insert_default().push(toleration);
-            }
-        }
-        let mut pod = Pod::new(object, self.now, self.serial);
-        pod.set_phase(Phase::Pending);
-        pod
-    }
+/// The annotation of a pod that never becomes Ready.
+pub(crate) const CRASHES: &str = "kubelet.example/crashes";
 
+impl Cluster {
     pub(super) fn create_pod(&mut self, mut object: v1::Pod) {
         self.admit(&mut object.metadata);
         let pod = self.with_defaults(object);
+        if self.exceeds_quota(&pod) {
+            return;
+        }
         let name = pod.name().to_owned();
         if pod.node().is_some() {
             self.timers.set(self.now.after(seconds(1)), Timer::SyncPod(name.clone()));
@@ -52,7 +32,7 @@ impl Cluster {
         self.wake_scheduler();
     }
 
-    /// Deletes a pod with the given grace period, or its own. The pod takes all of it to terminate.
+    /// Deletes a pod with the given grace period, or its own. By default the pod takes all of it to terminate.
     pub(crate) fn delete_pod(&mut self, name: &str, grace: Option<Duration>) {
         let Some(pod) = self.pods.get_mut(name) else { return };
         let grace = grace.unwrap_or_else(|| pod.grace());
@@ -72,7 +52,8 @@ impl Cluster {
         pod.deletion = Some(end);
         pod.object.metadata.deletion_timestamp = Some(api_time(end));
         pod.object.metadata.deletion_grace_period_seconds = i64::try_from(grace.as_secs()).ok();
-        self.timers.set(end, Timer::SyncPod(name.to_owned()));
+        pod.stops = duration(pod, "stops-in").map_or(end, |time| self.now.after(time));
+        self.timers.set(pod.stops, Timer::SyncPod(name.to_owned()));
         self.changed(Kind::Pod, name);
         // Terminating pods no longer count for topology spread.
         self.retry_unschedulable();
@@ -95,7 +76,7 @@ impl Cluster {
         if !pod.node().and_then(|node| self.nodes.get(node)).is_some_and(|node| node.kubelet_runs) {
             return;
         }
-        if pod.deletion.is_some_and(|end| end <= now) {
+        if pod.deletion.is_some() && pod.stops <= now {
             return self.remove_pod(name);
         }
         if !pod.is_active() {
@@ -107,15 +88,19 @@ impl Cluster {
             self.retry_unschedulable();
         } else if pod.phase == Phase::Pending {
             pod.set_phase(Phase::Running);
-            pod.set_ready(true, now);
+            pod.status_mut().start_time = Some(api_time(now));
+            pod.ready_from = annotation(pod.meta(), CRASHES)
+                .is_none()
+                .then(|| now.after(duration(pod, "starts-in").unwrap_or_default()));
+            pod.set_ready(pod.ready_from == Some(now), now);
             let status = |name: &String| ContainerStatus { name: name.clone(), ..ContainerStatus::default() };
             let statuses = pod.spec().containers.iter().map(|container| status(&container.name)).collect();
             pod.status_mut().container_statuses = Some(statuses);
             pod.exits = run_time(pod).map(|time| now.after(time));
-            if let Some(at) = pod.exits {
+            for at in pod.exits.into_iter().chain(pod.ready_from.filter(|at| *at > now)) {
                 self.timers.set(at, Timer::SyncPod(name.to_owned()));
             }
-        } else if pod.ready {
+        } else if pod.ready || pod.ready_from.is_none_or(|at| now < at) {
             return;
         } else {
             pod.set_ready(true, now);
@@ -156,10 +141,14 @@ pub(super) fn tolerate(key: &str, effect: &str) -> Toleration {
     }
 }
 
-/// A pod whose command is `sleep N` succeeds after N seconds; any other runs for ever.
+fn duration(pod: &Pod, name: &str) -> Option<Duration> {
+    bigfleet_types::duration::parse(annotation(pod.meta(), &format!("kubelet.example/{name}"))?).ok()
+}
+
+/// A pod whose command is `sleep N` succeeds after N seconds; without that or an annotation, it runs for ever.
 fn run_time(pod: &Pod) -> Option<Duration> {
-    match pod.spec().containers.first()?.command.as_deref()? {
-        [program, time] if program == "sleep" => time.parse().ok().map(seconds),
-        _ => None,
+    match pod.spec().containers.first()?.command.as_deref() {
+        Some([program, time]) if program == "sleep" => time.parse().ok().map(seconds),
+        _ => duration(pod, "runs-for"),
     }
 }

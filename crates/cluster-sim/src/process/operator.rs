@@ -67,7 +67,7 @@ pub(crate) struct Operator {
 impl Operator {
     pub(crate) fn start(
         index: usize,
-        (mode, real_hosts): (Mode, bool),
+        (mode, real_hosts, timeouts): (Mode, bool, placement::Config),
         cluster: &Cluster,
         stored: &Stored,
         mut rng: Rng,
@@ -76,7 +76,7 @@ impl Operator {
         let config = Config { seed: rng.bits(), ..Config::new(cluster_id(index)) };
         let mut core = Core::new(config, if real_hosts { like_kubeadm(index) } else { Arc::new(LabelsOnly) });
         if mode != Mode::Aggregate {
-            core.enable_placement(placement::Config::default());
+            core.enable_placement(timeouts);
         }
         let mut this = Self {
             core,

@@ -59,10 +59,10 @@ impl Shard {
     pub(crate) fn start(
         now: UnixNanos,
         epoch: u32,
-        (settings, own): (&Settings, control::Settings),
+        (settings, config, own): (&Settings, Config, control::Settings),
         mut rng: Rng,
     ) -> Self {
-        let config = Config { epoch: epoch.into(), ..Config::default() };
+        let config = Config { epoch: epoch.into(), ..config };
         let metrics = Metrics::register(&mut Registry::default());
         let control = Control::new(config, Box::new(Seeded::new(rng.bits())), metrics).with_settings(own);
         Self::around(control, String::new(), now, epoch, settings, rng)

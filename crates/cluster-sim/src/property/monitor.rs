@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
+use super::awkward::PERIODIC;
+use super::replicas::Evictions;
 use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
 use crate::history::{Call, Event};
@@ -15,6 +17,8 @@ use crate::world::World;
 
 /// How stale BigFleet's view may be when it acts: a roll-up period, a decision cycle and a Create call.
 const STALENESS: Duration = seconds(30);
+/// How long a watch event and an eviction may be in flight together.
+const RACE: Duration = seconds(3);
 /// How long an empty node may stay: the shard's `--reclaim-after`, its rate limit and some slack.
 const EMPTY_LIMIT: Duration = seconds(180);
 /// How long a node stays after a cancelled scale-down.
@@ -34,6 +38,9 @@ struct Memory {
     bound: BTreeMap<String, UnixNanos>,
     /// By controller uid: when scale-down last evicted one of its pods.
     evicted: BTreeMap<String, UnixNanos>,
+    evictions: Evictions,
+    /// When the user last acted.
+    changed: UnixNanos,
     /// Unschedulable replacements of evicted pods, with the time of the eviction.
     displaced: BTreeMap<String, UnixNanos>,
     /// When something other than scale-down last moved a pod.
@@ -90,6 +97,7 @@ impl Monitor {
             match &entry.event {
                 Event::Defect(text) => return violated(Rule::NoDefect, text.clone()),
                 Event::Told { .. } => {}
+                Event::Bound { pod, .. } if pod.starts_with(PERIODIC) => {}
                 Event::Called { call: Call::Delete, machine } => {
                     self.deleted.insert(machine.clone(), world.now);
                 }
@@ -159,7 +167,9 @@ impl Monitor {
             (pod.created <= evicted.after(pod.grace() + seconds(5))).then_some(evicted)
         };
         match event {
-            Event::User(_) | Event::Instructed { proposal: false, .. } => memory.disturbed = now,
+            Event::User(_) | Event::Instructed { proposal: false, .. } => {
+                (memory.disturbed, memory.changed, memory.evictions) = (now, now, Evictions::default());
+            }
             Event::Joined { node } => {
                 memory.joined.insert(node.clone(), (now, false));
             }
@@ -263,6 +273,7 @@ impl Monitor {
             return violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted although {why}"));
         }
         let memory = &mut self.clusters[at];
+        memory.evictions.check(cluster, pod, world.now.since(memory.changed) <= RACE)?;
         memory.evicted.extend(pod.owner_uid().map(|owner| (owner.to_owned(), world.now)));
         let price = |node: &str| slot_of(world, node).map_or(0.0, |slot| slot.class.price_per_hour);
         // An empty node at half the price or less may be the replacement that this eviction makes use of.
@@ -294,7 +305,11 @@ pub(super) fn protection(pod: &Pod) -> Option<&'static str> {
         None
     } else if pod.owner_uid().is_none() {
         Some("it has no controller")
+    } else if matches!(pod.spec().restart_policy.as_deref(), Some("Never" | "OnFailure")) {
+        Some("it runs to completion")
     } else {
-        pod.is_owned_by("Job").then_some("it belongs to a running Job")
+        let mut keys = pod.spec().tolerations.iter().flatten().map(|one| one.key.as_deref());
+        let is_cordon = |key| matches!(key, None | Some("node.kubernetes.io/unschedulable"));
+        keys.any(is_cordon).then_some("its replacement could return to the cordoned node")
     }
 }

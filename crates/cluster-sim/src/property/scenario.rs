@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::class::text_map;
 use crate::mix;
@@ -35,6 +35,12 @@ pub(super) enum Step {
     /// The last number chooses the node.
     Fault(usize, Fault, usize),
     LoseMetadata,
+    /// Applies an object that is no workload.
+    Manifest(usize, Value),
+    /// The new pods of this workload never become Ready.
+    BreakNewPods(usize, String),
+    /// A zone fails, and recovers after this long.
+    Outage(&'static str, u32),
     /// Waits until the clusters are quiet, then checks the state.
     Settle,
 }

@@ -6,7 +6,9 @@ use std::time::Duration;
 use bigfleet_types::chance::{Rng as _, Seeded};
 use bigfleet_types::{MachineState, keys};
 
+use super::awkward::PERIODIC;
 use super::monitor::{Monitor, protection};
+use super::replicas;
 use super::scenario::HOPELESS;
 use super::{QUIET, Rule, Violation, violated};
 use crate::kube::Cluster;
@@ -23,12 +25,25 @@ const WARNING_LIMIT: Duration = seconds(40);
 /// The number of random placements that must also succeed before pods count as certain to fit.
 const RANDOM_PLACEMENTS: usize = 32;
 
+/// How long a pod may wait for a machine outside a failed zone: two rounds of the slowest machines, and a margin.
+const OUTAGE_LIMIT: Duration = seconds(270);
+
+/// The hourly price of settled nodes, in cents.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Costs {
+    pub(super) all: usize,
+    /// Of nodes that stay although their pods could be packed onto the others, because that fit is not certain.
+    pub(super) excused: usize,
+}
+
 /// Whether a machine is in transition, a pod terminates or a Job runs.
 pub(super) fn work_is_under_way(world: &World) -> bool {
     let ends_by_itself = |cluster: &Cluster, pod: &Pod| {
         let on_live_node =
             pod.node().and_then(|node| cluster.nodes.get(node)).is_some_and(|node| node.kubelet_runs);
-        on_live_node && (pod.deletion.is_some() || (pod.is_owned_by("Job") && pod.phase == Phase::Running))
+        let is_job =
+            pod.is_owned_by("Job") && pod.phase == Phase::Running && !pod.name().starts_with(PERIODIC);
+        on_live_node && !pod.is_overdue(world.now) && (pod.deletion.is_some() || is_job)
     };
     world.provider.slots.values().any(|slot| slot.machine.state.is_transitional())
         || world
@@ -77,7 +92,12 @@ impl<'a> Offer<'a> {
 
 /// Checks one cluster. Returns `false` if it is too early, and the check must be repeated after another
 /// [`QUIET`].
-pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool, Violation> {
+pub(super) fn check(
+    world: &World,
+    at: usize,
+    monitor: &Monitor,
+    costs: &mut Costs,
+) -> Result<bool, Violation> {
     if let Some(slot) = broken_machine(world, monitor) {
         violated(Rule::WasteIsReleased, format!("{} has no working node and stays bound", slot.machine.id))?;
     }
@@ -88,12 +108,7 @@ pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool,
             || (slot.machine.state == MachineState::Idle && !monitor.had_fault)
     };
     let available: Vec<&Slot> = world.provider.slots.values().filter(is_available).collect();
-    let mut offers: Vec<Offer<'_>> = Vec::new();
-    for slot in &available {
-        if !offers.iter().any(|offer| offer.slot.machine.is_same_kind(&slot.machine)) {
-            offers.push(Offer::new(slot, cluster));
-        }
-    }
+    let offers = offers(cluster, &available);
     let view = View::of(cluster);
     // A pod that was bound to a dead node stays Pending there, and has been replaced.
     for pod in world.pending_pods(at).filter(|pod| pod.node().is_none()) {
@@ -104,7 +119,7 @@ pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool,
     for slot in world.provider.bound_to(at) {
         let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
         if let Some(node) = node.and_then(|node| view.position(&node)) {
-            let Some(cheaper) = check_needed(cluster, &view, node, slot, &offers)? else { continue };
+            let Some(cheaper) = check_needed(cluster, &view, (node, slot), &offers, costs)? else { continue };
             let (name, old, new) = (view.nodes[node].node.name(), &slot.machine.id, &cheaper.machine.id);
             // A machine is unavailable while it is being deleted. A request at that moment is rightly refused, and is
             // repeated only after ten minutes.
@@ -117,6 +132,32 @@ pub(super) fn check(world: &World, at: usize, monitor: &Monitor) -> Result<bool,
         }
     }
     Ok(is_final)
+}
+
+/// One of each kind of the available machines.
+fn offers<'a>(cluster: &Cluster, available: &[&'a Slot]) -> Vec<Offer<'a>> {
+    let mut offers: Vec<Offer<'_>> = Vec::new();
+    for slot in available {
+        if !offers.iter().any(|offer| offer.slot.machine.is_same_kind(&slot.machine)) {
+            offers.push(Offer::new(slot, cluster));
+        }
+    }
+    offers
+}
+
+/// Checks that no pod has waited long for a failed zone, if it could run in another.
+pub(super) fn check_outage(world: &World, at: usize, zone: &str) -> Result<(), Violation> {
+    let cluster = &world.sites[at].cluster;
+    let is_available =
+        |slot: &&Slot| slot.machine.state == MachineState::Speculative && &*slot.machine.zone != zone;
+    let available: Vec<&Slot> = world.provider.slots.values().filter(is_available).collect();
+    let (view, offers) = (View::of(cluster), offers(cluster, &available));
+    let has_waited =
+        |pod: &&Pod| pod.unschedulable_since.is_some_and(|at| world.now.since(at) > OUTAGE_LIMIT);
+    world
+        .pending_pods(at)
+        .filter(has_waited)
+        .try_for_each(|pod| check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod)))
 }
 
 /// The size of the pod's gang if none of its pods is bound, else 1. An unplaced gang gets all its machines or
@@ -168,23 +209,40 @@ fn check_told(pod: &Pod, monitor: &Monitor) -> Result<(), Violation> {
 fn check_needed<'a>(
     cluster: &Cluster,
     view: &View<'a>,
-    at: usize,
-    slot: &Slot,
+    (at, slot): (usize, &Slot),
     offers: &'a [Offer<'a>],
+    costs: &mut Costs,
 ) -> Result<Option<&'a Slot>, Violation> {
     let name = view.nodes[at].node.name();
     if view.nodes[at].node.is_cordoned() {
         violated(Rule::ScaleDownIsHarmless, format!("{name} is left cordoned"))?;
     }
-    let pods: Vec<&Pod> = view.nodes[at].pods.iter().copied().filter(|pod| pod.is_workload()).collect();
+    costs.all += slot.cents();
+    let counts =
+        |pod: &&Pod| pod.is_workload() && !pod.is_overdue(cluster.now) && !pod.name().starts_with(PERIODIC);
+    let pods: Vec<&Pod> = view.nodes[at].pods.iter().copied().filter(counts).collect();
+    let is_open = |other: usize| {
+        let mut taints = view.nodes[other].node.taints().iter();
+        other != at && taints.all(|taint| taint.effect == "PreferNoSchedule")
+    };
+    if !cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open) {
+        // The periodic Job needs a node.
+        return Ok(None);
+    }
     if pods.is_empty() {
         violated(Rule::WasteIsReleased, format!("{name} is empty and stays"))?;
     }
-    if pods.iter().any(|pod| protection(pod).is_some() || cluster.disruptions_allowed(pod) == Some(0)) {
+    if pods.iter().any(|pod| {
+        protection(pod).is_some()
+            || cluster.disruptions_allowed(pod) == Some(0)
+            || replicas::may_stay(cluster, pod)
+    }) {
         return Ok(None);
     }
     if certainly_fit(view, at, &pods, |other| other != at) {
         violated(Rule::WasteIsReleased, format!("the pods of {name} fit on other nodes, and it stays"))?;
+    } else if may_fit(view, at, &pods) {
+        costs.excused += slot.cents();
     }
     for offer in
         offers.iter().filter(|offer| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour)
@@ -214,17 +272,41 @@ fn certainly_fit<'a>(
     let mut chance = Seeded::new(0);
     let directions = [Some(1), Some(-1)].into_iter().chain([None; RANDOM_PLACEMENTS]);
     directions.flat_map(|direction| [(direction, true), (direction, false)]).all(|(direction, terminated)| {
-        let mut view = view.clone();
-        if terminated {
-            pods.iter().for_each(|pod| view.nodes[from].remove(pod));
-        }
-        pods.iter().all(|pod| {
-            let feasible = view.feasible(pod).into_iter().filter(|at| allowed(*at));
-            let chosen = match direction {
-                Some(direction) => feasible.min_by_key(|at| direction * view.nodes[*at].free.cpu),
-                None => feasible.min_by_key(|_| chance.below(u64::MAX)),
-            };
-            chosen.inspect(|at| view.nodes[*at].add(pod)).is_some()
-        })
+        place(view, (from, terminated), &pods, &allowed, direction, &mut chance)
+    })
+}
+
+/// Whether any of many orders and placements fits the pods of node `from` on the others. Unlike [`certainly_fit`],
+/// it knows nothing of how BigFleet evicts.
+fn may_fit<'a>(view: &View<'a>, from: usize, pods: &[&'a Pod]) -> bool {
+    let (mut pods, mut chance) = (pods.to_vec(), Seeded::new(0));
+    pods.sort_by_key(|pod| Reverse((pod.requests.cpu, pod.requests.memory)));
+    [Some(1), None].into_iter().cycle().take(RANDOM_PLACEMENTS).any(|direction| {
+        let fits = place(view, (from, false), &pods, &|other| other != from, direction, &mut chance);
+        pods.sort_by_cached_key(|_| chance.next_u64());
+        fits
+    })
+}
+
+/// Places pods in order: on the fullest node for a `direction` of 1, on the emptiest for -1, else on a random one.
+fn place<'a>(
+    view: &View<'a>,
+    (from, terminated): (usize, bool),
+    pods: &[&'a Pod],
+    allowed: &impl Fn(usize) -> bool,
+    direction: Option<i64>,
+    chance: &mut Seeded,
+) -> bool {
+    let mut view = view.clone();
+    if terminated {
+        pods.iter().for_each(|pod| view.nodes[from].remove(pod));
+    }
+    pods.iter().all(|pod| {
+        let feasible = view.feasible(pod).into_iter().filter(|at| allowed(*at));
+        let chosen = match direction {
+            Some(direction) => feasible.min_by_key(|at| direction * view.nodes[*at].free.cpu),
+            None => feasible.min_by_key(|_| chance.below(u64::MAX)),
+        };
+        chosen.inspect(|at| view.nodes[*at].add(pod)).is_some()
     })
 }

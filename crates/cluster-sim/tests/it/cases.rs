@@ -43,7 +43,9 @@ cases! {
     busy_not_empty
     capacity_type
     consolidation
+    daemonset_limit_range
     daemonset_overhead
+    daemonset_preempts
     dead_kubelet
     do_not_disrupt
     dra_claim
@@ -52,19 +54,29 @@ cases! {
     gang_mixed
     gpu_inherited
     long_grace
+    many_nodes_lost
     many_small_profiles
+    minute_cronjob
     or_terms
     os_selector
     oversized_pod
     pinned_pod
     placeholder_preempted
+    quota_blocks_replacement
+    replicas_on_one_node
     requestless
     resized_in_place
     rollout_surge
     startup_taint
+    stuck_terminating
+    taint_removed
     tainted_pool
+    tolerates_everything
     unbound_claim
+    unready_under_budget
+    workflow_step
     zonal_volume
+    zone_outage
     zone_spread
 }
 

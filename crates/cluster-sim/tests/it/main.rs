@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking, also in its helper functions")]
 
+mod awkward_pods;
 mod cases;
 mod fleet;
 mod harness;
@@ -9,6 +10,7 @@ mod health;
 mod hosts;
 mod kubernetes;
 mod modes;
+mod odd_clusters;
 mod property;
 mod restarts;
 mod scale_down;

@@ -1,6 +1,6 @@
 //! The placement guarantees on random scenarios. `cargo xtask sim pods` runs many more seeds.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_cluster_sim::Mode;
 use bigfleet_cluster_sim::property::{self, Rule};
@@ -12,22 +12,32 @@ const REGRESSION_SEEDS: [u64; 17] =
 
 #[test]
 fn the_guarantees_hold_on_random_scenarios() {
-    let mut seen = BTreeSet::new();
-    for seed in (0..SEEDS).chain(REGRESSION_SEEDS) {
+    let mut sums = BTreeMap::new();
+    for seed in 0..SEEDS {
         match property::check(seed, Mode::Placement) {
-            Ok(counts) => seen.extend(counts.into_keys()),
+            Ok(counts) => {
+                counts.into_iter().for_each(|(name, count)| *sums.entry(name).or_default() += count)
+            }
             Err(violation) => panic!("{violation}\n{}", property::explain(seed, false).unwrap_err()),
         }
     }
     for kind in ["joins", "reclaims", "evictions", "warnings"] {
-        assert!(seen.contains(kind), "the scenarios have no {kind}");
+        assert!(sums.contains_key(kind), "the scenarios have no {kind}");
+    }
+    property::check_excused_cost(&sums).unwrap();
+}
+
+#[test]
+fn the_guarantees_hold_on_scenarios_that_once_failed() {
+    for seed in REGRESSION_SEEDS {
+        property::check_well_behaved(seed).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
     }
 }
 
 /// In this scenario two workloads have pods of one size, and one of them must stay in its zone.
 #[test]
 fn a_pod_that_runs_anywhere_leaves_the_scarce_room_to_a_constrained_one() {
-    property::check(9247, Mode::Placement).unwrap();
+    property::check_well_behaved(9247).unwrap();
 }
 
 /// Shows that the checks can fail.

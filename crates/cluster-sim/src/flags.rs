@@ -1,0 +1,65 @@
+//! The command-line flags that a case may set.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use bigfleet_operator::placement;
+use bigfleet_shard::control;
+use k8s_openapi::api::core::v1::Taint;
+
+use crate::world::World;
+
+/// The configuration with which processes start.
+#[derive(Debug, Default)]
+pub(crate) struct Flags {
+    pub(crate) shard: control::Config,
+    pub(crate) operator: placement::Config,
+}
+
+impl World {
+    /// Sets flags, such as `--reclaim-after=15s`, for the next start of a program. Those of the operator replace
+    /// its earlier ones.
+    ///
+    /// # Errors
+    /// A flag is malformed, or the simulator does not have it.
+    pub fn set_flags(&mut self, program: &str, flags: &str) -> Result<()> {
+        if program == "operator" {
+            self.flags.operator = placement::Config::default();
+            self.provider.bootstrap_taints.clear();
+        }
+        flags.split_whitespace().try_for_each(|flag| {
+            self.set_flag(program, flag).with_context(|| format!("cannot simulate `{program} {flag}`"))
+        })
+    }
+
+    fn set_flag(&mut self, program: &str, flag: &str) -> Result<()> {
+        let (name, value) = flag.split_once('=').context("write it as --NAME=VALUE")?;
+        let duration = || -> Result<Duration> { Ok(bigfleet_types::duration::parse(value)?) };
+        let Flags { shard, operator } = &mut self.flags;
+        match (program, name) {
+            ("shard", "--reclaim-after") => shard.policy.reclaim_after = duration()?,
+            ("shard", "--reclaim-grace") => shard.policy.reclaim_grace = duration()?,
+            ("operator", "--drain-stall-timeout") => operator.drain_stall_timeout = duration()?,
+            ("operator", "--node-failure-timeout") => operator.node_failure_timeout = duration()?,
+            ("operator", "--startup-taint-timeout") => operator.startup_taint_timeout = duration()?,
+            ("operator", "--node-taints") => {
+                let taints = value.split(',').map(taint).collect::<Option<_>>();
+                self.provider.bootstrap_taints = taints.context("write taints as KEY=VALUE:EFFECT")?;
+            }
+            ("provider", "--configure-latency") => self.provider.configure_time = duration()?,
+            ("pod-controller", "--unmanaged-node-selector") => {
+                let (label, value) = value.split_once('=').context("write the selector as LABEL=VALUE")?;
+                self.settings.unmanaged_nodes = Some((label.to_owned(), value.to_owned()));
+            }
+            _ => bail!("the simulator does not have this flag"),
+        }
+        Ok(())
+    }
+}
+
+fn taint(text: &str) -> Option<Taint> {
+    let (pair, effect) = text.split_once(':')?;
+    let (key, value) = pair.split_once('=')?;
+    let value = Some(value.to_owned());
+    Some(Taint { key: key.to_owned(), value, effect: effect.to_owned(), time_added: None })
+}

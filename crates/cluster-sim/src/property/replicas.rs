@@ -1,0 +1,63 @@
+//! Checks that scale-down leaves every workload available, and does not evict it in a loop.
+
+use std::collections::BTreeMap;
+
+use super::{Rule, Violation, violated};
+use crate::kube::objects::{self, Pod, annotation};
+use crate::kube::{CRASHES, Cluster};
+
+/// How often each replica may be evicted without a change by the user. A pod may move to a node that is later
+/// replaced by a cheaper one, and a cancelled scale-down is tried again.
+const EVICTIONS_PER_REPLICA: i32 = 4;
+
+/// The evictions of each workload since the user's last action.
+#[derive(Debug, Default, Clone)]
+pub(super) struct Evictions(BTreeMap<String, i32>);
+
+impl Evictions {
+    /// Checks a pod that scale-down has just evicted. With `is_racing`, the workload has changed so recently that
+    /// the operator may not have seen it.
+    pub(super) fn check(&mut self, cluster: &Cluster, pod: &Pod, is_racing: bool) -> Result<(), Violation> {
+        let Some((workload, replicas)) = cluster.scale_of(pod) else { return Ok(()) };
+        let evictions = self.0.entry(workload.to_owned()).or_default();
+        *evictions += 1;
+        let problem = if *evictions > EVICTIONS_PER_REPLICA * replicas.max(1) {
+            format!("its workload of {replicas} has had {evictions} evictions")
+        } else if is_racing {
+            return Ok(());
+        } else if is_last_ready(cluster, pod) {
+            format!("it is the last Ready one of {replicas} replicas")
+        } else if lacks_pods(cluster, pod) {
+            "its controller cannot create pods".to_owned()
+        } else {
+            return Ok(());
+        };
+        violated(Rule::ScaleDownIsHarmless, format!("{} is evicted although {problem}", pod.name()))
+    }
+}
+
+/// Whether scale-down may leave a pod alone because of the state of its workload.
+pub(super) fn may_stay(cluster: &Cluster, pod: &Pod) -> bool {
+    let has_failed_replacement = || {
+        siblings(cluster, pod).any(|other| other.is_active() && annotation(other.meta(), CRASHES).is_some())
+    };
+    is_last_ready(cluster, pod) || lacks_pods(cluster, pod) || (pod.ready && has_failed_replacement())
+}
+
+fn is_last_ready(cluster: &Cluster, pod: &Pod) -> bool {
+    let has_several = cluster.scale_of(pod).is_some_and(|(_, replicas)| replicas > 1);
+    has_several && pod.ready && !siblings(cluster, pod).any(Pod::serves)
+}
+
+/// Whether its ReplicaSet has fewer pods than it should, even with those that are terminating.
+fn lacks_pods(cluster: &Cluster, pod: &Pod) -> bool {
+    let set = objects::owner(pod.meta()).and_then(|owner| cluster.replica_sets.get(&owner.name));
+    let pods = cluster.pods.values().filter(|other| other.owner_uid() == pod.owner_uid());
+    set.and_then(|set| usize::try_from(set.spec.replicas?).ok()).is_some_and(|wanted| pods.count() < wanted)
+}
+
+/// The other pods of its Deployment or StatefulSet.
+fn siblings<'a>(cluster: &'a Cluster, pod: &'a Pod) -> impl Iterator<Item = &'a Pod> {
+    let app = pod.labels().get("app");
+    cluster.pods.values().filter(move |other| other.labels().get("app") == app && other.name() != pod.name())
+}
