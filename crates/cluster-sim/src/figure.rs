@@ -16,7 +16,7 @@ use crate::world::World;
 ///
 /// | Name | Counts |
 /// |---|---|
-/// | `running` | running pods on Ready nodes that are not being deleted |
+/// | `running` | pods that have started on Ready nodes and are not being deleted |
 /// | `pending` | Pending pods |
 /// | `untold` | Pending pods without a Warning from BigFleet |
 /// | `machines` | machines bound to the cluster; Nodes that were left behind do not count |
@@ -191,6 +191,7 @@ impl World {
             pod.is_workload()
                 && pod.phase == Phase::Running
                 && pod.deletion.is_none()
+                && pod.ready_from.is_none_or(|at| at <= cluster.now)
                 && pod.node().and_then(|node| cluster.nodes.get(node)).is_some_and(Node::is_ready)
         })
     }

@@ -25,6 +25,7 @@ impl World {
     pub fn set_flags(&mut self, program: &str, flags: &str) -> Result<()> {
         if program == "operator" {
             self.flags.operator = placement::Config::default();
+            self.flags.operator.set_bootstrap("", "");
             self.provider.bootstrap_taints.clear();
         }
         flags.split_whitespace().try_for_each(|flag| {
@@ -43,6 +44,7 @@ impl World {
             ("operator", "--node-failure-timeout") => operator.node_failure_timeout = duration()?,
             ("operator", "--startup-taint-timeout") => operator.startup_taint_timeout = duration()?,
             ("operator", "--node-taints") => {
+                operator.set_bootstrap("", value);
                 let taints = value.split(',').map(taint).collect::<Option<_>>();
                 self.provider.bootstrap_taints = taints.context("write taints as KEY=VALUE:EFFECT")?;
             }

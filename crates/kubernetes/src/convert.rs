@@ -11,6 +11,8 @@ use kube::api::ObjectMeta;
 
 /// The annotation that marks a mirror pod, the API server's copy of a static pod.
 pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";
+/// The annotation by which other controllers mark their per-node pods.
+const DAEMON_POD: &str = "cluster-autoscaler.kubernetes.io/daemonset-pod";
 /// Node annotations of other autoscalers that protect a node from scale-down.
 const PROTECTIONS: [&str; 2] =
     ["karpenter.sh/do-not-disrupt", "cluster-autoscaler.kubernetes.io/scale-down-disabled"];
@@ -71,6 +73,13 @@ pub(crate) fn is_mirror(meta: &ObjectMeta) -> bool {
         || meta.owner_references.iter().flatten().any(|owner| owner.kind == "Node")
 }
 
+/// Whether the pod with this metadata belongs to its node: by a DaemonSet of any API group, or by an annotation.
+pub(crate) fn is_daemon(meta: &ObjectMeta) -> bool {
+    let mut owners = meta.owner_references.iter().flatten();
+    owners.any(|owner| owner.controller == Some(true) && owner.kind == "DaemonSet")
+        || meta.annotations.as_ref().and_then(|all| all.get(DAEMON_POD)).is_some_and(|value| value == "true")
+}
+
 /// Converts a pod on `node`. `own` is the namespace and name of the operator's own pod.
 pub(crate) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) -> io::Pod {
     let meta = &object.metadata;
@@ -85,11 +94,7 @@ pub(crate) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) 
         node: node.to_owned(),
         finished: matches!(phase, Some("Succeeded" | "Failed")),
         deleting: meta.deletion_timestamp.is_some(),
-        daemon_set: owners().any(|owner| {
-            owner.controller == Some(true)
-                && owner.kind == "DaemonSet"
-                && owner.api_version.starts_with("apps/")
-        }),
+        daemon_set: is_daemon(meta),
         mirror: is_mirror(meta),
         naked: !owners().any(|owner| owner.controller == Some(true)),
         operator_itself: own.is_some_and(|(ns, own)| *ns == namespace && *own == name),

@@ -3,6 +3,7 @@
 //! Each function returns `None` for an object that lacks the name or uid that identifies it.
 
 pub(crate) mod constraints;
+mod protections;
 mod storage;
 mod workloads;
 
@@ -17,7 +18,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::ObjectMeta;
 
 pub use self::storage::{claim, storage_class, volume};
-pub use self::workloads::{daemon_set, pod, replica_set, stateful_set};
+pub use self::workloads::{
+    daemon_set, pod, replica_set, replica_set_scale, stateful_set, stateful_set_scale,
+};
 use crate::crd;
 
 /// A Node. An allocatable amount that cannot be read counts as zero.
@@ -64,6 +67,11 @@ pub fn budget(object: &PodDisruptionBudget) -> Option<Observation> {
         object.spec.as_ref().and_then(|spec| spec.selector.as_ref()).map(crd::convert::selector);
     budget.disruptions_allowed =
         status.and_then(|status| u32::try_from(status.disruptions_allowed?).ok()).unwrap_or(0);
+    let policy = object.spec.as_ref().and_then(|spec| spec.unhealthy_pod_eviction_policy.as_deref());
+    budget.allows_unready = policy == Some("AlwaysAllow")
+        || object.status.as_ref().is_some_and(|status| {
+            status.current_healthy >= status.desired_healthy && status.desired_healthy > Some(0)
+        });
     Some(Observation::Budget(namespaced_name(&object.metadata)?, Some(budget)))
 }
 

@@ -34,8 +34,10 @@ use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};
 pub(crate) use self::model::matching;
 pub use self::model::objects::{
-    Budget, Claim, HostPort, Labels, NodeStatus, Owner, Pod, PodSpec, PodTerm, Spread, StorageClass, Volume,
+    Budget, Claim, HostPort, Labels, NodeStatus, Owner, Pod, PodSpec, PodTerm, Readiness, Scale, Spread,
+    StorageClass, Volume,
 };
+use self::model::outages::Outages;
 use self::model::supply::Supply;
 use self::model::volumes;
 use self::provisioning::pending::Pending;
@@ -55,6 +57,7 @@ pub(crate) struct Placement {
     config: Config,
     cluster: Cluster,
     machines: Machines,
+    outages: Outages,
     types: InstanceTypes,
     supply: Supply,
     pending: Pending,
@@ -67,8 +70,6 @@ pub(crate) struct Placement {
     next_tick: UnixNanos,
     /// Whether anything changed since the last plan.
     dirty: bool,
-    /// Whether a DaemonSet changed since the last plan.
-    overhead_changed: bool,
 }
 
 impl Placement {
@@ -87,12 +88,12 @@ impl Placement {
             Observation::Node(node, status) => cluster.put_node(now, node, status),
             Observation::Pod(pod) => cluster.put_pod(now, pod),
             Observation::PodGone(uid) => cluster.remove_pod(now, &uid).is_some(),
-            Observation::DaemonSet(uid, spec) => {
-                let changed = set(&mut cluster.daemon_sets, uid, spec);
-                self.overhead_changed |= changed;
-                changed
+            Observation::DaemonSet(uid, spec) => cluster.daemon_sets.set(uid, spec),
+            Observation::Controller(uid, requests) => {
+                let is_gone = requests.is_none() && cluster.workloads.set_scale(&uid, None);
+                set(&mut cluster.controllers, uid, requests) || is_gone
             }
-            Observation::Controller(uid, requests) => set(&mut cluster.controllers, uid, requests),
+            Observation::Scale(uid, scale) => cluster.workloads.set_scale(&uid, Some(scale)),
             Observation::Budget((namespace, name), budget) => {
                 let changed = set(cluster.budgets.entry(namespace.clone()).or_default(), name, budget);
                 if cluster.budgets.get(&namespace).is_some_and(BTreeMap::is_empty) {
@@ -116,7 +117,7 @@ impl Placement {
                 set(&mut cluster.storage.classes, name, class)
             }
             Observation::Namespace(name, labels) => set(&mut cluster.namespaces, name, labels),
-            Observation::SavedState(text) => return self.restore(&text),
+            Observation::SavedState(text) => return self.restore(now, &text),
             Observation::Input(_) | Observation::Synced | Observation::Forbidden(_) => false,
         };
         if changed {
@@ -138,11 +139,20 @@ impl Placement {
         true
     }
 
-    fn restore(&mut self, text: &str) {
+    fn restore(&mut self, now: UnixNanos, text: &str) {
         match Saved::parse(text) {
             Ok(saved) if self.last_plan.is_none() => {
                 self.types = saved.instance_types.clone();
-                self.pending.attempts.restore(saved.workloads.clone());
+                self.disruption.setbacks().clone_from(&saved.setbacks);
+                if saved.is_outdated(&self.config.bootstrap_fingerprint) {
+                    tracing::info!(
+                        "the bootstrap template or its taints have changed; instance types are learned again"
+                    );
+                    self.types.forget_bootstrap_facts(now);
+                } else {
+                    self.pending.attempts.restore(saved.workloads.clone());
+                    self.pending.losses.restore(saved.losses.clone());
+                }
                 self.saved = saved;
             }
             Ok(_) => {}
@@ -224,6 +234,12 @@ impl Placement {
         self.cluster.nodes.get(node).is_some_and(|node| self.cluster.has_workload(node))
     }
 
+    /// The pods of a node that still exist long after their grace period, apart from `DaemonSet` and mirror pods.
+    pub(crate) fn stuck_pods(&self, node: &str) -> impl Iterator<Item = &Uid> {
+        let pods = self.cluster.nodes.get(node).into_iter().flat_map(|node| self.cluster.pods_on(node));
+        pods.filter(|pod| pod.is_stuck && !pod.template.is_per_node()).map(|pod| &pod.pod.uid)
+    }
+
     /// Whether a Ready node has more volumes attached than its `DaemonSet` and mirror pods claim.
     pub(crate) fn has_volumes_to_detach(&self, node: &str) -> bool {
         self.cluster.node(node).is_some_and(|(node, object)| {
@@ -256,6 +272,7 @@ impl Placement {
     /// Whether time alone can change the next plan, apart from the scale-down scan.
     fn has_timers(&self) -> bool {
         !(self.cluster.pending.is_empty() && self.machines.unsettled.is_empty() && self.disruption.is_idle())
+            || !self.cluster.misannotated.is_empty()
     }
 
     pub(crate) fn drain_effects(&mut self) -> Vec<Effect> {

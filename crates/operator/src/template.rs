@@ -117,6 +117,7 @@ pub enum LoadError {
 #[derive(Debug, Clone)]
 pub struct Template {
     nodes: Vec<parse::Node>,
+    source: String,
 }
 
 impl Template {
@@ -126,7 +127,13 @@ impl Template {
     /// # Errors
     /// Returns the first error, with its position.
     pub fn parse(source: &str) -> Result<Self, ParseError> {
-        Ok(Self { nodes: parse::parse(lex::lex(source)?)? })
+        Ok(Self { nodes: parse::parse(lex::lex(source)?)?, source: source.to_owned() })
+    }
+
+    /// The text that was parsed.
+    #[must_use]
+    pub fn source(&self) -> &str {
+        &self.source
     }
 
     /// Reads and parses a file of at most [`SOURCE_BYTES`]. A byte-order mark is removed, and a script or cloud-config

@@ -151,14 +151,15 @@ fn service_options(flags: &Flags) -> Result<service::Options, Failure> {
     Ok(options)
 }
 
-/// The timers of pod placement; `None` for aggregate roll-ups.
-fn placement_config(flags: &Flags) -> Option<placement::Config> {
+/// The settings of pod placement; `None` for aggregate roll-ups.
+fn placement_config(flags: &Flags, template: &str) -> Option<placement::Config> {
     let mut config = placement::Config::default();
     config.scheduler_timeout = flags.scheduler_timeout;
     config.startup_taint_timeout = flags.startup_taint_timeout;
     config.node_failure_timeout = flags.node_failure_timeout;
     config.drain_stall_timeout = flags.drain_stall_timeout;
     config.replace_after = flags.replace_after;
+    config.set_bootstrap(template, &flags.joining.node_taints);
     (flags.rollup_mode == RollupMode::Pods).then_some(config)
 }
 
@@ -187,7 +188,8 @@ fn run(flags: &Flags) -> Outcome {
         let own_pod = flags.pod_name.clone().map(|pod| (config.default_namespace.clone(), pod));
         let client = connect::client_of(config.clone())?;
         let mut features = Features::default();
-        (features.placement, features.tokens) = (placement_config(flags), joining.tokens.clone());
+        (features.placement, features.tokens) =
+            (placement_config(flags, joining.template_source()), joining.tokens.clone());
         let bootstrap = Box::pin(joining.bootstrap(service.core.cluster.clone(), &client, &config)).await?;
         transport::warn_of_plaintext(service.session.channel.tls.as_ref());
         let stop = CancellationToken::new();

@@ -64,7 +64,7 @@ pub(crate) struct Pod {
     /// When its containers have stopped, once it is being deleted.
     pub(super) stops: UnixNanos,
     /// From when its readiness probe passes; `None` if it never does or the pod has not started.
-    pub(super) ready_from: Option<UnixNanos>,
+    pub(crate) ready_from: Option<UnixNanos>,
     /// When its containers exit by themselves.
     pub(super) exits: Option<UnixNanos>,
     /// When the scheduler first found no node for it; `None` once it is bound.

@@ -135,7 +135,10 @@ impl Operator {
             Change::Deleted { kind: Kind::Pod, uid, .. } => Some(Input::PodGone(uid.as_str().into())),
             _ => None,
         };
-        for message in message.into_iter().chain(for_drain.map(Message::Input)) {
+        let scale = watch::scale(cluster, change).filter(|_| self.mode != Mode::Aggregate);
+        for message in
+            message.into_iter().chain(scale.map(Message::Observed)).chain(for_drain.map(Message::Input))
+        {
             self.inbox.send(cluster.now, stream, message);
         }
     }

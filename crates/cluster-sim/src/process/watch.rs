@@ -60,6 +60,15 @@ pub(super) fn observation(cluster: &Cluster, change: &Change) -> Option<Observat
     }
 }
 
+/// The observation that follows that of a ReplicaSet or StatefulSet.
+pub(super) fn scale(cluster: &Cluster, change: &Change) -> Option<Observation> {
+    match change {
+        Change::Put(Kind::ReplicaSet, name) => observe::replica_set_scale(cluster.replica_sets.get(name)?),
+        Change::Put(Kind::StatefulSet, name) => observe::stateful_set_scale(cluster.stateful_sets.get(name)?),
+        _ => None,
+    }
+}
+
 /// A pod of a node that is being drained.
 pub(super) fn drained_pod(pod: &Pod) -> Input {
     Input::Pod(

@@ -193,8 +193,7 @@ fn purchases_are_bounded_for_a_pod_that_makes_each_node_unusable() {
 #[test]
 fn purchases_are_bounded_for_a_pod_that_kills_each_node() {
     let mut sim = Sim::on(&[MachineClass { count: 100, ..MachineClass::default() }]);
-    let impatient =
-        json!([{"key": "node.kubernetes.io/unreachable", "operator": "Exists", "tolerationSeconds": 5}]);
+    let impatient = json!([{"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 5}]);
     sim.apply(&Workload::deployment("greedy", 1, "1").spec("tolerations", impatient));
     harm_each_new_node(&mut sim, |sim, _, node| sim.kill_kubelet(node));
     sim.expect("joins>=3 joins<=6");

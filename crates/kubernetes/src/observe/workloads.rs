@@ -4,16 +4,15 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use bigfleet_operator::io::{NodeTerm, Toleration};
-use bigfleet_operator::placement::{Observation, Owner, Pod, PodSpec};
-use bigfleet_types::{PenaltyBucket, Quantity, ResourceName, Resources, Rounding, family};
+use bigfleet_operator::placement::{Observation, Owner, Pod, PodSpec, Readiness, Scale};
+use bigfleet_types::{Quantity, ResourceName, Resources, Rounding, family};
 use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1;
 use kube::api::ObjectMeta;
 
-use super::{annotation, constraints, non_empty, unix_nanos};
-use crate::convert::is_mirror;
-use crate::crd::names;
-use crate::pods::{penalties, request};
+use super::{constraints, non_empty, protections, unix_nanos};
+use crate::convert::{is_daemon, is_mirror};
+use crate::pods::request;
 
 /// The only field that `matchFields` can name.
 const NODE_NAME: &str = "metadata.name";
@@ -60,12 +59,19 @@ pub fn pod(object: &v1::Pod) -> Option<Observation> {
         let nominated = status.and_then(|status| non_empty(status.nominated_node_name.as_ref()));
         pod.nominated = daemon_target(&spec).or(nominated).map(Arc::from);
     }
-    pod.unschedulable =
-        status.and_then(|status| status.conditions.as_ref()).into_iter().flatten().any(|one| {
-            one.type_ == "PodScheduled"
-                && one.status == "False"
-                && one.reason.as_deref() == Some("Unschedulable")
-        });
+    let conditions = || status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
+    pod.unschedulable = conditions().any(|one| {
+        one.type_ == "PodScheduled" && one.status == "False" && one.reason.as_deref() == Some("Unschedulable")
+    });
+    pod.readiness = if conditions().any(|one| one.type_ == "Ready" && one.status == "True") {
+        Readiness::Ready
+    } else if matches!(status.and_then(|status| status.phase.as_deref()), None | Some("Pending")) {
+        Readiness::Starting
+    } else {
+        Readiness::Unready
+    };
+    pod.created = meta.creation_timestamp.as_ref().map(unix_nanos).unwrap_or_default();
+    pod.started = status.and_then(|status| status.start_time.as_ref()).map(unix_nanos);
     pod.gated = declared.scheduling_gates.as_ref().is_some_and(|gates| !gates.is_empty());
     pod.deletion = meta.deletion_timestamp.as_ref().map(unix_nanos);
     pod.spec = Arc::new(spec);
@@ -121,6 +127,36 @@ pub fn stateful_set(object: &StatefulSet) -> Option<Observation> {
     Some(Observation::Controller(object.metadata.uid.as_deref()?.into(), requests))
 }
 
+/// How many pods a `ReplicaSet` should have. Send it after [`replica_set`].
+#[must_use]
+pub fn replica_set_scale(object: &ReplicaSet) -> Option<Observation> {
+    scale(&object.metadata, object.spec.replicas, false)
+}
+
+/// How many pods a `StatefulSet` should have. Send it after [`stateful_set`].
+#[must_use]
+pub fn stateful_set_scale(object: &StatefulSet) -> Option<Observation> {
+    scale(
+        &object.metadata,
+        object.spec.replicas,
+        object.spec.pod_management_policy.as_deref() != Some("Parallel"),
+    )
+}
+
+fn scale(meta: &ObjectMeta, replicas: Option<i32>, ordered: bool) -> Option<Observation> {
+    let mut scale = Scale::default();
+    // A controller that is being deleted creates no pods.
+    let replicas = if meta.deletion_timestamp.is_some() { 0 } else { replicas.unwrap_or(1) };
+    scale.replicas = u32::try_from(replicas).unwrap_or(0);
+    let controller = meta.owner_references.iter().flatten().find(|one| one.controller == Some(true));
+    // The StatefulSets of one custom resource are usually different services.
+    scale.parent = controller
+        .filter(|one| matches!(&*one.kind, "Deployment" | "Rollout"))
+        .map(|one| one.uid.as_str().into());
+    scale.ordered = ordered;
+    Some(Observation::Scale(meta.uid.as_deref()?.into(), scale))
+}
+
 fn template_requests(template: &v1::PodTemplateSpec) -> Option<Resources> {
     request::effective(template.spec.as_ref()?, None, request::amount).ok().map(resources)
 }
@@ -144,9 +180,10 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
     spec.owner = controller.map(|one| owner(&one.uid, &one.kind));
     spec.mirror = is_mirror(meta);
     spec.priority = declared.priority.unwrap_or(0);
-    spec.interruption = penalty(meta, names::INTERRUPTION_PENALTY);
-    spec.reclamation = penalty(meta, names::RECLAMATION_PENALTY);
-    spec.safe_to_evict = safe_to_evict(meta);
+    spec.daemon = is_daemon(meta);
+    spec.runs_once = matches!(declared.restart_policy.as_deref(), Some("Never" | "OnFailure"));
+    spec.never_preempts = declared.preemption_policy.as_deref() == Some("Never");
+    protections::read(meta, &mut spec);
     spec.node_selector = declared.node_selector.clone().unwrap_or_default();
     spec.node_terms = constraints::node_terms(declared);
     spec.tolerations = constraints::tolerations(declared);
@@ -169,17 +206,6 @@ fn owner(uid: &str, kind: &str) -> Owner {
     owner.uid = uid.into();
     owner.kind = kind.to_owned();
     owner
-}
-
-fn penalty(meta: &ObjectMeta, key: &str) -> Option<PenaltyBucket> {
-    penalties::parse(annotation(meta, key)?).ok().map(PenaltyBucket::from_dollars)
-}
-
-fn safe_to_evict(meta: &ObjectMeta) -> Option<bool> {
-    if annotation(meta, "karpenter.sh/do-not-disrupt") == Some("true") {
-        return Some(false);
-    }
-    annotation(meta, "cluster-autoscaler.kubernetes.io/safe-to-evict")?.parse().ok()
 }
 
 fn claim_name(pod: &str, volume: &v1::Volume) -> Option<String> {

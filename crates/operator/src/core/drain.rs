@@ -95,6 +95,8 @@ pub(super) struct Drain {
     /// Whether volumes of the evicted pods are still attached. If the kubelet stopped now, their next pods would
     /// wait six minutes for them.
     pub(super) has_volumes: bool,
+    /// The pods that still exist long after their grace period. They are not waited for.
+    pub(super) stuck: BTreeSet<Uid>,
     /// Until when the empty node waits for its volumes.
     detaching_until: Option<UnixNanos>,
     /// Whether the pod list that [`Drain::listed`] refers to has been requested.
@@ -148,6 +150,7 @@ impl Drain {
             outcome: None,
             notice: None,
             has_volumes: false,
+            stuck: BTreeSet::new(),
             detaching_until: None,
             watched: false,
             listed: false,
@@ -290,6 +293,7 @@ impl Drain {
             self.watched = true;
             steps.push(Step::Watch);
         }
+        self.pods.retain(|uid, _| !self.stuck.contains(uid));
         let remaining = self.pods.values().filter(|evictee| counts(&evictee.pod)).count();
         // An empty node can receive new pods until it is cordoned.
         if self.listed && remaining == 0 && (self.cordon == Cordon::Done || now >= self.deadline) {

@@ -325,7 +325,7 @@ impl Core {
     /// Whether the node has pods that could start elsewhere; `None` while they are being listed.
     fn has_stuck_pods(&mut self, now: UnixNanos, node: &Node, leftover: &mut Leftover) -> Option<bool> {
         if let Some(placement) = self.active_placement() {
-            return Some(placement.has_pods(&node.name));
+            return Some(placement.has_pods(&node.name) || placement.stuck_pods(&node.name).next().is_some());
         }
         match leftover.pods {
             Pods::Listed { any, at } if now.since(at) < ASK_EVERY => return Some(any),

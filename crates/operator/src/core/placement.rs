@@ -242,6 +242,12 @@ impl Core {
             Command::Evict { node, pods } => {
                 self.drains.get_mut(&*node).into_iter().for_each(|drain| drain.permit(&pods))
             }
+            Command::WarnOfAnnotation { node, key } => {
+                let message = format!(
+                    "the node is not scaled down, because its annotation {key} is invalid; write \"true\" or \"false\""
+                );
+                self.event(("Node", &node), true, "BigFleetInvalidAnnotation", message);
+            }
             Command::Cancel { node, machine, reason } => {
                 tracing::warn!(%node, reason, "cancelled the node's scale-down");
                 let message =

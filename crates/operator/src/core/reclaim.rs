@@ -264,10 +264,11 @@ impl Core {
             let evict = evicting.contains(&name);
             let force = self.config.force_delete_at_deadline;
             let has_volumes = self.has_volumes_to_detach(&name);
+            let stuck = self.active_placement().map(|model| model.stuck_pods(&name).cloned().collect());
             let Some(drain) = self.drains.get_mut(&name) else {
                 continue;
             };
-            drain.has_volumes = has_volumes;
+            (drain.has_volumes, drain.stuck) = (has_volumes, stuck.unwrap_or_default());
             for step in drain.step(now, evict, force) {
                 self.drain_step(now, &name, step);
             }

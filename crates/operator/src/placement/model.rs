@@ -2,14 +2,17 @@
 
 pub(super) mod cluster;
 mod confirmed;
+pub(super) mod daemon_sets;
 pub(super) mod instance_types;
 pub(super) mod io;
 pub(super) mod listing;
 pub(super) mod machines;
 pub(crate) mod matching;
 pub(super) mod objects;
+pub(super) mod outages;
 pub(super) mod requests;
 pub(super) mod supply;
 pub(super) mod templates;
 pub(super) mod volumes;
+pub(super) mod workloads;
 pub(super) mod zones;

@@ -7,16 +7,19 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 use super::disruption::context::DisruptionContext;
 use super::disruption::controller::{DisruptionController, Progress};
+use super::model::outages::MassFailure;
 use super::provisioning::pending;
 use super::report::node_report::usage;
 use super::report::saved::Saved;
 use super::scheduling::requirements::RequirementBuilder;
 use super::scheduling::simulation::Simulation;
-use super::{Effect, Placement};
+use super::{Effect, Placement, PodEvent};
 
 /// Timers are checked and nodes are scanned this often, or more often when the configured timers are shorter.
 const TICK: Duration = Duration::from_secs(5);
 const MIN_TICK: Duration = Duration::from_millis(250);
+/// The maximum number of Warnings about invalid annotations in one tick.
+const WARNINGS_PER_TICK: usize = 100;
 
 impl Placement {
     /// Runs one plan. Returns `true` if the shard should get a roll-up soon.
@@ -29,12 +32,13 @@ impl Placement {
         self.dirty = false;
         let settled = self.update_machines(now, tick);
         let mut urgent = false;
-        if std::mem::take(&mut self.overhead_changed) || tick || !settled.is_empty() {
+        if std::mem::take(&mut self.cluster.daemon_sets.changed) || tick || !settled.is_empty() {
             urgent |= self.report.set_types(self.types.report(&self.cluster));
         }
         urgent |= self.plan_pods(now, tick, &settled);
         self.effects.extend(self.disruption.patches(now, &self.cluster).into_iter().map(Effect::PatchNode));
         if tick {
+            self.warn_of_annotations();
             self.save();
         }
         self.stats.nodes = self.report.counts(self.machines.all.len());
@@ -45,8 +49,9 @@ impl Placement {
     /// Updates nodes and machine health. Returns the machines that have stopped joining.
     fn update_machines(&mut self, now: UnixNanos, tick: bool) -> Vec<MachineId> {
         self.cluster.update_terminating(now);
-        for workload in std::mem::take(&mut self.cluster.bound_workloads) {
-            self.pending.attempts.get_mut(&workload).into_iter().for_each(|attempt| attempt.bound());
+        for bound in std::mem::take(&mut self.cluster.bound) {
+            self.pending.attempts.get_mut(&bound.workload).into_iter().for_each(|attempt| attempt.bound());
+            self.pending.losses.bound(now, &self.machines, &bound);
         }
         for node in self.cluster.settle() {
             self.machines.touch(&node);
@@ -59,13 +64,15 @@ impl Placement {
         }
         if tick {
             self.machines.confirm_types(now, &self.cluster, &mut self.types);
+            self.pending.losses.expire(now, &self.machines);
+            self.cluster.daemon_sets.expire(now, |set| self.cluster.workloads.replicas(set).all > 0);
         }
-        let mass_failure = self.machines.is_mass_failure();
+        self.outages.update(now, &self.machines, &self.cluster);
+        let mass_failure = self.outages.mass_failure != MassFailure::None;
         if mass_failure && !self.stats.mass_failure {
             tracing::error!(
-                "over 20 % of the managed nodes in this cluster are unready or deleted; no node is \
-                 released and machines are added slowly until they recover; check the network and the \
-                 control plane"
+                "over 20 % of the managed nodes in this cluster are unready; they are kept, and machines \
+                 are added slowly until a new one has joined; check the network and the control plane"
             );
         }
         self.stats.mass_failure = mass_failure;
@@ -77,15 +84,20 @@ impl Placement {
     fn plan_pods(&mut self, now: UnixNanos, tick: bool, settled: &[MachineId]) -> bool {
         let Self { config, cluster, machines, types, supply, pending, disruption, report, .. } = self;
         let (config, cluster) = (&*config, &*cluster);
-        let builder = RequirementBuilder { cluster, types, supply };
+        let builder = RequirementBuilder { now, cluster, outages: &self.outages, types, supply };
         let mut simulation = Simulation::new(cluster);
         let interned = |name: &Arc<str>| Some(&*cluster.nodes.get(name)?.name);
         simulation.vacated.extend(disruption.evacuating().filter_map(interned));
         simulation.joining.extend(machines.joining_nodes().filter_map(interned));
 
         let moving = disruption.moving(now);
-        let (outcomes, mut listed) =
-            pending.plan(now, &mut simulation, (builder, machines), settled, moving.clone());
+        let (outcomes, mut listed) = pending.plan(
+            now,
+            &mut simulation,
+            (builder, machines),
+            settled,
+            (moving.clone(), disruption.movable()),
+        );
         self.dirty |= pending.detect_rejections(now, config, cluster, &outcomes, &moving);
         pending.record(now, cluster, &outcomes).iter().for_each(|node| machines.touch(node));
         self.effects.extend(
@@ -94,7 +106,7 @@ impl Placement {
         self.stats.pending_pods = pending::counts(cluster, &outcomes);
 
         let changed = std::mem::take(&mut machines.changed);
-        let (assigned, mass_failure) = (&pending.assigned, self.stats.mass_failure);
+        let (assigned, mass_failure) = (&pending.assigned, self.outages.mass_failure);
         let context = DisruptionContext { now, config, cluster, machines, assigned, mass_failure };
         let mut classify = |disruption: &mut DisruptionController, id: &MachineId| {
             report
@@ -120,8 +132,24 @@ impl Placement {
         urgent
     }
 
+    fn warn_of_annotations(&mut self) {
+        let uids = std::iter::from_fn(|| self.cluster.misannotated.pop_first());
+        for pod in uids.filter_map(|uid| self.cluster.pods.get(&uid)).take(WARNINGS_PER_TICK) {
+            let Some(problem) = &pod.pod.spec.invalid_annotation else { continue };
+            self.effects.push(Effect::PodEvent(PodEvent {
+                uid: pod.pod.uid.clone(),
+                namespace: pod.pod.spec.namespace.clone(),
+                name: pod.pod.name.to_string(),
+                warning: true,
+                reason: "BigFleetInvalidAnnotation",
+                message: format!("This pod keeps its node from being scaled down, because {problem}."),
+            }));
+        }
+    }
+
     fn save(&mut self) {
-        let saved = Saved::of(&self.types, &self.pending.attempts);
+        let bootstrap = &self.config.bootstrap_fingerprint;
+        let saved = Saved::of(&self.types, &self.pending, self.disruption.setbacks(), bootstrap);
         if saved.is_same(&self.saved) {
             return;
         }

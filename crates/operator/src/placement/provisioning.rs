@@ -3,6 +3,8 @@
 mod admission;
 pub(super) mod assign;
 pub(super) mod attempts;
+pub(super) mod losses;
 mod notices;
 pub(super) mod pending;
 mod scale_up;
+mod shapes;

@@ -79,6 +79,11 @@ impl Joining {
         Ok(Self { template, ttl, endpoint, taints, tokens })
     }
 
+    /// The template's text; empty without one.
+    pub(super) fn template_source(&self) -> &str {
+        self.template.as_ref().map_or("", |(_, template)| template.source())
+    }
+
     /// Fails when the template would fail for every machine.
     pub(super) async fn bootstrap(
         self,

@@ -32,11 +32,16 @@ pub(super) trait Watched:
 
     fn observe(&self) -> Option<Observation>;
 
+    /// An observation that follows that of [`Self::observe`].
+    fn scale(&self) -> Option<Observation> {
+        None
+    }
+
     fn gone(key: Self::Key) -> Observation;
 }
 
 macro_rules! watched {
-    ($kind:ty, $key:ty, $key_of:path, $observe:path, $gone:expr) => {
+    ($kind:ty, $key:ty, $key_of:path, $observe:path, $gone:expr $(, $scale:path)?) => {
         impl Watched for $kind {
             type Key = $key;
 
@@ -47,6 +52,10 @@ macro_rules! watched {
             fn observe(&self) -> Option<Observation> {
                 $observe(self)
             }
+
+            $(fn scale(&self) -> Option<Observation> {
+                $scale(self)
+            })?
 
             fn gone(key: Self::Key) -> Observation {
                 $gone(key)
@@ -59,8 +68,22 @@ type NamespacedName = (String, String);
 
 watched!(Pod, Uid, uid, observe::pod, Observation::PodGone);
 watched!(DaemonSet, Uid, uid, observe::daemon_set, |key| Observation::DaemonSet(key, None));
-watched!(ReplicaSet, Uid, uid, observe::replica_set, |key| Observation::Controller(key, None));
-watched!(StatefulSet, Uid, uid, observe::stateful_set, |key| Observation::Controller(key, None));
+watched!(
+    ReplicaSet,
+    Uid,
+    uid,
+    observe::replica_set,
+    |key| Observation::Controller(key, None),
+    observe::replica_set_scale
+);
+watched!(
+    StatefulSet,
+    Uid,
+    uid,
+    observe::stateful_set,
+    |key| Observation::Controller(key, None),
+    observe::stateful_set_scale
+);
 watched!(PodDisruptionBudget, NamespacedName, namespaced_name, observe::budget, |key| Observation::Budget(
     key, None
 ));

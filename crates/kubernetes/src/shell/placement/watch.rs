@@ -56,7 +56,11 @@ impl<K: Watched> Known<K> {
                 self.list = self.list.wrapping_add(1);
                 Vec::new()
             }
-            Event::InitApply(object) | Event::Apply(object) => Vec::from_iter(self.apply(inner, &object)),
+            Event::InitApply(object) | Event::Apply(object) => self
+                .apply(inner, &object)
+                .into_iter()
+                .chain(object.0.as_ref().ok().and_then(K::scale))
+                .collect(),
             Event::Delete(object) => {
                 inner.unreadable.forget(K::KIND, object.meta());
                 Vec::from_iter(K::key(object.meta()).and_then(|key| self.remove(&key)))

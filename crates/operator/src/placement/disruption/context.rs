@@ -5,6 +5,7 @@ use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
 use crate::placement::model::io::Config;
 use crate::placement::model::machines::Machines;
+use crate::placement::model::outages::MassFailure;
 use crate::placement::model::requests::{Importance, Penalties};
 
 /// The state of the cluster after the scale-up half of a plan.
@@ -16,7 +17,7 @@ pub(crate) struct DisruptionContext<'a> {
     pub(crate) machines: &'a Machines,
     /// The highest priority and penalties of the pending pods that are assigned to each node.
     pub(crate) assigned: &'a ByNode<Importance>,
-    pub(crate) mass_failure: bool,
+    pub(crate) mass_failure: MassFailure,
 }
 
 impl DisruptionContext<'_> {

@@ -15,6 +15,7 @@ use super::node_marks::NodeMarks;
 use super::offers::{Offers, RESERVED, is_candidate};
 use super::protection;
 use super::replacement::{Ended, Replacement};
+use super::setbacks::Setbacks;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::NodePatch;
@@ -43,6 +44,8 @@ pub(crate) struct DisruptionController {
     replacement: Replacement,
     evacuations: Evacuations,
     marks: NodeMarks,
+    /// The nodes whose invalid annotation has been reported.
+    misannotated: BTreeSet<Arc<str>>,
     /// The node of each machine whose disposition is [`Disposition::Empty`].
     empty_machines: BTreeMap<MachineId, Arc<str>>,
     /// The candidates that the current pass over all nodes has not reached.
@@ -64,6 +67,22 @@ impl DisruptionController {
 
     pub(crate) fn node_changed(&mut self, cluster: &Cluster, name: &Arc<str>) {
         self.marks.observe(cluster, name);
+        match cluster.node(name).and_then(|(_, node)| protection::invalid_annotation(node)) {
+            Some(key) if self.misannotated.insert(name.clone()) => {
+                self.commands.push(Command::WarnOfAnnotation { node: name.clone(), key });
+            }
+            Some(_) => {}
+            None => drop(self.misannotated.remove(name)),
+        }
+    }
+
+    pub(crate) fn setbacks(&mut self) -> &mut Setbacks {
+        &mut self.offers.setbacks
+    }
+
+    /// The nodes that are offered although they have pods.
+    pub(crate) fn movable(&self) -> &BTreeSet<Arc<str>> {
+        &self.offers.movable
     }
 
     pub(crate) fn propose(&mut self, instruction: String, machines: Vec<MachineId>) {
@@ -76,7 +95,7 @@ impl DisruptionController {
 
     /// Whether no evacuation, replacement or node patch is in progress.
     pub(crate) fn is_idle(&self) -> bool {
-        self.evacuations.by_node.is_empty() && self.replacement.request().is_none() && self.marks.is_idle()
+        self.evacuations.is_idle() && self.replacement.request().is_none() && self.marks.is_idle()
     }
 
     /// The earliest time at which a tick scans for removable nodes.
@@ -178,6 +197,9 @@ impl DisruptionController {
         if queue.is_empty() {
             *next_pass = context.now.after(context.config.replace_after);
             *queue = candidates(context);
+            // A protection may have ended with time alone, and no other check revisits a node without workload.
+            let kept = context.cluster.nodes.values().filter(|node| !context.cluster.has_workload(node));
+            offers.changed.extend(kept.map(|node| node.name.clone()));
             offers.prune(context);
         }
         replacement.finish(|node| offers.movable.contains(node) || evacuations.has(node));
@@ -187,7 +209,10 @@ impl DisruptionController {
             .filter_map(|name| context.cluster.nodes.get(&name))
             .map(|node| NodeCandidate { node, blocked: offers.screen(context, node).err() })
             .collect();
-        let mut planner = Planner { context, builder, simulation, offers, replacement, next_pass };
+        let were_finishing =
+            candidates.iter().filter_map(|one| offers.finishing.take(&one.node.name)).collect();
+        let mut planner =
+            Planner { context, builder, simulation, offers, replacement, were_finishing, next_pass };
         for method in METHODS {
             method.plan(&mut planner, candidates.iter_mut().filter(|one| method.selects(one)).collect());
             candidates.retain(|candidate| !planner.offers.movable.contains(&candidate.node.name));
@@ -227,7 +252,7 @@ impl DisruptionController {
             return Some(if evacuation.finished { Disposition::Drained } else { Disposition::Movable });
         }
         let protected = node.object.as_deref().and_then(protection::of_node);
-        if let Some(reason) = protected.or_else(|| protection::of_pods(context.cluster, node)) {
+        if let Some(reason) = protected.or_else(|| protection::of_pods(context.now, context.cluster, node)) {
             return Some(Disposition::Keep(reason));
         }
         let expected = if context.assigned.contains_key(&node.name) {
@@ -285,8 +310,8 @@ impl DisruptionController {
             .evacuating()
             .filter_map(|name| cluster.nodes.get(name))
             .any(|node| cluster.has_workload(node));
-        let Offers { movable, empty, kept_until, .. } = &mut self.offers;
-        self.marks.due(now, cluster, [movable, empty], evicting, kept_until)
+        let Offers { movable, empty, finishing, kept_until, .. } = &mut self.offers;
+        self.marks.due(now, cluster, [movable, empty, finishing], evicting, kept_until)
     }
 
     pub(crate) fn drain_commands(&mut self) -> Vec<Command> {

@@ -1,16 +1,18 @@
 //! Supervises the scale-down of one node. Pods are evicted one workload at a time, largest first, and the next ones
-//! only after the replacements are bound, so that a wrong prediction costs one pod a short wait.
+//! only after the replacements are Ready, so that a wrong prediction or a broken workload affects one pod.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::context::DisruptionContext;
+use super::protection;
 use super::relocation::pods_to_move;
+use super::rounds::Rounds;
 use crate::io::Uid;
-use crate::placement::model::cluster::{NodeState, PodState};
+use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::provisioning::assign::{Outcome, Outcomes};
 use crate::placement::scheduling::topology::is_follower;
 
@@ -37,6 +39,8 @@ pub(crate) enum Command {
     Evict { node: Arc<str>, pods: Vec<Uid> },
     /// Stop evicting and uncordon.
     Cancel { node: Arc<str>, machine: MachineId, reason: String },
+    /// Record a Warning on a node about this annotation.
+    WarnOfAnnotation { node: Arc<str>, key: &'static str },
 }
 
 /// The next action of an evacuation.
@@ -54,12 +58,14 @@ pub(crate) struct Evacuation {
     pub(crate) state: DrainState,
     /// Whether the node may be reported as drained.
     pub(crate) finished: bool,
-    /// The workloads for which at least one eviction has been permitted.
-    pub(crate) workloads: BTreeSet<Uid>,
-    permitted: BTreeSet<Uid>,
+    /// When the first eviction of each workload was permitted.
+    pub(super) workloads: BTreeMap<Uid, UnixNanos>,
+    pub(super) permitted: BTreeSet<Uid>,
     /// The pods on the node, and how many of them are not terminating, at the last progress.
     counts: (usize, usize),
     progress: UnixNanos,
+    /// When it last waited for a round, which has its own timeouts.
+    waited: UnixNanos,
     started: UnixNanos,
 }
 
@@ -74,6 +80,7 @@ impl Evacuation {
             permitted,
             counts: (0, 0),
             progress: now,
+            waited: now,
             started: now,
         }
     }
@@ -81,6 +88,12 @@ impl Evacuation {
     /// When the wait for a controller ends.
     pub(super) fn settles(&self) -> UnixNanos {
         self.progress.after(SETTLE)
+    }
+
+    /// A pod that has replaced an evicted one on the cordoned node itself.
+    pub(super) fn returned<'a>(&self, cluster: &'a Cluster, node: &'a NodeState) -> Option<&'a PodState> {
+        let is_new = |pod: &&PodState| self.workloads.get(pod.workload()).is_some_and(|at| pod.since > *at);
+        cluster.workload_pods(node).find(is_new).filter(|_| node.schedulable_since.is_none())
     }
 
     /// The next step, given that the node's remaining pods may be evicted. `room` is an error if they do not
@@ -91,6 +104,7 @@ impl Evacuation {
         node: &NodeState,
         outcomes: &Outcomes<'_>,
         room: Result<(), String>,
+        rounds: &mut Rounds,
     ) -> Step {
         let DisruptionContext { now, cluster, .. } = context;
         let stall_timeout = context.config.drain_stall_timeout;
@@ -108,7 +122,7 @@ impl Evacuation {
         }
         // A pod that was pending before the evacuation is not a replacement, and may never fit anywhere.
         let is_replacement =
-            |pod: &PodState| pod.since >= self.started && self.workloads.contains(pod.workload());
+            |pod: &PodState| pod.since >= self.started && self.workloads.contains_key(pod.workload());
         let replacements = || outcomes.iter().filter(|(pod, _)| is_replacement(pod));
         if let Some((pod, _)) = replacements().find(|(_, outcome)| !matches!(outcome, Outcome::Assigned(_))) {
             return Step::Cancel(format!("pod {} found no room on another node", pod.display()));
@@ -118,9 +132,22 @@ impl Evacuation {
         let refused = running().find(|pod| self.permitted.contains(&pod.pod.uid));
         let refused = refused.map(|pod| format!("the eviction of pod {} was refused", pod.display()));
         let leaving = || cluster.workload_pods(node).filter(|pod| pod.is_leaving(now));
+        let pods = pods_to_move(cluster, node);
+        let is_starting = self.workloads.keys().any(|workload| rounds.is_open(workload));
+        if is_starting || pods.first().is_some_and(|pod| rounds.affects(cluster, pod.workload())) {
+            self.waited = now;
+        }
         if now.since(self.progress) >= stall_timeout {
             // A pod may take its whole grace period.
-            let is_busy = leaving().next().is_some() || self.state == DrainState::Detaching;
+            let is_busy = leaving().next().is_some()
+                || self.state == DrainState::Detaching
+                || now.since(self.waited) < stall_timeout;
+            let held = |pod: &&PodState| {
+                Some(format!("pod {} {}", pod.display(), protection::of_workload(cluster, pod)?))
+            };
+            if let Some(reason) = pods.first().filter(|_| !is_busy).and_then(held) {
+                return Step::Cancel(reason);
+            }
             let idle = (!is_busy).then(|| "the node could not be emptied".to_owned());
             if let Some(reason) = unbound.clone().or(refused.clone()).or(idle) {
                 return Step::Cancel(format!("{reason} within {}s", stall_timeout.as_secs()));
@@ -135,10 +162,12 @@ impl Evacuation {
             return Step::Wait;
         }
         self.finished = self.state == DrainState::Empty && counts.0 == 0;
-        let pods = pods_to_move(cluster, node);
         // A terminating pod in this list has no replacement yet, and smaller pods must not take the capacity
         // that it needs.
-        if self.state != DrainState::Evicting || pods.iter().any(|pod| pod.pod.deletion.is_some()) {
+        if self.state != DrainState::Evicting
+            || is_starting
+            || pods.iter().any(|pod| pod.pod.deletion.is_some())
+        {
             return Step::Wait;
         }
         // The scheduler retries an Unschedulable pod only after a back-off, and prefers empty nodes: evicted pods would take
@@ -153,12 +182,16 @@ impl Evacuation {
             return Step::Wait;
         };
         // Evict a single pod first, to check that the scheduler accepts this workload elsewhere.
-        let is_first = self.workloads.insert(replicas[0].workload().clone());
-        let wave: Vec<Uid> = replicas
-            .iter()
-            .take(if is_first { 1 } else { usize::MAX })
-            .map(|pod| pod.pod.uid.clone())
-            .collect();
+        let workload = replicas[0].workload();
+        let wave = rounds.take(
+            context,
+            replicas,
+            if self.workloads.contains_key(workload) { usize::MAX } else { 1 },
+        );
+        if wave.is_empty() {
+            return Step::Wait;
+        }
+        self.workloads.entry(workload.clone()).or_insert(now);
         self.permitted.extend(wave.iter().cloned());
         self.progress = now;
         Step::Evict(wave)

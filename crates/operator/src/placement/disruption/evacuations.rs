@@ -11,6 +11,8 @@ use super::evacuation::{Command, DrainState, Evacuation, Step};
 use super::offers::{Offers, Purpose};
 use super::protection;
 use super::relocation::Blocked;
+use super::rounds::Rounds;
+use super::setbacks::Harm;
 use crate::io::Uid;
 use crate::placement::model::cluster::ByNode;
 use crate::placement::provisioning::assign::Outcomes;
@@ -24,9 +26,14 @@ pub(super) struct Evacuations {
     pub(super) by_node: ByNode<Evacuation>,
     /// The workloads of cancelled evacuations, and until when they wait for the uncordon.
     returning: BTreeMap<Uid, UnixNanos>,
+    rounds: Rounds,
 }
 
 impl Evacuations {
+    pub(super) fn is_idle(&self) -> bool {
+        self.by_node.is_empty() && self.rounds.is_idle()
+    }
+
     pub(super) fn has(&self, node: &str) -> bool {
         self.by_node.contains_key(node)
     }
@@ -37,7 +44,8 @@ impl Evacuations {
 
     /// The workloads whose pending pods replace evicted ones.
     pub(super) fn moving(&self, now: UnixNanos) -> BTreeSet<&Uid> {
-        let evacuating = self.by_node.values().filter(|one| !one.finished).flat_map(|one| &one.workloads);
+        let evacuating =
+            self.by_node.values().filter(|one| !one.finished).flat_map(|one| one.workloads.keys());
         evacuating
             .chain(self.returning.iter().filter(|(_, until)| now < **until).map(|(uid, _)| uid))
             .collect()
@@ -64,6 +72,13 @@ impl Evacuations {
         outcomes: &Outcomes<'_>,
     ) -> Vec<Command> {
         self.returning.retain(|_, until| context.now < *until);
+        let all = || self.by_node.values();
+        let overdue = self.rounds.update(
+            context,
+            &mut offers.setbacks,
+            |pod| all().any(|one| one.permitted.contains(pod)),
+            |workload| all().any(|one| one.workloads.contains_key(workload)),
+        );
         let (mut commands, mut cancelled) = (Vec::new(), Vec::new());
         // Once a node is reported drained the shard may call Drain at any moment, so it can no longer be
         // cancelled.
@@ -72,11 +87,20 @@ impl Evacuations {
                 cancelled.push((name.clone(), "the node was deleted".to_owned()));
                 continue;
             };
-            let protected =
-                protection::of_node(object).or_else(|| protection::of_pods(context.cluster, node));
+            if let Some(pod) = evacuation.returned(context.cluster, node) {
+                offers.setbacks.record(context.now, pod.workload(), Harm::Returned);
+            }
+            let running = || context.cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
+            // The destinations may be at fault, so other workloads stay too.
+            let harm = overdue.iter().find(|(workload, _)| evacuation.workloads.contains_key(workload));
+            let harm = harm.filter(|_| running().next().is_some()).map(|(_, harm)| harm.describe());
+            let protected = protection::of_node(object)
+                .or_else(|| protection::of_pods(context.now, context.cluster, node))
+                .or_else(|| running().find_map(|pod| offers.setbacks.of_pod(pod)))
+                .or_else(|| harm.map(|harm| format!("the replacement of an evicted pod {harm}")));
             let step = || {
                 let room = offers.relocate(simulation, context, node, Purpose::Evacuation);
-                evacuation.step(context, node, outcomes, room.map_err(Blocked::reason))
+                evacuation.step(context, node, outcomes, room.map_err(Blocked::reason), &mut self.rounds)
             };
             match protected.map_or_else(step, Step::Cancel) {
                 Step::Wait => {}
@@ -90,7 +114,7 @@ impl Evacuations {
         for (node, reason) in cancelled {
             let Some(evacuation) = self.by_node.remove(&node) else { continue };
             let until = context.now.after(UNCORDON_WAIT);
-            self.returning.extend(evacuation.workloads.into_iter().map(|workload| (workload, until)));
+            self.returning.extend(evacuation.workloads.into_keys().map(|workload| (workload, until)));
             offers.keep(context.now, &node, format!("its scale-down was cancelled: {reason}"));
             commands.push(Command::Cancel { node, machine: evacuation.machine, reason });
         }

@@ -1,5 +1,8 @@
 //! The interface between the controller and the reasons to remove a node.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
@@ -51,6 +54,8 @@ pub(super) struct Planner<'a, 'p> {
     pub(super) simulation: &'p mut Simulation<'a>,
     pub(super) offers: &'p mut Offers,
     pub(super) replacement: &'p mut Replacement,
+    /// The candidates that were in [`Offers::finishing`] before this scan.
+    pub(super) were_finishing: BTreeSet<Arc<str>>,
     /// When all nodes are scanned again, unless the cluster changes first. A method may bring it forward.
     pub(super) next_pass: &'p mut UnixNanos,
 }

@@ -12,6 +12,8 @@ use crate::placement::model::io::{CANDIDATE_TAINT, NodePatch};
 
 /// A patch is sent again if the watch has not shown it after this time.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
+/// A node on which a Job ran this recently is likely to get the next one.
+const JOBS_RECUR: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(super) struct NodeMarks {
@@ -41,13 +43,13 @@ impl NodeMarks {
 
     /// Returns the patches that are due, and removes entries from `keep` once their node has the annotation.
     ///
-    /// Candidates are tainted only while pods are being evicted, so that a shard that is paused or in a dry
-    /// run changes no node.
+    /// Candidates are tainted only while pods are being evicted, or if Jobs keep interrupting their removal, so that
+    /// a shard that is paused or in a dry run changes few nodes.
     pub(super) fn due(
         &mut self,
         now: UnixNanos,
         cluster: &Cluster,
-        could_go: [&BTreeSet<Arc<str>>; 2],
+        could_go: [&BTreeSet<Arc<str>>; 3],
         evicting: bool,
         keep: &mut BTreeMap<Arc<str>, UnixNanos>,
     ) -> Vec<NodePatch> {
@@ -55,8 +57,12 @@ impl NodeMarks {
             now < *until && cluster.node(name).is_some_and(|(_, node)| kept_until(node) < Some(*until))
         });
         let is_candidate = |name: &Arc<str>| could_go.iter().any(|nodes| nodes.contains(name));
+        let needs_taint = |name: &Arc<str>| {
+            let had_job = || cluster.nodes.get(name)?.jobs_changed.filter(|at| now.since(*at) < JOBS_RECUR);
+            evicting || had_job().is_some()
+        };
         let to_taint =
-            could_go.into_iter().filter(|_| evicting).flatten().filter(|name| !self.tainted.contains(*name));
+            could_go.into_iter().flatten().filter(|name| !self.tainted.contains(*name) && needs_taint(name));
         let to_clear = self.tainted.iter().filter(|name| !is_candidate(name));
         let names: BTreeSet<&Arc<str>> = to_taint.chain(to_clear).chain(keep.keys()).collect();
         self.sent.retain(|name, _| names.contains(name));
@@ -71,7 +77,7 @@ impl NodeMarks {
                 node: name.to_string(),
                 uid: node.uid.clone(),
                 annotations: annotation.into_iter().collect(),
-                candidate: (has != wants && (has || evicting)).then_some(wants),
+                candidate: (has != wants && (has || needs_taint(name))).then_some(wants),
             };
             if self.sent.get(name).is_none_or(|(sent, at)| *sent != patch || now.since(*at) >= REPEAT_AFTER) {
                 self.sent.insert(name.clone(), (patch.clone(), now));

@@ -10,7 +10,8 @@ use bigfleet_types::UnixNanos;
 use super::context::DisruptionContext;
 use super::protection;
 use super::relocation::{Blocked, PlacementStrategy, move_pods};
-use crate::placement::model::cluster::{ByNode, NodeState};
+use super::setbacks::Setbacks;
+use crate::placement::model::cluster::{ByNode, NodeState, PodState};
 use crate::placement::model::machines::Health;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::is_follower;
@@ -44,6 +45,9 @@ pub(super) struct Offers {
     order: Vec<Arc<str>>,
     pub(super) movable: BTreeSet<Arc<str>>,
     pub(super) empty: BTreeSet<Arc<str>>,
+    /// Nodes that will be movable or empty once their Jobs have finished.
+    pub(super) finishing: BTreeSet<Arc<str>>,
+    pub(super) setbacks: Setbacks,
     reserved: BTreeSet<Arc<str>>,
     /// The nodes that were reserved before the current scan.
     were_reserved: BTreeSet<Arc<str>>,
@@ -77,9 +81,12 @@ impl Offers {
         self.reasons.get(node).map_or(IN_USE, String::as_str)
     }
 
-    /// Drops the reasons of nodes that no longer exist.
+    /// Drops what no longer applies, before a pass over all nodes.
     pub(super) fn prune(&mut self, context: DisruptionContext<'_>) {
         self.reasons.retain(|name, _| context.cluster.nodes.contains_key(name));
+        let nodes = &context.cluster.nodes;
+        self.finishing.retain(|name| nodes.get(name).is_some_and(|node| is_candidate(context, node)));
+        self.setbacks.expire(context.now, context.cluster);
     }
 
     /// Cancels all reservations, so that [`Self::recheck`] makes them from scratch.
@@ -133,11 +140,21 @@ impl Offers {
         if self.kept_until(node).is_some_and(|until| context.now < until) {
             return Err(Blocked::Other("its last scale-down failed, so it is kept for an hour".to_owned()));
         }
+        let DisruptionContext { now, cluster, .. } = context;
+        let of_workload = |pod: &PodState| {
+            let held =
+                protection::of_workload(cluster, pod).map(|why| format!("pod {} {why}", pod.display()));
+            self.setbacks.of_pod(pod).or(held)
+        };
+        let mut replicas =
+            cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none() && !pod.template.runs_once());
         let protected = protection::of_node(object)
-            .or_else(|| protection::of_pods(context.cluster, node))
-            .or_else(|| protection::of_budgets(context.cluster, node))
-            .or_else(|| protection::of_spread(context.cluster, node));
-        protected.map_or(Ok(()), |reason| Err(Blocked::Other(reason)))
+            .or_else(|| protection::of_some_pods(now, cluster, node, |pod| !pod.template.runs_once()))
+            .or_else(|| replicas.find_map(of_workload))
+            .or_else(|| protection::of_budgets(cluster, node))
+            .or_else(|| protection::of_spread(cluster, node));
+        let unfinished = || protection::of_some_pods(now, cluster, node, |pod| pod.template.runs_once());
+        protected.map(Blocked::Other).or_else(|| unfinished().map(Blocked::Unfinished)).map_or(Ok(()), Err)
     }
 
     /// Offers a node that has passed [`Self::screen`], and reserves the destinations of its pods.

@@ -4,7 +4,9 @@ use bigfleet_types::{UnixNanos, keys};
 
 use crate::io::Node;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
-use crate::placement::model::matching::selects;
+use crate::placement::model::matching::{selects, tolerates_cordon};
+use crate::placement::model::objects::{Budget, Readiness};
+use crate::placement::model::workloads::serves;
 
 /// Until this time, in RFC 3339, a node that has pods is not scaled down. Set after a scale-down failed.
 pub(super) const KEEP_UNTIL: &str = "bigfleet.lucy.sh/keep-until";
@@ -17,6 +19,8 @@ pub(super) fn of_node(node: &Node) -> Option<String> {
         NODE_ANNOTATIONS.iter().find(|key| node.annotations.get(**key).is_some_and(|value| value == "true"));
     if let Some(key) = annotated {
         Some(format!("the node has the annotation {key}"))
+    } else if let Some(key) = invalid_annotation(node) {
+        Some(format!("the node has an invalid annotation {key}"))
     } else if crate::node_labels::is_control_plane(node) {
         Some("it is a control plane node".to_owned())
     } else {
@@ -25,26 +29,65 @@ pub(super) fn of_node(node: &Node) -> Option<String> {
     }
 }
 
+/// The key of a protecting annotation whose value is neither `true` nor `false`.
+pub(super) fn invalid_annotation(node: &Node) -> Option<&'static str> {
+    let is_invalid =
+        |key: &&str| node.annotations.get(*key).is_some_and(|value| value.parse::<bool>().is_err());
+    NODE_ANNOTATIONS.into_iter().find(is_invalid)
+}
+
 /// The time in a node's [`KEEP_UNTIL`] annotation.
 pub(super) fn kept_until(node: &Node) -> Option<UnixNanos> {
     crate::node_annotations::parse_time(node.annotations.get(KEEP_UNTIL)?)
 }
 
 /// Why one of a node's pods must not be evicted.
-pub(super) fn of_pods(cluster: &Cluster, node: &NodeState) -> Option<String> {
-    let mut running = cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
-    running.find_map(|pod| Some(format!("pod {} {}", pod.display(), of_pod(cluster, pod)?)))
+pub(super) fn of_pods(now: UnixNanos, cluster: &Cluster, node: &NodeState) -> Option<String> {
+    of_some_pods(now, cluster, node, |_| true)
 }
 
-fn of_pod(cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
+/// Why one of the `selected` pods of a node must not be evicted.
+pub(super) fn of_some_pods(
+    now: UnixNanos,
+    cluster: &Cluster,
+    node: &NodeState,
+    selected: impl Fn(&PodState) -> bool,
+) -> Option<String> {
+    let mut running = cluster.pods_on(node).filter(|pod| pod.pod.deletion.is_none() && selected(pod));
+    running.find_map(|pod| of_pod(now, cluster, pod).map(|why| format!("pod {} {why}", pod.display())))
+}
+
+fn of_pod(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
     let spec = &pod.pod.spec;
+    let is_young = |time| pod.pod.started.is_none_or(|at| now.since(at) < time);
     match spec.safe_to_evict {
-        _ if cluster.requests.penalties(&pod.pod).is_pinned() => Some("is pinned by its penalty"),
+        _ if spec.invalid_annotation.is_some() => Some("has an invalid annotation"),
+        _ if spec.protected_for.is_some_and(is_young) => Some("is annotated as not to be disrupted yet"),
         Some(false) => Some("is annotated as not safe to evict"),
+        _ if pod.template.is_per_node() => None,
+        _ if cluster.requests.penalties(&pod.pod).is_pinned() => Some("is pinned by its penalty"),
         Some(true) => None,
         None if spec.owner.is_none() => Some("has no controller that would recreate it"),
-        None => pod.template.owner_is("Job").then_some("belongs to a running Job"),
+        None if pod.template.owner_is("Job") => Some("belongs to a running Job"),
+        None if spec.runs_once => Some("runs to completion"),
+        None => tolerates_cordon(spec).then_some("tolerates the cordon, so its replacement could come back"),
     }
+}
+
+/// Why the state of its workload forbids the eviction of a pod now.
+pub(super) fn of_workload(cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
+    let (workloads, workload) = (&cluster.workloads, pod.workload());
+    let (replicas, scale) = (workloads.replicas(workload), workloads.scale(workload));
+    if scale.is_some_and(|scale| replicas.all < scale.replicas) {
+        return Some("would not be recreated, because its controller already lacks pods");
+    }
+    let own = u32::from(!serves(&pod.pod));
+    if scale.is_some_and(|scale| scale.ordered) && replicas.ready + own < replicas.live {
+        return Some("would not be recreated while another pod of its StatefulSet is unready");
+    }
+    let sum = |count: &dyn Fn(&str) -> u32| workloads.family(workload).map(|one| count(one)).sum::<u32>();
+    let is_last = serves(&pod.pod) && sum(&|one| workloads.replicas(one).ready) == 1;
+    (is_last && sum(&|one| workloads.size(one)) > 1).then_some("is the last Ready replica of its workload")
 }
 
 /// Why one of a node's pods would lose its place in a topology spread: the scheduler would give it to a pod
@@ -65,15 +108,27 @@ pub(super) fn of_spread(cluster: &Cluster, node: &NodeState) -> Option<String> {
     })
 }
 
+/// The disruption budgets that apply to a pod's eviction. The API server ignores them for a pod that has not started.
+pub(super) fn budgets<'a>(
+    cluster: &'a Cluster,
+    pod: &'a PodState,
+) -> impl Iterator<Item = (&'a String, &'a Budget)> {
+    let budgets =
+        cluster.budgets.get(&pod.pod.spec.namespace).filter(|_| pod.pod.readiness != Readiness::Starting);
+    budgets
+        .into_iter()
+        .flatten()
+        .filter(|(_, budget)| selects(budget.selector.as_ref(), &pod.pod.spec.labels))
+}
+
 /// Why a disruption budget would refuse the eviction of one of a node's pods now.
 pub(super) fn of_budgets(cluster: &Cluster, node: &NodeState) -> Option<String> {
     cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none()).find_map(|pod| {
-        let budgets = cluster.budgets.get(&pod.pod.spec.namespace)?;
-        let mut covering =
-            budgets.iter().filter(|(_, budget)| selects(budget.selector.as_ref(), &pod.pod.spec.labels));
+        let mut covering = budgets(cluster, pod);
         match (covering.next()?, covering.next()) {
             // The API server evicts no pod that has two budgets.
             (_, Some(_)) => Some(format!("pod {} has more than one PodDisruptionBudget", pod.display())),
+            ((_, budget), None) if budget.allows_unready && !serves(&pod.pod) => None,
             ((name, budget), None) => (budget.disruptions_allowed == 0).then(|| {
                 format!("the PodDisruptionBudget {name} allows no eviction of pod {}", pod.display())
             }),

@@ -20,6 +20,8 @@ const RANDOM_PLACEMENTS: u64 = 32;
 pub(super) enum Blocked {
     /// Its pods may be evicted, but the named pod fits on no other node.
     NoRoom(String),
+    /// Only pods that run to completion must not be evicted, for this reason.
+    Unfinished(String),
     Other(String),
 }
 
@@ -27,7 +29,7 @@ impl Blocked {
     pub(super) fn reason(self) -> String {
         match self {
             Self::NoRoom(pod) => format!("pod {pod} fits on no other node"),
-            Self::Other(reason) => reason,
+            Self::Unfinished(reason) | Self::Other(reason) => reason,
         }
     }
 }

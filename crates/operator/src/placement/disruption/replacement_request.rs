@@ -74,6 +74,7 @@ impl ReplacementRequest {
             profile: profile(builder.for_provider(conditions).ok()?, None, priority, load.penalties).ok()?,
             group: Group::new(GROUP),
             max_effective_cost: Some(load.max_effective_cost),
+            never_preempts: false,
         };
         let key = Arc::new(row.unit(&load.size, 0));
         Some(Self { node: node.name.clone(), row, key })
@@ -93,7 +94,7 @@ fn pod_conditions<'a>(
     if search.topology.starts_group() {
         return None;
     }
-    let mut alternatives = builder.alternatives(spec, search.volumes()).ok()?;
+    let mut alternatives = builder.alternatives(spec, search.volumes(), &[]).ok()?;
     // Prefer an alternative that the current machine meets, because it is known to exist in the fleet.
     let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));

@@ -10,16 +10,19 @@ use std::time::Duration;
 use bigfleet_types::{Resources, UnixNanos};
 use hashbrown::HashMap;
 
+use super::daemon_sets::DaemonSets;
 use super::objects::{Budget, Labels, NodeStatus, Pod, PodSpec};
 use super::requests::Requests;
 use super::templates::{PODS, Template, Templates};
 use super::volumes::Storage;
+use super::workloads::Workloads;
 use crate::io::{Node, Uid};
 
 /// A terminating pod's resources count as free if its grace period ends within this time, because waiting is
 /// faster than adding a machine.
 const ENDS_SOON: Duration = Duration::from_secs(60);
-/// A pod that still exists this long after its grace period is stuck, and its resources count as used again.
+/// A pod that still exists this long after its grace period is stuck: its resources count as used again, and it no
+/// longer keeps its node.
 const STUCK_AFTER: Duration = Duration::from_secs(30);
 /// The resources by which nodes with room are indexed.
 pub(crate) const INDEXED: [&str; 2] = ["cpu", "memory"];
@@ -36,6 +39,17 @@ pub(crate) struct PodState {
     pub(crate) since: UnixNanos,
     /// Whether its requests are part of its node's `used`.
     occupies: bool,
+    /// As of [`Cluster::update_terminating`].
+    pub(crate) is_stuck: bool,
+}
+
+/// A pod that the scheduler has bound since the last plan.
+#[derive(Debug)]
+pub(crate) struct Bound {
+    pub(crate) workload: Uid,
+    pub(crate) node: Arc<str>,
+    /// When the pod appeared, if it was Unschedulable and so may have caused a purchase.
+    pub(crate) waited_since: Option<UnixNanos>,
 }
 
 impl PodState {
@@ -72,8 +86,10 @@ pub(crate) struct NodeState {
     pub(crate) free: Resources,
     /// When it became schedulable, or `None` if it is not.
     pub(crate) schedulable_since: Option<UnixNanos>,
-    /// When a pod was last added or removed.
+    /// When a pod that does not run to completion was last added, removed or changed.
     pub(crate) pods_changed: UnixNanos,
+    /// When that last happened to a pod that does.
+    pub(crate) jobs_changed: Option<UnixNanos>,
     /// The amounts under which it is in [`Cluster::room`].
     indexed: Option<[i64; 2]>,
     /// Whether it is in [`Cluster::edited`].
@@ -81,6 +97,14 @@ pub(crate) struct NodeState {
 }
 
 impl NodeState {
+    fn record_change(&mut self, now: UnixNanos, template: &Template) {
+        if template.runs_once() {
+            self.jobs_changed = Some(now);
+        } else {
+            self.pods_changed = now;
+        }
+    }
+
     /// Its free amounts of [`INDEXED`], or `None` if it is unschedulable or has no free pod slot.
     fn room(&self) -> Option<[i64; 2]> {
         let takes_pods = self.schedulable_since.is_some() && self.free.get(PODS) > 0;
@@ -109,14 +133,16 @@ pub(crate) struct Cluster {
     terminating: BTreeSet<Uid>,
     pub(crate) requests: Requests,
     pub(crate) storage: Storage,
-    pub(crate) daemon_sets: BTreeMap<Uid, Arc<PodSpec>>,
+    pub(crate) daemon_sets: DaemonSets,
+    pub(crate) workloads: Workloads,
     /// The requests of pod templates, by the controller's uid.
     pub(crate) controllers: BTreeMap<Uid, Resources>,
     /// By namespace, then name.
     pub(crate) budgets: BTreeMap<String, BTreeMap<String, Budget>>,
     pub(crate) namespaces: BTreeMap<String, Labels>,
-    /// Workloads of which a pod was bound since the last plan.
-    pub(crate) bound_workloads: BTreeSet<Uid>,
+    pub(crate) bound: Vec<Bound>,
+    /// Pods with an invalid annotation whose owners have not been told.
+    pub(crate) misannotated: BTreeSet<Uid>,
     /// When the scheduler last bound a pod that it had marked Unschedulable.
     pub(crate) last_retry_bound: Option<UnixNanos>,
 }
@@ -137,27 +163,47 @@ fn reindex(indexes: &mut [BTreeSet<(i64, Arc<str>)>; 2], node: &mut NodeState) {
 impl Cluster {
     /// Inserts or updates a pod. Returns `false` if it is unchanged.
     pub(crate) fn put_pod(&mut self, now: UnixNanos, mut pod: Pod) -> bool {
-        if self.pods.get(&pod.uid).is_some_and(|known| known.pod == pod) {
-            return false;
+        let mut is_told = false;
+        if let Some(known) = self.pods.get_mut(&pod.uid) {
+            // Readiness may change often, and affects no node's capacity.
+            let status_changed = (known.pod.readiness, known.pod.started) != (pod.readiness, pod.started);
+            if status_changed {
+                self.workloads.count(&known.pod, false);
+                (known.pod.readiness, known.pod.started) = (pod.readiness, pod.started);
+                self.workloads.count(&known.pod, true);
+            }
+            if known.pod == pod {
+                return status_changed;
+            }
+            is_told = known.pod.spec.invalid_annotation == pod.spec.invalid_annotation;
+        } else {
+            self.daemon_sets.observe(now, &pod);
         }
+        if pod.spec.invalid_annotation.is_some() && !is_told {
+            self.misannotated.insert(pod.uid.clone());
+        }
+        self.workloads.count(&pod, true);
         // Acquire before releasing the old template, so that an unchanged one keeps its ID.
         let template = self.templates.acquire(&pod.spec);
         pod.spec = template.spec.clone();
         let before = self.remove_pod(now, &pod.uid);
         let since = before.as_ref().filter(|before| !before.pod.gated).map_or(now, |before| before.since);
-        let mut state = PodState { pod, template, since, occupies: false };
+        let mut state = PodState { pod, template, since, occupies: false, is_stuck: false };
+        state.is_stuck = state.pod.deletion.is_some() && !state.is_leaving(now);
         let uid = state.pod.uid.clone();
         match state.pod.node.take() {
             Some(name) => {
                 if let Some(before) = before.filter(|before| before.pod.node.is_none()) {
-                    self.bound_workloads.insert(state.workload().clone());
+                    let (workload, waited_since) =
+                        (state.workload().clone(), before.pod.unschedulable.then_some(since));
+                    self.bound.push(Bound { workload, node: name.clone(), waited_since });
                     if before.pod.unschedulable {
                         self.last_retry_bound = Some(now);
                     }
                 }
                 let name = self.edit_node(&name, |node| {
                     node.pods.insert(uid.clone());
-                    node.pods_changed = now;
+                    node.record_change(now, &state.template);
                 });
                 state.pod.node = Some(name);
                 if state.pod.deletion.is_some() {
@@ -177,13 +223,14 @@ impl Cluster {
 
     pub(crate) fn remove_pod(&mut self, now: UnixNanos, uid: &str) -> Option<PodState> {
         let mut state = self.pods.remove(uid)?;
+        self.workloads.count(&state.pod, false);
         self.pending.remove(uid);
         self.terminating.remove(uid);
         self.occupy(&mut state, false);
         if let Some(name) = &state.pod.node {
             self.edit_node(name, |node| {
                 node.pods.remove(uid);
-                node.pods_changed = now;
+                node.record_change(now, &state.template);
             });
         }
         self.templates.release(&state.template);
@@ -192,12 +239,18 @@ impl Cluster {
 
     /// Frees the resources of pods that terminate soon, and counts those of stuck pods as used again.
     pub(crate) fn update_terminating(&mut self, now: UnixNanos) {
-        let differs =
-            |uid: &&Uid| self.pods.get(*uid).is_some_and(|pod| pod.occupies != pod.should_occupy(now));
+        let differs = |uid: &&Uid| {
+            let pod = self.pods.get(*uid);
+            pod.is_some_and(|pod| {
+                pod.occupies != pod.should_occupy(now) || pod.is_stuck == pod.is_leaving(now)
+            })
+        };
         for uid in self.terminating.iter().filter(differs).cloned().collect::<Vec<_>>() {
             if let Some(mut state) = self.pods.remove(&uid) {
-                let occupies = !state.occupies;
+                let occupies = state.should_occupy(now);
                 self.occupy(&mut state, occupies);
+                state.is_stuck = !state.is_leaving(now);
+                state.pod.node.iter().for_each(|node| self.touch_node(node));
                 self.pods.insert(uid, state);
             }
         }
@@ -323,9 +376,9 @@ impl Cluster {
         node.pods.iter().filter_map(|uid| self.pods.get(uid))
     }
 
-    /// The pods that must be evicted before a node is removed: all but `DaemonSet` and mirror pods.
+    /// The pods that must be evicted before a node is removed: all but `DaemonSet`, mirror and stuck pods.
     pub(crate) fn workload_pods<'a>(&'a self, node: &'a NodeState) -> impl Iterator<Item = &'a PodState> {
-        self.pods_on(node).filter(|pod| !pod.template.is_per_node())
+        self.pods_on(node).filter(|pod| !pod.template.is_per_node() && !pod.is_stuck)
     }
 
     pub(crate) fn has_workload(&self, node: &NodeState) -> bool {

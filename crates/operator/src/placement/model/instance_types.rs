@@ -2,18 +2,18 @@
 //! kubelet adds, or the resources that it reserves.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::TypeAllocatable;
 use bigfleet_proto::validate::MAX_TEXT_BYTES;
-use bigfleet_types::{ResourceName, Resources, UnixNanos, keys};
+use bigfleet_types::{ResourceName, Resources, UnixNanos, is_extended, keys};
 use serde::{Deserialize, Serialize};
 
-use super::cluster::{Cluster, INDEXED, NodeState};
+use super::cluster::{Cluster, INDEXED, NodeState, PodState};
 use super::confirmed::Confirmed;
 use super::matching::{self, Taint};
 use super::objects::{Labels, PodSpec};
 use super::supply::parse;
-use super::templates::with_slot;
 use super::zones::{self, Zones};
 use crate::io::Node;
 
@@ -30,6 +30,17 @@ const STARTUP_TAINTS: [&str; 10] = [
     "startup-taint.cluster-autoscaler.kubernetes.io/",
     "ignore-taint.cluster-autoscaler.kubernetes.io/",
 ];
+/// The prefixes of taints that describe the state of one node.
+const STATE_TAINTS: [&str; 6] = [
+    "node.kubernetes.io/",
+    "node.cloudprovider.kubernetes.io/shutdown",
+    "ToBeDeletedByClusterAutoscaler",
+    "karpenter.sh/disrupted",
+    "aws-node-termination-handler/",
+    "cloud.google.com/impending-node-termination",
+];
+/// How long after its node has gone a taint that only that node had is no longer trusted.
+const DOUBT_AFTER: Duration = Duration::from_secs(300);
 /// The labels that every kubelet sets, with their usual values.
 pub(crate) const KUBELET_LABELS: [(&str, &str); 4] = [
     ("kubernetes.io/os", "linux"),
@@ -45,16 +56,33 @@ pub(crate) struct Facts {
     allocatable: BTreeMap<String, String>,
     /// The provider's declared resources minus the allocatable ones.
     reserved: BTreeMap<String, String>,
-    /// The total requests of its static pods.
+    /// The total requests of its static pods, and of the per-node pods of controllers that are not watched.
     static_pods: BTreeMap<String, String>,
     declared_labels: Labels,
     /// The labels that the node has and the provider does not declare.
     pub(crate) node_labels: Labels,
     pub(crate) taints: Vec<Taint>,
+    /// Whether the previous node of the type joined with the same taints.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    taints_repeated: bool,
+    /// Since when the type has had no healthy node.
+    #[serde(skip)]
+    absent_since: Option<UnixNanos>,
     confirmed_unix_nanos: Confirmed,
 }
 
 impl Facts {
+    /// Whether its taints may have been those of one faulty node, so that another is worth trying.
+    pub(crate) fn are_taints_in_doubt(&self, now: UnixNanos) -> bool {
+        !self.taints_repeated && self.absent_since.is_some_and(|since| now.since(since) >= DOUBT_AFTER)
+    }
+
+    /// Whether a `DaemonSet` holds one of a pod's host ports on nodes of this type.
+    pub(crate) fn has_port_conflict(&self, cluster: &Cluster, spec: &PodSpec) -> bool {
+        let mut sets = cluster.daemon_sets.templates();
+        sets.any(|set| matching::ports_conflict(spec, set) && matching::allows(set, &self.sample_node()))
+    }
+
     fn sample_node(&self) -> Node {
         let labels = self.declared_labels.iter().chain(&self.node_labels);
         let labels = labels.map(|(key, value)| (key.clone(), value.clone())).collect();
@@ -78,6 +106,9 @@ pub(crate) struct InstanceTypes {
     startup_taints: BTreeSet<String>,
     #[serde(skip_serializing_if = "Zones::is_empty")]
     pub(crate) zones: Zones,
+    /// When this process found that the bootstrap data had changed.
+    #[serde(skip)]
+    bootstrap_changed: Option<UnixNanos>,
 }
 
 impl InstanceTypes {
@@ -90,7 +121,7 @@ impl InstanceTypes {
     /// Whether a taint is a property of the instance type rather than the state of one node.
     pub(crate) fn is_type_taint(&self, taint: &Taint) -> bool {
         matching::is_enforced(taint)
-            && !taint.0.starts_with("node.kubernetes.io/")
+            && !STATE_TAINTS.iter().any(|prefix| taint.0.starts_with(prefix))
             && !self.is_startup_taint(&taint.0)
     }
 
@@ -110,13 +141,19 @@ impl InstanceTypes {
     pub(crate) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
         self.zones.confirm(now, sample.labels, &sample.object.labels);
         let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
+        // A kubelet that takes over an existing Node does not change its taints or labels.
+        if Some(sample.node.status.created) < self.bootstrap_changed {
+            return self.confirm(now, cluster, sample);
+        }
         // A learned start-up taint that is still present after the node has joined was misclassified.
         self.startup_taints.retain(|key| sample.object.taints.iter().all(|taint| taint.0 != *key));
         let mut facts = label_facts(sample, |_| true);
         facts.taints =
             sample.object.taints.iter().filter(|taint| self.is_type_taint(taint)).cloned().collect();
-        facts.confirmed_unix_nanos =
-            self.types.get(name).map(|known| known.confirmed_unix_nanos).unwrap_or_default();
+        if let Some(known) = self.types.remove(name) {
+            facts.taints_repeated = !facts.taints.is_empty() && facts.taints == known.taints;
+            (facts.allocatable, facts.confirmed_unix_nanos) = (known.allocatable, known.confirmed_unix_nanos);
+        }
         self.types.insert(name.clone(), facts);
         self.confirm(now, cluster, sample);
     }
@@ -129,8 +166,18 @@ impl InstanceTypes {
         let facts = self.types.entry(name.clone()).or_insert_with(standard);
         let allocatable = &sample.node.status.allocatable;
         let missing = |name| (ResourceName::new(name), sample.resources.get(name) - allocatable.get(name));
-        let mirrors = cluster.pods_on(sample.node).filter(|pod| pod.pod.spec.mirror);
-        facts.allocatable = allocatable.to_strings();
+        let is_static = |pod: &&PodState| {
+            pod.template.is_per_node()
+                && pod.pod.deletion.is_none()
+                && !cluster.daemon_sets.contains(pod.workload())
+        };
+        let mirrors = cluster.pods_on(sample.node).filter(is_static);
+        // A device that fails on one node says nothing about the next.
+        let before = parse(&facts.allocatable).unwrap_or_default();
+        let devices = before.iter().filter(|(name, _)| is_extended(name.as_str()));
+        let devices =
+            devices.map(|(name, amount)| (name.clone(), amount.min(sample.resources.get(name.as_str()))));
+        facts.allocatable = allocatable.max(&Resources::from_amounts(devices)).to_strings();
         facts.reserved = Resources::from_amounts(INDEXED.map(missing)).to_strings();
         facts.static_pods =
             mirrors.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size)).to_strings();
@@ -138,7 +185,21 @@ impl InstanceTypes {
         facts.confirmed_unix_nanos.renew(now);
     }
 
-    pub(crate) fn expire(&mut self, now: UnixNanos) {
+    /// Forgets the taints and custom labels of all types, which come from the bootstrap data. Sizes are kept as the
+    /// best estimate until the next node joins.
+    pub(crate) fn forget_bootstrap_facts(&mut self, now: UnixNanos) {
+        self.bootstrap_changed = Some(now);
+        for facts in self.types.values_mut() {
+            facts.taints.clear();
+            facts.node_labels.retain(|key, _| key.starts_with("topology.") || is_kubelet_label(key));
+        }
+    }
+
+    /// Ages the facts of the types that have no healthy node.
+    pub(crate) fn expire(&mut self, now: UnixNanos, has_node: impl Fn(&str) -> bool) {
+        for (name, facts) in self.types.iter_mut().filter(|(_, facts)| !facts.taints.is_empty()) {
+            facts.absent_since = (!has_node(name)).then(|| facts.absent_since.unwrap_or(now));
+        }
         self.types.retain(|_, facts| !facts.confirmed_unix_nanos.is_expired(now));
         self.zones.expire(now);
     }
@@ -149,8 +210,8 @@ impl InstanceTypes {
         let (plain, labelled) = (plain_node(Labels::new()), plain_node(labels));
         let of_known_type =
             |set: &PodSpec| self.types.values().any(|facts| matching::allows(set, &facts.sample_node()));
-        daemon_sets(cluster, |set| {
-            matching::allows(set, &plain) || (matching::allows(set, &labelled) && !of_known_type(set))
+        cluster.daemon_sets.requests(|set| {
+            matching::allows(set, &labelled) && (matching::allows(set, &plain) || !of_known_type(set))
         })
     }
 
@@ -159,13 +220,22 @@ impl InstanceTypes {
         let plain = plain_node(Labels::new());
         let report = |(name, facts): (&String, &Facts)| {
             let node = facts.sample_node();
-            let sets =
-                daemon_sets(cluster, |set| matching::allows(set, &node) && !matching::allows(set, &plain));
+            let sets = &cluster.daemon_sets;
+            let own = sets.requests(|set| matching::allows(set, &node) && !matching::allows(set, &plain));
+            // Every row subtracts these, so they are added back for a type whose taints keep them off.
+            let repelled = sets.requests(|set| {
+                matching::allows(set, &plain)
+                    && matching::selects_node(set, &node)
+                    && !matching::tolerates(set, &node.taints)
+            });
             // Facts come from a ConfigMap too, and a malformed one must not get the roll-up refused.
             Some(TypeAllocatable {
                 instance_type: name.clone(),
-                allocatable: parse(&facts.allocatable).filter(|all| !all.is_empty())?.to_strings(),
-                overhead: sets.add(&parse(&facts.static_pods)?).to_strings(),
+                allocatable: parse(&facts.allocatable)
+                    .filter(|all| !all.is_empty())?
+                    .add(&repelled)
+                    .to_strings(),
+                overhead: own.add(&parse(&facts.static_pods)?).to_strings(),
                 reserved: parse(&facts.reserved)?.to_strings(),
             })
         };
@@ -196,9 +266,4 @@ fn plain_node(mut labels: Labels) -> Node {
         labels.entry(key.to_owned()).or_insert_with(|| value.to_owned());
     }
     Node { labels, ..Node::default() }
-}
-
-fn daemon_sets(cluster: &Cluster, runs: impl Fn(&PodSpec) -> bool) -> Resources {
-    let sets = cluster.daemon_sets.values().filter(|set| runs(set));
-    sets.fold(Resources::EMPTY, |sum, set| sum.add(&with_slot(&set.requests)))
 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::Resources;
+use sha2::{Digest as _, Sha256};
 
-use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, StorageClass, Volume};
+use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
 use crate::io::{CapacityRequest, Input, Node, Uid};
 
 /// A change in the cluster. A `None` value means that the object is gone.
@@ -47,6 +48,9 @@ pub enum Observation {
     /// Before the first [`Self::Synced`], the operator falls back to plain roll-ups. After it, the operator
     /// sends none until the next sync, because plain roll-ups could evict pods.
     Forbidden(String),
+    /// A ReplicaSet or StatefulSet by uid: its size. [`Self::Controller`] with `None` removes it, so send this
+    /// after that.
+    Scale(Uid, Scale),
 }
 
 impl From<Input> for Observation {
@@ -86,7 +90,7 @@ pub struct PodEvent {
     pub message: String,
 }
 
-/// The key of the `PreferNoSchedule` taint that keeps evicted pods off nodes that are to be removed next.
+/// The key of the `PreferNoSchedule` taint that keeps new pods off nodes that are to be removed next.
 pub const CANDIDATE_TAINT: &str = "bigfleet.lucy.sh/scale-down-candidate";
 
 /// A patch for one node. Fields that it does not set are unchanged.
@@ -103,7 +107,7 @@ pub struct NodePatch {
     pub candidate: Option<bool>,
 }
 
-/// Placement's timeouts. [`Config::default`] gives the defaults.
+/// Placement's settings. [`Config::default`] gives the defaults.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Config {
@@ -118,6 +122,17 @@ pub struct Config {
     pub drain_stall_timeout: Duration,
     /// How long a node's pods must be unchanged before a cheaper machine is requested for them.
     pub replace_after: Duration,
+    /// Identifies the bootstrap template and taints. When it differs from that of the saved state, what was learned
+    /// about new nodes is discarded.
+    pub bootstrap_fingerprint: String,
+}
+
+impl Config {
+    /// Sets [`Self::bootstrap_fingerprint`] from the texts of the bootstrap template and of `--node-taints`.
+    pub fn set_bootstrap(&mut self, template: &str, taints: &str) {
+        let digest = Sha256::new().chain_update(template).chain_update([0]).chain_update(taints).finalize();
+        self.bootstrap_fingerprint = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    }
 }
 
 impl Default for Config {
@@ -128,6 +143,7 @@ impl Default for Config {
             node_failure_timeout: Duration::from_secs(600),
             drain_stall_timeout: Duration::from_secs(120),
             replace_after: Duration::from_secs(60),
+            bootstrap_fingerprint: String::new(),
         }
     }
 }

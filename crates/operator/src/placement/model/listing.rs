@@ -20,6 +20,7 @@ pub(crate) struct Row {
     pub(crate) overhead: Resources,
     /// The cost limit per hour. Set only for a replacement.
     pub(crate) max_effective_cost: Option<NanoDollars>,
+    pub(crate) never_preempts: bool,
 }
 
 /// Identifies the unit that a verdict refers to.
@@ -97,6 +98,7 @@ impl Listing {
         let (row, units) = &self.rows[at];
         need.overhead = row.overhead.to_strings();
         need.max_effective_cost = row.max_effective_cost.map(NanoDollars::dollars);
+        need.never_preempts = row.never_preempts;
         let mut parts = units.chunks(MAX_UNITS).map(|units| units.iter().map(Unit::message).collect());
         need.units = parts.next().unwrap_or_default();
         if row.profile.same().is_some() {
@@ -111,6 +113,7 @@ impl Listing {
             reclamation_penalty_bucket: need.reclamation_penalty_bucket,
             overhead: need.overhead.clone(),
             by_units: true,
+            never_preempts: need.never_preempts,
             ..CapacityNeed::default()
         };
         let part = |(units, number): (_, u32)| CapacityNeed {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_types::{
     EffectiveCost, MachineId, NanoDollars, PenaltyBucket, Probability, Resources, UnixNanos, is_extended,
@@ -66,6 +67,8 @@ pub(crate) struct Machine {
     pub(crate) bound_at: UnixNanos,
     /// When this process first saw it Failed.
     pub(crate) failed_at: Option<UnixNanos>,
+    /// When this process last saw its node become Ready again.
+    pub(crate) recovered_at: Option<UnixNanos>,
     configured_at: Option<UnixNanos>,
     /// When this process saw it join.
     joined_at: Option<UnixNanos>,
@@ -77,6 +80,16 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
+    /// A label that its provider declares.
+    pub(crate) fn label(&self, key: &str) -> Option<&str> {
+        self.labels.get(key).map(String::as_str)
+    }
+
+    /// Whether it is joining, or this process saw it join less than `time` ago.
+    pub(crate) fn is_newer_than(&self, now: UnixNanos, time: Duration) -> bool {
+        self.health == Health::Joining || self.joined_at.is_some_and(|at| now.since(at) < time)
+    }
+
     /// The hourly effective cost for pods with this interruption penalty, or `None` if it is unknown or
     /// infinite.
     pub(crate) fn effective_cost(&self, penalty: PenaltyBucket) -> Option<NanoDollars> {
@@ -183,18 +196,6 @@ impl Machines {
             .filter_map(|machine| machine.node.as_ref())
     }
 
-    /// Whether so many nodes are unready that the cause is probably not in the machines: over 20 %, and more than two.
-    pub(crate) fn is_mass_failure(&self) -> bool {
-        let unsettled = self.unsettled.iter().filter_map(|id| self.all.get(id));
-        let unready = unsettled
-            .filter(|m| {
-                matches!(m.health, Health::Unready(_))
-                    && !matches!(m.binding, Binding::Draining | Binding::Failed)
-            })
-            .count();
-        unready > 2 && unready * 5 > self.all.len()
-    }
-
     /// Updates the health of changed and unsettled machines. Returns those that have stopped joining.
     pub(crate) fn update_health(
         &mut self,
@@ -234,6 +235,9 @@ impl Machines {
                     types.joined(now, cluster, &sample);
                 }
             }
+            if matches!((before, machine.health), (Health::Unready(_), Health::Healthy)) {
+                machine.recovered_at = Some(now);
+            }
             match machine.health {
                 Health::Healthy => self.unsettled.remove(id),
                 _ => self.unsettled.insert(id.clone()),
@@ -261,7 +265,7 @@ impl Machines {
         for sample in newest.values().filter_map(|machine| machine.sample(cluster)) {
             types.confirm(now, cluster, &sample);
         }
-        types.expire(now);
+        types.expire(now, |name| newest.contains_key(name));
     }
 }
 
@@ -279,6 +283,7 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
         },
         bound_at: view.object.provisioning_start.unwrap_or(now),
         failed_at: None,
+        recovered_at: None,
         configured_at: None,
         joined_at: None,
         labels: Labels::new(),

@@ -1,6 +1,6 @@
 //! Kubernetes' rules for label selectors, node selectors and tolerations.
 
-use super::objects::{Labels, PodSpec};
+use super::objects::{HostPort, Labels, PodSpec};
 use crate::io::{LabelSelector, Node, NodeCondition, NodeTerm, Toleration};
 
 /// Key, value and effect.
@@ -90,4 +90,19 @@ pub(crate) fn tolerates(spec: &PodSpec, taints: &[Taint]) -> bool {
 /// Whether a node's labels and taints allow a pod.
 pub(crate) fn allows(spec: &PodSpec, node: &Node) -> bool {
     selects_node(spec, node) && tolerates(spec, &node.taints)
+}
+
+/// Whether the scheduler may put a pod on a cordoned node.
+pub(crate) fn tolerates_cordon(spec: &PodSpec) -> bool {
+    let cordon = || ("node.kubernetes.io/unschedulable".to_owned(), String::new(), "NoSchedule".to_owned());
+    let may_match = |one: &Toleration| one.key.is_empty() || one.key.ends_with("/unschedulable");
+    spec.tolerations.iter().any(may_match) && admits(&cordon(), &spec.tolerations)
+}
+
+/// Whether two pods open the same port of their node.
+pub(crate) fn ports_conflict(one: &PodSpec, other: &PodSpec) -> bool {
+    let conflict = |a: &HostPort, b: &HostPort| {
+        (a.port, &a.protocol) == (b.port, &b.protocol) && (a.ip == b.ip || a.ip.is_empty() || b.ip.is_empty())
+    };
+    one.host_ports.iter().any(|a| other.host_ports.iter().any(|b| conflict(a, b)))
 }

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_types::{PenaltyBucket, Resources, UnixNanos};
 
@@ -34,6 +35,25 @@ pub struct Pod {
     pub deletion: Option<UnixNanos>,
     /// Whether it runs this operator.
     pub operator_itself: bool,
+    /// Whether it serves.
+    pub readiness: Readiness,
+    /// `metadata.creationTimestamp`.
+    pub created: UnixNanos,
+    /// `status.startTime`.
+    pub started: Option<UnixNanos>,
+}
+
+/// Whether a pod serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub enum Readiness {
+    /// Its Ready condition is true.
+    #[default]
+    Ready,
+    /// Its phase is Pending.
+    Starting,
+    /// It has started, and its Ready condition is not true.
+    Unready,
 }
 
 /// The scheduling constraints of a pod. Replicas have equal ones.
@@ -56,8 +76,8 @@ pub struct PodSpec {
     pub interruption: Option<PenaltyBucket>,
     /// The reclamation penalty from its annotation, if valid.
     pub reclamation: Option<PenaltyBucket>,
-    /// `Some(false)` for `karpenter.sh/do-not-disrupt: "true"` or `cluster-autoscaler.kubernetes.io/safe-to-evict:
-    /// "false"`; else `Some(true)` for `safe-to-evict: "true"`.
+    /// `Some(false)` for `karpenter.sh/do-not-disrupt: "true"`, or for `cluster-autoscaler.kubernetes.io/safe-to-evict`
+    /// with `"false"` or `"on-completion"`; else `Some(true)` for `safe-to-evict: "true"`.
     pub safe_to_evict: Option<bool>,
     /// `spec.nodeSelector`.
     pub node_selector: Labels,
@@ -77,6 +97,28 @@ pub struct PodSpec {
     pub claims: Vec<String>,
     /// Whether it has a DRA resource claim.
     pub resource_claims: bool,
+    /// The duration in `karpenter.sh/do-not-disrupt`: how long after its start the pod must not be evicted.
+    pub protected_for: Option<Duration>,
+    /// What is wrong with an annotation that may be meant to protect it, and what to write instead.
+    pub invalid_annotation: Option<String>,
+    /// Whether its `restartPolicy` is `Never` or `OnFailure`.
+    pub runs_once: bool,
+    /// `preemptionPolicy: Never`.
+    pub never_preempts: bool,
+    /// Whether an annotation says that it belongs to its node like a DaemonSet's pod.
+    pub daemon: bool,
+}
+
+/// How many pods a ReplicaSet or StatefulSet should have.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Scale {
+    /// `spec.replicas`.
+    pub replicas: u32,
+    /// The uid of its own controller, such as a Deployment.
+    pub parent: Option<Uid>,
+    /// Whether it creates a pod only while the others are Ready, as with `podManagementPolicy: OrderedReady`.
+    pub ordered: bool,
 }
 
 /// The controller of a pod.
@@ -157,6 +199,8 @@ pub struct Budget {
     pub selector: Option<LabelSelector>,
     /// `status.disruptionsAllowed`; 0 while the status is of an older generation.
     pub disruptions_allowed: u32,
+    /// Whether unready pods may be evicted even so: the policy is `AlwaysAllow`, or the budget is met.
+    pub allows_unready: bool,
 }
 
 /// A PersistentVolumeClaim.

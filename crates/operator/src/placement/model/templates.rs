@@ -26,7 +26,12 @@ pub(crate) struct Template {
 impl Template {
     /// Whether its pods belong to their node: DaemonSet and mirror pods.
     pub(crate) fn is_per_node(&self) -> bool {
-        self.spec.mirror || self.owner_is("DaemonSet")
+        self.spec.mirror || self.spec.daemon || self.owner_is("DaemonSet")
+    }
+
+    /// Whether its pods run to completion, so that an eviction would lose their work.
+    pub(crate) fn runs_once(&self) -> bool {
+        self.spec.runs_once || self.owner_is("Job")
     }
 
     pub(crate) fn owner_is(&self, kind: &str) -> bool {

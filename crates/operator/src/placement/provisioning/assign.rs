@@ -1,6 +1,7 @@
 //! Assigns pending pods, in memory, to free capacity on existing nodes.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -46,6 +47,8 @@ pub(crate) struct Scope<'a> {
     pub(crate) now: UnixNanos,
     pub(crate) machines: &'a Machines,
     pub(crate) attempts: &'a Attempts,
+    /// The nodes that are offered for removal although they have pods.
+    pub(crate) movable: &'a BTreeSet<Arc<str>>,
 }
 
 impl<'a> Scope<'a> {
@@ -88,7 +91,15 @@ pub(crate) fn run<'a>(simulation: &mut Simulation<'a>, scope: Scope<'_>) -> Outc
     }
     outcomes.retain(|(pod, _)| !pod.template.is_per_node());
     for replicas in outcomes.chunk_by_mut(|a, b| are_alike(a.0, b.0)) {
-        assign_replicas(simulation, scope, replicas);
+        let usable = scope.usable(replicas[0].0);
+        // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and
+        // so restart the shard's timer, whenever the cluster creates a pod.
+        if !replicas[0].0.pod.unschedulable && !scope.movable.is_empty() {
+            assign_replicas(simulation, scope, replicas, |node| {
+                usable(node) && !scope.movable.contains(&node.name)
+            });
+        }
+        assign_replicas(simulation, scope, replicas, usable);
     }
     outcomes
 }
@@ -104,9 +115,9 @@ fn assign_replicas<'a>(
     simulation: &mut Simulation<'a>,
     scope: Scope<'_>,
     replicas: &mut [(&'a PodState, Outcome)],
+    usable: impl Fn(&NodeState) -> bool,
 ) {
     let first = replicas[0].0;
-    let usable = scope.usable(first);
     let mut search = Search::new(simulation, &first.template, first.template.size.clone()).map_err(Arc::from);
     let mut full = false;
     for (pod, outcome) in replicas.iter_mut().filter(|(_, outcome)| *outcome == Outcome::Waiting) {

@@ -22,6 +22,24 @@ pub(crate) struct Failures {
     retry_unix_nanos: i64,
 }
 
+impl Failures {
+    /// How many of the workload's pods may be listed.
+    pub(super) fn allowance(self, now: UnixNanos) -> u64 {
+        if self.rounds < ROUNDS { u64::MAX } else { u64::from(now.0 >= self.retry_unix_nanos) }
+    }
+
+    pub(super) fn add_round(&mut self, now: UnixNanos) {
+        self.rounds = self.rounds.saturating_add(1);
+        let backoff = exponential(FIRST_BACKOFF, MAX_BACKOFF, self.rounds.saturating_sub(ROUNDS));
+        self.retry_unix_nanos = now.after(backoff).0;
+    }
+
+    /// Whether the workload has been free to buy for so long that its failures say nothing any more.
+    pub(super) fn is_stale(self, now: UnixNanos) -> bool {
+        now.since(UnixNanos(self.retry_unix_nanos)) >= MAX_BACKOFF
+    }
+}
+
 /// One workload with pending pods.
 #[derive(Debug, Default)]
 pub(crate) struct Attempt {
@@ -42,14 +60,6 @@ pub(crate) struct Attempt {
 }
 
 impl Attempt {
-    /// How many of its pods may be listed.
-    pub(crate) fn allowance(&self, now: UnixNanos) -> u64 {
-        match self.failures {
-            Failures { rounds: ..ROUNDS, .. } => u64::MAX,
-            Failures { retry_unix_nanos, .. } => u64::from(now.0 >= retry_unix_nanos),
-        }
-    }
-
     pub(crate) fn expect(&mut self, machines: impl Iterator<Item = MachineId>) {
         self.coming.extend(machines.filter(|machine| !self.counted.contains(machine)));
     }
@@ -85,9 +95,7 @@ impl Attempt {
     fn fail_round(&mut self, now: UnixNanos) {
         self.delivered = false;
         self.counted.append(&mut self.coming);
-        let rounds = self.failures.rounds.saturating_add(1);
-        let backoff = exponential(FIRST_BACKOFF, MAX_BACKOFF, rounds.saturating_sub(ROUNDS));
-        self.failures = Failures { rounds, retry_unix_nanos: now.after(backoff).0 };
+        self.failures.add_round(now);
     }
 }
 

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::MachineComing;
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
-use bigfleet_types::{Operator, Profile, UnixNanos, keys};
+use bigfleet_types::{Operator, Profile, Requirement, UnixNanos, keys};
 use hashbrown::HashMap;
 
 use super::assign::{Outcome, Outcomes};
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::io::PodEvent;
-use crate::placement::model::listing::{Listing, UnitKey};
+use crate::placement::model::listing::{Listing, Row, UnitKey};
 use crate::placement::model::supply::{Supply, Verdict};
 
 const EVENTS_PER_SECOND: u128 = 100;
@@ -117,7 +117,7 @@ fn notice(
         Outcome::Listed { key, row, position, short } => {
             let verdict = supply.verdict(key)?;
             if *short && verdict.unserved > 0 {
-                let (why, note) = (unserved(&listing.row(*row).profile, key, verdict), &verdict.note);
+                let (why, note) = (unserved(listing.row(*row), key, verdict), &verdict.note);
                 let message = match verdict.reason {
                     _ if note.is_empty() => why,
                     // An offering that is withheld looks to the engine as if the fleet had no such machine.
@@ -159,13 +159,23 @@ fn coming(machine: &MachineComing) -> String {
     format!("Machine {}{details} is joining the cluster for this pod{first}.", machine.machine_id)
 }
 
-fn unserved(profile: &Profile, key: &UnitKey, verdict: &Verdict) -> String {
+fn unserved(row: &Row, key: &UnitKey, verdict: &Verdict) -> String {
+    let profile = &row.profile;
+    let excludes_types =
+        |one: &Requirement| one.operator == Operator::NotIn && &*one.key == keys::INSTANCE_TYPE;
+    let relearn = if profile.requirements().iter().any(excludes_types) {
+        " If new nodes no longer have those taints or labels, delete the ConfigMap bigfleet-operator-state and \
+         restart the operator."
+    } else {
+        ""
+    };
+    let preempt = if row.never_preempts { "" } else { " or raise its priority" };
     let (requests, constraints) = (&key.resources, constraints(profile));
     let matching = if constraints.is_empty() { String::new() } else { format!(" with {constraints}") };
     match verdict.reason {
         Reason::NoMatchingMachine => format!(
             "The fleet has no machine{matching}. Relax the pod's node selector, affinity or tolerations, or add such machines \
-             to the provider."
+             to the provider.{relearn}"
         ),
         Reason::TooLarge => format!(
             "The pod requests {requests}, and no machine{matching} holds that: after DaemonSets the largest offers {}. Lower \
@@ -179,7 +189,7 @@ fn unserved(profile: &Profile, key: &UnitKey, verdict: &Verdict) -> String {
         ),
         Reason::OutOfCapacity | Reason::TooExpensive | Reason::Unspecified => format!(
             "Every machine{matching} that would hold this pod ({requests}) is in use or unavailable. It gets the next free \
-             one; to run it sooner, add machines to the provider or raise its priority."
+             one; to run it sooner, add machines to the provider{preempt}."
         ),
     }
 }
@@ -191,7 +201,7 @@ fn constraints(profile: &Profile) -> String {
         match requirement.operator {
             Operator::In => Some(format!("{key} in ({values})")),
             Operator::NotIn if &**key == keys::INSTANCE_TYPE => Some(format!(
-                "a type other than {values} (excluded by the pod, or by their nodes' taints or labels)"
+                "a type other than {values} (excluded by the pod, or by their nodes' taints, labels or DaemonSet ports)"
             )),
             Operator::NotIn => Some(format!("{key} notin ({values})")),
             Operator::Exists if &**key == keys::INSTANCE_TYPE => None,

@@ -11,6 +11,7 @@ use hashbrown::HashSet;
 use super::admission::Admission;
 use super::assign::{self, Outcome, Outcomes, Scope};
 use super::attempts::Attempts;
+use super::losses::Losses;
 use super::notices::{self, Notices};
 use super::scale_up::{self, Inputs, Listed};
 use crate::io::Uid;
@@ -18,6 +19,7 @@ use crate::placement::model::cluster::{ByNode, Cluster};
 use crate::placement::model::io::{Config, PodEvent};
 use crate::placement::model::listing::Listing;
 use crate::placement::model::machines::{Health, Machines};
+use crate::placement::model::outages::MassFailure;
 use crate::placement::model::requests::Importance;
 use crate::placement::model::supply::Supply;
 use crate::placement::scheduling::requirements::RequirementBuilder;
@@ -27,8 +29,9 @@ use crate::placement::scheduling::topology::repel_across_nodes;
 /// A busy scheduler, terminating pods or a new volume can extend the scheduler timeout by at most this
 /// factor.
 const MAX_EXTENSION: u32 = 10;
-/// During a mass failure, at most 1/20 of the machines are requested at once, the same cap as for reclaims.
+/// During a mass failure, the request grows by 1/20 of the machines in each interval: the rate of reclaims.
 const MASS_FAILURE_DIVISOR: usize = 20;
+const MASS_FAILURE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A pending pod with a CapacityRequest, as a roll-up shows it.
 #[derive(Debug)]
@@ -43,7 +46,10 @@ pub(crate) struct PendingPod {
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
     pub(crate) attempts: Attempts,
+    pub(crate) losses: Losses,
     admission: Admission,
+    /// Since when pods have needed machines during a mass failure.
+    rationed_since: Option<UnixNanos>,
     notices: Notices,
     // The results of the last plan:
     pub(crate) listing: Listing,
@@ -64,21 +70,30 @@ impl Pending {
         simulation: &mut Simulation<'a>,
         (builder, machines): (RequirementBuilder<'a>, &Machines),
         settled: &[MachineId],
-        moving: BTreeSet<&Uid>,
+        (moving, movable): (BTreeSet<&Uid>, &BTreeSet<Arc<str>>),
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
         self.admission.update(now, cluster);
-        let mut outcomes = assign::run(simulation, Scope { now, machines, attempts: &self.attempts });
+        let mut outcomes =
+            assign::run(simulation, Scope { now, machines, attempts: &self.attempts, movable });
         self.record_purchase_results(now, simulation, machines, settled, &outcomes);
+        self.record_losses(now, cluster, machines, &outcomes);
+        let is_rationed = builder.outages.mass_failure == MassFailure::Unexplained;
         let inputs = Inputs {
             builder,
-            scope: Scope { now, machines, attempts: &self.attempts },
+            scope: Scope { now, machines, attempts: &self.attempts, movable },
             admission: &self.admission,
+            losses: &self.losses,
             moving,
-            budget: machines.is_mass_failure().then(|| mass_failure_budget(cluster, machines)),
+            budget: is_rationed.then(|| {
+                mass_failure_budget(cluster, machines, now.since(self.rationed_since.unwrap_or(now)))
+            }),
         };
         let listed = scale_up::run(simulation, inputs, &mut outcomes);
+        let is_served = |(_, outcome): &(_, Outcome)| matches!(outcome, Outcome::Listed { short: false, .. });
+        self.rationed_since =
+            (is_rationed && outcomes.iter().any(is_served)).then(|| self.rationed_since.unwrap_or(now));
         debug_assert!(
             outcomes.iter().all(|(_, outcome)| match outcome {
                 Outcome::Listed { key, position, .. } => *position < listed.listing.count(key),
@@ -113,6 +128,26 @@ impl Pending {
                 .is_some_and(|node| assigned.contains(&*node.name) || simulation.cluster.has_workload(node));
             for (workload, attempt) in self.attempts.iter_mut() {
                 attempt.machine_settled(now, id, !used && without_room.contains(workload));
+            }
+        }
+    }
+
+    fn record_losses(
+        &mut self,
+        now: UnixNanos,
+        cluster: &Cluster,
+        machines: &Machines,
+        outcomes: &Outcomes<'_>,
+    ) {
+        let assigned = LazyCell::new(|| assigned_nodes(outcomes).map(|node| &**node).collect::<HashSet<_>>());
+        let mut last = None;
+        for (pod, outcome) in outcomes {
+            // Replicas are adjacent.
+            if *outcome == Outcome::Waiting
+                && pod.pod.unschedulable
+                && last.replace(pod.workload()) != Some(pod.workload())
+            {
+                self.losses.check(now, (cluster, machines), pod.workload(), |node| assigned.contains(node));
             }
         }
     }
@@ -242,11 +277,14 @@ fn assigned_nodes<'a>(outcomes: &'a Outcomes<'_>) -> impl Iterator<Item = &'a Ar
         .filter_map(|(_, outcome)| if let Outcome::Assigned(node) = outcome { Some(node) } else { None })
 }
 
-/// The capacity of 5% of the machines, and of at least one, at the size of the largest node.
-fn mass_failure_budget(cluster: &Cluster, machines: &Machines) -> Resources {
+/// For each interval that has begun, the capacity of 5% of the machines, and of at least one, at the size of the
+/// largest node.
+fn mass_failure_budget(cluster: &Cluster, machines: &Machines, elapsed: Duration) -> Resources {
     let nodes = machines.all.values().filter_map(|machine| cluster.nodes.get(machine.node.as_ref()?));
     let largest = nodes.fold(Resources::EMPTY, |largest, node| largest.max(&node.status.allocatable));
-    largest.scale(i64::try_from(machines.all.len() / MASS_FAILURE_DIVISOR).unwrap_or(i64::MAX).max(1))
+    let intervals = 1 + elapsed.as_secs() / MASS_FAILURE_INTERVAL.as_secs();
+    let count = intervals.saturating_mul((machines.all.len() / MASS_FAILURE_DIVISOR).max(1) as u64);
+    largest.scale(i64::try_from(count).unwrap_or(i64::MAX))
 }
 
 /// How many pending pods with a CapacityRequest are in each state.

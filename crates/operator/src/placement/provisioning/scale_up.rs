@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use bigfleet_types::placement::MAX_UNITS;
-use bigfleet_types::{Resources, is_extended, keys};
-use hashbrown::{HashMap, HashSet};
+use bigfleet_types::{Resources, keys};
+use hashbrown::HashSet;
 
 use super::admission::Admission;
 use super::assign::{Outcome, Outcomes, Scope, are_alike};
+use super::losses::Losses;
+use super::shapes::Shapes;
 use crate::io::Uid;
 use crate::placement::model::cluster::{INDEXED, PodState};
 use crate::placement::model::listing::{Listing, UnitKey};
@@ -19,14 +20,15 @@ use crate::placement::scheduling::requirements::{RequirementBuilder, needed_keys
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
 
-/// When there are many shapes, amounts are rounded up to this many significant bits: by at most 6.25 %.
-const SIGNIFICANT_BITS: u32 = 5;
 /// The maximum number of resource names in one unit.
 const MAX_RESOURCES: usize = 32;
 
 const NOT_HELPED: &str = "the machines that were added for it did not get it scheduled, so BigFleet now tries one \
                           machine at a time, every 5 to 60 minutes; see its FailedScheduling events, and check that new \
                           nodes join";
+const NOT_KEPT: &str = "its workload's pods did not stay on the machines that were added for them, so BigFleet now \
+                        tries one machine at a time, every 5 to 60 minutes; check whether they were preempted or \
+                        evicted, or their nodes failed";
 const MASS_FAILURE: &str =
     "over 20 % of the nodes are unready, so machines are added slowly; find out why those nodes are unready";
 
@@ -36,6 +38,7 @@ pub(crate) struct Inputs<'a, 's> {
     pub(crate) builder: RequirementBuilder<'a>,
     pub(crate) scope: Scope<'s>,
     pub(crate) admission: &'s Admission,
+    pub(crate) losses: &'s Losses,
     /// Workloads whose pods are being moved: they get their old node back, not a new one.
     pub(crate) moving: BTreeSet<&'s Uid>,
     /// During a mass failure, the limit on the total resources listed.
@@ -68,7 +71,7 @@ pub(crate) fn run<'a>(
     outcomes: &mut Outcomes<'a>,
 ) -> Listed {
     let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
-    let shapes = Shapes::of(waiting);
+    let shapes = Shapes::of(simulation.cluster, waiting);
     let mut lister = Lister {
         inputs,
         listed: Listed::default(),
@@ -166,12 +169,17 @@ impl<'a> Lister<'a, '_> {
             options().position(|(_, key)| supply.limit(key).is_none_or(|limit| listing.count(key) < limit));
         // A pod that cannot be served stays listed under its own shape, so that it is served once the fleet
         // has capacity.
-        let fallback = choices.first().map_or(0, |choice| choice.units.len() - 1);
+        let first = choices.iter().position(|choice| !choice.is_preference).unwrap_or(0);
+        let fallback =
+            choices.iter().take(first + 1).map(|choice| choice.units.len()).sum::<usize>().saturating_sub(1);
         let (choice, key) = options().nth(servable.unwrap_or(fallback)).ok_or_else(String::new)?;
 
         let listed = self.per_workload.entry(pod.workload()).or_default();
-        if attempts.get(pod.workload()).is_some_and(|attempt| *listed >= attempt.allowance(now)) {
+        if attempts.get(pod.workload()).is_some_and(|attempt| *listed >= attempt.failures.allowance(now)) {
             return Err(NOT_HELPED.to_owned());
+        }
+        if *listed >= self.inputs.losses.allowance(now, pod.workload()) {
+            return Err(NOT_KEPT.to_owned());
         }
         if let (Some(budget), Some(_)) = (&mut self.inputs.budget, servable) {
             // The first pod always passes, so that there is progress even if every Node was deleted.
@@ -195,46 +203,4 @@ impl<'a> Lister<'a, '_> {
         let outcome = Outcome::Listed { key: key.clone(), row, position, short: servable.is_none() };
         Ok((outcome, servable.map(|_| Site::Planned(choice.labels.clone()))))
     }
-}
-
-/// Merges shapes upward where separate units would be wrong or too many.
-struct Shapes {
-    /// The largest requests among pods that limit each other per machine: only one unit can express that limit.
-    exclusive: HashMap<u64, Resources>,
-    round: bool,
-}
-
-impl Shapes {
-    fn of<'a>(pods: impl Iterator<Item = &'a PodState>) -> Self {
-        let (mut exclusive, mut distinct, mut templates) = (HashMap::new(), HashSet::new(), HashSet::new());
-        for spec in pods.filter(|pod| templates.insert(pod.template.id)).map(|pod| &pod.pod.spec) {
-            distinct.insert(&spec.requests);
-            let largest: &mut Resources = exclusive.entry(exclusion(spec)).or_default();
-            *largest = Resources::max(largest, &common(&spec.requests));
-        }
-        exclusive.remove(&0);
-        Self { exclusive, round: distinct.len() > MAX_UNITS }
-    }
-
-    /// The shapes under which a pod may be listed: the merged one, then its own.
-    fn of_pod(&self, pod: &PodState) -> Vec<Resources> {
-        let own = &pod.pod.spec.requests;
-        let merged =
-            self.exclusive.get(&exclusion(&pod.pod.spec)).map_or_else(|| own.clone(), |max| own.max(max));
-        let merged = if self.round { merged.max(&rounded(&common(&merged))) } else { merged };
-        if merged == *own { vec![merged] } else { vec![merged, own.clone()] }
-    }
-}
-
-/// The requests without devices, which must never be asked for on behalf of another pod.
-fn common(requests: &Resources) -> Resources {
-    let common = requests.iter().filter(|(name, _)| !is_extended(name.as_str()));
-    Resources::from_amounts(common.map(|(name, amount)| (name.clone(), amount)))
-}
-
-fn rounded(requests: &Resources) -> Resources {
-    Resources::from_amounts(requests.iter().map(|(name, amount)| {
-        let step = 1_i64 << (amount.ilog2() + 1).saturating_sub(SIGNIFICANT_BITS);
-        (name.clone(), amount.saturating_add(step - 1) / step * step)
-    }))
 }

@@ -1,11 +1,13 @@
-//! The state that outlives the process: instance type facts and failed purchases.
+//! The state that outlives the process: instance type facts, failed purchases and harmful evictions.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::placement::disruption::setbacks::Setbacks;
 use crate::placement::model::instance_types::InstanceTypes;
-use crate::placement::provisioning::attempts::{Attempts, Failures};
+use crate::placement::provisioning::attempts::Failures;
+use crate::placement::provisioning::pending::Pending;
 
 const FORMAT: u32 = 1;
 const MAX_WORKLOADS: usize = 1000;
@@ -17,16 +19,37 @@ pub(crate) struct Saved {
     format: u32,
     pub(crate) instance_types: InstanceTypes,
     pub(crate) workloads: BTreeMap<String, Failures>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) losses: BTreeMap<String, Failures>,
+    #[serde(skip_serializing_if = "Setbacks::is_empty")]
+    pub(crate) setbacks: Setbacks,
+    /// The fingerprint of the bootstrap data with which the facts were learned; empty if unknown.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    bootstrap: String,
 }
 
 impl Saved {
-    pub(crate) fn of(types: &InstanceTypes, attempts: &Attempts) -> Self {
-        Self { format: FORMAT, instance_types: types.clone(), workloads: attempts.failures(MAX_WORKLOADS) }
+    pub(crate) fn of(types: &InstanceTypes, pending: &Pending, setbacks: &Setbacks, bootstrap: &str) -> Self {
+        Self {
+            format: FORMAT,
+            instance_types: types.clone(),
+            workloads: pending.attempts.failures(MAX_WORKLOADS),
+            losses: pending.losses.failures(MAX_WORKLOADS),
+            setbacks: setbacks.clone(),
+            bootstrap: bootstrap.to_owned(),
+        }
     }
 
     /// Whether both have the same contents. A state that was never saved equals an empty one.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        (&self.instance_types, &self.workloads) == (&other.instance_types, &other.workloads)
+        (&self.instance_types, &self.workloads, &self.losses, &self.setbacks)
+            == (&other.instance_types, &other.workloads, &other.losses, &other.setbacks)
+            && (self.bootstrap == other.bootstrap || self.instance_types.types.is_empty())
+    }
+
+    /// Whether new nodes may differ from those that it describes.
+    pub(crate) fn is_outdated(&self, bootstrap: &str) -> bool {
+        !self.bootstrap.is_empty() && self.bootstrap != bootstrap
     }
 
     /// # Errors

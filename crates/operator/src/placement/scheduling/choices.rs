@@ -32,6 +32,30 @@ pub(crate) struct Choice {
     pub(crate) units: Vec<Arc<UnitKey>>,
     /// The labels that its machine will have.
     pub(crate) labels: Rc<Labels>,
+    /// Whether it only avoids failing zones. A later choice is then the same without that.
+    pub(crate) is_preference: bool,
+}
+
+#[derive(Debug)]
+struct Alternative {
+    conditions: Conditions,
+    is_preference: bool,
+}
+
+/// Puts the ways to stay out of failing zones first.
+fn avoiding(zones: &[&str], alternatives: Vec<Conditions>) -> Vec<Alternative> {
+    let (mut first, mut last) = (Vec::new(), Vec::new());
+    for conditions in alternatives {
+        if zones.iter().any(|zone| accept(&conditions, keys::ZONE, zone)) {
+            let elsewhere = conditions.iter().cloned().chain([condition(keys::ZONE, "NotIn", zones)]);
+            first.push(Alternative { conditions: elsewhere.collect(), is_preference: true });
+            last.push(Alternative { conditions, is_preference: false });
+        } else {
+            first.push(Alternative { conditions, is_preference: false });
+        }
+    }
+    first.append(&mut last);
+    first
 }
 
 /// The choices for consecutive pods of one spec.
@@ -42,7 +66,7 @@ pub(crate) struct Choices<'a> {
     penalties: Penalties,
     shapes: Vec<Resources>,
     max_per_machine: u32,
-    alternatives: Vec<Conditions>,
+    alternatives: Vec<Alternative>,
     /// The topology keys for which a domain is chosen per pod.
     chosen_keys: BTreeSet<&'a str>,
     /// The key whose domain the shard chooses for the whole group.
@@ -64,10 +88,9 @@ impl<'a> Choices<'a> {
         penalties: Penalties,
         shapes: Vec<Resources>,
     ) -> Result<Self, String> {
-        let mut alternatives = builder.alternatives(spec, volumes)?;
-        let near = affinity_conditions(topology)?;
+        let mut alternatives = builder.alternatives(spec, volumes, &affinity_conditions(topology)?)?;
         let apart = exclusion_conditions(topology);
-        alternatives.iter_mut().for_each(|conditions| conditions.extend(near.iter().chain(&apart).cloned()));
+        alternatives.iter_mut().for_each(|conditions| conditions.extend(apart.iter().cloned()));
 
         let spread = topology.spread.iter().map(|spread| &*spread.constraint.topology_key);
         // Anti-affinity on a label that no machine has excludes nothing.
@@ -90,7 +113,7 @@ impl<'a> Choices<'a> {
             penalties,
             shapes,
             max_per_machine: max_per_machine(spec, topology),
-            alternatives,
+            alternatives: avoiding(&builder.failing_zones(), alternatives),
             chosen_keys,
             same: gang.filter(|_| topology.starts_group()).map(|term| &*term.topology_key),
             group: pods_group(&group),
@@ -130,7 +153,7 @@ impl<'a> Choices<'a> {
             let spread = || topology.spread.iter().filter(|spread| spread.constraint.topology_key == *key);
             let in_fleet = self.builder.domains(key).into_iter();
             let mut domains: Vec<&str> = in_fleet
-                .filter(|domain| accept(&self.alternatives[at], key, domain))
+                .filter(|domain| accept(&self.alternatives[at].conditions, key, domain))
                 .filter(|domain| {
                     topology.excluded.get(key).is_none_or(|excluded| !excluded.contains(*domain))
                 })
@@ -152,10 +175,14 @@ impl<'a> Choices<'a> {
     }
 
     fn choice(&self, at: usize, domains: &[&str]) -> Result<Choice, String> {
-        let mut conditions = self.alternatives[at].clone();
-        conditions
-            .extend(self.chosen_keys.iter().zip(domains).map(|(key, domain)| condition(key, "In", [domain])));
-        let labels = fixed_labels(&conditions);
+        let Alternative { conditions, is_preference } = &self.alternatives[at];
+        let (mut conditions, mut labels) = (conditions.clone(), fixed_labels(conditions));
+        for (key, domain) in self.chosen_keys.iter().zip(domains) {
+            conditions.extend(self.builder.in_domain(key, domain));
+            labels.insert((*key).to_owned(), (*domain).to_owned());
+        }
+        // Another cluster must not lose a machine while the avoided zone may work.
+        let never_preempts = self.spec.never_preempts || *is_preference;
         let row = Row {
             profile: profile(
                 self.builder.for_provider(conditions)?,
@@ -163,12 +190,18 @@ impl<'a> Choices<'a> {
                 self.spec.priority,
                 self.penalties,
             )?,
-            group: self.group.clone(),
+            // A gang's rows are joined by their group. Any other row may have a twin that does preempt.
+            group: if never_preempts && self.same.is_none() {
+                Group::new(&format!("{}/never-preempts", self.group))
+            } else {
+                self.group.clone()
+            },
+            never_preempts,
             overhead: self.builder.types.overhead(self.builder.cluster, labels.clone()),
             max_effective_cost: None,
         };
         let units = self.shapes.iter().map(|shape| Arc::new(row.unit(shape, self.max_per_machine))).collect();
-        Ok(Choice { row, units, labels: Rc::new(labels) })
+        Ok(Choice { row, units, labels: Rc::new(labels), is_preference: *is_preference })
     }
 }
 

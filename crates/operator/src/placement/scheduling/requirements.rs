@@ -5,18 +5,22 @@
 use std::collections::BTreeSet;
 
 use bigfleet_proto::validate::rollup::MAX_VALUES;
-use bigfleet_types::keys;
+use bigfleet_types::{UnixNanos, keys};
 
 use crate::io::{NodeCondition, NodeTerm};
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::instance_types::{Facts, InstanceTypes, KUBELET_LABELS};
 use crate::placement::model::matching::{self, holds};
 use crate::placement::model::objects::{Labels, PodSpec};
+use crate::placement::model::outages::Outages;
 use crate::placement::model::supply::Supply;
 use crate::placement::model::zones;
 
 /// Conditions on a machine that must all hold.
 pub(crate) type Conditions = Vec<NodeCondition>;
+
+/// Whether a pod cannot run on an instance type, whatever its labels.
+type Rejects<'r> = &'r dyn Fn(&Facts) -> bool;
 
 /// The maximum number of alternatives tried for one pod.
 const MAX_ALTERNATIVES: usize = 32;
@@ -61,7 +65,9 @@ fn is_numeric(condition: &NodeCondition) -> bool {
 /// The inputs of the translation.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RequirementBuilder<'a> {
+    pub(crate) now: UnixNanos,
     pub(crate) cluster: &'a Cluster,
+    pub(crate) outages: &'a Outages,
     pub(crate) types: &'a InstanceTypes,
     pub(crate) supply: &'a Supply,
 }
@@ -69,10 +75,30 @@ pub(crate) struct RequirementBuilder<'a> {
 impl<'a> RequirementBuilder<'a> {
     /// The values that a label can have on new Nodes; empty until the shard has sent them.
     pub(crate) fn domains(self, key: &str) -> BTreeSet<&'a str> {
+        if self.is_only_on_nodes(key) {
+            return self.cluster.label_values(key).map(String::as_str).collect();
+        }
         let values = self.supply.values(key).unwrap_or_default().iter();
         values
             .map(|value| if zones::is_zone_key(key) { self.types.zones.node_name(value) } else { value })
             .collect()
+    }
+
+    fn is_only_on_nodes(self, key: &str) -> bool {
+        self.supply.values(key).is_some_and(<[String]>::is_empty)
+    }
+
+    /// The conditions for machines in one of [`Self::domains`].
+    pub(crate) fn in_domain(self, key: &str, domain: &str) -> Conditions {
+        let written = vec![condition(key, "In", [domain])];
+        // Translations are ordered by how much they rely on what nodes have shown.
+        let translated = self.is_only_on_nodes(key).then(|| self.translations(&written, &|_| false));
+        translated.and_then(|all| all.into_iter().flatten().next_back()).unwrap_or(written)
+    }
+
+    /// The Nodes' names of the zones to avoid if possible.
+    pub(crate) fn failing_zones(self) -> Vec<&'a str> {
+        self.outages.failing_zones().into_iter().map(|zone| self.types.zones.node_name(zone)).collect()
     }
 
     /// Replaces the Nodes' zone names with the provider's.
@@ -84,7 +110,8 @@ impl<'a> RequirementBuilder<'a> {
         Ok(conditions)
     }
 
-    /// The alternatives of a pod, at least one. `volumes` are the node terms of its claims.
+    /// The alternatives of a pod, at least one. `volumes` are the node terms of its claims, and `near` what its pod
+    /// affinity requires.
     ///
     /// # Errors
     /// A message for the pod's owner: why no new machine can meet the constraints, and what to do.
@@ -92,9 +119,10 @@ impl<'a> RequirementBuilder<'a> {
         &self,
         spec: &PodSpec,
         volumes: &[&[NodeTerm]],
+        near: &[NodeCondition],
     ) -> Result<Vec<Conditions>, String> {
         let selector = spec.node_selector.iter().map(|(key, value)| condition(key, "In", [value]));
-        let mut written: Vec<Conditions> = vec![selector.collect()];
+        let mut written: Vec<Conditions> = vec![selector.chain(near.iter().cloned()).collect()];
         for terms in spec.node_terms.as_deref().into_iter().chain(volumes.iter().copied()) {
             let pins = |term: &NodeTerm| term.fields.iter().any(|field| field.operator == "In");
             let usable = terms.iter().filter(|term| !pins(term) && term.labels.len() + term.fields.len() > 0);
@@ -106,23 +134,35 @@ impl<'a> RequirementBuilder<'a> {
             "its node affinity or volume names specific nodes, or none; make room there or relax it"
                 .to_owned();
         let mut alternatives = Vec::new();
-        for conditions in &written {
-            // Providers rarely declare the labels of CSI drivers, so those are also tried as zones.
-            let variants = [Some(conditions.clone()), self.with_driver_labels_as_zones(conditions)];
-            let translations = variants.into_iter().flatten().flat_map(|conditions| {
-                [Some(self.by_provider_labels(&conditions, spec)), self.by_node_labels(&conditions, spec)]
-            });
-            for translated in translations {
+        // Types whose taints are in doubt are tried last, when nothing else serves the pod.
+        for trusts_all in [true, false] {
+            let rejects = |facts: &Facts| {
+                let trusted = trusts_all || !facts.are_taints_in_doubt(self.now);
+                (trusted && !matching::tolerates(spec, &facts.taints))
+                    || facts.has_port_conflict(self.cluster, spec)
+            };
+            for translated in written.iter().flat_map(|conditions| self.translations(conditions, &rejects)) {
                 match translated {
-                    Some(Ok(conditions)) if !alternatives.contains(&conditions) => {
-                        alternatives.push(conditions)
-                    }
-                    Some(Err(why)) => problem = why,
-                    _ => {}
+                    Ok(conditions) if !alternatives.contains(&conditions) => alternatives.push(conditions),
+                    Ok(_) => {}
+                    Err(why) => problem = why,
                 }
+            }
+            if !self.types.types.values().any(|facts| facts.are_taints_in_doubt(self.now)) {
+                break;
             }
         }
         if alternatives.is_empty() { Err(problem) } else { Ok(alternatives) }
+    }
+
+    /// The ways in which machines can meet conditions on their nodes. `rejects` selects the types to exclude.
+    fn translations(&self, written: &Conditions, rejects: Rejects<'_>) -> Vec<Result<Conditions, String>> {
+        // Providers rarely declare the labels of CSI drivers, so those are also tried as zones.
+        let variants = [Some(written.clone()), self.with_driver_labels_as_zones(written)];
+        let translations = variants.into_iter().flatten().flat_map(|conditions| {
+            [Some(self.by_provider_labels(&conditions, rejects)), self.by_node_labels(&conditions, rejects)]
+        });
+        translations.flatten().collect()
     }
 
     /// Replaces conditions on a driver's zonal label by conditions on the zone. `None` if there are none.
@@ -138,7 +178,11 @@ impl<'a> RequirementBuilder<'a> {
     }
 
     /// The conditions for machines whose provider declares the labels.
-    fn by_provider_labels(&self, written: &[NodeCondition], spec: &PodSpec) -> Result<Conditions, String> {
+    fn by_provider_labels(
+        &self,
+        written: &[NodeCondition],
+        rejects: Rejects<'_>,
+    ) -> Result<Conditions, String> {
         let mut conditions = Vec::new();
         for one in written {
             self.translate(one, &mut conditions)?;
@@ -149,8 +193,7 @@ impl<'a> RequirementBuilder<'a> {
                 .filter(|one| !zones::is_zonal(&one.key))
                 .any(|one| facts.node_labels.get(&one.key).is_some_and(|value| !holds(one, Some(value))))
         };
-        let rejecting =
-            self.types_where(|facts| contradicts(facts) || !matching::tolerates(spec, &facts.taints));
+        let rejecting = self.types_where(|facts| contradicts(facts) || rejects(facts));
         if !rejecting.is_empty() {
             conditions.push(condition(keys::INSTANCE_TYPE, "NotIn", rejecting));
         }
@@ -162,7 +205,7 @@ impl<'a> RequirementBuilder<'a> {
     fn by_node_labels(
         &self,
         written: &[NodeCondition],
-        spec: &PodSpec,
+        rejects: Rejects<'_>,
     ) -> Option<Result<Conditions, String>> {
         let has = |facts: &Facts, one: &NodeCondition| {
             holds(one, facts.node_labels.get(&one.key).map(String::as_str))
@@ -186,7 +229,7 @@ impl<'a> RequirementBuilder<'a> {
             self.types_where(|facts| learned.iter().all(|one| one.key == keys::REGION || has(facts, one)));
         // A label that every known type has probably comes from the bootstrap template, so untried types may have it too.
         let everywhere = having.len() == self.types.types.len();
-        Some(self.by_provider_labels(&rest, spec).map(|mut conditions| {
+        Some(self.by_provider_labels(&rest, rejects).map(|mut conditions| {
             if !everywhere {
                 conditions.push(condition(keys::INSTANCE_TYPE, "In", having));
             }

@@ -8,8 +8,8 @@ use bigfleet_types::keys;
 use super::simulation::{Occupant, Simulation, Site};
 use crate::io::Node;
 use crate::placement::model::cluster::Cluster;
-use crate::placement::model::matching::{selects, selects_node, tolerates};
-use crate::placement::model::objects::{HostPort, PodSpec, PodTerm, Spread};
+use crate::placement::model::matching::{ports_conflict, selects, selects_node, tolerates, tolerates_cordon};
+use crate::placement::model::objects::{PodSpec, PodTerm, Spread};
 
 /// The topology constraints of one pod spec, evaluated against a [`Simulation`] and kept current by [`Topology::add`].
 #[derive(Debug)]
@@ -226,11 +226,12 @@ fn spread_counts<'a>(
     constraint: &'a Spread,
 ) -> SpreadCounts<'a> {
     let selector = constraint.selector.as_ref();
-    // As in the scheduler, cordoned and unready nodes are domains too.
+    // As in the scheduler, cordoned and unready nodes are domains too, unless taints are honoured.
+    let will_repel = |node: &Node| simulation.vacated.contains(&*node.name) && !tolerates_cordon(spec);
     let eligible = |node: &Node| {
         spec.spread.iter().all(|any| node.labels.contains_key(&any.topology_key))
             && (constraint.ignore_node_affinity || selects_node(spec, node))
-            && (!constraint.honor_taints || tolerates(spec, &node.taints))
+            && (!constraint.honor_taints || (tolerates(spec, &node.taints) && !will_repel(node)))
     };
     let (counts, histogram) = Default::default();
     let mut spread =
@@ -292,11 +293,4 @@ pub(crate) fn repel_across_nodes(cluster: &Cluster, one: &PodSpec, other: &PodSp
             .any(|term| term.topology_key != keys::HOSTNAME && matches(cluster, term, other))
     };
     repels(one, other) || repels(other, one)
-}
-
-fn ports_conflict(one: &PodSpec, other: &PodSpec) -> bool {
-    let conflict = |a: &HostPort, b: &HostPort| {
-        (a.port, &a.protocol) == (b.port, &b.protocol) && (a.ip == b.ip || a.ip.is_empty() || b.ip.is_empty())
-    };
-    one.host_ports.iter().any(|a| other.host_ports.iter().any(|b| conflict(a, b)))
 }

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{UnixNanos, keys};
 
 use crate::node_labels::machine_label;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::method::{Disposition, MachineCandidate, Method};
 use crate::placement::disruption::protection;
 use crate::placement::model::machines::{Health, Machine};
+use crate::placement::model::outages::MassFailure;
 
 /// How long after the loss of its host a Node may still be Ready.
 const NODE_FAILS_WITHIN: Duration = Duration::from_secs(120);
@@ -51,9 +52,15 @@ fn reason_to_keep(
     let object = node.and_then(|node| node.object.as_deref());
     // A node that outlived the failure of its machine gets the usual time to recover.
     let is_confirmed = machine.failed_at.is_some_and(|at| since < at.after(NODE_FAILS_WITHIN));
+    let may_be_elsewhere = match context.mass_failure {
+        MassFailure::None => false,
+        MassFailure::Unexplained => true,
+        // Other hosts may only be cut off, and hold data. Spot hosts are lost in groups, and do not come back.
+        MassFailure::Contained => machine.label(keys::CAPACITY_TYPE) != Some("spot"),
+    };
     if !is_confirmed && context.now.since(since) < context.config.node_failure_timeout {
         Some("it may recover".to_owned())
-    } else if !is_confirmed && context.mass_failure {
+    } else if !is_confirmed && may_be_elsewhere {
         Some("over 20 % of the nodes are unready".to_owned())
     } else if let Some(object) = object {
         protection::of_node(object)

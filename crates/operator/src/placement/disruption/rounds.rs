@@ -1,0 +1,137 @@
+//! Follows each workload from its evictions until the replacements are Ready, across all nodes that are being emptied.
+
+use std::collections::BTreeMap;
+
+use bigfleet_types::UnixNanos;
+
+use super::context::DisruptionContext;
+use super::protection;
+use super::setbacks::{Harm, Setbacks};
+use crate::io::Uid;
+use crate::placement::model::cluster::{Cluster, PodState};
+use crate::placement::model::workloads::{Replicas, serves};
+
+/// A replacement may take this many stall timeouts to become Ready: by default a Deployment's progress deadline.
+const READY_TIMEOUTS: u32 = 5;
+
+/// The evictions of one workload whose replacements are awaited.
+#[derive(Debug)]
+struct Round {
+    before: Replicas,
+    /// Whether its controller was known, so that its absence means that the workload was deleted.
+    had_scale: bool,
+    pods: Vec<Uid>,
+    /// Whether more pods may join it, because the previous round has ended well.
+    is_proven: bool,
+    /// When one of its pods was last running or terminating.
+    active: UnixNanos,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Rounds {
+    open: BTreeMap<Uid, Round>,
+    /// The workloads of which a replacement has become Ready while nodes are being emptied.
+    proven: Vec<Uid>,
+}
+
+impl Rounds {
+    pub(super) fn is_idle(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    pub(super) fn is_open(&self, workload: &str) -> bool {
+        self.open.contains_key(workload)
+    }
+
+    /// Whether a round of the workload, or of another ReplicaSet of its Deployment, is open.
+    pub(super) fn affects(&self, cluster: &Cluster, workload: &Uid) -> bool {
+        cluster.workloads.family(workload).any(|one| self.is_open(one))
+    }
+
+    /// Ends the rounds whose replacements are Ready or overdue, and returns the overdue ones. `is_permitted` says
+    /// whether a pod may still be evicted, and `is_moving` whether an evacuation has evicted a workload.
+    pub(super) fn update(
+        &mut self,
+        context: DisruptionContext<'_>,
+        setbacks: &mut Setbacks,
+        is_permitted: impl Fn(&Uid) -> bool,
+        is_moving: impl Fn(&Uid) -> bool,
+    ) -> Vec<(Uid, Harm)> {
+        let DisruptionContext { now, cluster, .. } = context;
+        let mut overdue = Vec::new();
+        self.proven.retain(&is_moving);
+        self.open.retain(|workload, round| {
+            let pods = || round.pods.iter().filter_map(|uid| cluster.pods.get(uid));
+            let awaits_eviction = pods().any(|pod| pod.pod.deletion.is_none() && is_permitted(&pod.pod.uid));
+            if awaits_eviction || pods().any(|pod| pod.is_leaving(now)) {
+                round.active = now;
+            }
+            let scale = cluster.workloads.scale(workload).map(|scale| scale.replicas);
+            let most = scale.unwrap_or(if round.had_scale { 0 } else { u32::MAX });
+            let harms = [
+                (Harm::NotCreated(round.before.live), 1),
+                (Harm::NotReady(round.before.ready), READY_TIMEOUTS),
+            ];
+            match harms.into_iter().find(|(harm, _)| harm.persists(cluster, workload, most)) {
+                _ if awaits_eviction => return true,
+                None if self.proven.contains(workload) => {}
+                None => self.proven.push(workload.clone()),
+                Some((harm, timeouts)) => {
+                    if now.since(round.active) < context.config.drain_stall_timeout.saturating_mul(timeouts) {
+                        return true;
+                    }
+                    setbacks.record(now, workload, harm);
+                    self.proven.retain(|other| other != workload);
+                    overdue.push((workload.clone(), harm));
+                }
+            }
+            false
+        });
+        overdue
+    }
+
+    /// Chooses which of these replicas to evict now, at most `limit`, and adds them to their workload's round.
+    pub(super) fn take(
+        &mut self,
+        context: DisruptionContext<'_>,
+        replicas: &[&PodState],
+        limit: usize,
+    ) -> Vec<Uid> {
+        let (cluster, workload) = (context.cluster, replicas[0].workload());
+        let (now, scale) = (cluster.workloads.replicas(workload), cluster.workloads.scale(workload));
+        let is_proven = self.proven.contains(workload);
+        let round = self.open.get(workload);
+        let is_blocked = round.map_or_else(|| self.affects(cluster, workload), |round| !round.is_proven);
+        if is_blocked {
+            return Vec::new();
+        }
+        let (before, taken) = round.map_or((now, &[][..]), |round| (round.before, &round.pods[..]));
+        let is_running = |uid: &&Uid| cluster.pods.get(*uid).is_some_and(|pod| pod.pod.deletion.is_none());
+        let (running, taken) = (taken.iter().filter(is_running).count(), taken.len());
+        // Half of the Ready pods stay. Ordered pods are recreated one at a time anyway.
+        let share = if is_proven && scale.is_none_or(|scale| !scale.ordered) { before.ready / 2 } else { 1 };
+        let mut count = (share.max(1) as usize).saturating_sub(taken).min(limit);
+        // Other pods may have become unready since the round began.
+        count = count.min((now.ready as usize).saturating_sub(running + 1).max(usize::from(taken == 0)));
+        // Evictions beyond a budget would be refused for as long as the replacements take to start.
+        let allowed = protection::budgets(cluster, replicas[0]).map(|(_, one)| one.disruptions_allowed).min();
+        count = allowed.map_or(count, |allowed| count.min((allowed as usize).max(usize::from(taken == 0))));
+
+        let mut replicas = replicas.to_vec();
+        replicas.sort_by_key(|pod| serves(&pod.pod));
+        let allowed =
+            replicas.iter().take(count).take_while(|pod| protection::of_workload(cluster, pod).is_none());
+        let pods: Vec<Uid> = allowed.map(|pod| pod.pod.uid.clone()).collect();
+        if !pods.is_empty() {
+            let new = Round {
+                before,
+                had_scale: scale.is_some(),
+                pods: Vec::new(),
+                is_proven,
+                active: context.now,
+            };
+            self.open.entry(workload.clone()).or_insert(new).pods.extend(pods.iter().cloned());
+        }
+        pods
+    }
+}

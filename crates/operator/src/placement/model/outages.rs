@@ -1,0 +1,102 @@
+//! Failures that affect many machines: of a zone, or of something that all nodes depend on.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_types::{UnixNanos, keys};
+
+use super::cluster::Cluster;
+use super::machines::{Binding, Health, Machine, Machines};
+
+/// How long a zone in which several machines failed is avoided after they have left the cluster.
+const REMEMBER: Duration = Duration::from_secs(3600);
+
+/// Whether so many nodes are unready that the cause is probably not in the machines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum MassFailure {
+    #[default]
+    None,
+    /// New nodes may fail too, for example if the fault is in the control plane.
+    Unexplained,
+    /// A machine that was bound after the failures is healthy.
+    Contained,
+}
+
+#[derive(Debug)]
+struct ZoneFailure {
+    /// When its last machine failed.
+    at: UnixNanos,
+    until: UnixNanos,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Outages {
+    pub(crate) mass_failure: MassFailure,
+    /// By the provider's name of the zone.
+    zones: BTreeMap<String, ZoneFailure>,
+}
+
+/// When a machine failed. For one that never joined, only later machines show that the fault is over.
+fn failed_at(machine: &Machine) -> Option<UnixNanos> {
+    match machine.health {
+        _ if machine.binding == Binding::Draining => None,
+        Health::Unready(at) | Health::NeverJoined(at) => Some(at),
+        Health::Joining | Health::Healthy => None,
+    }
+}
+
+fn healthy(machines: &Machines) -> impl Iterator<Item = &Machine> {
+    machines.all.values().filter(|machine| machine.health == Health::Healthy)
+}
+
+impl Outages {
+    pub(crate) fn update(&mut self, now: UnixNanos, machines: &Machines, cluster: &Cluster) {
+        let unsettled = machines.unsettled.iter().filter_map(|id| machines.all.get(id));
+        let failed: Vec<_> = unsettled.filter_map(|machine| Some((machine, failed_at(machine)?))).collect();
+        // A cloud controller deletes the Node of a host that is gone, so the cause of that failure is known.
+        let unready = failed.iter().filter(|(machine, _)| {
+            matches!(machine.health, Health::Unready(_))
+                && machine.binding != Binding::Failed
+                && machine.node.as_ref().is_some_and(|node| cluster.node(node).is_some())
+        });
+        let (count, last) =
+            unready.fold((0, None), |(count, last), (_, at)| (count + 1, last.max(Some(*at))));
+        self.mass_failure = if count <= 2 || count * 5 <= machines.all.len() {
+            MassFailure::None
+        } else if healthy(machines).any(|machine| Some(machine.bound_at) >= last) {
+            MassFailure::Contained
+        } else {
+            MassFailure::Unexplained
+        };
+        self.update_zones(now, machines, &failed);
+    }
+
+    fn update_zones(&mut self, now: UnixNanos, machines: &Machines, failed: &[(&Machine, UnixNanos)]) {
+        let mut by_zone: BTreeMap<&str, (usize, UnixNanos)> = BTreeMap::new();
+        for (machine, at) in failed {
+            let Some(zone) = machine.label(keys::ZONE) else { continue };
+            let (count, last) = by_zone.entry(zone).or_insert((0, *at));
+            (*count, *last) = (*count + 1, (*last).max(*at));
+        }
+        let healthy_in = |zone: &str| {
+            Vec::from_iter(healthy(machines).filter(|machine| machine.label(keys::ZONE) == Some(zone)))
+        };
+        for (zone, (count, at)) in by_zone {
+            if count > healthy_in(zone).len() {
+                // One failed machine is weak evidence, and counts only while it is there.
+                let until = if count > 1 { now.after(REMEMBER) } else { now };
+                let known = self.zones.entry(zone.to_owned()).or_insert(ZoneFailure { at, until });
+                (known.at, known.until) = (known.at.max(at), known.until.max(until));
+            }
+        }
+        self.zones.retain(|zone, failure| {
+            let came_up = |machine: &&Machine| machine.recovered_at.unwrap_or(machine.bound_at) >= failure.at;
+            now <= failure.until && !healthy_in(zone).iter().any(came_up)
+        });
+    }
+
+    /// The provider's names of the zones in which most machines have failed, and none has come up since.
+    pub(crate) fn failing_zones(&self) -> BTreeSet<&str> {
+        self.zones.keys().map(String::as_str).collect()
+    }
+}

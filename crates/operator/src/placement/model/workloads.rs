@@ -1,0 +1,87 @@
+//! How many pods each controller has, should have, and has Ready.
+
+use std::collections::BTreeSet;
+
+use hashbrown::HashMap;
+
+use super::objects::{Pod, Readiness, Scale};
+use crate::io::Uid;
+
+/// The pods of one controller, bound or not.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Replicas {
+    pub(crate) all: u32,
+    /// Those that are not terminating.
+    pub(crate) live: u32,
+    /// The live ones that are Ready.
+    pub(crate) ready: u32,
+}
+
+/// By the controller's uid.
+#[derive(Debug, Default)]
+pub(crate) struct Workloads {
+    replicas: HashMap<Uid, Replicas>,
+    scales: HashMap<Uid, Scale>,
+    /// The ReplicaSets of each Deployment that should have pods.
+    children: HashMap<Uid, BTreeSet<Uid>>,
+}
+
+/// Whether a pod is bound, Ready and not terminating.
+pub(crate) fn serves(pod: &Pod) -> bool {
+    pod.readiness == Readiness::Ready && pod.node.is_some() && pod.deletion.is_none()
+}
+
+impl Workloads {
+    /// Adds a pod to its controller's counts, or subtracts it.
+    pub(super) fn count(&mut self, pod: &Pod, add: bool) {
+        let Some(owner) = &pod.spec.owner else { return };
+        let replicas = self.replicas.entry(owner.uid.clone()).or_default();
+        let Replicas { all, live, ready } = replicas;
+        for (count, applies) in [(all, true), (live, pod.deletion.is_none()), (ready, serves(pod))] {
+            *count = count.saturating_add_signed(i32::from(applies) * if add { 1 } else { -1 });
+        }
+        if replicas.all == 0 {
+            self.replicas.remove(&owner.uid);
+        }
+    }
+
+    /// Stores or removes a controller's scale. Returns `false` if it is unchanged.
+    pub(crate) fn set_scale(&mut self, uid: &Uid, scale: Option<Scale>) -> bool {
+        if self.scales.get(uid) == scale.as_ref() {
+            return false;
+        }
+        if let Some(parent) = self.scales.remove(uid).and_then(|before| before.parent)
+            && self.children.get_mut(&parent).is_some_and(|sets| sets.remove(uid) && sets.is_empty())
+        {
+            self.children.remove(&parent);
+        }
+        if let Some(scale) = scale {
+            if let Some(parent) = scale.parent.clone().filter(|_| scale.replicas > 0) {
+                self.children.entry(parent).or_default().insert(uid.clone());
+            }
+            self.scales.insert(uid.clone(), scale);
+        }
+        true
+    }
+
+    pub(crate) fn replicas(&self, workload: &str) -> Replicas {
+        self.replicas.get(workload).copied().unwrap_or_default()
+    }
+
+    /// `None` for kinds of controller that are not watched.
+    pub(crate) fn scale(&self, workload: &str) -> Option<&Scale> {
+        self.scales.get(workload)
+    }
+
+    /// The workload, and during a rollout the other ReplicaSets of its Deployment.
+    pub(crate) fn family<'a>(&'a self, workload: &'a Uid) -> impl Iterator<Item = &'a Uid> {
+        let parent = self.scale(workload).and_then(|scale| scale.parent.as_ref());
+        let others = parent.and_then(|parent| self.children.get(parent)).into_iter().flatten();
+        others.filter(move |other| *other != workload).chain([workload])
+    }
+
+    /// How many pods a workload has or should have, whichever is more.
+    pub(crate) fn size(&self, workload: &str) -> u32 {
+        self.replicas(workload).live.max(self.scale(workload).map_or(0, |scale| scale.replicas))
+    }
+}
