@@ -1,5 +1,7 @@
 //! A control plane on loopback: etcd, kube-apiserver, kube-controller-manager, kube-scheduler, and kwok as the kubelets.
 
+pub(super) mod stages;
+
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::File;
@@ -22,8 +24,6 @@ use super::{certs, http};
 pub(super) const KWOK: (&str, &str) = ("kwok.x-k8s.io/node", "fake");
 /// The annotation that keeps kwok from making a Node Ready.
 pub(super) const OFF: &str = "bigfleet-e2e/kubelet-off";
-/// The start of the kwok stage that makes Nodes Ready. Another match expression can be appended to it.
-const INITIALIZE: &str = "  name: node-initialize\nspec:\n  resourceRef:\n    apiGroup: v1\n    kind: Node\n  selector:\n    matchExpressions:\n";
 const LOOPBACK: &str = "127.0.0.1";
 /// The timeout for each start-up condition. On an idle machine the whole control plane starts in six seconds.
 const UP_WITHIN: Duration = Duration::from_secs(180);
@@ -44,7 +44,8 @@ pub(super) enum Timing {
     /// Kubernetes' default timers. kwok removes a deleted pod at once.
     Default,
     /// The scheduler and the node controller react within a second, to keep up with shortened BigFleet timers. A deleted
-    /// pod stays until the caller, acting as its kubelet, removes it.
+    /// pod stays until the caller, acting as its kubelet, removes it. Pods follow their `kubelet.example/`
+    /// annotations.
     Shortened,
 }
 
@@ -288,15 +289,8 @@ impl Plane {
     fn start_kwok(&mut self) -> Result<()> {
         let mut kwok = Command::new(self.kubebox.program("kwok"));
         let stages = std::fs::read_to_string(self.kubebox.program("kwok-stages.yaml"))?;
-        let not_off = format!("    - {{key: '.metadata.annotations[\"{OFF}\"]', operator: DoesNotExist}}\n");
-        if !stages.contains(INITIALIZE) {
-            bail!("kwok's stages are not as expected: there is no `{INITIALIZE}`");
-        }
-        let stages = stages.replace(INITIALIZE, &(INITIALIZE.to_owned() + &not_off));
-        let wanted = |stage: &&str| self.timing == Timing::Default || !stage.contains("name: pod-delete\n");
-        let stages = stages.split("---\n").filter(wanted).collect::<Vec<_>>().join("---\n");
         let file = self.folder.join("kwok-stages.yaml");
-        std::fs::write(&file, stages)?;
+        std::fs::write(&file, stages::adapt(&stages, self.timing)?)?;
         kwok.args(["--kubeconfig", "kwok.kubeconfig", "--manage-all-nodes=false"])
             .args(["--manage-nodes-with-annotation-selector", &format!("{}={}", KWOK.0, KWOK.1)])
             .arg("--config")
