@@ -11,7 +11,9 @@ mod hosts;
 mod play;
 mod scenarios;
 mod setup;
+mod terminating;
 mod testbed;
+mod tracker;
 mod upgrade;
 
 use std::path::{Path, PathBuf};
@@ -30,7 +32,8 @@ use setup::Setup;
 
 /// The default selection, which CI runs: one case of each kind whose outcome is the same on a slow machine.
 /// The longest come first.
-const SELECTION: [&str; 9] = [
+const SELECTION: [&str; 10] = [
+    "replicas-on-one-node",
     "two-clusters",
     "consolidation",
     "busy-not-empty",
@@ -59,7 +62,8 @@ pub(crate) struct Options {
     /// How many run at once. Each control plane takes about 1 GiB of memory.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=32))]
     jobs: u32,
-    /// Divides BigFleet's timers and the waits of the cases by this; 1 runs them in real time.
+    /// Divides BigFleet's timers and the waits of the cases by this; 1 runs them in real time. Cases with an
+    /// `until` step or a `kubelet.example/` annotation always run in real time.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=10))]
     speed: u32,
     /// Keep the logs of runs that pass, too.
@@ -171,7 +175,7 @@ fn select(options: &Options) -> Result<Vec<Job>> {
         jobs.extend(scenarios::ALL.map(Job::Scenario));
         let mut cases =
             case_files(&folder)?.iter().map(|path| Case::read(path)).collect::<Result<Vec<_>>>()?;
-        cases.sort_by_key(|case| std::cmp::Reverse(case.waits()));
+        cases.sort_by_key(|case| std::cmp::Reverse(case.waits(options.speed)));
         jobs.extend(cases.into_iter().map(Job::Case));
     }
     let names: Vec<&str> = if !jobs.is_empty() || !options.names.is_empty() || !options.files.is_empty() {
@@ -223,7 +227,7 @@ mod tests {
     fn every_case_is_readable_and_selected_by_all() {
         let all = selected(&["--all"]).unwrap();
         let files = case_files(&workspace::root().join("e2e/cases")).unwrap();
-        assert!(files.len() >= 35);
+        assert!(files.len() >= 47);
         assert_eq!(all.len(), files.len() + scenarios::ALL.len());
     }
 

@@ -47,6 +47,11 @@ impl Class {
         }
         Ok(Self { declared, taints, allocatable })
     }
+
+    /// The hourly price in dollars.
+    pub(super) fn price(&self) -> f64 {
+        self.declared["price_per_hour"].as_f64().unwrap_or(0.0)
+    }
 }
 
 fn nano(amount: &Value) -> Result<i128> {

@@ -12,10 +12,12 @@ use super::super::api::{Api, audited, forbidden};
 use super::super::fleet::{CONTROLLER, NAMESPACE, OPERATOR};
 use super::super::kubectl::Kubectl;
 use super::super::plane::{Plane, Timing};
+use super::super::process::Reaper;
 use super::super::program::Launcher;
 use super::super::watch::condition;
 use super::super::world::name;
 use super::setup::Setup;
+use super::tracker::Tracker;
 use crate::workspace;
 
 #[derive(Debug)]
@@ -28,6 +30,9 @@ pub(super) struct Cluster {
     pub(super) pods: Vec<Value>,
     pub(super) nodes: Vec<Value>,
     upcoming: Vec<Value>,
+    tracker: Option<Tracker>,
+    folder: PathBuf,
+    reaper: Reaper,
     plane: Plane,
 }
 
@@ -59,6 +64,9 @@ impl Cluster {
             pods: Vec::new(),
             nodes: Vec::new(),
             upcoming: Vec::new(),
+            tracker: None,
+            folder,
+            reaper: setup.reaper.clone(),
             plane,
         })
     }
@@ -74,7 +82,19 @@ impl Cluster {
         self.pods = self.api.list("/api/v1/pods")?;
         self.nodes = self.api.list("/api/v1/nodes")?;
         self.upcoming = self.api.list("/apis/bigfleet.lucy.sh/v1alpha1/upcomingnodes")?;
+        self.tracker.as_mut().map_or(Ok(()), Tracker::advance)
+    }
+
+    /// Starts to count the Ready pods labelled `app`, in place of any app tracked before.
+    pub(super) fn track(&mut self, app: &str) -> Result<()> {
+        self.tracker = None;
+        self.tracker = Some(Tracker::start(self.kubectl(), app, &self.folder, &self.reaper)?);
         Ok(())
+    }
+
+    /// The lowest number of Ready pods since [`Self::track`].
+    pub(super) fn fewest_ready(&self) -> Option<usize> {
+        self.tracker.as_ref().map(Tracker::fewest)
     }
 
     pub(super) fn node(&self, wanted: &str) -> Option<&Value> {
@@ -155,8 +175,8 @@ impl Cluster {
     }
 }
 
-pub(super) fn is_ready(node: &Value) -> bool {
-    condition(node, "Ready") == Some("True")
+pub(super) fn is_ready(object: &Value) -> bool {
+    condition(object, "Ready") == Some("True")
 }
 
 /// The name of the node that a pod is bound to, or "".

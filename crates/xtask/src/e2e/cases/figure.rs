@@ -25,35 +25,44 @@ pub(super) struct Figure {
     pub(super) grace_cut: usize,
     /// Cordoned nodes, without those that drained machines left behind.
     pub(super) cordoned: usize,
+    /// The hourly price of the machines.
+    pub(super) cents: usize,
+    /// The lowest number of Ready pods of the tracked app, if there is one.
+    pub(super) fewest_ready: Option<usize>,
 }
 
 /// The numbers that only grow.
 const COUNTERS: [&str; 4] = ["joins", "evictions", "killed", "grace_cut"];
+/// The number that only falls.
+const FEWEST_READY: &str = "fewest_ready";
 
 impl Figure {
-    fn values(&self) -> [(&'static str, usize); 9] {
+    fn values(&self) -> [(&'static str, Option<usize>); 11] {
         [
-            ("running", self.running),
-            ("pending", self.pending),
-            ("untold", self.untold),
-            ("machines", self.machines),
-            ("joins", self.joins),
-            ("evictions", self.evictions),
-            ("killed", self.killed),
-            ("grace_cut", self.grace_cut),
-            ("cordoned", self.cordoned),
+            ("running", Some(self.running)),
+            ("pending", Some(self.pending)),
+            ("untold", Some(self.untold)),
+            ("machines", Some(self.machines)),
+            ("joins", Some(self.joins)),
+            ("evictions", Some(self.evictions)),
+            ("killed", Some(self.killed)),
+            ("grace_cut", Some(self.grace_cut)),
+            ("cordoned", Some(self.cordoned)),
+            ("cents", Some(self.cents)),
+            (FEWEST_READY, self.fewest_ready),
         ]
     }
 }
 
 impl fmt::Display for Figure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.values().map(|(name, value)| format!("{name}={value}")).join(" "))
+        let known = self.values().into_iter().filter_map(|(name, value)| Some(format!("{name}={}", value?)));
+        f.write_str(&known.collect::<Vec<_>>().join(" "))
     }
 }
 
-/// One test of an `# expect:` line, such as `machines<=3`.
-#[derive(Debug, Clone)]
+/// One test of the figure, such as `machines<=3`.
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Expectation {
     text: String,
     /// Index into [`Figure::values`].
@@ -64,13 +73,18 @@ pub(super) struct Expectation {
 
 impl Expectation {
     pub(super) fn holds(&self, figure: &Figure) -> bool {
-        (self.min..=self.max).contains(&figure.values()[self.index].1)
+        figure.values()[self.index].1.is_some_and(|value| (self.min..=self.max).contains(&value))
     }
 
-    /// Whether a counter has passed its upper bound, so that the expectation can never hold.
+    /// Whether a number that changes in one direction has passed its bound, so that the test can never hold.
     pub(super) fn is_exceeded(&self, figure: &Figure) -> bool {
-        let (name, value) = figure.values()[self.index];
-        COUNTERS.contains(&name) && value > self.max
+        let (name, Some(value)) = figure.values()[self.index] else { return false };
+        (COUNTERS.contains(&name) && value > self.max) || (name == FEWEST_READY && value < self.min)
+    }
+
+    /// Whether the test is about the pods of a `track` step.
+    pub(super) fn needs_tracking(&self) -> bool {
+        Figure::default().values()[self.index].0 == FEWEST_READY
     }
 }
 
@@ -99,19 +113,29 @@ impl fmt::Display for Expectation {
     }
 }
 
+// Steps are logged with `Debug`, where the test should read as it does in the file.
+impl fmt::Debug for Expectation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn only_a_counter_above_its_bound_is_final() {
-        let figure = Figure { machines: 3, evictions: 3, ..Figure::default() };
+    fn only_a_one_way_number_past_its_bound_is_final() {
+        let figure = Figure { machines: 3, evictions: 3, fewest_ready: Some(1), ..Figure::default() };
         for (text, holds, exceeded) in [
             ("machines==3", true, false),
             ("machines<=2", false, false),
             ("evictions>=2", true, false),
             ("evictions==4", false, false),
             ("evictions<=2", false, true),
+            ("fewest_ready>=1", true, false),
+            ("fewest_ready==0", false, false),
+            ("fewest_ready>=2", false, true),
         ] {
             let test: Expectation = text.parse().unwrap();
             assert_eq!((test.holds(&figure), test.is_exceeded(&figure)), (holds, exceeded), "{text}");

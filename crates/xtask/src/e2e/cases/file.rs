@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use super::super::plane::stages::KUBELET;
 use super::catalogue::Class;
 use super::figure::Expectation;
 
@@ -21,6 +22,9 @@ pub(super) struct Case {
     pub(super) flags: Vec<Vec<String>>,
     pub(super) steps: Vec<Step>,
     pub(super) expect: Vec<Expectation>,
+    /// Whether it has an `until` step or a `kubelet.example/` annotation. Its outcome then depends on how its times
+    /// compare with BigFleet's timers and with Kubernetes' own, which cannot be shortened.
+    pub(super) real_time: bool,
 }
 
 /// One `# step:` line. Durations are as written, before they are divided by the speed.
@@ -37,6 +41,16 @@ pub(super) enum Step {
     Wait(Duration),
     /// Run kubectl; the argument `NODE` stands for the first Node.
     Kubectl(Vec<String>),
+    /// Wait until the test holds, but no longer than this. Running out of time is not an error.
+    Until(Expectation, Duration),
+    /// Wait until the test holds.
+    Reach(Expectation),
+    /// From now on, record the lowest number of Ready pods with this `app` label.
+    Track(String),
+    /// The kubelets in this zone die, and its new hosts never finish booting.
+    Outage(String),
+    /// Kill a program and start it again. Any flags replace those of the header.
+    Restart(String, Vec<String>),
 }
 
 impl Case {
@@ -49,13 +63,13 @@ impl Case {
         Ok(Self { name, path: std::path::absolute(path)?, ..case })
     }
 
-    /// The sum of its `wait` and `settle` steps.
-    pub(super) fn waits(&self) -> Duration {
+    /// The sum of the times in its steps, when it is played at `speed`.
+    pub(super) fn waits(&self, speed: u32) -> Duration {
         let length = |step: &Step| match step {
-            Step::Wait(time) | Step::Settle(time) => *time,
+            Step::Wait(time) | Step::Settle(time) | Step::Until(_, time) => *time,
             _ => Duration::ZERO,
         };
-        self.steps.iter().map(length).sum()
+        self.steps.iter().map(length).sum::<Duration>() / if self.real_time { 1 } else { speed }
     }
 
     fn parse(text: &str) -> Result<Self> {
@@ -68,6 +82,12 @@ impl Case {
         if case.fleet.is_empty() || case.expect.is_empty() || !case.steps.contains(&Step::Start) {
             bail!("a case needs the lines `# fleet: ...`, `# step: start` and `# expect: ...`");
         }
+        let tracks = case.steps.iter().any(|step| matches!(step, Step::Track(_)));
+        if !tracks && case.expect.iter().any(Expectation::needs_tracking) {
+            bail!("`fewest_ready` needs the line `# step: track APP`");
+        }
+        case.real_time = case.steps.iter().any(|step| matches!(step, Step::Until(..)))
+            || text.lines().any(|line| !line.starts_with('#') && line.contains(KUBELET));
         Ok(case)
     }
 
@@ -109,9 +129,18 @@ impl Step {
             ["settle", time] => Self::Settle(seconds(time)?),
             ["wait", time] => Self::Wait(seconds(time)?),
             ["kubectl", _, ..] => Self::Kubectl(words[1..].to_vec()),
-            _ => {
-                bail!("a step is `start`, `apply STAGE`, `running N`, `settle S`, `wait S` or `kubectl ...`")
+            ["until", test, time] => Self::Until(test.parse()?, seconds(time)?),
+            ["reach", test] => Self::Reach(test.parse()?),
+            ["track", app] => Self::Track(app.to_owned()),
+            ["outage", zone] => Self::Outage(zone.to_owned()),
+            ["restart", program, ..] if PROGRAMS.contains(&program) => {
+                Self::Restart(program.to_owned(), words[2..].to_vec())
             }
+            ["restart", ..] => bail!("`restart` must be followed by one of {}", PROGRAMS.join(", ")),
+            _ => bail!(
+                "a step is `start`, `apply STAGE`, `running N`, `settle S`, `wait S`, `until TEST S`, `reach TEST`, \
+                 `track APP`, `outage ZONE`, `restart PROGRAM [FLAG ...]` or `kubectl ...`"
+            ),
         })
     }
 }
@@ -131,8 +160,36 @@ mod tests {
     }
 
     #[test]
+    fn a_deadline_or_a_kubelet_annotation_needs_real_time() {
+        for (more, real_time) in [
+            ("# step: reach machines==1", false),
+            ("# Prose about kubelet.example/starts-in.", false),
+            ("# step: until cents<=28 150", true),
+            ("annotations: {kubelet.example/starts-in: 20s}", true),
+        ] {
+            assert_eq!(Case::parse(&format!("{HEADER}{more}\n")).unwrap().real_time, real_time, "{more}");
+        }
+    }
+
+    #[test]
+    fn fewest_ready_needs_a_tracked_app() {
+        let untracked = format!("{HEADER}# expect: fewest_ready>=1\n");
+        assert!(Case::parse(&untracked).is_err());
+        assert!(Case::parse(&format!("{untracked}# step: track api\n")).is_ok());
+    }
+
+    #[test]
     fn a_bad_line_is_reported_with_its_number() {
-        for bad in ["step: jump", "step: wait soon", "fleet: [", "expect: cost==1", "flags: kubelet -v"] {
+        for bad in [
+            "step: jump",
+            "step: wait soon",
+            "fleet: [",
+            "expect: cost==1",
+            "flags: kubelet -v",
+            "step: until running==1",
+            "step: reach cost==1",
+            "step: restart kubelet",
+        ] {
             let error = Case::parse(&format!("{HEADER}# {bad}\n")).unwrap_err();
             assert_eq!(error.to_string(), "line 5", "{bad}");
         }

@@ -1,11 +1,11 @@
 //! Simulates the hosts of one cluster and their kubelets, including the awkward behaviour of real ones.
 //!
 //! The provider reports CONFIGURED before the Node exists. The kubelet adds labels, taints and reservations
-//! that the provider does not declare. A deleted pod uses its whole grace period, and never terminates on a
-//! dead node. A drained host leaves its Node behind, and reuses it unchanged when it rejoins. kwok renews the
-//! leases and starts the pods.
+//! that the provider does not declare. By default a deleted pod uses its whole grace period, and it never
+//! terminates on a dead node. A drained host leaves its Node behind, and reuses it unchanged when it rejoins.
+//! kwok renews the leases and starts the pods.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -16,17 +16,23 @@ use super::super::boot::stays;
 use super::super::plane::{KWOK, OFF};
 use super::super::world::name;
 use super::catalogue::Class;
-use super::cluster::{Cluster, node_of, uid};
+use super::cluster::{Cluster, node_of};
+use super::terminating::Terminating;
 
 /// The provider's boot command. It appends its call to the cluster's journal, and at Drain waits for the shutdown.
+/// In a failed zone a Configure hangs until the provider ends it or exits.
 pub(super) const BOOT_SCRIPT: &str = r#"set -e
 id="$BIGFLEET_MACHINE_ID"
 case "$BIGFLEET_OPERATION" in
   Configure) blob=$(cat); echo "$BIGFLEET_CLUSTER" >"$id.host" ;;
   Drain) blob=null ;;
 esac
-printf '{"operation":"%s","machine":"%s","type":"%s","grace":%s,"blob":%s}\n' \
-  "$BIGFLEET_OPERATION" "$id" "$BIGFLEET_INSTANCE_TYPE" "${BIGFLEET_GRACE_SECONDS:-0}" "$blob" \
+if [ "$BIGFLEET_OPERATION" = Configure ] && [ -e "$BIGFLEET_ZONE.outage" ]; then
+  while kill -0 "$PPID"; do sleep 1; done
+  exit 1
+fi
+printf '{"operation":"%s","machine":"%s","type":"%s","zone":"%s","grace":%s,"blob":%s}\n' \
+  "$BIGFLEET_OPERATION" "$id" "$BIGFLEET_INSTANCE_TYPE" "$BIGFLEET_ZONE" "${BIGFLEET_GRACE_SECONDS:-0}" "$blob" \
   >>"$(cat "$id.host")/hosts.jsonl"
 while [ "$BIGFLEET_OPERATION" = Drain ] && [ -e "$id.host" ] && kill -0 "$PPID"; do sleep 0.5; done
 "#;
@@ -41,12 +47,22 @@ pub(super) const TEMPLATE: &str = concat!(
 const BOOT_STAGE: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-enum Host {
+struct Host {
+    zone: String,
+    /// Dollars an hour.
+    price: f64,
+    state: State,
+}
+
+#[derive(Debug)]
+enum State {
     /// Registers this Node at the given time.
     Booting(Instant, Value),
     /// Becomes Ready at the given time.
     Registered(Instant),
     Up,
+    /// Its zone has failed. It stays bound to the cluster until it is drained.
+    Dead,
     /// Shuts down when its pods have left, or at the given time.
     Draining(Instant),
 }
@@ -60,13 +76,10 @@ pub(super) struct Hosts {
     hosts: BTreeMap<String, Host>,
     /// How many lines of the journal have been handled.
     handled: usize,
-    /// By pod uid: when the pod was first seen terminating.
-    terminating: BTreeMap<String, Instant>,
+    pub(super) terminating: Terminating,
     pub(super) joins: usize,
-    /// Pods that still ran when their host shut down.
+    /// Pods that still ran when their host shut down, unless their grace period was over.
     pub(super) killed: usize,
-    /// Uids of the pods that were deleted with less than their termination grace period.
-    pub(super) grace_cut: BTreeSet<String>,
 }
 
 impl Hosts {
@@ -78,16 +91,37 @@ impl Hosts {
             speed,
             hosts: BTreeMap::new(),
             handled: 0,
-            terminating: BTreeMap::new(),
+            terminating: Terminating::default(),
             joins: 0,
             killed: 0,
-            grace_cut: BTreeSet::new(),
         }
     }
 
     /// How many hosts are powered on.
     pub(super) fn count(&self) -> usize {
         self.hosts.len()
+    }
+
+    /// The hourly price of the hosts that are powered on.
+    pub(super) fn cents(&self) -> Result<usize> {
+        let dollars = self.hosts.values().fold(0.0, |sum, host| sum + host.price);
+        format!("{:.0}", 100.0 * dollars).parse().context("the fleet's price is out of range")
+    }
+
+    /// Kills the kubelets in a zone, and makes every later Configure there hang.
+    pub(super) fn fail_zone(&mut self, cluster: &Cluster, zone: &str) -> Result<()> {
+        std::fs::write(self.folder.join(format!("{zone}.outage")), "")?;
+        self.read_journal(cluster, Instant::now())?;
+        for (machine, host) in self.hosts.iter_mut().filter(|(_, host)| host.zone == zone) {
+            let node = format!("node-{machine}");
+            // Without this annotation kwok neither renews the lease nor starts pods.
+            annotate(cluster, &node, &json!({KWOK.0: null}))?;
+            shut_down(cluster, &node)?;
+            if !matches!(host.state, State::Draining(_)) {
+                host.state = State::Dead;
+            }
+        }
+        Ok(())
     }
 
     /// Whether a drained host left this Node behind.
@@ -102,30 +136,31 @@ impl Hosts {
         let now = Instant::now();
         for (machine, host) in std::mem::take(&mut self.hosts) {
             let node = format!("node-{machine}");
-            let next = match host {
-                Host::Booting(at, object) if at <= now => {
+            let state = match host.state {
+                State::Booting(at, object) if at <= now => {
                     register(cluster, &node, &object)?;
-                    Host::Registered(now + BOOT_STAGE / self.speed)
+                    State::Registered(now + BOOT_STAGE / self.speed)
                 }
-                Host::Registered(at) if at <= now => {
+                State::Registered(at) if at <= now => {
                     annotate(cluster, &node, &json!({OFF: null}))?;
-                    Host::Up
+                    State::Up
                 }
-                Host::Draining(deadline) => {
+                State::Draining(deadline) => {
                     let alive = cluster.node(&node).is_some_and(has_kubelet);
+                    let on_node = cluster.pods.iter().filter(|pod| alive && node_of(pod) == node);
                     let left =
-                        cluster.pods.iter().filter(|pod| alive && node_of(pod) == node && stays(pod)).count();
+                        on_node.filter(|pod| stays(pod) && !self.terminating.is_overdue(pod, now)).count();
                     if left == 0 || deadline <= now {
                         self.killed += left;
                         shut_down(cluster, &node)?;
                         std::fs::remove_file(self.folder.join(format!("{machine}.host")))?;
                         continue;
                     }
-                    host
+                    State::Draining(deadline)
                 }
                 waiting => waiting,
             };
-            self.hosts.insert(machine, next);
+            self.hosts.insert(machine, Host { state, ..host });
         }
         self.end_pods(cluster, now)?;
         // Read the journal last, so that a Drain is checked against a pod list that is newer than the call.
@@ -139,59 +174,26 @@ impl Hosts {
             let call: Value =
                 serde_json::from_str(line).with_context(|| format!("a boot command wrote {line}"))?;
             let machine = call["machine"].as_str().context("a boot command without a machine")?;
-            let host = if call["operation"] == "Configure" {
+            let class = self.classes.iter().find(|class| class.declared["instance_type"] == call["type"]);
+            let class = class.with_context(|| format!("no class has the instance type {}", call["type"]))?;
+            let state = if call["operation"] == "Configure" {
                 self.joins += 1;
-                Host::Booting(now + BOOT_STAGE / self.speed, self.node_object(machine, &call)?)
+                State::Booting(now + BOOT_STAGE / self.speed, node_object(machine, class, &call)?)
             } else {
                 // Not divided by the speed: the operator's deadline is not either.
-                Host::Draining(now + Duration::from_secs(call["grace"].as_u64().unwrap_or(0)))
+                State::Draining(now + Duration::from_secs(call["grace"].as_u64().unwrap_or(0)))
             };
-            self.hosts.insert(machine.to_owned(), host);
+            let zone = call["zone"].as_str().unwrap_or_default().to_owned();
+            self.hosts.insert(machine.to_owned(), Host { zone, price: class.price(), state });
             self.handled += 1;
         }
         Ok(())
     }
 
-    fn node_object(&self, machine: &str, call: &Value) -> Result<Value> {
-        let class = self.classes.iter().find(|class| class.declared["instance_type"] == call["type"]);
-        let class = class.with_context(|| format!("no class has the instance type {}", call["type"]))?;
-        let name = format!("node-{machine}");
-        let mut labels = json!({
-            "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64", "kubernetes.io/hostname": name,
-            MACHINE_ID: machine,
-        });
-        for (key, value) in call["blob"]["labels"].as_object().context("the bootstrap blob has no labels")? {
-            labels[key] = value.clone();
-        }
-        let mut taints = class.taints.clone();
-        taints.extend(
-            call["blob"]["taints"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .filter(|t| !class.taints.contains(t))
-                .cloned(),
-        );
-        Ok(json!({
-            "apiVersion": "v1", "kind": "Node",
-            "metadata": {"name": name, "labels": labels, "annotations": {KWOK.0: KWOK.1, OFF: "yes"}},
-            "spec": {"providerID": format!("fakecloud:///host-{machine}"), "taints": taints},
-            "status": {
-                "allocatable": class.allocatable, "capacity": class.declared["resources"],
-                "conditions": [not_ready()],
-            },
-        }))
-    }
-
     fn end_pods(&mut self, cluster: &Cluster, now: Instant) -> Result<()> {
         for pod in &cluster.pods {
-            let Some(grace) = pod["metadata"]["deletionGracePeriodSeconds"].as_u64() else { continue };
-            if grace > 0 && Some(grace) < pod["spec"]["terminationGracePeriodSeconds"].as_u64() {
-                self.grace_cut.insert(uid(pod).to_owned());
-            }
-            let since = *self.terminating.entry(uid(pod).to_owned()).or_insert(now);
-            let ended = since + Duration::from_secs(grace) / self.speed <= now;
-            if ended && grace > 0 && cluster.node(node_of(pod)).is_some_and(has_kubelet) {
+            let stopped = self.terminating.observe(pod, self.speed, now)?;
+            if stopped && cluster.node(node_of(pod)).is_some_and(has_kubelet) {
                 let namespace = pod["metadata"]["namespace"].as_str().unwrap_or_default();
                 let path = format!("/api/v1/namespaces/{namespace}/pods/{}", name(pod));
                 cluster.api.send("DELETE", &path, &json!({"gracePeriodSeconds": 0}))?;
@@ -202,6 +204,35 @@ impl Hosts {
 }
 
 const MACHINE_ID: &str = "bigfleet.lucy.sh/machine-id";
+
+fn node_object(machine: &str, class: &Class, call: &Value) -> Result<Value> {
+    let name = format!("node-{machine}");
+    let mut labels = json!({
+        "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64", "kubernetes.io/hostname": name,
+        MACHINE_ID: machine,
+    });
+    for (key, value) in call["blob"]["labels"].as_object().context("the bootstrap blob has no labels")? {
+        labels[key] = value.clone();
+    }
+    let mut taints = class.taints.clone();
+    taints.extend(
+        call["blob"]["taints"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|t| !class.taints.contains(t))
+            .cloned(),
+    );
+    Ok(json!({
+        "apiVersion": "v1", "kind": "Node",
+        "metadata": {"name": name, "labels": labels, "annotations": {KWOK.0: KWOK.1, OFF: "yes"}},
+        "spec": {"providerID": format!("fakecloud:///host-{machine}"), "taints": taints},
+        "status": {
+            "allocatable": class.allocatable, "capacity": class.declared["resources"],
+            "conditions": [not_ready()],
+        },
+    }))
+}
 
 fn not_ready() -> Value {
     json!({"type": "Ready", "status": "False", "reason": "KubeletNotReady"})

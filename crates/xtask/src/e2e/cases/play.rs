@@ -13,6 +13,9 @@ use super::testbed::{OPERATOR_RIGHTS, Testbed};
 /// Runs the case, and returns its final figures if all expectations hold.
 pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
     Testbed::new(setup, &["e2e"], &case.fleet, OPERATOR_RIGHTS)?.run(|bed| {
+        if case.real_time {
+            bed.use_real_time();
+        }
         for step in &case.steps {
             bed.log(&format!("{step:?}"))?;
             take(step, case, bed).with_context(|| format!("step {step:?}"))?;
@@ -42,13 +45,22 @@ fn take(step: &Step, case: &Case, bed: &mut Testbed) -> Result<()> {
             let args: Vec<&str> = args.collect::<Option<_>>().context("there is no Node")?;
             bed.log(&cluster.kubectl().run(&args)?)
         }
+        Step::Until(test, time) => {
+            let held = bed.poll(*time, |bed| Ok(test.holds(&bed.figure(0)?)))?;
+            bed.log(&format!("{test} {}", if held { "holds" } else { "was not reached in time" }))
+        }
+        Step::Reach(test) => bed.until(&test.to_string(), |bed| Ok(test.holds(&bed.figure(0)?))),
+        Step::Track(app) => bed.clusters[0].track(app),
+        Step::Outage(zone) => bed.fail_zone(zone),
+        Step::Restart(program, flags) => bed.kill_and_restart(program, flags),
     }
 }
 
 /// Waits until the expectations hold and the cluster has been unchanged for as long as the last step
 /// required.
 ///
-/// A slow machine may need longer than the steps allow. A counter above its bound fails immediately.
+/// A slow machine may need longer than the steps allow. A counter above its bound fails immediately. A case in
+/// real time gets no extra time, because its deadlines are part of the outcome.
 fn judge(case: &Case, bed: &mut Testbed) -> Result<Figure> {
     let quiet = if let Some(Step::Settle(time)) = case.steps.last() { *time } else { Duration::ZERO };
     let mut figure = Figure::default();
@@ -57,7 +69,11 @@ fn judge(case: &Case, bed: &mut Testbed) -> Result<Figure> {
         if let Some(test) = case.expect.iter().find(|test| test.is_exceeded(&figure)) {
             bail!("{test} can no longer hold");
         }
-        Ok(case.expect.iter().all(|test| test.holds(&figure)) && bed.is_quiet_for(quiet))
+        match case.expect.iter().find(|test| !test.holds(&figure)) {
+            Some(test) if case.real_time => bail!("{test} does not hold after the last step"),
+            Some(_) => Ok(false),
+            None => Ok(case.real_time || bed.is_quiet_for(quiet)),
+        }
     });
     let expected: Vec<String> = case.expect.iter().map(ToString::to_string).collect();
     result.with_context(|| format!("{figure} (expected {})", expected.join(" ")))?;

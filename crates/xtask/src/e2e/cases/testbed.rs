@@ -41,7 +41,10 @@ const TIMERS: [(&str, &str, u32, u32); 8] = [
 struct Launched {
     program: Program,
     name: String,
+    /// The subcommand and the flags that connect it to the testbed.
     args: Vec<String>,
+    /// The case's flags and the shortened timers.
+    more: Vec<String>,
 }
 
 /// The clusters and processes of one run. Dropping it kills the processes.
@@ -101,6 +104,12 @@ impl Testbed {
         })
     }
 
+    /// Keeps BigFleet's default timers, and takes waits as written. The hosts keep their speed. Call it before
+    /// [`Self::start`].
+    pub(super) fn use_real_time(&mut self) {
+        self.speed = 1;
+    }
+
     /// Starts the provider, the shard, and each cluster's pod controller and operator. Each of `flags` is a program
     /// followed by more flags for it.
     pub(super) fn start(&mut self, flags: &[Vec<String>]) -> Result<()> {
@@ -140,15 +149,15 @@ impl Testbed {
     }
 
     fn launch(&mut self, name: &str, args: &[&str], flags: &[Vec<String>]) -> Result<()> {
-        let mut all: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
-        all.extend(more_flags(args[0], flags, self.speed));
-        self.run_program(name.to_owned(), all)
+        let more = more_flags(args[0], flags, self.speed);
+        self.run_program(name.to_owned(), args.iter().map(|arg| (*arg).to_owned()).collect(), more)
     }
 
-    fn run_program(&mut self, name: String, args: Vec<String>) -> Result<()> {
-        let ([port], words) = (free_ports()?, Vec::from_iter(args.iter().map(String::as_str)));
+    fn run_program(&mut self, name: String, args: Vec<String>, more: Vec<String>) -> Result<()> {
+        let [port] = free_ports()?;
+        let words: Vec<&str> = args.iter().chain(&more).map(String::as_str).collect();
         let program = self.launcher.run(&name, &words, &[], format!("127.0.0.1:{port}"))?;
-        self.programs.push(Launched { program, name, args });
+        self.programs.push(Launched { program, name, args, more });
         Ok(())
     }
 
@@ -156,9 +165,31 @@ impl Testbed {
     pub(super) fn restart(&mut self, name: &str) -> Result<()> {
         self.log(&format!("restart {name}"))?;
         let at = self.programs.iter().position(|launched| launched.name == name);
-        let Launched { program, name, args } = self.programs.remove(at.context("no program has this name")?);
+        let Launched { program, name, args, more } =
+            self.programs.remove(at.context("no program has this name")?);
         program::stop(program)?;
-        self.run_program(name, args)
+        self.run_program(name, args, more)
+    }
+
+    /// Kills the first program with this subcommand and starts it again. Any `flags` replace those that the case
+    /// gave it.
+    pub(super) fn kill_and_restart(&mut self, subcommand: &str, flags: &[String]) -> Result<()> {
+        let at = self.programs.iter().position(|launched| launched.args[0] == subcommand);
+        let Launched { program, name, args, mut more } =
+            self.programs.remove(at.context("BigFleet has not been started")?);
+        program.process.kill()?;
+        if !flags.is_empty() {
+            more = more_flags(subcommand, &[[&args[..1], flags].concat()], self.speed);
+        }
+        self.run_program(name, args, more)
+    }
+
+    /// Kills the kubelets in a zone, and keeps its new hosts from booting.
+    pub(super) fn fail_zone(&mut self, zone: &str) -> Result<()> {
+        self.hosts
+            .iter_mut()
+            .zip(&self.clusters)
+            .try_for_each(|(hosts, cluster)| hosts.fail_zone(cluster, zone))
     }
 
     /// The output of `bigfleet ctl`.
@@ -198,25 +229,33 @@ impl Testbed {
         &mut self,
         limit: Duration,
         what: &str,
-        mut done: impl FnMut(&Self) -> Result<bool>,
+        done: impl FnMut(&Self) -> Result<bool>,
     ) -> Result<()> {
+        if !self.poll(limit, done)? {
+            bail!("waited {} s for {what}; last seen {}", limit.as_secs(), self.summaries.join("; "));
+        }
+        Ok(())
+    }
+
+    /// Waits at most `limit` for `done` to return true, and returns whether it did.
+    pub(super) fn poll(
+        &mut self,
+        limit: Duration,
+        mut done: impl FnMut(&Self) -> Result<bool>,
+    ) -> Result<bool> {
         let end = self.clock + limit;
         while self.clock < end {
             self.tick()?;
             if done(self)? {
-                return Ok(());
+                return Ok(true);
             }
         }
-        bail!("waited {} s for {what}; last seen {}", limit.as_secs(), self.summaries.join("; "))
+        Ok(false)
     }
 
     /// Waits for `time` divided by the speed.
     pub(super) fn wait(&mut self, time: Duration) -> Result<()> {
-        let end = self.clock + time / self.speed;
-        while self.clock < end {
-            self.tick()?;
-        }
-        Ok(())
+        self.poll(time / self.speed, |_| Ok(false)).map(drop)
     }
 
     /// Waits until nothing has changed for `time` divided by the speed.
@@ -243,8 +282,10 @@ impl Testbed {
             joins: hosts.joins,
             evictions: cluster.evictions()?,
             killed: hosts.killed,
-            grace_cut: hosts.grace_cut.len(),
+            grace_cut: hosts.terminating.grace_cut(),
             cordoned: cluster.nodes.iter().filter(cordoned).count(),
+            cents: hosts.cents()?,
+            fewest_ready: cluster.fewest_ready(),
         })
     }
 
