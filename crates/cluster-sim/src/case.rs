@@ -74,7 +74,10 @@ impl Case {
             }
             ("settle", time) => world.settle(seconds(time.parse()?), limit),
             ("wait", time) => world.run_for(seconds(time.parse()?)),
-            ("reach", expectation) => world.run_until(limit, |world| holds(world, expectation)),
+            ("reach", expectation) => world.run_until(limit, |world| {
+                // On the real control plane, a machine counts until its Node is gone.
+                holds(world, expectation) && world.node_objects(0).count() == world.nodes(0).len()
+            }),
             ("until", arguments) => {
                 let (expectation, time) =
                     arguments.split_once(' ').context("write `until NAME==N SECONDS`")?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_cluster_sim::{Event, MachineClass, Workload};
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Settings, Workload};
 use serde_json::{Value, json};
 
 use crate::harness::{HOSTNAME, Sim, ZONE};
@@ -221,4 +221,18 @@ fn a_new_volume_gets_a_machine_in_a_zone_that_its_class_allows() {
     sim.world.apply(0, &[class, claim(&json!({"storageClassName": "far"}))]).unwrap();
     sim.run(&with_the_claim(Workload::deployment("db", 1, "1")), 1);
     sim.expect("machines==1 creates==1");
+}
+
+#[test]
+fn a_taint_that_was_removed_from_the_flags_is_not_learned_again_from_an_old_node() {
+    let mut sim = Sim::stopped(Settings::default());
+    sim.world.set_flags("operator", "--node-taints=dedicated=batch:NoSchedule").unwrap();
+    sim.world.start_all();
+    sim.apply(&Workload::deployment("web", 1, "1"));
+    sim.next(300, |event| matches!(event, Event::Called { call: Call::Drain, .. }));
+    assert!(sim.warnings("web").contains("bigfleet-operator-state"), "{}", sim.warnings("web"));
+    sim.world.set_flags("operator", "").unwrap();
+    sim.restart(Process::Operator(0));
+    sim.wait(240);
+    sim.expect("running==1 machines==1");
 }

@@ -27,6 +27,13 @@ fn the_guarantees_hold_on_random_scenarios() {
     property::check_excused_cost(&sums).unwrap();
 }
 
+/// In this scenario the scheduler prefers the machine that was bought for one node when it places the pod of another.
+#[test]
+fn an_evicted_pod_is_kept_off_the_replacement_of_another_node() {
+    let counts = property::check(34, Mode::Placement).unwrap();
+    assert!(counts["evictions"] < 15, "{counts:?}");
+}
+
 #[test]
 fn the_guarantees_hold_on_scenarios_that_once_failed() {
     for seed in REGRESSION_SEEDS {

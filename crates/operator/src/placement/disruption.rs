@@ -10,6 +10,7 @@ pub(super) mod evacuation;
 mod evacuations;
 pub(super) mod method;
 mod methods;
+mod moves;
 mod node_marks;
 mod offers;
 mod protection;

@@ -202,7 +202,15 @@ impl DisruptionController {
             offers.changed.extend(kept.map(|node| node.name.clone()));
             offers.prune(context);
         }
-        replacement.finish(|node| offers.movable.contains(node) || evacuations.has(node));
+        if let Some(node) =
+            replacement.finish(context, |node| offers.movable.contains(node) || evacuations.has(node))
+        {
+            offers.keep(
+                context.now,
+                &node,
+                "its replacements went unused, so it is kept for an hour".to_owned(),
+            );
+        }
         let mut candidates: Vec<NodeCandidate<'a>> = queue
             .drain(..CHECKS_PER_SCAN.min(queue.len()))
             .filter(|name| !offers.is_full() && !simulation.vacated.contains(&**name))
@@ -310,8 +318,8 @@ impl DisruptionController {
             .evacuating()
             .filter_map(|name| cluster.nodes.get(name))
             .any(|node| cluster.has_workload(node));
-        let Offers { movable, empty, finishing, kept_until, .. } = &mut self.offers;
-        self.marks.due(now, cluster, [movable, empty, finishing], evicting, kept_until)
+        let Offers { movable, empty, finishing, awaiting, kept_until, .. } = &mut self.offers;
+        self.marks.due(now, cluster, [movable, empty, finishing, awaiting], evicting, kept_until)
     }
 
     pub(crate) fn drain_commands(&mut self) -> Vec<Command> {

@@ -104,7 +104,11 @@ impl Evacuations {
             };
             match protected.map_or_else(step, Step::Cancel) {
                 Step::Wait => {}
-                Step::Evict(pods) => commands.push(Command::Evict { node: name.clone(), pods }),
+                Step::Evict(pods) => {
+                    let evicted = pods.iter().filter_map(|uid| context.cluster.pods.get(uid));
+                    evicted.for_each(|pod| offers.moves.record(context.now, pod));
+                    commands.push(Command::Evict { node: name.clone(), pods });
+                }
                 Step::Cancel(reason) => cancelled.push((name.clone(), reason)),
             }
             if evacuation.finished {

@@ -49,20 +49,20 @@ impl NodeMarks {
         &mut self,
         now: UnixNanos,
         cluster: &Cluster,
-        could_go: [&BTreeSet<Arc<str>>; 3],
+        to_avoid: [&BTreeSet<Arc<str>>; 4],
         evicting: bool,
         keep: &mut BTreeMap<Arc<str>, UnixNanos>,
     ) -> Vec<NodePatch> {
         keep.retain(|name, until| {
             now < *until && cluster.node(name).is_some_and(|(_, node)| kept_until(node) < Some(*until))
         });
-        let is_candidate = |name: &Arc<str>| could_go.iter().any(|nodes| nodes.contains(name));
+        let is_candidate = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
         let needs_taint = |name: &Arc<str>| {
             let had_job = || cluster.nodes.get(name)?.jobs_changed.filter(|at| now.since(*at) < JOBS_RECUR);
             evicting || had_job().is_some()
         };
         let to_taint =
-            could_go.into_iter().flatten().filter(|name| !self.tainted.contains(*name) && needs_taint(name));
+            to_avoid.into_iter().flatten().filter(|name| !self.tainted.contains(*name) && needs_taint(name));
         let to_clear = self.tainted.iter().filter(|name| !is_candidate(name));
         let names: BTreeSet<&Arc<str>> = to_taint.chain(to_clear).chain(keep.keys()).collect();
         self.sent.retain(|name, _| names.contains(name));

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
+use super::moves::Moves;
 use super::protection;
 use super::relocation::{Blocked, PlacementStrategy, move_pods};
 use super::setbacks::Setbacks;
@@ -47,7 +48,10 @@ pub(super) struct Offers {
     pub(super) empty: BTreeSet<Arc<str>>,
     /// Nodes that will be movable or empty once their Jobs have finished.
     pub(super) finishing: BTreeSet<Arc<str>>,
+    /// Unused nodes that are reserved for a node whose evacuation has not begun.
+    pub(super) awaiting: BTreeSet<Arc<str>>,
     pub(super) setbacks: Setbacks,
+    pub(super) moves: Moves,
     reserved: BTreeSet<Arc<str>>,
     /// The nodes that were reserved before the current scan.
     were_reserved: BTreeSet<Arc<str>>,
@@ -86,11 +90,13 @@ impl Offers {
         self.reasons.retain(|name, _| context.cluster.nodes.contains_key(name));
         let nodes = &context.cluster.nodes;
         self.finishing.retain(|name| nodes.get(name).is_some_and(|node| is_candidate(context, node)));
+        self.moves.expire(context.now);
         self.setbacks.expire(context.now, context.cluster);
     }
 
     /// Cancels all reservations, so that [`Self::recheck`] makes them from scratch.
     pub(super) fn clear_reservations(&mut self) {
+        self.awaiting.clear();
         self.were_reserved = std::mem::take(&mut self.reserved);
         self.changed.extend(self.were_reserved.iter().cloned());
     }
@@ -144,7 +150,7 @@ impl Offers {
         let of_workload = |pod: &PodState| {
             let held =
                 protection::of_workload(cluster, pod).map(|why| format!("pod {} {why}", pod.display()));
-            self.setbacks.of_pod(pod).or(held)
+            self.setbacks.of_pod(pod).or(held).or_else(|| self.moves.of_pod(cluster, pod))
         };
         let mut replicas =
             cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none() && !pod.template.runs_once());
@@ -242,6 +248,13 @@ impl Offers {
             result = result.or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true));
         }
         for destination in result? {
+            let is_unused =
+                || context.cluster.nodes.get(&destination).is_some_and(|one| context.is_unused(one));
+            if purpose == Purpose::Evacuation {
+                self.awaiting.remove(&destination);
+            } else if !self.is_reserved(&destination) && is_unused() {
+                self.awaiting.insert(destination.clone());
+            }
             self.changed.insert(destination.clone());
             self.reserved.insert(destination);
         }

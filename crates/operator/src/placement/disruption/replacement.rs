@@ -7,7 +7,7 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, NanoDollars, UnixNanos};
 
 use super::context::DisruptionContext;
-use super::offers::Offers;
+use super::offers::{Offers, is_candidate};
 use super::replacement_request::{Load, ReplacementRequest};
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::supply::Supply;
@@ -66,6 +66,8 @@ pub(super) struct Replacement {
     state: State,
     /// The cached refusals, oldest first.
     refusals: VecDeque<Refusal>,
+    /// The nodes that have stayed although their replacement was delivered, for example because other pods took it.
+    unreplaced: BTreeSet<Arc<str>>,
 }
 
 impl Replacement {
@@ -107,10 +109,21 @@ impl Replacement {
     }
 
     /// Allows the next request once the node that has got its replacement is no longer being removed.
-    pub(super) fn finish(&mut self, is_being_removed: impl Fn(&str) -> bool) {
-        if matches!(&self.state, State::Delivered(node) if !is_being_removed(node)) {
-            self.state = State::Idle;
-        }
+    /// Returns that node if it has stayed although it has had a replacement before.
+    pub(super) fn finish(
+        &mut self,
+        context: DisruptionContext<'_>,
+        is_being_removed: impl Fn(&str) -> bool,
+    ) -> Option<Arc<str>> {
+        let stays =
+            |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|node| is_candidate(context, node));
+        self.unreplaced.retain(|node| context.machines.of_node(node).is_some());
+        let node = match &self.state {
+            State::Delivered(node) if !is_being_removed(node) => node.clone(),
+            _ => return None,
+        };
+        self.state = State::Idle;
+        (stays(&node) && !self.unreplaced.insert(node.clone())).then_some(node)
     }
 
     pub(super) fn may_start(&self, context: DisruptionContext<'_>) -> bool {
