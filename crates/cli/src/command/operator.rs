@@ -81,7 +81,8 @@ settings! {
         "startup-taint-timeout" => startup_taint_timeout: PositiveDuration = "60s",
         /// How long a node may be unready, deleted or missing before its machine is reported as failed
         "node-failure-timeout" => node_failure_timeout: PositiveDuration = "10m",
-        /// How long a scale-down may make no progress before it is cancelled
+        /// How long a scale-down may make no progress before it is cancelled. Replacement pods get five times as
+        /// long to become Ready
         "drain-stall-timeout" => drain_stall_timeout: PositiveDuration = "2m",
         /// How long a node's pods must be unchanged before a cheaper machine is requested for them
         "replace-after" => replace_after: PositiveDuration = "60s",

@@ -238,3 +238,55 @@ fn lost_spot_machines_are_replaced_at_once_and_released() {
         sim.expect("machines==18");
     }
 }
+
+#[test]
+fn a_workload_that_never_becomes_ready_delays_no_other_node_or_purchase() {
+    let mut sim = beside_a_protected_node(&Workload::deployment("api", 2, "1"), 2);
+    sim.run(&Workload::deployment("large", 1, "7500m"), 10);
+    sim.run(&Workload::deployment("small", 1, "500m"), 11);
+    sim.world.break_new_pods(0, "api");
+    sim.kubectl("delete deployment filler");
+    sim.next(300, |event| matches!(event, Event::Evicted { pod, .. } if pod.starts_with("api")));
+    let node = sim.world.node_of(0, "large").unwrap();
+    sim.kubectl("delete deployment large");
+    sim.until(180, |world| !world.nodes(0).contains(&node));
+    sim.apply(&Workload::deployment("next", 1, "8"));
+    sim.until(30, |world| world.node_of(0, "next").is_some());
+    sim.expect("cordoned==1");
+}
+
+#[test]
+fn a_zone_is_avoided_after_its_dead_machines_have_left_unless_no_other_can_serve() {
+    let cheap = MachineClass { price_per_hour: 0.38, ..MachineClass::default() };
+    let other =
+        MachineClass { zones: vec!["zone-b".to_owned()], ..MachineClass::new("b", 3, "8", "32Gi", 0.4) };
+    let mut sim = Sim::on(&[cheap, other]);
+    sim.run(&Workload::deployment("web", 2, "7"), 2);
+    sim.world.fail_zone("zone-a");
+    sim.wait(1500);
+    sim.expect("running==2 machines==2 creates==4");
+    sim.kubectl("scale deployment web --replicas=3");
+    sim.wait(30);
+    sim.expect("running==3");
+    sim.world.recover_zone("zone-a");
+    sim.kubectl("scale deployment web --replicas=4");
+    sim.wait(30);
+    sim.expect("running==4");
+}
+
+#[test]
+fn an_ordered_stateful_set_is_not_moved_while_an_earlier_pod_is_unready() {
+    let mut sim = Sim::new();
+    let mut set = Workload::stateful_set("db", 3, "1").manifests();
+    set[0]["spec"]["podManagementPolicy"] = json!("OrderedReady");
+    sim.run(&Workload::deployment("filler", 5, "1"), 5);
+    sim.world.apply(0, &set).unwrap();
+    sim.until(60, |world| world.running(0) == 8);
+    sim.run(&Workload::bare_pod("anchor", "1"), 9);
+    sim.world.break_new_pods(0, "db");
+    sim.kubectl("delete pod db-0");
+    sim.wait(60);
+    sim.kubectl("delete deployment filler");
+    sim.wait(1800);
+    sim.expect("running==4 machines==2 evictions==0");
+}

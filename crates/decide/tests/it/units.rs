@@ -82,7 +82,9 @@ fn needs_with_one_key_share_their_units_in_any_order() {
 #[test]
 fn a_written_state_is_read_back_unchanged() {
     let twice = r#""needs": [{"units": [{"count": 1}], "maxEffectiveCost": 0.25}, {"units": [{"count": 2}], "maxEffectiveCost": 0.25}]"#;
-    let no_floor = with_need(r#""minUnit": {}, "units": [{"resources": {"cpu": "1"}, "count": 1}]"#);
+    let no_floor = with_need(
+        r#""neverPreempts": true, "minUnit": {}, "units": [{"resources": {"cpu": "1"}, "count": 1}]"#,
+    );
     for state in [EXAMPLE, &with_rollup(twice), &no_floor].map(read) {
         let mut bytes = Vec::new();
         assert!(state.write(&mut bytes).unwrap().is_empty());
@@ -117,6 +119,7 @@ fn malformed_input_is_refused_by_its_path() {
         ),
         (with_need(r#""units": [{"count": 1, "cpu": "1"}]"#), "needs[0].units[0].cpu: is not a known member"),
         (with_need(r#""byUnits": true, "maxEffectiveCost": -1"#), "needs[0].maxEffectiveCost:"),
+        (with_need(r#""neverPreempts": true"#), "needs[0].neverPreempts:"),
         (with_need(r#""overhead": {"cpu": "1"}"#), "needs[0].overhead: has no effect"),
         (with_rollup(r#""needs": [{}, {"byUnits": true}]"#), "needs[1]: has the profile and group"),
         (

@@ -105,6 +105,43 @@ fn annotations_give_protection_and_penalties() {
 }
 
 #[test]
+fn a_protection_may_be_a_duration_and_an_unreadable_one_is_reported() {
+    let spec = |annotations: Value| pod(json!({ "metadata": { "annotations": annotations } })).spec;
+    let (safe, keep) = ("cluster-autoscaler.kubernetes.io/safe-to-evict", "karpenter.sh/do-not-disrupt");
+    assert_eq!(spec(json!({ keep: "1h30m" })).protected_for.map(|time| time.as_secs()), Some(5400));
+    assert_eq!(spec(json!({ safe: "on-completion" })).safe_to_evict, Some(false));
+    for (key, value) in [(keep, ""), (keep, "0s"), (keep, "4 hours"), (keep, "True"), (safe, "no")] {
+        assert!(spec(json!({ key: value })).invalid_annotation.as_ref().unwrap().contains(key), "{value}");
+    }
+}
+
+#[test]
+fn the_pods_of_other_per_node_controllers_are_daemons_and_cannot_keep_their_node() {
+    let owner = json!({
+        "apiVersion": "apps.kruise.io/v1alpha1", "kind": "DaemonSet", "name": "d", "uid": "d", "controller": true,
+    });
+    let unsafe_to_evict = json!({ "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" });
+    let annotated = json!({ "cluster-autoscaler.kubernetes.io/daemonset-pod": "true" });
+    for metadata in [
+        json!({ "ownerReferences": [owner], "annotations": unsafe_to_evict }),
+        json!({ "annotations": annotated }),
+    ] {
+        let spec = pod(json!({ "metadata": metadata })).spec;
+        assert_eq!((spec.daemon, spec.safe_to_evict), (true, None));
+    }
+}
+
+#[test]
+fn a_stateful_set_is_ordered_by_default() {
+    for (policy, ordered) in [(Value::Null, true), (json!("Parallel"), false)] {
+        let spec = json!({ "replicas": 3, "podManagementPolicy": policy, "selector": {}, "template": {} });
+        let observed = observe::stateful_set_scale(&object(json!({ "spec": spec })));
+        let Some(Observation::Scale(_, scale)) = observed else { panic!("{observed:?}") };
+        assert_eq!((scale.replicas, scale.ordered), (3, ordered));
+    }
+}
+
+#[test]
 fn host_ports_and_claims_are_those_that_the_scheduler_checks() {
     let port = |port: i32| json!([{ "containerPort": 1, "hostPort": port }]);
     let pod = pod(json!({ "spec": {

@@ -55,7 +55,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Over 20 % of the fleet's nodes are unready"
+          summary: "Over 20 % of a cluster's managed nodes are unready"
           runbook_url: docs/runbooks.md#bigfleetmassnodefailure
       - alert: BigFleetOperatorCertificateExpiring
         expr: >-

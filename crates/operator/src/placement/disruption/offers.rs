@@ -152,8 +152,7 @@ impl Offers {
                 protection::of_workload(cluster, pod).map(|why| format!("pod {} {why}", pod.display()));
             self.setbacks.of_pod(pod).or(held).or_else(|| self.moves.of_pod(cluster, pod))
         };
-        let mut replicas =
-            cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none() && !pod.template.runs_once());
+        let mut replicas = cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
         let protected = protection::of_node(object)
             .or_else(|| protection::of_some_pods(now, cluster, node, |pod| !pod.template.runs_once()))
             .or_else(|| replicas.find_map(of_workload))

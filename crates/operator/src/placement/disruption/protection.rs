@@ -76,6 +76,9 @@ fn of_pod(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static 
 
 /// Why the state of its workload forbids the eviction of a pod now.
 pub(super) fn of_workload(cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
+    if pod.template.runs_once() {
+        return None;
+    }
     let (workloads, workload) = (&cluster.workloads, pod.workload());
     let (replicas, scale) = (workloads.replicas(workload), workloads.scale(workload));
     if scale.is_some_and(|scale| replicas.all < scale.replicas) {

@@ -98,21 +98,23 @@ impl Rounds {
         limit: usize,
     ) -> Vec<Uid> {
         let (cluster, workload) = (context.cluster, replicas[0].workload());
-        let (now, scale) = (cluster.workloads.replicas(workload), cluster.workloads.scale(workload));
+        let (current, scale) = (cluster.workloads.replicas(workload), cluster.workloads.scale(workload));
+        // Pods that run to completion also leave by themselves, so their number shows nothing.
+        let current = if replicas[0].template.runs_once() { Replicas::default() } else { current };
         let is_proven = self.proven.contains(workload);
         let round = self.open.get(workload);
         let is_blocked = round.map_or_else(|| self.affects(cluster, workload), |round| !round.is_proven);
         if is_blocked {
             return Vec::new();
         }
-        let (before, taken) = round.map_or((now, &[][..]), |round| (round.before, &round.pods[..]));
+        let (before, taken) = round.map_or((current, &[][..]), |round| (round.before, &round.pods[..]));
         let is_running = |uid: &&Uid| cluster.pods.get(*uid).is_some_and(|pod| pod.pod.deletion.is_none());
         let (running, taken) = (taken.iter().filter(is_running).count(), taken.len());
         // Half of the Ready pods stay. Ordered pods are recreated one at a time anyway.
         let share = if is_proven && scale.is_none_or(|scale| !scale.ordered) { before.ready / 2 } else { 1 };
         let mut count = (share.max(1) as usize).saturating_sub(taken).min(limit);
         // Other pods may have become unready since the round began.
-        count = count.min((now.ready as usize).saturating_sub(running + 1).max(usize::from(taken == 0)));
+        count = count.min((current.ready as usize).saturating_sub(running + 1).max(usize::from(taken == 0)));
         // Evictions beyond a budget would be refused for as long as the replacements take to start.
         let allowed = protection::budgets(cluster, replicas[0]).map(|(_, one)| one.disruptions_allowed).min();
         count = allowed.map_or(count, |allowed| count.min((allowed as usize).max(usize::from(taken == 0))));

@@ -23,6 +23,7 @@ fn rollup() -> ClusterCapacityNeeds {
         ],
         overhead: map(&[("cpu", "100m")]),
         max_effective_cost: Some(0.25),
+        never_preempts: true,
         pending_pods: 5,
         blocked_pods: 1,
         blocked_reason: "no volume".to_owned(),
