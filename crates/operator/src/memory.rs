@@ -1,7 +1,8 @@
 //! An in-memory cluster for the demo and for tests.
 //!
 //! * [`Store`]: the objects and their controllers, advanced by explicit time steps.
-//! * [`MemoryCluster`]: runs the store on a clock, as a [`crate::service::ClusterShell`].
+//! * [`MemoryCluster`]: runs the store on a clock, as a [`crate::service::ClusterShell`] and a
+//!   [`crate::service::PlacementShell`].
 //! * [`blob`]: the bootstrap blob that its nodes join with.
 //!
 //! It models deployments, disruption budgets, nodes, one CapacityRequest per pod, a bin-packing scheduler and
@@ -12,6 +13,7 @@ mod bind;
 pub mod blob;
 mod control;
 mod object;
+mod observe;
 mod shell;
 mod store;
 mod view;

@@ -6,6 +6,7 @@ use bigfleet_types::{Resources, UnixNanos};
 
 use super::store::{NodeRecord, PodRecord, Store};
 use crate::io::Uid;
+use crate::placement::CANDIDATE_TAINT;
 
 /// A node and the resources in use on it.
 struct FreeCapacity<'a> {
@@ -25,6 +26,10 @@ impl FreeCapacity<'_> {
                 .requirements
                 .iter()
                 .all(|(key, operator, values)| matches(self.record.node.labels.get(key), operator, values))
+    }
+
+    fn is_scale_down_candidate(&self) -> bool {
+        self.record.node.taints.iter().any(|(key, ..)| key == CANDIDATE_TAINT)
     }
 
     /// The utilization of the most used resource, in parts per million.
@@ -49,7 +54,7 @@ fn matches(label: Option<&String>, operator: &str, values: &[String]) -> bool {
 
 impl Store {
     /// Binds pending pods by priority, then age. Each goes to the fullest node that fits it, with ties broken
-    /// by name.
+    /// by name. Scale-down candidates come last.
     pub(super) fn bind_pods(&mut self, now: UnixNanos) {
         let waits = |pod: &PodRecord| pod.node.is_none() && pod.gone_at.is_none();
         let mut waiting: Vec<(&Uid, &PodRecord)> = self.pods.iter().filter(|(_, pod)| waits(pod)).collect();
@@ -67,20 +72,25 @@ impl Store {
                 room.pods += 1;
             }
         }
-        let mut bound: Vec<(Uid, String)> = Vec::new();
+        let mut decided: Vec<(Uid, Option<String>)> = Vec::new();
         for (uid, pod) in waiting {
             let takers = rooms.iter_mut().filter(|(_, room)| room.takes(pod));
-            let best = takers.min_by_key(|(name, room)| (std::cmp::Reverse(room.fullness()), **name));
+            let best = takers.min_by_key(|(name, room)| {
+                (room.is_scale_down_candidate(), std::cmp::Reverse(room.fullness()), **name)
+            });
             if let Some((name, room)) = best {
                 room.used = room.used.add(&pod.requests);
                 room.pods += 1;
-                bound.push((uid.clone(), (*name).to_owned()));
+                decided.push((uid.clone(), Some((*name).to_owned())));
+            } else if !pod.unschedulable {
+                decided.push((uid.clone(), None));
             }
         }
-        for (uid, node) in bound {
+        for (uid, node) in decided {
             if let Some(pod) = self.pods.get_mut(&uid) {
-                pod.node = Some(node);
-                pod.runs_at = Some(now.after(self.config.pod_start));
+                pod.unschedulable = node.is_none();
+                pod.runs_at = node.is_some().then(|| now.after(self.config.pod_start));
+                pod.node = node;
             }
             self.publish_pod(now, &uid);
         }

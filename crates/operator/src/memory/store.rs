@@ -9,9 +9,11 @@ use bigfleet_types::{MachineId, QuantityError, Resources, Rounding, UnixNanos};
 use super::object::{
     Budget, Config, Deployment, Disruption, DisruptionReason, Disruptions, EventNote, PodSpec,
 };
+use super::observe::pod_event;
 use super::watch::{Key, Watch};
 use crate::core::Order;
 use crate::io::{AvailableCapacity, CapacityRequest, Input, Node, Pod, Uid, UpcomingNode};
+use crate::placement::Observation;
 
 /// The maximum number of Events, and of disruptions, that are kept.
 const MEMORY: usize = 10_000;
@@ -46,6 +48,8 @@ pub(super) struct PodRecord {
     pub(super) spec: Arc<PodSpec>,
     pub(super) requests: Resources,
     pub(super) node: Option<String>,
+    /// Whether the scheduler has found no node for it so far.
+    pub(super) unschedulable: bool,
     /// When the pod starts running. Set when it is bound.
     pub(super) runs_at: Option<UnixNanos>,
     /// When the pod is deleted. Set when it starts terminating.
@@ -63,6 +67,7 @@ pub(super) struct NodeRecord {
     pub(super) node: Node,
     pub(super) machine: MachineId,
     pub(super) allocatable: Resources,
+    pub(super) created: UnixNanos,
     pub(super) ready_at: UnixNanos,
 }
 
@@ -84,6 +89,10 @@ pub struct Store {
     pub(super) disruptions: VecDeque<Disruption>,
     pub(super) counts: Disruptions,
     pub(super) watch: Watch,
+    /// Whether the watch serves an operator in `pods` mode.
+    pub(super) shows_pods: bool,
+    /// The operator's state ConfigMap.
+    pub(super) saved_state: Option<String>,
     /// Nodes whose pods the operator watches.
     watched: BTreeSet<String>,
     pub(super) writes: u64,
@@ -109,6 +118,8 @@ impl Store {
             events: VecDeque::new(),
             disruptions: VecDeque::new(),
             counts: Disruptions::default(),
+            shows_pods: false,
+            saved_state: None,
             watched: BTreeSet::new(),
             writes: 0,
             conflicts_ahead: 0,
@@ -182,8 +193,8 @@ impl Store {
             node.labels.insert(bigfleet_types::keys::MACHINE_ID.to_owned(), machine.to_string());
             node.labels.insert("kubernetes.io/hostname".to_owned(), name.clone());
             let ready_at = now.after(self.config.node_ready);
-            self.nodes
-                .insert(name.clone(), NodeRecord { node, machine: machine.clone(), allocatable, ready_at });
+            let record = NodeRecord { node, machine: machine.clone(), allocatable, created: now, ready_at };
+            self.nodes.insert(name.clone(), record);
         }
         self.publish_node(now, &name);
         Ok(name)
@@ -225,13 +236,18 @@ impl Store {
 
     /// Starts a new watch, which delivers all existing objects and then `Input::Synced`.
     pub fn start_watch(&mut self, now: UnixNanos) {
+        self.restart_watch(now, false);
+    }
+
+    /// Like [`Self::start_watch`]. With `shows_pods`, the watch also delivers what placement needs.
+    pub(super) fn restart_watch(&mut self, now: UnixNanos, shows_pods: bool) {
+        self.shows_pods = shows_pods;
         self.watch.restart();
         self.watched.clear();
         let version = Input::ServerVersion(self.config.server_version.clone());
         self.watch.publish(now, Key::Version, version);
-        let requests: Vec<_> = self.requests.values().cloned().collect();
-        for request in requests {
-            self.watch.publish(now, Key::Request(request.uid.clone()), Input::Request(request));
+        for (key, event) in self.request_events() {
+            self.watch.publish(now, key, event);
         }
         for available in self.available.values() {
             let input = Input::AvailableCapacity(Box::new(available.clone()));
@@ -239,6 +255,21 @@ impl Store {
         }
         self.list(now);
         self.watch.publish_last(now, Key::Synced, Input::Synced);
+        if shows_pods {
+            let saved = self.saved_state.clone().map(Observation::SavedState);
+            for event in saved.into_iter().chain([Observation::Synced]) {
+                self.watch.publish_last(now, Key::Synced, event);
+            }
+        }
+    }
+
+    fn request_events(&self) -> Vec<(Key, Observation)> {
+        let requests = self.requests.iter();
+        requests
+            .map(|(pod, request)| {
+                (Key::Request(request.uid.clone()), self.request_event(pod, Arc::clone(request)))
+            })
+            .collect()
     }
 
     /// Starts watching a node's pods: lists them, then delivers their changes.
@@ -257,7 +288,7 @@ impl Store {
         for key in self.watch.published_keys() {
             let exists = match &key {
                 Key::Node(name) => self.nodes.contains_key(name),
-                Key::Pod(uid) => self.pods.contains_key(uid),
+                Key::Pod(uid) | Key::PlacementPod(uid) => self.pods.contains_key(uid),
                 Key::Upcoming(machine) => self.upcoming.contains_key(machine),
                 // A list of requests replaces all known ones, so they need no deletion events.
                 Key::Version | Key::Request(_) | Key::Available(_) | Key::PodsListed(_) | Key::Synced => true,
@@ -266,7 +297,7 @@ impl Store {
                 self.watch.publish_gone(now, key);
             }
         }
-        self.watch.publish_list(now, self.requests.values().cloned().collect());
+        self.watch.publish_list(now, self.request_events());
         self.list(now);
     }
 
@@ -279,6 +310,11 @@ impl Store {
         for (machine, upcoming) in &self.upcoming {
             let input = Input::UpcomingNode(Box::new(upcoming.clone()));
             self.watch.publish(now, Key::Upcoming(machine.clone()), input);
+        }
+        if self.shows_pods {
+            for (uid, pod) in &self.pods {
+                self.watch.publish(now, Key::PlacementPod(uid.clone()), pod_event(uid, pod));
+            }
         }
         let watched: Vec<String> = self.watched.iter().cloned().collect();
         for node in watched {
@@ -298,14 +334,16 @@ impl Store {
 
     pub(super) fn publish_node(&mut self, now: UnixNanos, name: &str) {
         if let Some(record) = self.nodes.get(name) {
-            let node = Arc::new(record.node.clone());
-            self.watch.publish(now, Key::Node(name.to_owned()), Input::Node(node));
+            self.watch.publish(now, Key::Node(name.to_owned()), self.node_event(record));
         }
     }
 
-    /// Publishes a watch event for a pod, if it is bound to a watched node.
+    /// Publishes a watch event for a pod to placement, and to the drain of its node if that is watched.
     pub(super) fn publish_pod(&mut self, now: UnixNanos, uid: &Uid) {
         let Some(record) = self.pods.get(uid) else { return };
+        if self.shows_pods {
+            self.watch.publish(now, Key::PlacementPod(uid.clone()), pod_event(uid, record));
+        }
         let Some(node) = record.node.as_ref().filter(|node| self.watched.contains(*node)) else { return };
         let pod = Pod {
             uid: uid.clone(),
@@ -322,9 +360,11 @@ impl Store {
 
     /// Removes a pod and publishes its deletion.
     pub(super) fn drop_pod(&mut self, now: UnixNanos, uid: &Uid) {
-        if let Some(record) = self.pods.remove(uid)
-            && record.node.is_some_and(|node| self.watched.contains(&node))
-        {
+        let Some(record) = self.pods.remove(uid) else { return };
+        if self.shows_pods {
+            self.watch.publish_gone(now, Key::PlacementPod(uid.clone()));
+        }
+        if record.node.is_some_and(|node| self.watched.contains(&node)) {
             self.watch.publish_gone(now, Key::Pod(uid.clone()));
         }
     }

@@ -2,41 +2,56 @@
 //! and are lost while the watch is broken.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{MachineId, UnixNanos};
 
-use crate::io::{CapacityRequest, Input, Uid};
+use crate::io::{Input, Uid};
+use crate::placement::Observation;
 
 /// An object that is watched.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Key {
     Request(Uid),
     Node(String),
+    /// A pod on a node that is being drained.
     Pod(Uid),
+    /// Any pod, as placement sees it.
+    PlacementPod(Uid),
     Upcoming(MachineId),
     Available(String),
     /// The version of the API server.
     Version,
     /// The end of the list of a node's pods.
     PodsListed(String),
-    /// The end of the list of requests.
+    /// The end of a list.
     Synced,
 }
 
 impl Key {
     /// The deletion event for the object, or `None` if its kind has none.
-    pub(super) fn gone(&self) -> Option<Input> {
+    pub(super) fn gone(&self) -> Option<Observation> {
         match self {
-            Self::Request(uid) => Some(Input::RequestGone(uid.clone())),
-            Self::Node(name) => Some(Input::NodeGone(name.clone())),
-            Self::Pod(uid) => Some(Input::PodGone(uid.clone())),
-            Self::Upcoming(machine) => Some(Input::UpcomingNodeGone(machine.clone())),
+            Self::Request(uid) => Some(Input::RequestGone(uid.clone()).into()),
+            Self::Node(name) => Some(Input::NodeGone(name.clone()).into()),
+            Self::Pod(uid) => Some(Input::PodGone(uid.clone()).into()),
+            Self::PlacementPod(uid) => Some(Observation::PodGone(uid.clone())),
+            Self::Upcoming(machine) => Some(Input::UpcomingNodeGone(machine.clone()).into()),
             Self::Version | Self::Available(_) | Self::PodsListed(_) | Self::Synced => None,
         }
     }
+}
+
+/// Whether [`Key::gone`] makes events of this kind.
+fn is_deletion(event: &Observation) -> bool {
+    matches!(
+        event,
+        Observation::PodGone(_)
+            | Observation::Input(
+                Input::RequestGone(_) | Input::NodeGone(_) | Input::PodGone(_) | Input::UpcomingNodeGone(_)
+            )
+    )
 }
 
 #[derive(Debug)]
@@ -45,7 +60,7 @@ pub(super) struct Watch {
     jitter: Duration,
     chance: Seeded,
     /// Keyed by due time, then sequence number.
-    queue: BTreeMap<(UnixNanos, u64), (Key, Input)>,
+    queue: BTreeMap<(UnixNanos, u64), (Key, Observation)>,
     arrivals: u64,
     /// The due time of each object's last queued event. Later events for the object must not be delivered
     /// earlier.
@@ -73,20 +88,20 @@ impl Watch {
     }
 
     /// Queues an event, unless the watch is broken.
-    pub(super) fn publish(&mut self, now: UnixNanos, key: Key, input: Input) {
+    pub(super) fn publish(&mut self, now: UnixNanos, key: Key, event: impl Into<Observation>) {
         if self.broken_until.is_some() {
             return;
         }
         let jitter = u64::try_from(self.jitter.as_nanos()).unwrap_or(u64::MAX);
         let wait = self.latency + Duration::from_nanos(self.chance.below(jitter.saturating_add(1)));
         let due = now.after(wait).max(self.last.get(&key).copied().unwrap_or_default()).max(self.floor);
-        self.push(due, key, input);
+        self.push(due, key, event);
     }
 
-    fn push(&mut self, due: UnixNanos, key: Key, input: Input) {
+    fn push(&mut self, due: UnixNanos, key: Key, event: impl Into<Observation>) {
         self.last.insert(key.clone(), due);
         self.arrivals += 1;
-        self.queue.insert((due, self.arrivals), (key, input));
+        self.queue.insert((due, self.arrivals), (key, event.into()));
     }
 
     /// Queues an object's deletion event, unless the watch is broken.
@@ -97,34 +112,33 @@ impl Watch {
     }
 
     /// Queues an event behind everything that is queued, unless the watch is broken.
-    pub(super) fn publish_last(&mut self, now: UnixNanos, key: Key, input: Input) {
+    pub(super) fn publish_last(&mut self, now: UnixNanos, key: Key, event: impl Into<Observation>) {
         if self.broken_until.is_none() {
             let due = self.queue.last_key_value().map_or(now, |((due, _), _)| *due).max(now);
-            self.push(due, key, input);
+            self.push(due, key, event);
         }
     }
 
     /// Queues a relist of the requests, which is delivered as one batch and replaces all known requests.
-    pub(super) fn publish_list(&mut self, now: UnixNanos, requests: Vec<Arc<CapacityRequest>>) {
+    pub(super) fn publish_list(&mut self, now: UnixNanos, requests: Vec<(Key, Observation)>) {
         let due = now.after(self.latency).max(self.floor);
         self.floor = due;
         self.published_keys.retain(|key| !matches!(key, Key::Request(_)));
         self.push(due, Key::Synced, Input::Listing);
-        for request in requests {
-            self.push(due, Key::Request(request.uid.clone()), Input::Request(request));
+        for (key, event) in requests {
+            self.push(due, key, event);
         }
         self.push(due, Key::Synced, Input::Synced);
     }
 
     /// The events that are due.
-    pub(super) fn due(&mut self, now: UnixNanos) -> Vec<Input> {
+    pub(super) fn due(&mut self, now: UnixNanos) -> Vec<Observation> {
         let mut out = Vec::new();
         while let Some(entry) = self.queue.first_entry()
             && entry.key().0 <= now
         {
-            let (due, (key, input)) = (entry.key().0, entry.remove());
-            if key.gone().is_some_and(|gone| std::mem::discriminant(&gone) == std::mem::discriminant(&input))
-            {
+            let (due, (key, event)) = (entry.key().0, entry.remove());
+            if is_deletion(&event) {
                 self.published_keys.remove(&key);
                 if self.last.get(&key) == Some(&due) {
                     self.last.remove(&key);
@@ -132,7 +146,7 @@ impl Watch {
             } else {
                 self.published_keys.insert(key);
             }
-            out.push(input);
+            out.push(event);
         }
         out
     }

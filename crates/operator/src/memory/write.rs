@@ -37,12 +37,12 @@ impl Store {
         }
         match write {
             Write::AcknowledgeRequest { uid, .. } => {
-                let request = self.requests.values_mut().find(|request| request.uid == *uid);
-                let request = request.ok_or(WriteError::Gone)?;
+                let request = self.requests.iter_mut().find(|(_, request)| request.uid == *uid);
+                let (pod, request) = request.ok_or(WriteError::Gone)?;
                 if !request.acknowledged {
                     Arc::make_mut(request).acknowledged = true;
-                    let request = Arc::clone(request);
-                    self.watch.publish(now, Key::Request(uid.clone()), Input::Request(request));
+                    let (pod, request) = (pod.clone(), Arc::clone(request));
+                    self.watch.publish(now, Key::Request(uid.clone()), self.request_event(&pod, request));
                 }
                 Ok(())
             }
@@ -95,7 +95,7 @@ impl Store {
         }
     }
 
-    fn patch_node(
+    pub(super) fn patch_node(
         &mut self,
         now: UnixNanos,
         name: &str,

@@ -1,0 +1,94 @@
+//! What the store shows to an operator in `pods` mode, and the writes that only that mode makes.
+//!
+//! Budgets and the templates of controllers are not shown, so the operator learns of a budget only from a
+//! refused eviction.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_types::{PenaltyBucket, Quantity, UnixNanos};
+
+use super::object::EventNote;
+use super::store::{NodeRecord, PodRecord, Store};
+use crate::io::{CapacityRequest, Input, Node, NodeCondition, NodeTerm, Uid, WriteError};
+use crate::placement::{CANDIDATE_TAINT, Effect, NodePatch, NodeStatus, Observation, Owner, Pod, PodSpec};
+
+impl Store {
+    pub(super) fn request_event(&self, pod: &Uid, request: Arc<CapacityRequest>) -> Observation {
+        if self.shows_pods {
+            Observation::Request(request, Some(pod.clone()))
+        } else {
+            Input::Request(request).into()
+        }
+    }
+
+    pub(super) fn node_event(&self, record: &NodeRecord) -> Observation {
+        let node = Arc::new(record.node.clone());
+        if !self.shows_pods {
+            return Input::Node(node).into();
+        }
+        let status = NodeStatus {
+            allocatable: record.allocatable.clone(),
+            created: record.created,
+            ready_changed: Some(if node.ready { record.ready_at } else { record.created }),
+            ..NodeStatus::default()
+        };
+        Observation::Node(node, status)
+    }
+
+    pub(super) fn apply_effect(&mut self, now: UnixNanos, effect: Effect) -> Result<(), WriteError> {
+        match effect {
+            Effect::PodEvent(event) => self.record_event(EventNote {
+                at: now,
+                about: ("Pod".to_owned(), event.name),
+                warning: event.warning,
+                reason: event.reason.to_owned(),
+                message: event.message,
+            }),
+            Effect::PatchNode(patch) => {
+                self.patch_node(now, &patch.node, &patch.uid, |node| apply_patch(node, &patch))?;
+            }
+            Effect::SaveState(text) => self.saved_state = Some(text),
+        }
+        Ok(())
+    }
+}
+
+fn apply_patch(node: &mut Node, patch: &NodePatch) {
+    node.annotations.extend(patch.annotations.clone());
+    if let Some(is_candidate) = patch.candidate {
+        node.taints.retain(|(key, ..)| key != CANDIDATE_TAINT);
+        if is_candidate {
+            node.taints.push((CANDIDATE_TAINT.to_owned(), String::new(), "PreferNoSchedule".to_owned()));
+        }
+    }
+}
+
+/// A pod with the constraints that the simulated scheduler enforces.
+pub(super) fn pod_event(uid: &Uid, record: &PodRecord) -> Observation {
+    let penalty = |dollars: Option<&str>| Quantity::parse(dollars?).ok().map(PenaltyBucket::from_dollars);
+    let conditions = record.spec.requirements.iter().cloned();
+    let labels: Vec<_> =
+        conditions.map(|(key, operator, values)| NodeCondition { key, operator, values }).collect();
+    let kind = if record.daemon_set { "DaemonSet" } else { "ReplicaSet" };
+    let spec = PodSpec {
+        namespace: record.namespace.clone(),
+        labels: BTreeMap::from([("app".to_owned(), record.deployment.clone())]),
+        owner: Some(Owner { uid: record.deployment.as_str().into(), kind: kind.to_owned() }),
+        requests: record.requests.clone(),
+        priority: record.spec.priority,
+        interruption: penalty(record.spec.interruption_penalty.as_deref()),
+        reclamation: penalty(record.spec.reclamation_penalty.as_deref()),
+        node_terms: (!labels.is_empty()).then(|| vec![NodeTerm { labels, fields: Vec::new() }]),
+        ..PodSpec::default()
+    };
+    Observation::Pod(Pod {
+        uid: uid.clone(),
+        name: record.name.as_str().into(),
+        spec: Arc::new(spec),
+        node: record.node.as_deref().map(Arc::from),
+        unschedulable: record.unschedulable,
+        deletion: record.gone_at,
+        ..Pod::default()
+    })
+}
