@@ -1,5 +1,5 @@
-//! Simulated clusters with real operators. Their hosts are driven by the provider's boot command, and survive
-//! a provider crash.
+//! Simulated clusters with real operators in the default `pods` mode. Their hosts are driven by the provider's
+//! boot command, and survive a provider crash.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use bigfleet_net::clock::SystemClock;
 use bigfleet_operator::memory::{self, MemoryCluster};
-use bigfleet_operator::service;
 use bigfleet_operator::template::Template;
 use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
+use bigfleet_operator::{placement, service};
 use bigfleet_types::chance::{Rng as _, Seeded};
 use bigfleet_types::{ClusterId, MachineId, keys};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -76,7 +76,8 @@ fn operate(memory: &MemoryCluster, shard: u16, stop: &CancellationToken) -> serv
     options.core.rollup_interval = Duration::from_secs(1);
     options.session.initial_backoff = Duration::from_millis(100);
     options.session.max_backoff = Duration::from_millis(400);
-    service::start(options, Arc::new(blobs), Arc::new(memory.clone()), clock, stop).unwrap()
+    let (config, shell) = (placement::Config::default(), Arc::new(memory.clone()));
+    service::start_with_placement(options, config, Arc::new(blobs), shell, clock, stop).unwrap()
 }
 
 /// Simulates the hosts of `clusters`, each with 4 cores. Returns the provider's `--boot-command`.
@@ -174,7 +175,8 @@ impl Hosts {
             *self.lives.lock().unwrap().entry(order.machine.clone()).or_default() += 1;
             tokio::time::sleep(pause).await;
             let labels = BTreeMap::from([(keys::INSTANCE_TYPE.to_owned(), order.instance_type)]);
-            let amounts = BTreeMap::from([("cpu".to_owned(), "4".to_owned())]);
+            let amounts =
+                BTreeMap::from([("cpu".to_owned(), "4".to_owned()), ("pods".to_owned(), "110".to_owned())]);
             let joined = cluster.join(&order.machine, order.blob.as_bytes(), labels, &amounts).await;
             return joined.map(|_| ()).map_err(|error| error.to_string());
         }

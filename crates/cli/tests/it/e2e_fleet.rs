@@ -2,8 +2,7 @@
 //!
 //! Cluster `east` reports to `shard-a`, `west` to `shard-b`. Every pod fills a machine, and every step has an instance
 //! type of its own ([`fleet::CATALOGUE`]), so a count of running pods says exactly which machines a cluster holds. A
-//! machine's id is its type, its zone and a number. The operators send no node reports, so deployments shrink only to
-//! zero: otherwise a shard might reclaim the machine whose pod is left.
+//! machine's id is its type, its zone and a number. The operators run in `pods` mode.
 
 mod fleet;
 mod gate;
@@ -191,6 +190,9 @@ fn outage(fleet: &mut Fleet) {
     let began = Instant::now();
     fleet.run_pods(EAST, "local", 3);
     println!("e2e-fleet:   pods ran after {:.1} s", began.elapsed().as_secs_f64());
+    // The node report tells the shard which of the two machines is empty.
+    fleet.run_pods(WEST, "local", 1);
+    assert_eq!(fleet.disruptions(WEST), 1);
     fleet.run_pods(WEST, "local", 0);
 
     fleet.start_shard(EAST, Some(&fleet.coordinators.addresses()));

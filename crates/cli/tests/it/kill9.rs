@@ -1,8 +1,8 @@
 //! Kills the shard and the provider with SIGKILL while demand changes.
 //!
 //! Both are child processes with durable directories and fixed addresses. Three clusters with the real
-//! operator core run in this process ([`world`]), and the provider's boot command makes their nodes join and
-//! leave. Two clusters compete for one machine type, which one of them gradually loses to the other. At
+//! operator in `pods` mode run in this process ([`world`]), and the provider's boot command makes their nodes join
+//! and leave. Two clusters compete for one machine type, which one of them gradually loses to the other. At
 //! random points a program is killed and restarted. Then demand stops changing, and the settled fleet is
 //! compared with it. Finally each program is killed once more, which must change nothing.
 //!
@@ -13,6 +13,7 @@ mod demand;
 mod fleet;
 mod ledger;
 mod programs;
+mod settled;
 mod world;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -50,7 +51,13 @@ async fn the_fleet_survives_kills_while_demand_moves() {
     for point in 1..=points {
         // So that some kills hit a preemption.
         fleet.urge();
-        tokio::time::sleep(millis(&mut chance, 300, 2500)).await;
+        if point % 2 == 1 {
+            // The operator collects pending pods for up to five seconds, so most random moments find nothing under way.
+            fleet.until_a_machine_changes().await;
+            tokio::time::sleep(millis(&mut chance, 0, 1000)).await;
+        } else {
+            tokio::time::sleep(millis(&mut chance, 300, 2500)).await;
+        }
         let victim = match chance.below(5) {
             0 | 1 => Victim::Shard,
             2 | 3 => Victim::Provider,
@@ -68,10 +75,10 @@ async fn the_fleet_survives_kills_while_demand_moves() {
 
     fleet.settle("after the kills").await;
     fleet.check_history().await;
-    // Remove the nodes of Failed hosts, as their owner would. There is already capacity for their pods
-    // elsewhere.
+    // Remove the nodes of Failed hosts, as their owner would. Their pods then need other machines.
     fleet.clear_failed_hosts().await;
     fleet.settle("after the broken hosts were taken away").await;
+    fleet.check_purchases().await;
 
     let before = fleet.standing().await;
     for victim in [Victim::Shard, Victim::Provider, Victim::Both] {

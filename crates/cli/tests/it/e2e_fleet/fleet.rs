@@ -239,15 +239,15 @@ impl Fleet {
         eventually(&what, || self.is_at(side, instance_type, pods as usize).then_some(()));
     }
 
-    /// Waits until `pods` pods are running and the shard reports unmet demand. Then checks that the count
+    /// Waits until `pods` pods are running and the shard reports pods that it cannot serve. Then checks that the count
     /// stays the same.
     pub(super) fn holds_at(&self, side: usize, instance_type: &str, pods: usize) {
         let verdicts = || self.runtime.block_on(peers::needs(([127, 0, 0, 1], self.ports[side]).into()));
         let what = format!("{} is short of {instance_type} machines with {pods}", CLUSTERS[side]);
         let first = eventually(&what, || {
             let (cycle, needs) = verdicts()?;
-            (self.is_at(side, instance_type, pods) && needs.iter().any(|need| !need.satisfied))
-                .then_some(cycle)
+            let is_short = needs.iter().any(|need| !need.satisfied && !need.unit_verdicts.is_empty());
+            (self.is_at(side, instance_type, pods) && is_short).then_some(cycle)
         });
         eventually("some cycles", || verdicts().filter(|(cycle, _)| *cycle >= first + QUIET_CYCLES));
         assert!(self.is_at(side, instance_type, pods), "not any more: {what}");

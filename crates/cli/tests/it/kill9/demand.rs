@@ -123,6 +123,11 @@ impl Demand {
         self.0.lock().unwrap().get(&(cluster.to_owned(), workload)).copied().unwrap_or(0)
     }
 
+    /// The number of Needs that the shard should know.
+    pub(super) fn rows(&self) -> usize {
+        self.0.lock().unwrap().values().filter(|pods| **pods > 0).count()
+    }
+
     /// Pods of a workload in all clusters.
     pub(super) fn total(&self, workload: Workload) -> u32 {
         self.0.lock().unwrap().iter().filter(|((_, w), _)| *w == workload).map(|(_, pods)| pods).sum()

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use bigfleet_operator::core::Order;
-use bigfleet_operator::memory::{Disruption, DisruptionReason, PodPhase, PodView, View};
+use bigfleet_operator::memory::{Disruption, DisruptionReason};
 use bigfleet_proto::v1alpha1::{Machine, MachineState, NeedView};
 use tempfile::TempDir;
 use tokio::task::block_in_place;
 
 use super::demand::{Demand, Moving, Workload, YIELDING_PRIORITY};
-use super::ledger::Ledger;
+use super::ledger::{Ledger, failed};
 use super::programs::{catalogue, contested, local, start_provider, start_shard};
+use super::settled::Snapshot;
 use super::world::World;
 use crate::clusters::Cluster;
 use crate::peers::{machines, needs};
@@ -92,6 +93,15 @@ impl Fleet {
         self.demand.set(west, Workload::Urgent, self.demand.total(Workload::Urgent) + 1);
     }
 
+    /// Waits until the provider lists a machine in transition.
+    pub(super) async fn until_a_machine_changes(&self) {
+        let deadline = Instant::now() + REST_WITHIN;
+        while !machines(local(self.ports.1)).await.unwrap_or_default().iter().any(is_in_transition) {
+            assert!(Instant::now() < deadline, "no machine follows the demand: {}", self.story());
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+
     pub(super) fn kill(&mut self, victim: Victim) {
         block_in_place(|| {
             if victim.hits_shard() {
@@ -155,23 +165,17 @@ impl Fleet {
         let Some(machines) = machines(local(self.ports.1)).await else {
             return vec!["the provider does not answer".into()];
         };
-        let mut found = Vec::new();
-        for machine in &machines {
-            let state = machine.state();
-            if !matches!(
-                state,
-                MachineState::Speculative
-                    | MachineState::Idle
-                    | MachineState::Configured
-                    | MachineState::Failed
-            ) {
-                found.push(format!("{} is {} for {:?}", machine.id, state.as_str_name(), machine.cluster));
-            }
+        let mut found =
+            Snapshot { world: &self.world, demand: &self.demand, machines: &machines }.differences();
+        for machine in machines.iter().filter(|machine| is_in_transition(machine)) {
+            found.push(format!(
+                "{} is {} for {:?}",
+                machine.id,
+                machine.state().as_str_name(),
+                machine.cluster
+            ));
         }
-        let mut rows = 0;
-        for cluster in &self.world.clusters {
-            rows += self.cluster_differences(cluster, &machines, &mut found);
-        }
+        let rows = self.demand.rows();
         match needs(local(self.ports.0)).await {
             None => found.push("the shard does not answer".into()),
             Some((cycle, views)) => {
@@ -193,94 +197,17 @@ impl Fleet {
         found
     }
 
-    /// Adds one cluster's differences to `found`. Returns the number of Needs that it should have.
-    fn cluster_differences(&self, cluster: &Cluster, machines: &[Machine], found: &mut Vec<String>) -> usize {
-        let id = cluster.memory.id().as_str();
-        let view = cluster.memory.view();
-        let mut rows = 0;
-        for workload in Workload::of(id) {
-            let mut wanted = self.demand.get(id, workload);
-            rows += usize::from(wanted > 0);
-            let mut may_run = wanted;
-            let runs = |pod: &&PodView| pod.deployment == workload.name() && pod.phase == PodPhase::Running;
-            if workload == Workload::Yielding {
-                let left = self.left_for_yielding(machines);
-                // A host that failed while joining may still have a node with a pod on it.
-                let broken = view.pods.iter().filter(runs).filter(|pod| on_failed(pod, &view, machines));
-                may_run = wanted.min(left + u32::try_from(broken.count()).unwrap());
-                wanted = wanted.min(left);
-            }
-            let running = view.pods.iter().filter(runs).count();
-            if u32::try_from(running) != Ok(may_run) {
-                found.push(format!("{id}: {running} of {may_run} {} pods run", workload.name()));
-            }
-            let bound: Vec<&str> = machines
-                .iter()
-                .filter(|m| m.cluster == id && m.instance_type == workload.instance_type())
-                .filter(|m| m.state() == MachineState::Configured)
-                .map(|m| m.id.as_str())
-                .collect();
-            if u32::try_from(bound.len()) != Ok(workload.machines(wanted)) {
-                let needed = workload.machines(wanted);
-                found.push(format!(
-                    "{id}: {wanted} {} pods need {needed} machines, bound are {bound:?}",
-                    workload.name()
-                ));
-            }
-        }
-        let waits = |pod: &PodView| pod.deployment == Workload::Yielding.name() && pod.node.is_none();
-        for pod in view.pods.iter().filter(|pod| pod.phase != PodPhase::Running && !waits(pod)) {
-            found.push(format!("{id}: pod {} is {:?} on {:?}", pod.name, pod.phase, pod.node));
-        }
-        for node in &view.nodes {
-            let machine = machines.iter().find(|m| m.id == node.machine.as_str());
-            let state = machine.map(Machine::state);
-            let ours = machine.is_some_and(|m| m.cluster == id);
-            let serves = ours && state == Some(MachineState::Configured) && node.ready && !node.cordoned;
-            if !(serves || state == Some(MachineState::Failed)) {
-                found.push(format!(
-                    "{id}: node {} (ready: {}, cordoned: {}, {} pods) of a machine that is {state:?} for {:?}",
-                    node.name,
-                    node.ready,
-                    node.cordoned,
-                    node.pods,
-                    machine.map(|m| m.cluster.as_str()),
-                ));
-            }
-        }
-        rows
-    }
-
-    /// The number of working contested machines that `Urgent` does not need.
-    fn left_for_yielding(&self, machines: &[Machine]) -> u32 {
-        let sound = |m: &&Machine| {
-            m.instance_type == Workload::Yielding.instance_type() && m.state() != MachineState::Failed
-        };
-        let sound = u32::try_from(machines.iter().filter(sound).count()).unwrap();
-        sound.saturating_sub(self.demand.total(Workload::Urgent))
-    }
-
     /// Checks the invariants over the whole run, and panics with all violations.
     pub(super) async fn check_history(&self) {
         let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
         let mut wrongs: Vec<String> = self.ledger.wrongs().into_iter().collect();
-        let failed: Vec<&Machine> = machines.iter().filter(|m| m.state() == MachineState::Failed).collect();
-        for machine in &failed {
+        for machine in machines.iter().filter(|m| m.state() == MachineState::Failed) {
             if !machine.last_error.contains(INTERRUPTED) || self.provider_kills == 0 {
                 wrongs.push(format!(
                     "{} is Failed, but not by a kill in its Configure: {}",
                     machine.id, machine.last_error
                 ));
             }
-        }
-        let bought = self.ledger.bought();
-        let broken = failed.iter().filter(|m| m.instance_type == Workload::Growing.instance_type()).count();
-        let wanted = usize::try_from(self.demand.total(Workload::Growing)).unwrap();
-        if bought.len() != wanted + broken {
-            wrongs.push(format!(
-                "{} machines were bought for {wanted} pods and {broken} machines that a kill broke: {bought:?}",
-                bought.len()
-            ));
         }
         for cluster in &self.world.clusters {
             let ordered = self.ordered_drains(cluster);
@@ -289,6 +216,22 @@ impl Fleet {
                     wrongs.push(format!("{}: pod {} on {} {why}", cluster.memory.id(), end.name, end.node));
                 }
             }
+        }
+        assert!(wrongs.is_empty(), "{}\n{}", wrongs.join("\n"), self.story());
+    }
+
+    /// Checks that one machine was bought for each `Growing` pod, and one for each that a kill broke. No pod
+    /// may be left on a Failed machine.
+    pub(super) async fn check_purchases(&self) {
+        let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
+        let mut wrongs: Vec<String> = self.ledger.wrongs().into_iter().collect();
+        let (bought, broken) = (self.ledger.bought(), failed(&machines, Workload::Growing));
+        let wanted = usize::try_from(self.demand.total(Workload::Growing)).unwrap();
+        if bought.len() != wanted + broken {
+            wrongs.push(format!(
+                "{} machines were bought for {wanted} pods and {broken} machines that a kill broke: {bought:?}",
+                bought.len()
+            ));
         }
         assert!(wrongs.is_empty(), "{}\n{}", wrongs.join("\n"), self.story());
     }
@@ -389,11 +332,11 @@ impl Fleet {
     }
 }
 
-/// Whether a pod is on the node of a host that failed.
-fn on_failed(pod: &PodView, view: &View, machines: &[Machine]) -> bool {
-    let node = view.nodes.iter().find(|node| Some(&node.name) == pod.node.as_ref());
-    let machine = node.and_then(|node| machines.iter().find(|m| m.id == node.machine.as_str()));
-    machine.is_some_and(|m| m.state() == MachineState::Failed)
+fn is_in_transition(machine: &Machine) -> bool {
+    !matches!(
+        machine.state(),
+        MachineState::Speculative | MachineState::Idle | MachineState::Configured | MachineState::Failed
+    )
 }
 
 /// Explains why a pod's termination was not allowed, or returns `None` if it was.

@@ -18,6 +18,8 @@ const LOOK: Duration = Duration::from_millis(100);
 struct Book {
     /// Machines that were bought for the workload that only grows.
     bought: BTreeSet<String>,
+    /// The machines that `Growing` and `Urgent` have given up.
+    given_up: BTreeMap<Workload, BTreeSet<String>>,
     /// The invariant violations seen so far.
     wrongs: BTreeSet<String>,
     /// Whether there were ever more bought machines than pods.
@@ -68,7 +70,22 @@ impl Ledger {
     }
 }
 
+/// The number of Failed machines of a workload's instance type.
+pub(super) fn failed(machines: &[Machine], workload: Workload) -> usize {
+    let of_type = machines.iter().filter(|m| m.instance_type == workload.instance_type());
+    of_type.filter(|m| m.state() == MachineState::Failed).count()
+}
+
 impl Book {
+    /// A workload that only grows may give up one machine for each that failed: if the failed host joins after
+    /// all, its replacement is not needed.
+    fn note_given_up(&mut self, machines: &[Machine], workload: Workload, machine: &Machine) {
+        let (given_up, failed) = (self.given_up.entry(workload).or_default(), failed(machines, workload));
+        if given_up.insert(machine.id.clone()) && given_up.len() > failed {
+            self.wrongs.insert(format!("{} lost {given_up:?} after {failed} failures", workload.name()));
+        }
+    }
+
     fn note(&mut self, machines: &[Machine], wanted: u32) {
         self.latest.clear();
         let mut useful = Vec::new();
@@ -85,7 +102,7 @@ impl Book {
                 useful.push(format!("{} {}", machine.id, state.as_str_name()));
             }
             if matches!(state, MachineState::Draining | MachineState::Deleting) {
-                self.wrongs.insert(format!("{} was {}", machine.id, state.as_str_name()));
+                self.note_given_up(machines, Workload::Growing, machine);
             }
         }
         if u32::try_from(useful.len()).unwrap() > wanted && !self.beyond {
@@ -96,14 +113,14 @@ impl Book {
     }
 
     /// Checks that the machines draining for `Urgent` or serving it never exceed its demand, which would be a
-    /// duplicate preemption. Also checks that it never loses a machine.
+    /// duplicate preemption. Also checks that it keeps its machines.
     fn note_contested(&mut self, machines: &[Machine], wanted: u32) {
         let mut taken = Vec::new();
         for machine in machines.iter().filter(|m| m.instance_type == Workload::Urgent.instance_type()) {
             let (state, urgent) =
                 (machine.state(), Some(machine.cluster.as_str()) == Workload::Urgent.home());
             if urgent && state == MachineState::Draining {
-                self.wrongs.insert(format!("{} was taken from whom it had been freed for", machine.id));
+                self.note_given_up(machines, Workload::Urgent, machine);
             }
             let serves = matches!(state, MachineState::Configuring | MachineState::Configured);
             if state == MachineState::Draining || (urgent && serves) {

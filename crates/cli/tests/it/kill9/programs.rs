@@ -65,6 +65,8 @@ pub(super) fn start_shard(folder: &TempDir, (port, provider): (u16, u16)) -> Pro
         "--reclaim-after=1s",
         "--reclaim-cap-fraction=0",
         "--cycle-interval=1s",
+        // The checks count Failed machines, so none may be released during a run.
+        "--release-failed-after=24h",
     ];
     let mut program = Program::start(&args, &folder.path().join("shard.log"));
     block_in_place(|| program.ready("shard"));
