@@ -18,8 +18,8 @@ pub(super) const NAMESPACE: &str = "bigfleet-system";
 pub(super) const OPERATOR: &str = "bigfleet-operator";
 /// The ServiceAccount of the pod controller.
 pub(super) const CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
-/// Operator flags for aggregate roll-ups, which this suite tests. `e2e-cases` tests the default mode.
-const AGGREGATE: [&str; 2] = ["--rollup-mode=aggregate", "--daemonset-overhead=auto"];
+/// Operator flags for aggregate roll-ups.
+pub(super) const AGGREGATE: &[&str] = &["--rollup-mode=aggregate", "--daemonset-overhead=auto"];
 
 /// The permissions that hosts need: to manage their Node, and to read pods and UpcomingNodes.
 const JOIN: &str = "
@@ -110,6 +110,11 @@ impl Fleet {
 
     /// Starts the provider, the shard, the pod controller and one operator, unless they are already running.
     pub(super) fn start(&mut self) -> Result<()> {
+        self.start_with(&[])
+    }
+
+    /// Like [`Self::start`], with more flags for the operator.
+    pub(super) fn start_with(&mut self, operator_flags: &[&str]) -> Result<()> {
         if self.provider.is_none() {
             self.start_provider()?;
         }
@@ -121,7 +126,7 @@ impl Fleet {
         }
         if self.operators.is_empty() {
             let addr = self.shard_addr.clone();
-            self.start_operator(&addr, true)?;
+            self.start_operator(&addr, operator_flags, true)?;
         }
         Ok(())
     }
@@ -167,29 +172,11 @@ impl Fleet {
 
     /// Starts another operator that connects to `shard`, and waits until it is ready if `ready` is set. A
     /// second replica may not become ready while the first is running.
-    pub(super) fn start_operator(&mut self, shard: &str, ready: bool) -> Result<()> {
-        let mut program = self.operator(shard, &AGGREGATE)?;
+    pub(super) fn start_operator(&mut self, shard: &str, flags: &[&str], ready: bool) -> Result<()> {
+        let mut program = self.operator(shard, flags)?;
         if ready {
             wait_ready(&mut program)?;
         }
-        self.operators.push(program);
-        Ok(())
-    }
-
-    /// Starts an operator without leader election, so that it survives any API server outage. No other
-    /// operator may be running.
-    pub(super) fn start_lone_operator(&mut self) -> Result<()> {
-        let shard = self.shard_addr();
-        let mut program = self.operator(&shard, &[&AGGREGATE[..], &["--leader-elect=false"]].concat())?;
-        wait_ready(&mut program)?;
-        self.operators.push(program);
-        Ok(())
-    }
-
-    /// Starts an operator with default flags, and waits until it is ready.
-    pub(super) fn start_default_operator(&mut self) -> Result<()> {
-        let mut program = self.operator(&self.shard_addr(), &[])?;
-        wait_ready(&mut program)?;
         self.operators.push(program);
         Ok(())
     }

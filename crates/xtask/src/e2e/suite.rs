@@ -56,16 +56,12 @@ pub(super) fn steps() -> Vec<Step> {
         ),
         step("deleted pods give the machines back, Idle", minutes(12), capacity::back_to_idle),
         step(
-            "a budget blocks a drain until its grace; an operator killed in it resumes",
+            "aggregate mode: a budget blocks a drain until its grace; an operator killed in it resumes",
             minutes(5),
             budget::run,
         ),
         Step { long: true, ..step("25,000 CapacityRequests in one cluster", minutes(60), scale::run) },
-        step(
-            "default flags: describe pod says which machine is coming, or why none is",
-            minutes(5),
-            describe::run,
-        ),
+        step("describe pod says which machine is coming, or why none is", minutes(5), describe::run),
         step("rights: every one used, none missing, no foreign Node touched", minutes(2), rights::used),
         step("docs/on-your-cluster.md, word by word", minutes(5), documents::on_your_cluster),
     ]

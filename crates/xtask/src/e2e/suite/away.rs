@@ -37,7 +37,7 @@ pub(super) fn second_replica(world: &mut World) -> Result<()> {
     let first = holder(world)?;
     let before = before(world)?;
     let shard = world.fleet()?.shard_addr();
-    world.fleet()?.start_operator(&shard, false)?;
+    world.fleet()?.start_operator(&shard, &[], false)?;
     // Long enough for an operator that ignores the Lease to take over the session.
     world.pass(std::time::Duration::from_secs(5))?;
     ensure(holder(world)? == first, || "the second operator took the lease from a living one".to_owned())?;
@@ -51,9 +51,9 @@ pub(super) fn second_replica(world: &mut World) -> Result<()> {
         ensure(now != first, || format!("{now} still holds the lease"))?;
         ensure(up(world, 0)? == 1.0, || "it has no session".to_owned())
     })?;
-    // Check that the new leader works: a new pod gets to run.
+    // Check that the new leader works: a pod that needs a whole machine gets to run.
     let spec =
-        json!({"containers": [{"name": "c", "image": "x:1", "resources": {"requests": {"cpu": "7"}}}]});
+        json!({"containers": [{"name": "c", "image": "x:1", "resources": {"requests": {"cpu": "8"}}}]});
     pods::namespace(world, "second")?;
     world.kubectl.apply(&pods::deployment("second", "big", 1, &spec).to_string())?;
     world.until_running("second", 1)?;
@@ -94,10 +94,11 @@ pub(super) fn undisturbed(world: &World, before: &Before) -> Result<()> {
 }
 
 pub(super) fn silence(world: &mut World) -> Result<()> {
+    // Four of these pods and the fifty leave less than one node free, so scale-down has no reason to evict.
     let load =
-        json!({"containers": [{"name": "c", "image": "x:1", "resources": {"requests": {"cpu": "3"}}}]});
+        json!({"containers": [{"name": "c", "image": "x:1", "resources": {"requests": {"cpu": "4"}}}]});
     pods::namespace(world, "load")?;
-    // Change demand while BigFleet is down. Some pods fit on existing nodes and others stay Pending.
+    // Change demand while BigFleet is down. The pods that fit on no existing node stay Pending.
     let before = before(world)?;
     world.kubectl.apply(&pods::deployment("load", "waiting", 2, &load).to_string())?;
     world.fleet()?.kill()?;

@@ -1,4 +1,6 @@
 //! A drain that a PodDisruptionBudget blocks while the operator is killed. A scripted shard sends a short grace period.
+//!
+//! This is the story of `--rollup-mode aggregate`, in which a reclaim has a deadline and DaemonSets raise the sums.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -8,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
-use super::super::fleet::CLUSTER;
+use super::super::fleet::{AGGREGATE, CLUSTER};
 use super::super::plane::{KWOK, free_ports};
 use super::super::process::Process;
 use super::super::program::stop;
@@ -79,7 +81,7 @@ fn story(world: &mut World, shard: &mut Shard, address: &str) -> Result<()> {
     for machine in ["s1", "s2"] {
         shard.machine(machine, "CONFIGURED")?;
     }
-    world.fleet()?.start_operator(address, true)?;
+    world.fleet()?.start_operator(address, AGGREGATE, true)?;
     for machine in ["s1", "s2"] {
         phase(world, machine, "Ready")?;
     }
@@ -111,7 +113,7 @@ fn story(world: &mut World, shard: &mut Shard, address: &str) -> Result<()> {
 
     let hellos = shard.heard("hello")?.len();
     world.fleet()?.operators.remove(0).process.kill()?;
-    world.fleet()?.start_operator(address, false)?;
+    world.fleet()?.start_operator(address, AGGREGATE, false)?;
     world.until("a second session", |_| {
         let now = shard.heard("hello")?.len();
         ensure(now > hellos, || format!("{now} sessions so far"))

@@ -21,7 +21,7 @@ pub(super) fn freed(world: &mut World) -> Result<()> {
     let job = json!({
         "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "short", "namespace": "jobs"},
         "spec": {"completions": 2, "parallelism": 2, "template": {"spec": {
-            "restartPolicy": "Never", "containers": [container("4")]}}},
+            "restartPolicy": "Never", "containers": [container("8")]}}},
     });
     let pod = json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "long", "namespace": "jobs"},

@@ -1,4 +1,4 @@
-//! With default flags, the operator reports its results as Events on the pods.
+//! The operator reports its results as Events on the pods.
 
 use anyhow::{Context, Result};
 use serde_json::json;
@@ -11,10 +11,7 @@ use super::pods;
 const NAMESPACE: &str = "describe";
 
 pub(super) fn run(world: &mut World) -> Result<()> {
-    let fleet = world.fleet()?;
-    fleet.stop_cluster_side()?;
-    fleet.start_controller()?;
-    fleet.start_default_operator()?;
+    world.fleet()?.start()?;
     pods::namespace(world, NAMESPACE)?;
     let deployment = |name: &str, cpu: &str| {
         let container = json!({"name": "c", "image": "x:1", "resources": {"requests": {"cpu": cpu}}});

@@ -47,9 +47,9 @@ pub(super) fn fifty(world: &mut World) -> Result<()> {
     let zone = json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [
         {"matchExpressions": [{"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["zone-b"]}]}]}}});
     let gpu = json!({"name": "c", "image": "x:1", "resources": {
-        "requests": {"cpu": "1", "memory": "64Mi"}, "limits": {"nvidia.com/gpu": "1"}}});
+        "requests": {"cpu": "8", "memory": "64Mi"}, "limits": {"nvidia.com/gpu": "1"}}});
     // Start with the pods that fit few machines. Otherwise the scheduler could fill those machines with other
-    // pods.
+    // pods. They fill four machines completely, so that the other shapes need machines too.
     let shape = |name: &str, replicas, spec: Value| deployment(NAMESPACE, name, replicas, &spec);
     let picky = [
         shape("selector", 8, json!({"nodeSelector": {"disk": "ssd"}, "containers": [container("c", "1")]})),
@@ -60,6 +60,8 @@ pub(super) fn fifty(world: &mut World) -> Result<()> {
     world.until_running(NAMESPACE, 24)?;
     let sidecar = json!({"name": "sidecar", "image": "x:1", "restartPolicy": "Always",
                          "resources": {"requests": {"cpu": "500m"}}});
+    // These pods need 25 cores, which is one more than three machines have. Scale-down therefore cannot empty a
+    // node, and any eviction in a later step is a fault.
     let easy = [
         shape("plain", 10, json!({"containers": [container("c", "500m")]})),
         shape(
@@ -73,6 +75,9 @@ pub(super) fn fifty(world: &mut World) -> Result<()> {
     world.kubectl.apply(&list(&easy))?;
     let pods = world.until_running(NAMESPACE, COUNT)?;
     placed_by_the_scheduler(world, &pods)?;
+    // The operator falls back to aggregate mode when a permission is missing.
+    let active = world.fleet()?.operators[0].metric("bigfleet_operator_placement_active", &[])?;
+    ensure(active == 1.0, || "the operator is not in pods mode".to_owned())?;
     let requests = world.kubectl.list(&["capacityrequests", "-n", NAMESPACE])?;
     ensure(requests.len() == COUNT, || {
         format!("expected one CapacityRequest a pod, there are {}", requests.len())

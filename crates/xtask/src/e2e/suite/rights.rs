@@ -13,7 +13,7 @@ use crate::workspace;
 /// Each RBAC manifest and the ServiceAccount that it grants permissions to.
 const ACCOUNTS: [(&str, &str); 3] = [
     ("deploy/rbac/operator.yaml", "bigfleet-operator"),
-    // The operators here run with --daemonset-overhead=auto.
+    // The operators in aggregate mode run with --daemonset-overhead=auto.
     ("deploy/rbac/operator-daemonset-overhead.yaml", "bigfleet-operator"),
     ("deploy/rbac/pod-controller.yaml", "bigfleet-unschedulable-pod-controller"),
 ];

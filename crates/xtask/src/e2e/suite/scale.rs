@@ -1,10 +1,13 @@
 //! Measures the operator with 25,000 CapacityRequests: roll-up cost, memory and API requests.
+//!
+//! The requests have no pods, so the operator runs in aggregate mode.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
+use super::super::fleet::AGGREGATE;
 use super::super::world::{World, ensure};
 use super::rights;
 
@@ -22,7 +25,7 @@ const BESIDE: usize = 20;
 
 pub(super) fn run(world: &mut World) -> Result<()> {
     super::pods::namespace(world, NAMESPACE)?;
-    world.fleet()?.start()?;
+    world.fleet()?.start_with(AGGREGATE)?;
     let before = Measured::now(world)?;
     let start = Instant::now();
     // Create in batches, because kubectl reads all its input before it starts.

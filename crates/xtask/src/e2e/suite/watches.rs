@@ -16,7 +16,8 @@ pub(super) fn compaction(world: &mut World) -> Result<()> {
     // On a busy machine the API server can be down for longer than the Lease duration, and a program that
     // loses its Lease exits. The operator must survive here, so it runs without leader election.
     world.fleet()?.stop_cluster_side()?;
-    world.fleet()?.start_lone_operator()?;
+    let shard = world.fleet()?.shard_addr();
+    world.fleet()?.start_operator(&shard, &["--leader-elect=false"], true)?;
     story(world)?;
     world.fleet()?.stop_cluster_side()?;
     world.fleet()?.start()
