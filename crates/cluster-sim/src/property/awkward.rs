@@ -29,6 +29,9 @@ impl Scenario {
                 steps.push(Step::Apply(cluster, agent.spec("tolerations", json!([]))));
             }
             if rng.percent(10) {
+                // Without another pod, the cluster's only node would rightly come and go.
+                let anchor = Workload::deployment("anchor", 1, "100m");
+                steps.push(Step::Apply(cluster, anchor));
                 steps.push(Step::Manifest(cluster, cron_job(rng.pick(&[2, 10, 25]))));
             }
         }

@@ -39,6 +39,10 @@ struct Memory {
     /// By controller uid: when scale-down last evicted one of its pods.
     evicted: BTreeMap<String, UnixNanos>,
     evictions: Evictions,
+    /// By controller uid: its evictions so far, each as a share of its replicas.
+    moved: BTreeMap<String, f64>,
+    /// By node: when the operator last cordoned it.
+    cordoned: BTreeMap<String, UnixNanos>,
     /// When the user last acted.
     changed: UnixNanos,
     /// Unschedulable replacements of evicted pods, with the time of the eviction.
@@ -170,6 +174,9 @@ impl Monitor {
             Event::User(_) | Event::Instructed { proposal: false, .. } => {
                 (memory.disturbed, memory.changed, memory.evictions) = (now, now, Evictions::default());
             }
+            Event::Cordoned { node } => {
+                memory.cordoned.insert(node.clone(), now);
+            }
             Event::Joined { node } => {
                 memory.joined.insert(node.clone(), (now, false));
             }
@@ -215,6 +222,17 @@ impl Monitor {
             }
             Event::Evicted { pod, node } if !self.is_preempted(world, node) => {
                 self.judge_eviction(world, at, pod, node)
+            }
+            // Only a pod that tolerates the cordon can be bound after it, and BigFleet cannot prevent that.
+            Event::GraceCut { pod, node } | Event::Killed { pod, node }
+                if self.clusters[at].cordoned.get(node).is_some_and(|cordoned| {
+                    self.clusters[at]
+                        .bound
+                        .get(pod)
+                        .is_some_and(|bound| bound.since(*cordoned) > Duration::ZERO)
+                }) =>
+            {
+                Ok(())
             }
             Event::GraceCut { node, .. } | Event::Killed { node, .. } if !self.is_preempted(world, node) => {
                 violated(Rule::ScaleDownIsHarmless, event.to_string())
@@ -274,6 +292,14 @@ impl Monitor {
         }
         let memory = &mut self.clusters[at];
         memory.evictions.check(cluster, pod, world.now.since(memory.changed) <= RACE)?;
+        if let Some((owner, (_, replicas))) = pod.owner_uid().zip(cluster.scale_of(pod)) {
+            let moved = memory.moved.entry(owner.to_owned()).or_default();
+            *moved += 1.0 / f64::from(replicas.max(1));
+            // A workload that has been moved three times is left alone for an hour.
+            if *moved > 2.99 {
+                self.busy_until = world.now.after(HOLD);
+            }
+        }
         memory.evicted.extend(pod.owner_uid().map(|owner| (owner.to_owned(), world.now)));
         let price = |node: &str| slot_of(world, node).map_or(0.0, |slot| slot.class.price_per_hour);
         // An empty node at half the price or less may be the replacement that this eviction makes use of.

@@ -290,3 +290,16 @@ fn an_ordered_stateful_set_is_not_moved_while_an_earlier_pod_is_unready() {
     sim.wait(1800);
     sim.expect("running==4 machines==2 evictions==0");
 }
+
+#[test]
+fn pods_that_are_bound_elsewhere_do_not_keep_an_empty_node() {
+    let mut sim = Sim::on(&[MachineClass::default(), MachineClass::new("small", 4, "2", "8Gi", 0.11)]);
+    sim.run(&Workload::deployment("first", 1, "1"), 1);
+    sim.run(&Workload::deployment("web", 1, "4").select("node.kubernetes.io/instance-type", "m"), 2);
+    sim.kubectl("delete deployment first");
+    for number in 0..20 {
+        sim.apply(&Workload::job(&format!("job{number}"), 1, "100m", 2));
+        sim.wait(20);
+    }
+    sim.expect("machines==1 evictions==0");
+}

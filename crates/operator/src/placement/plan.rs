@@ -96,7 +96,7 @@ impl Placement {
             &mut simulation,
             (builder, machines),
             settled,
-            (moving.clone(), disruption.movable()),
+            (moving.clone(), disruption.offered()),
         );
         self.dirty |= pending.detect_rejections(now, config, cluster, &outcomes, &moving);
         pending.record(now, cluster, &outcomes).iter().for_each(|node| machines.touch(node));

@@ -21,7 +21,7 @@ use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::NodePatch;
 use crate::placement::model::listing::Listing;
 use crate::placement::model::machines::{Health, Machine};
-use crate::placement::provisioning::assign::Outcomes;
+use crate::placement::provisioning::assign::{Offered, Outcomes};
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -80,9 +80,9 @@ impl DisruptionController {
         &mut self.offers.setbacks
     }
 
-    /// The nodes that are offered although they have pods.
-    pub(crate) fn movable(&self) -> &BTreeSet<Arc<str>> {
-        &self.offers.movable
+    /// The movable and the empty nodes.
+    pub(crate) fn offered(&self) -> Offered<'_> {
+        [&self.offers.movable, &self.offers.empty]
     }
 
     pub(crate) fn propose(&mut self, instruction: String, machines: Vec<MachineId>) {

@@ -106,7 +106,7 @@ impl Evacuations {
                 Step::Wait => {}
                 Step::Evict(pods) => {
                     let evicted = pods.iter().filter_map(|uid| context.cluster.pods.get(uid));
-                    evicted.for_each(|pod| offers.moves.record(context.now, pod));
+                    evicted.for_each(|pod| offers.moves.record(context.now, context.cluster, pod));
                     commands.push(Command::Evict { node: name.clone(), pods });
                 }
                 Step::Cancel(reason) => cancelled.push((name.clone(), reason)),

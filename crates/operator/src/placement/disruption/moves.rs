@@ -11,16 +11,19 @@ use crate::placement::model::cluster::{Cluster, PodState};
 
 /// A workload's evictions are forgotten when it has had none for this long.
 const QUIET: Duration = Duration::from_secs(3600);
-const MOVES_PER_REPLICA: u32 = 3;
+/// Moves are counted in millionths of the workload, because its size may change between them.
+const WHOLE: u32 = 1_000_000;
+const LIMIT: u32 = 3 * WHOLE;
 
-/// By workload: its recent evictions, and the time of the last.
+/// By workload: its recent moves, and the time of the last.
 #[derive(Debug, Default)]
 pub(super) struct Moves(BTreeMap<Uid, (u32, UnixNanos)>);
 
 impl Moves {
-    pub(super) fn record(&mut self, now: UnixNanos, pod: &PodState) {
-        let (count, last) = self.0.entry(pod.workload().clone()).or_default();
-        (*count, *last) = (count.saturating_add(1), now);
+    pub(super) fn record(&mut self, now: UnixNanos, cluster: &Cluster, pod: &PodState) {
+        let share = WHOLE.div_ceil(cluster.workloads.size(pod.workload()).max(1));
+        let (moved, last) = self.0.entry(pod.workload().clone()).or_default();
+        (*moved, *last) = (moved.saturating_add(share), now);
     }
 
     pub(super) fn expire(&mut self, now: UnixNanos) {
@@ -28,13 +31,11 @@ impl Moves {
     }
 
     /// Why no further node with this pod may be offered.
-    pub(super) fn of_pod(&self, cluster: &Cluster, pod: &PodState) -> Option<String> {
-        let (count, _) = self.0.get(pod.workload())?;
-        (*count / MOVES_PER_REPLICA >= cluster.workloads.size(pod.workload())).then(|| {
-            format!(
-                "the workload of pod {} has had {count} evictions, so it is left alone for an hour",
-                pod.display()
-            )
-        })
+    pub(super) fn of_pod(&self, pod: &PodState) -> Option<String> {
+        self.0.get(pod.workload()).filter(|(moved, _)| *moved >= LIMIT)?;
+        Some(format!(
+            "the workload of pod {} has been moved three times, so it is left alone for an hour",
+            pod.display()
+        ))
     }
 }

@@ -150,7 +150,7 @@ impl Offers {
         let of_workload = |pod: &PodState| {
             let held =
                 protection::of_workload(cluster, pod).map(|why| format!("pod {} {why}", pod.display()));
-            self.setbacks.of_pod(pod).or(held).or_else(|| self.moves.of_pod(cluster, pod))
+            self.setbacks.of_pod(pod).or(held).or_else(|| self.moves.of_pod(pod))
         };
         let mut replicas = cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
         let protected = protection::of_node(object)

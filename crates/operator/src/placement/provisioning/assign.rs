@@ -41,14 +41,16 @@ pub(crate) enum Outcome {
 /// Pending pods with their outcomes, highest priority first, then largest first.
 pub(crate) type Outcomes<'a> = Vec<(&'a PodState, Outcome)>;
 
+/// Sets of nodes that are offered for removal.
+pub(crate) type Offered<'a> = [&'a BTreeSet<Arc<str>>; 2];
+
 /// The state that determines which nodes a pod may be assigned to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Scope<'a> {
     pub(crate) now: UnixNanos,
     pub(crate) machines: &'a Machines,
     pub(crate) attempts: &'a Attempts,
-    /// The nodes that are offered for removal although they have pods.
-    pub(crate) movable: &'a BTreeSet<Arc<str>>,
+    pub(crate) offered: Offered<'a>,
 }
 
 impl<'a> Scope<'a> {
@@ -94,9 +96,9 @@ pub(crate) fn run<'a>(simulation: &mut Simulation<'a>, scope: Scope<'_>) -> Outc
         let usable = scope.usable(replicas[0].0);
         // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and
         // so restart the shard's timer, whenever the cluster creates a pod.
-        if !replicas[0].0.pod.unschedulable && !scope.movable.is_empty() {
+        if !replicas[0].0.pod.unschedulable && scope.offered.iter().any(|nodes| !nodes.is_empty()) {
             assign_replicas(simulation, scope, replicas, |node| {
-                usable(node) && !scope.movable.contains(&node.name)
+                usable(node) && !scope.offered.iter().any(|nodes| nodes.contains(&node.name))
             });
         }
         assign_replicas(simulation, scope, replicas, usable);

@@ -9,7 +9,7 @@ use bigfleet_types::{MachineId, Resources, UnixNanos};
 use hashbrown::HashSet;
 
 use super::admission::Admission;
-use super::assign::{self, Outcome, Outcomes, Scope};
+use super::assign::{self, Offered, Outcome, Outcomes, Scope};
 use super::attempts::Attempts;
 use super::losses::Losses;
 use super::notices::{self, Notices};
@@ -70,19 +70,19 @@ impl Pending {
         simulation: &mut Simulation<'a>,
         (builder, machines): (RequirementBuilder<'a>, &Machines),
         settled: &[MachineId],
-        (moving, movable): (BTreeSet<&Uid>, &BTreeSet<Arc<str>>),
+        (moving, offered): (BTreeSet<&Uid>, Offered<'_>),
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
         self.admission.update(now, cluster);
         let mut outcomes =
-            assign::run(simulation, Scope { now, machines, attempts: &self.attempts, movable });
+            assign::run(simulation, Scope { now, machines, attempts: &self.attempts, offered });
         self.record_purchase_results(now, simulation, machines, settled, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);
         let is_rationed = builder.outages.mass_failure == MassFailure::Unexplained;
         let inputs = Inputs {
             builder,
-            scope: Scope { now, machines, attempts: &self.attempts, movable },
+            scope: Scope { now, machines, attempts: &self.attempts, offered },
             admission: &self.admission,
             losses: &self.losses,
             moving,
