@@ -203,12 +203,19 @@ impl Run {
             }
             Step::BreakNewPods(cluster, app) => self.world.break_new_pods(*cluster, app),
             Step::Outage(zone, time) => {
-                self.monitor.had_fault = true;
+                self.monitor.disturb_all(self.world.now);
+                // A cluster without a node there, or whose machine never joins, must wait for the failure timeout.
+                let provider = &self.world.provider;
+                let can_tell = |at: &usize| {
+                    provider.failing_joins == 0
+                        && provider.bound_to(*at).any(|slot| &*slot.machine.zone == *zone)
+                };
+                let clusters: Vec<_> = (0..self.world.sites.len()).filter(can_tell).collect();
                 self.world.fail_zone(zone);
                 self.wait(seconds((*time).into()))?;
-                (0..self.world.sites.len())
-                    .try_for_each(|at| settled::check_outage(&self.world, at, zone))?;
+                clusters.into_iter().try_for_each(|at| settled::check_outage(&self.world, at, zone))?;
                 self.world.recover_zone(zone);
+                self.monitor.disturb_all(self.world.now);
             }
             Step::Settle => self.settle()?,
         }

@@ -50,6 +50,10 @@ impl Cluster {
     /// Stops a host and records its remaining pods as killed or cut short. Its Node is not deleted.
     pub(crate) fn stop_host(&mut self, name: &str) {
         self.powered_on.remove(name);
+        // Containers that hang end with their host.
+        let terminating =
+            self.pods.values_mut().filter(|pod| pod.node() == Some(name) && pod.deletion.is_some());
+        terminating.for_each(|pod| pod.stops = pod.stops.min(self.now));
         if !self.nodes.get(name).is_some_and(|node| node.kubelet_runs) {
             return;
         }

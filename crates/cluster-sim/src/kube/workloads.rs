@@ -122,6 +122,13 @@ impl Cluster {
         plan.delete.extend(homeless.map(|pod| pod.name().to_owned()));
     }
 
+    /// Whether a DaemonSet pod of this node is not bound, and would take any room that becomes free.
+    pub(crate) fn awaits_daemon(&self, node: &str) -> bool {
+        self.pods
+            .values()
+            .any(|pod| pod.node().is_none() && pod.is_owned_by("DaemonSet") && daemon_node(pod) == Some(node))
+    }
+
     /// The DaemonSet pods that a node would get.
     pub(crate) fn daemon_pods_for(&self, node: &Node) -> Vec<Pod> {
         let pods = self.daemon_sets.values().filter_map(|set| daemon_pod(set, node));

@@ -56,7 +56,8 @@ impl Scenario {
                 }
                 Step::Settle if !has_outage && rng.percent(15) => {
                     has_outage = true;
-                    steps.extend([step, Step::Outage(rng.pick(&ZONES), rng.pick(&[100, 600, 900]))]);
+                    // A node that recovers at the very moment of its failure timeout is released all the same.
+                    steps.extend([step, Step::Outage(rng.pick(&ZONES), rng.pick(&[100, 570, 900]))]);
                 }
                 _ => steps.push(step),
             }

@@ -10,7 +10,7 @@ use super::replicas::Evictions;
 use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
 use crate::history::{Call, Event};
-use crate::kube::objects::{Pod, annotation};
+use crate::kube::objects::{Node, Pod, annotation};
 use crate::provider::Slot;
 use crate::time::{START, seconds};
 use crate::world::World;
@@ -36,13 +36,13 @@ struct Memory {
     joined: BTreeMap<String, (UnixNanos, bool)>,
     /// By pod: when it was bound.
     bound: BTreeMap<String, UnixNanos>,
-    /// By controller uid: when scale-down last evicted one of its pods.
+    /// By [`successor_key`]: when scale-down last evicted such a pod.
     evicted: BTreeMap<String, UnixNanos>,
     evictions: Evictions,
     /// By controller uid: its evictions so far, each as a share of its replicas.
     moved: BTreeMap<String, f64>,
-    /// By node: when the operator last cordoned it.
-    cordoned: BTreeMap<String, UnixNanos>,
+    /// The pods that were bound to a cordoned node.
+    intruders: BTreeSet<String>,
     /// When the user last acted.
     changed: UnixNanos,
     /// Unschedulable replacements of evicted pods, with the time of the eviction.
@@ -87,6 +87,12 @@ impl Monitor {
 
     pub(super) fn process_is_down(&mut self, until: UnixNanos) {
         self.down_until = until;
+    }
+
+    /// Records a fault that may leave pods of every cluster without room.
+    pub(super) fn disturb_all(&mut self, now: UnixNanos) {
+        self.had_fault = true;
+        self.clusters.iter_mut().for_each(|memory| (memory.disturbed, memory.changed) = (now, now));
     }
 
     /// Checks the events since the last call.
@@ -167,18 +173,16 @@ impl Monitor {
         // The time of the eviction that this pod replaces, if any.
         let eviction_behind = |memory: &Memory, name: &str| {
             let pod = cluster.pods.get(name)?;
-            let evicted = *memory.evicted.get(pod.owner_uid()?)?;
-            (pod.created <= evicted.after(pod.grace() + seconds(5))).then_some(evicted)
+            let evicted = *memory.evicted.get(successor_key(pod)?)?;
+            let waits = if pod.is_owned_by("StatefulSet") { pod.grace() } else { Duration::ZERO };
+            (pod.created <= evicted.after(waits + seconds(5))).then_some(evicted)
         };
         match event {
             Event::User(_) | Event::Instructed { proposal: false, .. } => {
                 (memory.disturbed, memory.changed, memory.evictions) = (now, now, Evictions::default());
             }
-            Event::Cordoned { node } => {
-                memory.cordoned.insert(node.clone(), now);
-            }
             Event::Joined { node } => {
-                memory.joined.insert(node.clone(), (now, false));
+                memory.joined.insert(node.clone(), (now, cluster.pods_on(node).any(Pod::is_workload)));
             }
             Event::Unschedulable { pod } => {
                 memory.unschedulable += 1;
@@ -189,6 +193,9 @@ impl Monitor {
             }
             Event::Bound { pod, node } => {
                 memory.bound.insert(pod.clone(), now);
+                if cluster.nodes.get(node).is_some_and(Node::is_cordoned) {
+                    memory.intruders.insert(pod.clone());
+                }
                 if eviction_behind(memory, pod).is_none() && !memory.displaced.contains_key(pod) {
                     memory.disturbed = now;
                 }
@@ -220,19 +227,14 @@ impl Monitor {
             Event::Instructed { machine, proposal: false } if self.preempted.insert(machine.clone()) => {
                 self.judge_preemption(world, at, machine)
             }
-            Event::Evicted { pod, node } if !self.is_preempted(world, node) => {
-                self.judge_eviction(world, at, pod, node)
-            }
-            // Only a pod that tolerates the cordon can be bound after it, and BigFleet cannot prevent that.
-            Event::GraceCut { pod, node } | Event::Killed { pod, node }
-                if self.clusters[at].cordoned.get(node).is_some_and(|cordoned| {
-                    self.clusters[at]
-                        .bound
-                        .get(pod)
-                        .is_some_and(|bound| bound.since(*cordoned) > Duration::ZERO)
-                }) =>
+            // Such a pod tolerates the cordon, and may have come when the drain could no longer be cancelled.
+            Event::Evicted { pod, .. } | Event::GraceCut { pod, .. } | Event::Killed { pod, .. }
+                if self.clusters[at].intruders.contains(pod) =>
             {
                 Ok(())
+            }
+            Event::Evicted { pod, node } if !self.is_preempted(world, node) => {
+                self.judge_eviction(world, at, pod, node)
             }
             Event::GraceCut { node, .. } | Event::Killed { node, .. } if !self.is_preempted(world, node) => {
                 violated(Rule::ScaleDownIsHarmless, event.to_string())
@@ -300,7 +302,7 @@ impl Monitor {
                 self.busy_until = world.now.after(HOLD);
             }
         }
-        memory.evicted.extend(pod.owner_uid().map(|owner| (owner.to_owned(), world.now)));
+        memory.evicted.extend(successor_key(pod).map(|owner| (owner.to_owned(), world.now)));
         let price = |node: &str| slot_of(world, node).map_or(0.0, |slot| slot.class.price_per_hour);
         // An empty node at half the price or less may be the replacement that this eviction makes use of.
         let skipped = memory.empty_since.iter().find(|(empty, since)| {
@@ -313,6 +315,11 @@ impl Monitor {
             None => Ok(()),
         }
     }
+}
+
+/// What a pod shares with its replacement: the name in a StatefulSet, otherwise only the controller.
+fn successor_key(pod: &Pod) -> Option<&str> {
+    if pod.is_owned_by("StatefulSet") { Some(pod.name()) } else { pod.owner_uid() }
 }
 
 fn slot_of<'a>(world: &'a World, node: &str) -> Option<&'a Slot> {

@@ -41,7 +41,13 @@ pub(super) fn may_stay(cluster: &Cluster, pod: &Pod) -> bool {
     let has_failed_replacement = || {
         siblings(cluster, pod).any(|other| other.is_active() && annotation(other.meta(), CRASHES).is_some())
     };
-    is_last_ready(cluster, pod) || lacks_pods(cluster, pod) || (pod.ready && has_failed_replacement())
+    // A StatefulSet recreates a pod only once it is gone.
+    let has_stuck_pod =
+        pod.is_owned_by("StatefulSet") && siblings(cluster, pod).any(|other| other.is_overdue(cluster.now));
+    has_stuck_pod
+        || is_last_ready(cluster, pod)
+        || lacks_pods(cluster, pod)
+        || (pod.ready && has_failed_replacement())
 }
 
 fn is_last_ready(cluster: &Cluster, pod: &Pod) -> bool {

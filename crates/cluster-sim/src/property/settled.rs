@@ -239,7 +239,9 @@ fn check_needed<'a>(
     }) {
         return Ok(None);
     }
-    if certainly_fit(view, at, &pods, |other| other != at) {
+    if certainly_fit(view, at, &pods, |other| {
+        other != at && !cluster.awaits_daemon(view.nodes[other].node.name())
+    }) {
         violated(Rule::WasteIsReleased, format!("the pods of {name} fit on other nodes, and it stays"))?;
     } else if may_fit(view, at, &pods) {
         costs.excused += slot.cents();

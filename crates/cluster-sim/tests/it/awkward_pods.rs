@@ -303,3 +303,27 @@ fn pods_that_are_bound_elsewhere_do_not_keep_an_empty_node() {
     }
     sim.expect("machines==1 evictions==0");
 }
+
+#[test]
+fn no_pod_is_evicted_into_room_that_a_hanging_pod_still_holds() {
+    let mut sim = beside_a_protected_node(&Workload::deployment("api", 1, "1"), 1);
+    let hung = Workload::deployment("hung", 1, "7").annotation("kubelet.example/stops-in", "1000h");
+    sim.run(&hung.spec("terminationGracePeriodSeconds", json!(59)), 10);
+    sim.kubectl("delete deployment filler hung");
+    sim.wait(600);
+    sim.expect("running==2 evictions==0 joins==2");
+}
+
+#[test]
+fn a_few_faulty_machines_do_not_stop_a_growing_workload() {
+    let mut sim = Sim::on(&[MachineClass { count: 40, ..MachineClass::default() }]);
+    sim.run(&Workload::deployment("web", 1, "7"), 1);
+    for round in 1..=3 {
+        sim.kubectl(&format!("scale deployment web --replicas={}", 6 * round));
+        sim.wait(60);
+        sim.expect("pending==0");
+        let newest = sim.world.nodes(0).pop().unwrap();
+        sim.kill_kubelet(&newest);
+        sim.wait(55);
+    }
+}

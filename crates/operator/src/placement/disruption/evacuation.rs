@@ -43,6 +43,16 @@ pub(crate) enum Command {
     WarnOfAnnotation { node: Arc<str>, key: &'static str },
 }
 
+/// Whether the remaining pods of a node fit elsewhere.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Room {
+    Free,
+    /// They will once terminating pods are gone.
+    Releasing,
+    /// They do not, for this reason.
+    Lacking(String),
+}
+
 /// The next action of an evacuation.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
@@ -96,14 +106,13 @@ impl Evacuation {
         cluster.workload_pods(node).find(is_new).filter(|_| node.schedulable_since.is_none())
     }
 
-    /// The next step, given that the node's remaining pods may be evicted. `room` is an error if they do not
-    /// all fit elsewhere.
+    /// The next step, given that the node's remaining pods may be evicted.
     pub(super) fn step(
         &mut self,
         context: DisruptionContext<'_>,
         node: &NodeState,
         outcomes: &Outcomes<'_>,
-        room: Result<(), String>,
+        room: Room,
         rounds: &mut Rounds,
     ) -> Step {
         let DisruptionContext { now, cluster, .. } = context;
@@ -113,7 +122,7 @@ impl Evacuation {
         if std::mem::replace(&mut self.counts, counts) != counts {
             self.progress = now;
         }
-        if let Err(reason) = room {
+        if let Room::Lacking(reason) = room {
             // Until an evicted pod is recreated, the pods with affinity to it fit nowhere.
             let may_lack_anchor = !self.workloads.is_empty()
                 && now < self.settles()
@@ -176,6 +185,11 @@ impl Evacuation {
             pod.pod.unschedulable && matches!(outcome, Outcome::Assigned(_))
         };
         if now.since(self.progress) < stall_timeout / 2 && outcomes.iter().any(awaits_retry) {
+            return Step::Wait;
+        }
+        // The replacement would be Pending meanwhile, or for good if the pod that holds its room is stuck. This wait is
+        // bounded too, because a busy cluster always has terminating pods.
+        if room == Room::Releasing && now.since(self.progress) < stall_timeout - stall_timeout / 6 {
             return Step::Wait;
         }
         let Some(replicas) = pods.chunk_by(|a, b| a.template.id == b.template.id).next() else {

@@ -7,10 +7,9 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::context::DisruptionContext;
-use super::evacuation::{Command, DrainState, Evacuation, Step};
+use super::evacuation::{Command, DrainState, Evacuation, Room, Step};
 use super::offers::{Offers, Purpose};
 use super::protection;
-use super::relocation::Blocked;
 use super::rounds::Rounds;
 use super::setbacks::Harm;
 use crate::io::Uid;
@@ -99,8 +98,17 @@ impl Evacuations {
                 .or_else(|| running().find_map(|pod| offers.setbacks.of_pod(pod)))
                 .or_else(|| harm.map(|harm| format!("the replacement of an evicted pod {harm}")));
             let step = || {
-                let room = offers.relocate(simulation, context, node, Purpose::Evacuation);
-                evacuation.step(context, node, outcomes, room.map_err(Blocked::reason), &mut self.rounds)
+                let room = match offers.relocate(simulation, context, node, Purpose::Evacuation) {
+                    Ok(destinations) => {
+                        let mut nodes =
+                            destinations.iter().filter_map(|name| context.cluster.nodes.get(name));
+                        let is_free =
+                            nodes.all(|node| simulation.has_room(node, &context.cluster.releasing(node)));
+                        if is_free { Room::Free } else { Room::Releasing }
+                    }
+                    Err(blocked) => Room::Lacking(blocked.reason()),
+                };
+                evacuation.step(context, node, outcomes, room, &mut self.rounds)
             };
             match protected.map_or_else(step, Step::Cancel) {
                 Step::Wait => {}

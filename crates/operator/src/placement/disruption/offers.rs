@@ -215,7 +215,7 @@ impl Offers {
         self.is_reserved(&node.name) || !(self.movable.contains(&node.name) || context.is_unused(node))
     }
 
-    /// Places a node's pods on other nodes and reserves those.
+    /// Places a node's pods on other nodes, and reserves and returns those.
     ///
     /// # Errors
     /// Fails if a pod has no destination, leaving the simulation unchanged.
@@ -225,7 +225,7 @@ impl Offers {
         context: DisruptionContext<'a>,
         node: &'a NodeState,
         purpose: Purpose,
-    ) -> Result<(), Blocked> {
+    ) -> Result<BTreeSet<Arc<str>>, Blocked> {
         use PlacementStrategy::{Any, Emptiest, Fullest};
         let stays = |other: &NodeState| self.stays(context, other);
         let strategy = if purpose == Purpose::Retry { Any } else { Fullest };
@@ -246,7 +246,8 @@ impl Offers {
             result = result.or_else(|_| move_pods(simulation, context, node, Fullest, |_| true));
             result = result.or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true));
         }
-        for destination in result? {
+        let destinations = result?;
+        for destination in destinations.iter().cloned() {
             let is_unused =
                 || context.cluster.nodes.get(&destination).is_some_and(|one| context.is_unused(one));
             if purpose == Purpose::Evacuation {
@@ -257,7 +258,7 @@ impl Offers {
             self.changed.insert(destination.clone());
             self.reserved.insert(destination);
         }
-        Ok(())
+        Ok(destinations)
     }
 
     /// The unused nodes that would run a node's pods for half its effective cost or less, best first. Those that were

@@ -94,7 +94,7 @@ fn pod_conditions<'a>(
     if search.topology.starts_group() {
         return None;
     }
-    let mut alternatives = builder.alternatives(spec, search.volumes(), &[]).ok()?;
+    let mut alternatives = builder.alternatives(spec, search.volumes(), &[], false).ok()?;
     // Prefer an alternative that the current machine meets, because it is known to exist in the fleet.
     let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));

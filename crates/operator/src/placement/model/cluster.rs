@@ -24,6 +24,8 @@ const ENDS_SOON: Duration = Duration::from_secs(60);
 /// A pod that still exists this long after its grace period is stuck: its resources count as used again, and it no
 /// longer keeps its node.
 const STUCK_AFTER: Duration = Duration::from_secs(30);
+/// The most bindings that are kept for the next plan.
+const MAX_BINDINGS: usize = 100_000;
 /// The resources by which nodes with room are indexed.
 pub(crate) const INDEXED: [&str; 2] = ["cpu", "memory"];
 
@@ -196,6 +198,10 @@ impl Cluster {
                 if let Some(before) = before.filter(|before| before.pod.node.is_none()) {
                     let (workload, waited_since) =
                         (state.workload().clone(), before.pod.unschedulable.then_some(since));
+                    // No plan reads the list while roll-ups are plain.
+                    if self.bound.len() > MAX_BINDINGS {
+                        self.bound.clear();
+                    }
                     self.bound.push(Bound { workload, node: name.clone(), waited_since });
                     if before.pod.unschedulable {
                         self.last_retry_bound = Some(now);
@@ -379,6 +385,12 @@ impl Cluster {
     /// The pods that must be evicted before a node is removed: all but `DaemonSet`, mirror and stuck pods.
     pub(crate) fn workload_pods<'a>(&'a self, node: &'a NodeState) -> impl Iterator<Item = &'a PodState> {
         self.pods_on(node).filter(|pod| !pod.template.is_per_node() && !pod.is_stuck)
+    }
+
+    /// The resources of a node that count as free although terminating pods still hold them.
+    pub(crate) fn releasing(&self, node: &NodeState) -> Resources {
+        let pods = self.pods_on(node).filter(|pod| !pod.occupies);
+        pods.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size))
     }
 
     pub(crate) fn has_workload(&self, node: &NodeState) -> bool {

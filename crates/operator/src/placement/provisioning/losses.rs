@@ -54,7 +54,8 @@ impl Losses {
         }
     }
 
-    /// Counts a round for a workload that needs another machine while a new one of its own is wasted.
+    /// Counts a round for a workload that needs another machine while half of its new ones are wasted. Among many
+    /// machines, a few are faulty whatever runs on them.
     pub(super) fn check(
         &mut self,
         now: UnixNanos,
@@ -64,7 +65,8 @@ impl Losses {
     ) {
         let Some(record) = self.0.get_mut(workload) else { return };
         let is_lost = |id| machines.all.get(id).is_some_and(|one| is_wasted(cluster, one, &is_assigned));
-        if let Some(bound) = record.machines.iter().find(|(id, _)| is_lost(*id)).map(|(_, at)| *at) {
+        let lost: Vec<_> = record.machines.iter().filter(|(id, _)| is_lost(*id)).map(|(_, at)| *at).collect();
+        if let Some(bound) = lost.iter().copied().min().filter(|_| 2 * lost.len() >= record.machines.len()) {
             record.failures.add_round(now);
             record.machines.clear();
             record.last_loss = Some((bound, now));

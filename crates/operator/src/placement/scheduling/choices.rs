@@ -88,7 +88,7 @@ impl<'a> Choices<'a> {
         penalties: Penalties,
         shapes: Vec<Resources>,
     ) -> Result<Self, String> {
-        let mut alternatives = builder.alternatives(spec, volumes, &affinity_conditions(topology)?)?;
+        let mut alternatives = builder.alternatives(spec, volumes, &affinity_conditions(topology)?, true)?;
         let apart = exclusion_conditions(topology);
         alternatives.iter_mut().for_each(|conditions| conditions.extend(apart.iter().cloned()));
 

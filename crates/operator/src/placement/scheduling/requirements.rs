@@ -111,7 +111,7 @@ impl<'a> RequirementBuilder<'a> {
     }
 
     /// The alternatives of a pod, at least one. `volumes` are the node terms of its claims, and `near` what its pod
-    /// affinity requires.
+    /// affinity requires. With `may_probe`, types whose taints are in doubt are added as a last resort.
     ///
     /// # Errors
     /// A message for the pod's owner: why no new machine can meet the constraints, and what to do.
@@ -120,6 +120,7 @@ impl<'a> RequirementBuilder<'a> {
         spec: &PodSpec,
         volumes: &[&[NodeTerm]],
         near: &[NodeCondition],
+        may_probe: bool,
     ) -> Result<Vec<Conditions>, String> {
         let selector = spec.node_selector.iter().map(|(key, value)| condition(key, "In", [value]));
         let mut written: Vec<Conditions> = vec![selector.chain(near.iter().cloned()).collect()];
@@ -134,7 +135,6 @@ impl<'a> RequirementBuilder<'a> {
             "its node affinity or volume names specific nodes, or none; make room there or relax it"
                 .to_owned();
         let mut alternatives = Vec::new();
-        // Types whose taints are in doubt are tried last, when nothing else serves the pod.
         for trusts_all in [true, false] {
             let rejects = |facts: &Facts| {
                 let trusted = trusts_all || !facts.are_taints_in_doubt(self.now);
@@ -148,7 +148,7 @@ impl<'a> RequirementBuilder<'a> {
                     Err(why) => problem = why,
                 }
             }
-            if !self.types.types.values().any(|facts| facts.are_taints_in_doubt(self.now)) {
+            if !(may_probe && self.types.types.values().any(|facts| facts.are_taints_in_doubt(self.now))) {
                 break;
             }
         }
