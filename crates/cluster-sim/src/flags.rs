@@ -4,17 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use bigfleet_operator::placement;
-use bigfleet_shard::control;
 use k8s_openapi::api::core::v1::Taint;
 
+use crate::settings::Flags;
 use crate::world::World;
-
-/// The configuration with which processes start.
-#[derive(Debug, Default)]
-pub(crate) struct Flags {
-    pub(crate) shard: control::Config,
-    pub(crate) operator: placement::Config,
-}
 
 impl World {
     /// Sets flags, such as `--reclaim-after=15s`, for the next start of a program. Those of the operator replace

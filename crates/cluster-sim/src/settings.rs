@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use bigfleet_operator::placement;
+use bigfleet_shard::control;
 use bigfleet_types::ClusterId;
 
 use crate::class::MachineClass;
@@ -52,6 +54,13 @@ impl Default for Settings {
             trace: true,
         }
     }
+}
+
+/// The configuration with which processes start.
+#[derive(Debug, Default)]
+pub(crate) struct Flags {
+    pub(crate) shard: control::Config,
+    pub(crate) operator: placement::Config,
 }
 
 pub(crate) fn cluster_id(index: usize) -> ClusterId {

@@ -8,13 +8,12 @@ use bigfleet_shard::control;
 use bigfleet_types::UnixNanos;
 use serde_json::Value;
 
-use crate::flags::Flags;
 use crate::history::{Entry, Event};
 use crate::kube::Cluster;
 use crate::kube::objects::ZONE;
 use crate::process::{Operator, PodController, Shard, Stored, ToOperator};
 use crate::provider::Provider;
-use crate::settings::Settings;
+use crate::settings::{Flags, Settings};
 use crate::time::{Rng, START, earliest};
 
 /// Reaching this many steps without time advancing means that a core would busy-loop in production.

@@ -271,8 +271,10 @@ impl Placement {
 
     /// Whether time alone can change the next plan, apart from the scale-down scan.
     fn has_timers(&self) -> bool {
-        !(self.cluster.pending.is_empty() && self.machines.unsettled.is_empty() && self.disruption.is_idle())
-            || !self.cluster.misannotated.is_empty()
+        !(self.cluster.pending.is_empty()
+            && self.machines.unsettled.is_empty()
+            && self.disruption.is_idle()
+            && self.cluster.misannotated.is_empty())
     }
 
     pub(crate) fn drain_effects(&mut self) -> Vec<Effect> {

@@ -29,6 +29,7 @@ fn word(observation: &Observation) -> String {
         }
         Observation::PodGone(uid) => format!("pod {uid} gone"),
         Observation::DaemonSet(uid, set) => format!("daemon set {uid}{}", state(set.is_some())),
+        Observation::Scale(uid, scale) => format!("scale {uid} {}", scale.replicas),
         Observation::Controller(uid, requests) => format!("controller {uid}{}", state(requests.is_some())),
         Observation::Budget((_, name), budget) => format!("budget {name}{}", state(budget.is_some())),
         Observation::Claim((_, name), claim) => format!("claim {name}{}", state(claim.is_some())),
@@ -120,7 +121,7 @@ async fn every_object_and_the_saved_state_come_before_synced() {
     assert_eq!(seen[0], "node n1");
     let mut expected: Vec<&str> = kinds.iter().map(|(_, word)| *word).collect();
     expected.extend(["node n1", "pod operator (self)", "state learned", "request r of Some(\"p\")"]);
-    expected.extend(["Input(Listing)", "requests synced", "synced"]);
+    expected.extend(["Input(Listing)", "requests synced", "synced", "scale rs 1", "scale ss 1"]);
     seen.sort_unstable();
     expected.sort_unstable();
     assert_eq!(seen, expected);

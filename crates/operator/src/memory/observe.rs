@@ -64,31 +64,33 @@ fn apply_patch(node: &mut Node, patch: &NodePatch) {
     }
 }
 
-/// A pod with the constraints that the simulated scheduler enforces.
-pub(super) fn pod_event(uid: &Uid, record: &PodRecord) -> Observation {
-    let penalty = |dollars: Option<&str>| Quantity::parse(dollars?).ok().map(PenaltyBucket::from_dollars);
-    let conditions = record.spec.requirements.iter().cloned();
-    let labels: Vec<_> =
-        conditions.map(|(key, operator, values)| NodeCondition { key, operator, values }).collect();
-    let kind = if record.daemon_set { "DaemonSet" } else { "ReplicaSet" };
-    let spec = PodSpec {
-        namespace: record.namespace.clone(),
-        labels: BTreeMap::from([("app".to_owned(), record.deployment.clone())]),
-        owner: Some(Owner { uid: record.deployment.as_str().into(), kind: kind.to_owned() }),
-        requests: record.requests.clone(),
-        priority: record.spec.priority,
-        interruption: penalty(record.spec.interruption_penalty.as_deref()),
-        reclamation: penalty(record.spec.reclamation_penalty.as_deref()),
-        node_terms: (!labels.is_empty()).then(|| vec![NodeTerm { labels, fields: Vec::new() }]),
-        ..PodSpec::default()
-    };
-    Observation::Pod(Pod {
-        uid: uid.clone(),
-        name: record.name.as_str().into(),
-        spec: Arc::new(spec),
-        node: record.node.as_deref().map(Arc::from),
-        unschedulable: record.unschedulable,
-        deletion: record.gone_at,
-        ..Pod::default()
-    })
+impl PodRecord {
+    /// A pod with the constraints that the simulated scheduler enforces.
+    pub(super) fn observation(&self, uid: &Uid) -> Observation {
+        let penalty = |dollars: Option<&str>| Quantity::parse(dollars?).ok().map(PenaltyBucket::from_dollars);
+        let conditions = self.spec.requirements.iter().cloned();
+        let labels: Vec<_> =
+            conditions.map(|(key, operator, values)| NodeCondition { key, operator, values }).collect();
+        let kind = if self.daemon_set { "DaemonSet" } else { "ReplicaSet" };
+        let spec = PodSpec {
+            namespace: self.namespace.clone(),
+            labels: BTreeMap::from([("app".to_owned(), self.deployment.clone())]),
+            owner: Some(Owner { uid: self.deployment.as_str().into(), kind: kind.to_owned() }),
+            requests: self.requests.clone(),
+            priority: self.spec.priority,
+            interruption: penalty(self.spec.interruption_penalty.as_deref()),
+            reclamation: penalty(self.spec.reclamation_penalty.as_deref()),
+            node_terms: (!labels.is_empty()).then(|| vec![NodeTerm { labels, fields: Vec::new() }]),
+            ..PodSpec::default()
+        };
+        Observation::Pod(Pod {
+            uid: uid.clone(),
+            name: self.name.as_str().into(),
+            spec: Arc::new(spec),
+            node: self.node.as_deref().map(Arc::from),
+            unschedulable: self.unschedulable,
+            deletion: self.gone_at,
+            ..Pod::default()
+        })
+    }
 }

@@ -9,7 +9,6 @@ use bigfleet_types::{MachineId, QuantityError, Resources, Rounding, UnixNanos};
 use super::object::{
     Budget, Config, Deployment, Disruption, DisruptionReason, Disruptions, EventNote, PodSpec,
 };
-use super::observe::pod_event;
 use super::watch::{Key, Watch};
 use crate::core::Order;
 use crate::io::{AvailableCapacity, CapacityRequest, Input, Node, Pod, Uid, UpcomingNode};
@@ -313,7 +312,7 @@ impl Store {
         }
         if self.shows_pods {
             for (uid, pod) in &self.pods {
-                self.watch.publish(now, Key::PlacementPod(uid.clone()), pod_event(uid, pod));
+                self.watch.publish(now, Key::PlacementPod(uid.clone()), pod.observation(uid));
             }
         }
         let watched: Vec<String> = self.watched.iter().cloned().collect();
@@ -342,7 +341,7 @@ impl Store {
     pub(super) fn publish_pod(&mut self, now: UnixNanos, uid: &Uid) {
         let Some(record) = self.pods.get(uid) else { return };
         if self.shows_pods {
-            self.watch.publish(now, Key::PlacementPod(uid.clone()), pod_event(uid, record));
+            self.watch.publish(now, Key::PlacementPod(uid.clone()), record.observation(uid));
         }
         let Some(node) = record.node.as_ref().filter(|node| self.watched.contains(*node)) else { return };
         let pod = Pod {

@@ -5,6 +5,7 @@
 
 mod catalogue;
 mod cluster;
+mod fields;
 mod figure;
 mod file;
 mod hosts;

@@ -14,8 +14,8 @@ use super::super::kubectl::Kubectl;
 use super::super::plane::{Plane, Timing};
 use super::super::process::Reaper;
 use super::super::program::Launcher;
-use super::super::watch::condition;
 use super::super::world::name;
+use super::fields::{is_ready, node_of, uid};
 use super::setup::Setup;
 use super::tracker::Tracker;
 use crate::workspace;
@@ -173,17 +173,4 @@ impl Cluster {
             self.nodes.iter().map(node).collect::<Vec<_>>().join(" "),
         )
     }
-}
-
-pub(super) fn is_ready(object: &Value) -> bool {
-    condition(object, "Ready") == Some("True")
-}
-
-/// The name of the node that a pod is bound to, or "".
-pub(super) fn node_of(pod: &Value) -> &str {
-    pod["spec"]["nodeName"].as_str().unwrap_or_default()
-}
-
-pub(super) fn uid(object: &Value) -> &str {
-    object["metadata"]["uid"].as_str().unwrap_or_default()
 }

@@ -16,7 +16,8 @@ use super::super::boot::stays;
 use super::super::plane::{KWOK, OFF};
 use super::super::world::name;
 use super::catalogue::Class;
-use super::cluster::{Cluster, node_of};
+use super::cluster::Cluster;
+use super::fields::node_of;
 use super::terminating::Terminating;
 
 /// The provider's boot command. It appends its call to the cluster's journal, and at Drain waits for the shutdown.

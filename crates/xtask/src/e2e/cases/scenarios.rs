@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use super::super::kubectl::list;
 use super::super::world::{ensure, name};
 use super::catalogue::Class;
-use super::cluster::{Cluster, node_of, uid};
+use super::cluster::Cluster;
+use super::fields::{node_of, uid};
 use super::setup::Setup;
 use super::testbed::{OPERATOR_RIGHTS, Testbed};
 

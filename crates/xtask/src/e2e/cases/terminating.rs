@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::super::plane::stages::KUBELET;
 use super::super::world::name;
-use super::cluster::uid;
+use super::fields::uid;
 
 /// The deleted pods of one cluster.
 #[derive(Debug, Default)]

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::super::kubectl::Kubectl;
 use super::super::process::{Process, Reaper};
-use super::cluster::{is_ready, uid};
+use super::fields::{is_ready, uid};
 
 #[derive(Debug)]
 pub(super) struct Tracker {
