@@ -196,10 +196,11 @@ impl DisruptionController {
         let Self { offers, replacement, evacuations, queue, next_pass, .. } = self;
         if queue.is_empty() {
             *next_pass = context.now.after(context.config.replace_after);
-            *queue = candidates(context);
+            let (nodes, others): (Vec<_>, Vec<_>) =
+                context.cluster.nodes.values().partition(|node| is_candidate(context, node));
+            *queue = in_order(context, nodes);
             // A protection may have ended with time alone, and no other check revisits a node without workload.
-            let kept = context.cluster.nodes.values().filter(|node| !context.cluster.has_workload(node));
-            offers.changed.extend(kept.map(|node| node.name.clone()));
+            offers.changed.extend(others.into_iter().map(|node| node.name.clone()));
             offers.prune(context);
         }
         if let Some(node) =
@@ -334,9 +335,7 @@ impl DisruptionController {
 }
 
 /// Lowest reclamation penalty first, then the most expensive, then the least used.
-fn candidates(context: DisruptionContext<'_>) -> VecDeque<Arc<str>> {
-    let mut nodes: Vec<&NodeState> =
-        context.cluster.nodes.values().filter(|node| is_candidate(context, node)).collect();
+fn in_order(context: DisruptionContext<'_>, mut nodes: Vec<&NodeState>) -> VecDeque<Arc<str>> {
     nodes.sort_by_cached_key(|node| {
         let penalties = context.penalties(node);
         let used = (node.used.get("cpu"), node.used.get("memory"));

@@ -152,13 +152,18 @@ impl Offers {
                 protection::of_workload(cluster, pod).map(|why| format!("pod {} {why}", pod.display()));
             self.setbacks.of_pod(pod).or(held).or_else(|| self.moves.of_pod(pod))
         };
-        let mut replicas = cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
+        // Looking the pods up is most of the cost of a scan, so it is done once.
+        let (pods, staying): (Vec<_>, Vec<_>) = cluster.pods_on(node).partition(|pod| pod.must_leave());
+        let protected_pod = |runs_once: bool| {
+            let all = pods.iter().chain(&staying).copied();
+            protection::of_some_pods(now, cluster, all.filter(|pod| pod.template.runs_once() == runs_once))
+        };
         let protected = protection::of_node(object)
-            .or_else(|| protection::of_some_pods(now, cluster, node, |pod| !pod.template.runs_once()))
-            .or_else(|| replicas.find_map(of_workload))
-            .or_else(|| protection::of_budgets(cluster, node))
-            .or_else(|| protection::of_spread(cluster, node));
-        let unfinished = || protection::of_some_pods(now, cluster, node, |pod| pod.template.runs_once());
+            .or_else(|| protected_pod(false))
+            .or_else(|| pods.iter().copied().filter(|pod| pod.pod.deletion.is_none()).find_map(of_workload))
+            .or_else(|| protection::of_budgets(cluster, &pods))
+            .or_else(|| protection::of_spread(cluster, &pods));
+        let unfinished = || protected_pod(true);
         protected.map(Blocked::Other).or_else(|| unfinished().map(Blocked::Unfinished)).map_or(Ok(()), Err)
     }
 

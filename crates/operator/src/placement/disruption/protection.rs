@@ -43,17 +43,16 @@ pub(super) fn kept_until(node: &Node) -> Option<UnixNanos> {
 
 /// Why one of a node's pods must not be evicted.
 pub(super) fn of_pods(now: UnixNanos, cluster: &Cluster, node: &NodeState) -> Option<String> {
-    of_some_pods(now, cluster, node, |_| true)
+    of_some_pods(now, cluster, cluster.pods_on(node))
 }
 
-/// Why one of the `selected` pods of a node must not be evicted.
-pub(super) fn of_some_pods(
+/// Why one of these pods must not be evicted.
+pub(super) fn of_some_pods<'a>(
     now: UnixNanos,
     cluster: &Cluster,
-    node: &NodeState,
-    selected: impl Fn(&PodState) -> bool,
+    pods: impl Iterator<Item = &'a PodState>,
 ) -> Option<String> {
-    let mut running = cluster.pods_on(node).filter(|pod| pod.pod.deletion.is_none() && selected(pod));
+    let mut running = pods.filter(|pod| pod.pod.deletion.is_none());
     running.find_map(|pod| of_pod(now, cluster, pod).map(|why| format!("pod {} {why}", pod.display())))
 }
 
@@ -89,14 +88,14 @@ pub(super) fn of_workload(cluster: &Cluster, pod: &PodState) -> Option<&'static 
         return Some("would not be recreated while another pod of its StatefulSet is unready");
     }
     let sum = |count: &dyn Fn(&str) -> u32| workloads.family(workload).map(|one| count(one)).sum::<u32>();
-    let is_last = serves(&pod.pod) && sum(&|one| workloads.replicas(one).ready) == 1;
+    let is_last = replicas.ready == 1 && serves(&pod.pod) && sum(&|one| workloads.replicas(one).ready) == 1;
     (is_last && sum(&|one| workloads.size(one)) > 1).then_some("is the last Ready replica of its workload")
 }
 
 /// Why one of a node's pods would lose its place in a topology spread: the scheduler would give it to a pod
 /// that is already pending.
-pub(super) fn of_spread(cluster: &Cluster, node: &NodeState) -> Option<String> {
-    cluster.workload_pods(node).find_map(|pod| {
+pub(super) fn of_spread(cluster: &Cluster, pods: &[&PodState]) -> Option<String> {
+    pods.iter().find_map(|pod| {
         let spec = &pod.pod.spec;
         let rival =
             spec.spread.iter().filter(|spread| spread.topology_key != keys::HOSTNAME).find_map(|spread| {
@@ -125,8 +124,8 @@ pub(super) fn budgets<'a>(
 }
 
 /// Why a disruption budget would refuse the eviction of one of a node's pods now.
-pub(super) fn of_budgets(cluster: &Cluster, node: &NodeState) -> Option<String> {
-    cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none()).find_map(|pod| {
+pub(super) fn of_budgets(cluster: &Cluster, pods: &[&PodState]) -> Option<String> {
+    pods.iter().filter(|pod| pod.pod.deletion.is_none()).find_map(|pod| {
         let mut covering = budgets(cluster, pod);
         match (covering.next()?, covering.next()) {
             // The API server evicts no pod that has two budgets.

@@ -70,6 +70,11 @@ impl PodState {
         self.pod.deletion.is_some_and(|end| now < end.after(STUCK_AFTER))
     }
 
+    /// Whether it must be gone before its node is removed.
+    pub(crate) fn must_leave(&self) -> bool {
+        !self.template.is_per_node() && !self.is_stuck
+    }
+
     fn should_occupy(&self, now: UnixNanos) -> bool {
         !(self.is_leaving(now) && self.pod.deletion.is_some_and(|end| end <= now.after(ENDS_SOON)))
     }
@@ -384,7 +389,7 @@ impl Cluster {
 
     /// The pods that must be evicted before a node is removed: all but `DaemonSet`, mirror and stuck pods.
     pub(crate) fn workload_pods<'a>(&'a self, node: &'a NodeState) -> impl Iterator<Item = &'a PodState> {
-        self.pods_on(node).filter(|pod| !pod.template.is_per_node() && !pod.is_stuck)
+        self.pods_on(node).filter(|pod| pod.must_leave())
     }
 
     /// The resources of a node that count as free although terminating pods still hold them.
