@@ -10,6 +10,9 @@ use crate::workload::Workload;
 
 /// The name of the CronJob, and the prefix of its pods' names.
 pub(super) const PERIODIC: &str = "periodic";
+pub(super) const STOPS_IN: &str = "kubelet.example/stops-in";
+/// A duration that no scenario outlasts.
+pub(super) const NEVER: &str = "1000h";
 /// The share of scenarios that are changed, in percent.
 const SHARE: u32 = 60;
 
@@ -70,8 +73,8 @@ fn misbehave(rng: &mut Rng, workload: Workload) -> Workload {
     match rng.range(0..=19) {
         0..=4 => workload.annotation("kubelet.example/starts-in", rng.pick(&["10s", "45s", "150s"])),
         5 => workload.annotation(CRASHES, "yes"),
-        6..=7 => workload.annotation("kubelet.example/stops-in", rng.pick(&["1s", "4s"])),
-        8 => workload.annotation("kubelet.example/stops-in", "1000h"),
+        6..=7 => workload.annotation(STOPS_IN, rng.pick(&["1s", "4s"])),
+        8 => workload.annotation(STOPS_IN, NEVER),
         9 => {
             let cordon = json!({"key": "node.kubernetes.io/unschedulable", "operator": "Exists"});
             workload.spec("tolerations", json!([cordon]))

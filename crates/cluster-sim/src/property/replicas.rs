@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::awkward::{NEVER, STOPS_IN};
 use super::{Rule, Violation, violated};
 use crate::kube::objects::{self, Pod, annotation};
 use crate::kube::{CRASHES, Cluster};
@@ -42,8 +43,7 @@ pub(super) fn may_stay(cluster: &Cluster, pod: &Pod) -> bool {
         siblings(cluster, pod).any(|other| other.is_active() && annotation(other.meta(), CRASHES).is_some())
     };
     // A StatefulSet recreates a pod only once it is gone.
-    let has_stuck_pod =
-        pod.is_owned_by("StatefulSet") && siblings(cluster, pod).any(|other| other.is_overdue(cluster.now));
+    let has_stuck_pod = pod.is_owned_by("StatefulSet") && annotation(pod.meta(), STOPS_IN) == Some(NEVER);
     has_stuck_pod
         || is_last_ready(cluster, pod)
         || lacks_pods(cluster, pod)

@@ -35,6 +35,11 @@ fn an_evicted_pod_is_kept_off_the_replacement_of_another_node() {
 }
 
 #[test]
+fn a_stateful_set_whose_pod_hangs_is_not_moved_again_once_it_has_recovered() {
+    property::check(5607, Mode::Placement).unwrap();
+}
+
+#[test]
 fn the_guarantees_hold_on_scenarios_that_once_failed() {
     for seed in REGRESSION_SEEDS {
         property::check_well_behaved(seed).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));

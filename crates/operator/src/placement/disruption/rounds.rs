@@ -80,6 +80,8 @@ impl Rounds {
                     if now.since(round.active) < context.config.drain_stall_timeout.saturating_mul(timeouts) {
                         return true;
                     }
+                    let has_hung = pods().any(|pod| pod.is_stuck && pod.template.owner_is("StatefulSet"));
+                    let harm = if has_hung { Harm::Hung } else { harm };
                     setbacks.record(now, workload, harm);
                     self.proven.retain(|other| other != workload);
                     overdue.push((workload.clone(), harm));

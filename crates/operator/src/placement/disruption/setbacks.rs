@@ -24,6 +24,8 @@ pub(super) enum Harm {
     NotReady(u32),
     /// It was bound to the cordoned node.
     Returned,
+    /// It could not be created, because the evicted pod did not terminate. The next one may hang too.
+    Hung,
 }
 
 impl Harm {
@@ -32,6 +34,7 @@ impl Harm {
             Self::NotCreated(_) => "was not created",
             Self::NotReady(_) => "did not become Ready",
             Self::Returned => "came back to the cordoned node",
+            Self::Hung => "was not created, because the evicted pod did not terminate",
         }
     }
 
@@ -41,7 +44,7 @@ impl Harm {
         match self {
             Self::NotCreated(before) => replicas.live < before.min(most),
             Self::NotReady(before) => replicas.ready < before.min(most).min(replicas.live),
-            Self::Returned => most > 0,
+            Self::Returned | Self::Hung => most > 0,
         }
     }
 }
@@ -74,7 +77,7 @@ impl Setbacks {
         self.0.retain(|workload, Setback { harm, at_unix_nanos }| {
             // Without its scale, a workload that was scaled down looks like one that has not recovered.
             let most = cluster.workloads.scale(workload).map(|scale| scale.replicas);
-            let is_observable = most.is_some() && *harm != Harm::Returned;
+            let is_observable = most.is_some() && matches!(harm, Harm::NotCreated(_) | Harm::NotReady(_));
             harm.persists(cluster, workload, most.unwrap_or(u32::MAX))
                 && (is_observable || now.since(UnixNanos(*at_unix_nanos)) < EXPIRY)
         });
