@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::awkward::{NEVER, STOPS_IN};
 use super::{Rule, Violation, violated};
+use crate::kube::matching::{affinity_terms, term_matches};
 use crate::kube::objects::{self, Pod, annotation};
 use crate::kube::{CRASHES, Cluster};
 
@@ -42,9 +43,14 @@ pub(super) fn may_stay(cluster: &Cluster, pod: &Pod) -> bool {
     let has_failed_replacement = || {
         siblings(cluster, pod).any(|other| other.is_active() && annotation(other.meta(), CRASHES).is_some())
     };
+    let lacks_anchor = affinity_terms(pod).iter().any(|term| {
+        let mut anchors = cluster.pods.values().filter(|other| term_matches(term, pod, other));
+        anchors.all(|other| other.is_overdue(cluster.now))
+    });
     // A StatefulSet recreates a pod only once it is gone.
     let has_stuck_pod = pod.is_owned_by("StatefulSet") && annotation(pod.meta(), STOPS_IN) == Some(NEVER);
-    has_stuck_pod
+    lacks_anchor
+        || has_stuck_pod
         || is_last_ready(cluster, pod)
         || lacks_pods(cluster, pod)
         || (pod.ready && has_failed_replacement())
