@@ -7,8 +7,16 @@ use prost::Message as _;
 use tonic_prost_build::manual::{Builder, Method, Service};
 
 /// Order does not matter; a file that is not listed here is not part of the protocol.
-const FILES: [&str; 7] =
-    ["capacity", "provider", "shard", "shardread", "shardinspect", "coordinator", "coordinatoradmin"];
+const FILES: [&str; 8] = [
+    "capacity",
+    "provider",
+    "shard",
+    "shardread",
+    "shardinspect",
+    "workloadinspect",
+    "coordinator",
+    "coordinatoradmin",
+];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new("proto");

@@ -8,6 +8,7 @@
 //!    YAML scalar, so `007` is the text `007` as an id and the number 7 as a count.
 //!
 //! [`read_settings`] and [`manifests`] combine these steps for flat configuration files and Kubernetes objects.
+//! [`read_bytes`] loads any other file that a flag names, such as a certificate.
 //!
 //! ```
 //! use bigfleet_input::{Limits, Node, parse};
@@ -24,6 +25,7 @@
 mod deserialize;
 mod document;
 mod error;
+mod file;
 mod ids;
 mod limits;
 mod manifest;
@@ -36,9 +38,10 @@ mod yaml;
 
 pub use document::parse;
 pub use error::{FileError, ParseError, Position, Refused, shown};
+pub use file::{open, read_bytes};
 pub use ids::Ids;
 pub use limits::{Limits, MAX_DEPTH, MAX_KEYS};
-pub use manifest::manifests;
+pub use manifest::{each_manifest, manifests};
 pub use node::{Node, Object};
 pub use settings::{Setting, read_settings};
 pub use text::{decode, read_text, read_text_from};

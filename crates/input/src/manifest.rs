@@ -3,9 +3,10 @@
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::error::{ParseError, Refused};
+use crate::error::{ParseError, Position, Refused};
 use crate::limits::{Limits, MAX_DEPTH, too_deep};
 use crate::node::Node;
+use crate::position;
 use crate::yaml::{self, Schema};
 
 /// Reads YAML documents, or JSON values one after the other. Empty documents are left out.
@@ -33,6 +34,46 @@ pub fn manifests(text: &str, limits: Limits) -> Result<Vec<Value>, ParseError> {
         })
     };
     documents.into_iter().map(document).collect()
+}
+
+/// As [`manifests`], but hands each document to `read` in place, and adds the line and column to its error.
+///
+/// # Errors
+/// A syntax error, a limit, or the first error of `read`.
+pub fn each_manifest(
+    text: &str,
+    limits: Limits,
+    mut read: impl FnMut(Node<'_>) -> Result<(), Refused>,
+) -> Result<(), ParseError> {
+    if text.len() > limits.file_bytes {
+        return Err(Refused::here(limits.too_large()).into());
+    }
+    let text = text.trim_start_matches('\u{feff}');
+    // `source` is one document, and `before` the number of lines above it.
+    let locate = |refused: Refused, source: &str, before: usize| {
+        let mut position = position::find(source, &refused.path);
+        position.iter_mut().for_each(|position| position.line += before);
+        let start = (refused.path == "$").then_some(Position { line: before + 1, column: 1 });
+        ParseError { position: position.or(start), refused }
+    };
+    let stream = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
+    if let Ok(values) = stream.collect::<Result<Vec<_>, _>>() {
+        return values.into_iter().map(RawValue::get).filter(|json| *json != "null").try_for_each(|json| {
+            let above = &text[..json.as_ptr().addr() - text.as_ptr().addr()];
+            Node::parse(json)
+                .and_then(&mut read)
+                .map_err(|refused| locate(refused, json, above.matches('\n').count()))
+        });
+    }
+    let documents = yaml::to_json(text, Schema::Kubernetes, limits).map_err(|error| error.error)?;
+    documents.iter().enumerate().try_for_each(|(at, document)| {
+        Node::parse(&document.json).and_then(&mut read).map_err(|refused| {
+            let before = document.start.line.saturating_sub(1);
+            let lines =
+                documents.get(at + 1).map_or(usize::MAX, |next| next.start.line - document.start.line);
+            locate(refused, &String::from_iter(text.split_inclusive('\n').skip(before).take(lines)), before)
+        })
+    })
 }
 
 fn value(node: Node<'_>, depth: usize) -> Result<Value, Refused> {

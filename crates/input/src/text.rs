@@ -1,11 +1,11 @@
 //! Loads text within a size limit: UTF-8 with or without a byte-order mark (BOM), or UTF-16 with one.
 
 use std::borrow::Cow;
-use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
 use crate::error::Refused;
+use crate::file::{open, read_within};
 use crate::limits::Limits;
 
 const BOM: char = '\u{feff}';
@@ -14,15 +14,9 @@ const NOT_TEXT: &str = "is binary, or UTF-16 without a byte-order mark; save it 
 /// Reads a text file and removes its BOM. Line ends are kept.
 ///
 /// # Errors
-/// The system's error, [`ErrorKind::FileTooLarge`] above `limits.file_bytes`, or [`ErrorKind::InvalidData`] for an
-/// unknown encoding. The message does not name the file.
+/// As [`crate::read_bytes`], or [`ErrorKind::InvalidData`] for an unknown encoding.
 pub fn read_text(path: &Path, limits: Limits) -> io::Result<String> {
-    let file = File::open(path)?;
-    // Pipes and devices report 0 bytes; they are stopped while they are read.
-    let size = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
-    if size > limits.file_bytes {
-        return Err(too_large(limits));
-    }
+    let (file, size) = open(path)?;
     read(file, size, limits)
 }
 
@@ -34,20 +28,15 @@ pub fn read_text_from(stream: impl Read, limits: Limits) -> io::Result<String> {
     read(stream, 0, limits)
 }
 
-fn read(stream: impl Read, expected_bytes: usize, limits: Limits) -> io::Result<String> {
+fn read(mut stream: impl Read, size: u64, limits: Limits) -> io::Result<String> {
     let invalid = |reason: String| io::Error::new(ErrorKind::InvalidData, format!("it {reason}"));
-    let mut stream = stream.take(u64::try_from(limits.file_bytes).unwrap_or(u64::MAX));
-    let mut bytes = Vec::new();
+    let mut first = Vec::new();
     // Two bytes are enough to refuse /dev/zero without reading up to the limit.
-    stream.by_ref().take(2).read_to_end(&mut bytes)?;
-    if bytes.contains(&0) {
+    stream.by_ref().take(2).read_to_end(&mut first)?;
+    if first.contains(&0) && usize::try_from(size).is_ok_and(|size| size <= limits.file_bytes) {
         return Err(invalid(NOT_TEXT.to_owned()));
     }
-    bytes.try_reserve_exact(expected_bytes)?;
-    stream.read_to_end(&mut bytes)?;
-    if stream.limit() == 0 && io::copy(&mut stream.into_inner().take(1), &mut io::sink())? > 0 {
-        return Err(too_large(limits));
-    }
+    let bytes = read_within(first.as_slice().chain(stream), size, limits)?;
     let mut text = match utf16(&bytes) {
         Some(decoded) => decoded.map_err(invalid)?,
         None => String::from_utf8(bytes)
@@ -86,8 +75,4 @@ fn not_utf8(bytes: &[u8], error: std::str::Utf8Error) -> String {
     let offset = error.valid_up_to();
     let line = 1 + bytes[..offset].iter().filter(|byte| **byte == b'\n').count();
     format!("is not UTF-8 (byte {offset}) on line {line}; save it as UTF-8")
-}
-
-fn too_large(limits: Limits) -> io::Error {
-    io::Error::new(ErrorKind::FileTooLarge, format!("it {}", limits.too_large()))
 }

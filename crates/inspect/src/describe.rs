@@ -5,6 +5,8 @@ use bigfleet_proto::v1alpha1::{MatchingSupply, NeedStatus, NeedView, NodeSelecto
 
 pub use crate::amounts::vector;
 
+const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type";
+
 /// Formats one requirement, such as `zone in [a,b]`.
 #[must_use]
 pub fn requirement(r: &NodeSelectorRequirement) -> String {
@@ -23,7 +25,9 @@ pub fn requirement(r: &NodeSelectorRequirement) -> String {
 #[must_use]
 pub fn requirements(view: &NeedView) -> String {
     let need = view.need.clone().unwrap_or_default();
-    let terms = need.requirements.iter().map(requirement);
+    // The operator adds this one to pods that ask for no type. Every machine meets it.
+    let is_implied = |r: &NodeSelectorRequirement| r.operator() == Operator::Exists && r.key == INSTANCE_TYPE;
+    let terms = need.requirements.iter().filter(|r| !is_implied(r)).map(requirement);
     let spread =
         need.spread.iter().map(|term| format!("spread over {} (skew {})", term.topology_key, term.max_skew));
     terms.chain(spread).collect::<Vec<_>>().join("; ")
@@ -35,7 +39,8 @@ pub fn requirements(view: &NeedView) -> String {
 pub fn explain(view: &NeedView) -> String {
     let mut problems = crate::units::problems(view);
     if !problems.is_empty() {
-        problems.extend((!view.note.is_empty()).then(|| view.note.clone()));
+        let is_said = problems.iter().any(|problem| problem.ends_with(&view.note));
+        problems.extend((!is_said).then(|| view.note.clone()));
         return problems.join("; ");
     }
     if view.satisfied && view.note.is_empty() {
@@ -44,11 +49,18 @@ pub fn explain(view: &NeedView) -> String {
     if view.satisfied {
         return format!("its machines are chosen but not coming: {}", view.note);
     }
-    if view.unmet_reason() == UnmetReason::Unspecified && !view.note.is_empty() {
+    if policy_rule(view).is_some()
+        || (view.unmet_reason() == UnmetReason::Unspecified && !view.note.is_empty())
+    {
         return view.note.clone();
     }
     let also = if view.note.is_empty() { String::new() } else { format!("; {}", view.note) };
     format!("{}{also}", unmet(view))
+}
+
+/// The rule of the fleet policy that holds the Need back, in words. A view has no field for the cause of its note.
+pub(crate) fn policy_rule(view: &NeedView) -> Option<&str> {
+    view.note.starts_with("the fleet policy ").then_some(&view.note)
 }
 
 /// Describes why a Need has this status. `explanation` is the result of [`explain`].
@@ -77,7 +89,7 @@ fn unmet(view: &NeedView) -> String {
     let supply = view.matching_supply.unwrap_or_default();
     let more = if supply.capped { " (or more)" } else { "" };
     let counts = format!(
-        "the fleet has {} Idle, {} Configured and {} Speculative machines that fit{more}",
+        "of the machines that fit, {} are idle, {} are in use and {} can be bought{more}",
         supply.idle, supply.configured, supply.speculative
     );
     match view.unmet_reason() {
@@ -85,8 +97,10 @@ fn unmet(view: &NeedView) -> String {
         UnmetReason::PriorityStarved if holds_all_supply(view) => {
             "it has every machine that fits, and the provider offers no more".to_owned()
         }
-        UnmetReason::PriorityStarved => format!("others go first: {counts}"),
-        UnmetReason::TopologyUnsatisfiable => format!("no single domain can hold it: {counts}"),
+        UnmetReason::PriorityStarved => format!("other pods go first: {counts}"),
+        UnmetReason::TopologyUnsatisfiable => {
+            format!("no single zone, rack or other domain can hold all of its pods: {counts}")
+        }
         UnmetReason::PreemptionExhausted => {
             format!("preempting all that may be preempted is not enough: {counts}")
         }
@@ -112,8 +126,34 @@ mod tests {
                 ..view(false, UnmetReason::PriorityStarved, "")
             })
         };
-        assert!(starved(1).starts_with("others go first"));
+        assert!(starved(1).starts_with("other pods go first"));
         assert!(starved(2).starts_with("it has every machine that fits"));
+    }
+
+    #[test]
+    fn a_requirement_that_no_pod_asked_for_is_not_shown() {
+        let exists = |key: &str| NodeSelectorRequirement {
+            key: key.into(),
+            operator: Operator::Exists.into(),
+            values: Vec::new(),
+        };
+        let mut view = NeedView::default();
+        view.need.get_or_insert_default().requirements = vec![exists(INSTANCE_TYPE), exists("gpu")];
+        assert_eq!(requirements(&view), "gpu present");
+    }
+
+    #[test]
+    fn a_rule_of_the_policy_replaces_the_reasons_that_follow_from_it() {
+        use bigfleet_proto::v1alpha1::UnitVerdict;
+        use bigfleet_proto::v1alpha1::unit_verdict::Reason;
+        const RULE: &str = "the fleet policy limits this cluster to 2 machines";
+        let mut view = view(false, UnmetReason::PriorityStarved, RULE);
+        assert_eq!(explain(&view), RULE);
+        let verdict =
+            |reason: Reason| UnitVerdict { unserved: 1, reason: reason.into(), ..Default::default() };
+        view.unit_verdicts = vec![verdict(Reason::OutOfCapacity), verdict(Reason::TooLarge)];
+        let too_large = "no matching machine offers the requested resources";
+        assert_eq!(explain(&view), format!("1 x no requests: {RULE}; 1 x no requests: {too_large}"));
     }
 
     #[test]

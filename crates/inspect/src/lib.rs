@@ -6,6 +6,8 @@ pub mod cost;
 pub mod describe;
 pub mod failure;
 pub mod names;
+pub mod pending;
+pub mod policy;
 pub mod remedy;
 pub mod spreadsheet;
 pub mod units;

@@ -46,10 +46,24 @@ pub fn choices<T: Clone + PartialEq>(
     Ok(chosen)
 }
 
-/// The kinds of an audit record.
+/// An audit record's outcome as tables show it. One that needs no other name is returned unchanged.
+#[must_use]
+pub fn outcome(outcome: &str) -> &str {
+    match outcome {
+        "no_session" => "operator-offline",
+        "transition_error" => "operation-failed",
+        "blob_error" => "no-bootstrap-data",
+        "configure_error" => "join-failed",
+        "ctx_canceled" => "cancelled",
+        "called_off" => "called-off",
+        other => other,
+    }
+}
+
+/// The kinds of an audit record about a machine. [`RECORD_KINDS`] has all kinds.
 pub const ACTION_KINDS: [&str; 5] = ["Bootstrap", "Provision", "Preempt", "Reclaim", "Delete"];
 
-/// The outcomes of an audit record.
+/// The outcomes of an audit record about a machine. [`RECORD_OUTCOMES`] has all outcomes.
 pub const OUTCOMES: [&str; 14] = [
     "success",
     "failed",
@@ -66,3 +80,18 @@ pub const OUTCOMES: [&str; 14] = [
     "suppressed",
     "dryrun",
 ];
+
+/// The kind of an audit record about the policy file. It names no machine.
+pub const POLICY_KIND: &str = "Policy";
+
+/// The kinds of an audit record.
+pub const RECORD_KINDS: &[&str] = &appended::<6>(&ACTION_KINDS, POLICY_KIND);
+
+/// The outcomes of an audit record.
+pub const RECORD_OUTCOMES: &[&str] = &appended::<15>(&OUTCOMES, "invalid");
+
+const fn appended<const N: usize>(names: &[&'static str], last: &'static str) -> [&'static str; N] {
+    let mut all = [last; N];
+    all.split_at_mut(N - 1).0.copy_from_slice(names);
+    all
+}

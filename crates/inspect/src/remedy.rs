@@ -14,7 +14,7 @@ const NO_DOMAIN: &str = "make the gang smaller, use a wider topology key, or add
                          (`bigfleet ctl domains --key`)";
 const BLOCKED: &str = "remove what blocks the pods in the cluster; see `kubectl describe pod`";
 const HELD_UP: &str =
-    "see the open breakers with `bigfleet ctl status`, and the errors with `bigfleet ctl actions`";
+    "see what blocks the shard with `bigfleet ctl status`, and the errors with `bigfleet ctl actions`";
 
 /// Returns one remedy for each cause, or none if no action is needed.
 #[must_use]
@@ -45,6 +45,10 @@ pub fn for_need(row: &NeedRow) -> Vec<&'static str> {
             UnmetReason::TopologyUnsatisfiable => &[NO_DOMAIN],
             UnmetReason::Unspecified => &[],
         });
+    }
+    if crate::describe::policy_rule(view).is_some() {
+        // More machines or a higher priority would not get past the rule.
+        remedies.retain(|remedy| ![IN_USE, EXHAUSTED].contains(remedy));
     }
     remedies.sort_unstable();
     remedies.dedup();
@@ -84,6 +88,10 @@ pub fn for_obstacle(cause: &str) -> &'static str {
         }
         "quota_exhausted" => {
             "see `bigfleet ctl list-quotas`; raise the shard's slice with set-quota or move-quota"
+        }
+        "policy_limit" => {
+            "lower the cluster's demand, or change the rule in the shard's --policy-file; `bigfleet ctl policy` shows \
+             the rules and their usage"
         }
         "no_domains" => "give the shard a domain with `bigfleet ctl assign-domain`",
         _ => HELD_UP,

@@ -33,7 +33,8 @@ pub fn is_replacement(view: &NeedView) -> bool {
 pub(crate) fn problems(view: &NeedView) -> Vec<String> {
     let unserved = view.unit_verdicts.iter().filter(|verdict| verdict.unserved > 0);
     let unserved = unserved.map(|verdict| {
-        format!("{}: {}", pods(verdict.unserved, &verdict.unit.clone().unwrap_or_default()), reason(verdict))
+        let pods = pods(verdict.unserved, &verdict.unit.clone().unwrap_or_default());
+        format!("{pods}: {}", reason_in(view, verdict))
     });
     let blocked = view.need.iter().filter(|need| need.blocked_pods > 0).map(|need| {
         let plural = if need.blocked_pods == 1 { "" } else { "s" };
@@ -47,12 +48,21 @@ pub(crate) fn problems(view: &NeedView) -> Vec<String> {
     unserved.chain(blocked).collect()
 }
 
+/// As [`reason`], for a unit of `view`. The verdict for machines that the fleet policy withholds is "out of
+/// capacity", so the policy's rule replaces that.
+#[must_use]
+pub fn reason_in(view: &NeedView, verdict: &UnitVerdict) -> String {
+    let may_be_withheld = matches!(verdict.reason(), Reason::OutOfCapacity | Reason::Unspecified);
+    let rule = crate::describe::policy_rule(view).filter(|_| verdict.unserved > 0 && may_be_withheld);
+    rule.map_or_else(|| reason(verdict), str::to_owned)
+}
+
 /// Explains why some pods of a unit get no machine. Returns an empty string if all are served.
 #[must_use]
 pub fn reason(verdict: &UnitVerdict) -> String {
     match verdict.reason() {
         _ if verdict.unserved == 0 => "",
-        Reason::NoMatchingMachine => "no machine of this shard meets the requirements",
+        Reason::NoMatchingMachine => "no machine matches the pods' node selector and affinity",
         Reason::TooLarge if !verdict.largest.is_empty() => {
             return format!(
                 "too large for every matching machine, which offer at most {}",
@@ -61,7 +71,7 @@ pub fn reason(verdict: &UnitVerdict) -> String {
         }
         Reason::TooLarge => "no matching machine offers the requested resources",
         Reason::OutOfCapacity => "every machine that would fit is in use and cannot be preempted",
-        Reason::NoDomain => "no single domain holds the whole gang",
+        Reason::NoDomain => "no single zone, rack or other domain holds all pods of the group",
         Reason::TooExpensive => "no available machine is cheap enough",
         Reason::Unspecified => "the shard gives no reason",
     }

@@ -5,10 +5,12 @@
 //!   [`bytes::Bytes`]; enum fields are `i32`, because proto3 enums are open.
 //! * [`FILE_DESCRIPTOR_SET`]: the encoded schema.
 //! * [`frames`]: operator frames with undecoded roll-ups, for shards.
+//! * [`names`]: the limits and the pod hash of the workload report.
 //! * [`validate`]: validation, and conversion between wire and domain types.
 //! * [`schema`]: the check that schema changes are backward compatible.
 
 pub mod frames;
+pub mod names;
 pub mod schema;
 pub mod validate;
 
@@ -31,6 +33,9 @@ pub mod gate {
 pub mod v1alpha1 {
     include!(concat!(env!("OUT_DIR"), "/bigfleet.v1alpha1.rs"));
 }
+
+/// The key, in the status metadata of a refused session, of the address of the shard that owns the cluster.
+pub const REDIRECT_KEY: &str = "bigfleet-shard-addr";
 
 /// The schema as an encoded `google.protobuf.FileDescriptorSet`, imports included.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.binpb"));

@@ -5,6 +5,7 @@
 //! repaired on its own.
 //!
 //! * [`rollup`]: a cluster's demand.
+//! * [`workloads`]: the names and costs that a roll-up may carry, for display.
 //! * [`machine`]: provider records, Lists and acknowledgements.
 //! * [`metadata`]: the Need attribution that is stored with a machine.
 //! * [`session`]: Hello and bootstrap responses.
@@ -29,6 +30,7 @@ pub mod rollup;
 pub mod selector;
 pub mod session;
 pub mod shardread;
+pub mod workloads;
 
 pub use outbound::saturating_count;
 

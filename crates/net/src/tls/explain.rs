@@ -22,7 +22,6 @@ fn cause(error: &io::Error) -> Option<&Error> {
 /// Explains why an `item`, such as `certificate`, could not be read from a PEM file.
 pub(super) fn pem(error: &pem::Error, item: &str) -> String {
     match error {
-        pem::Error::Io(error) => error.to_string(),
         pem::Error::NoItemsFound => format!("contains no {item} in PEM format"),
         _ => "is not valid PEM; check that the file is complete".to_owned(),
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+use bigfleet_input::{Limits, read_bytes, read_text};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, CertificateRevocationListDer};
 use webpki::{CertRevocationList, EndEntityCert, OwnedCertRevocationList};
@@ -38,7 +39,8 @@ impl Guarded {
         let mut guarded = Self::default();
         if let Some(path) = &guards.crl {
             let wrong = |error: &dyn std::fmt::Display| Error::file("tls-crl", path, error);
-            let lists = CertificateRevocationListDer::pem_file_iter(path).and_then(Iterator::collect);
+            let pem = read_bytes(path, Limits::SETTINGS).map_err(|error| wrong(&error))?;
+            let lists: Result<_, _> = CertificateRevocationListDer::pem_slice_iter(&pem).collect();
             guarded.lists = lists.map_err(|error| wrong(&explain::pem(&error, "revocation list")))?;
             if guarded.lists.is_empty() {
                 return Err(wrong(&"contains no revocation list in PEM format"));
@@ -52,8 +54,8 @@ impl Guarded {
         }
         if let Some(path) = &guards.denylist {
             let wrong = |error: &dyn std::fmt::Display| Error::file("identity-denylist", path, error);
-            let text = std::fs::read_to_string(path).map_err(|error| wrong(&error))?;
-            for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+            let text = read_text(path, Limits::SETTINGS).map_err(|error| wrong(&error))?;
+            for (number, line) in (1..).zip(text.lines()) {
                 let line = line.trim();
                 if line.is_empty() || line.starts_with('#') {
                     continue;

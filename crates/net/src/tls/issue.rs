@@ -5,6 +5,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use bigfleet_input::{Limits, read_bytes, read_text};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData as _, SanType,
@@ -63,7 +64,7 @@ impl Authority {
         let read = |path: &Path| {
             let remedy =
                 "an authority needs both ca.crt and ca.key; restore the file, or choose another directory";
-            std::fs::read_to_string(path).map_err(|error| at(path)(format!("{error}; {remedy}")))
+            read_text(path, Limits::SETTINGS).map_err(|error| at(path)(format!("{error}; {remedy}")))
         };
         let bundle = read(&cert_file)?;
         let key = KeyPair::from_pem(&read(&key_file)?)
@@ -91,7 +92,8 @@ impl Authority {
         until: SystemTime,
     ) -> Result<Files, Error> {
         let files = Files { cert: dir.join("tls.crt"), key: dir.join("tls.key"), ca: dir.join("ca.crt") };
-        if let Ok(earlier) = CertificateDer::from_pem_file(&files.cert)
+        if let Ok(pem) = read_bytes(&files.cert, Limits::SETTINGS)
+            && let Ok(earlier) = CertificateDer::from_pem_slice(&pem)
             && let Peer(Ok(other)) = Peer::of(Some(&[earlier]))
             && other != *identity
         {

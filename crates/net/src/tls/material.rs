@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use bigfleet_input::{Limits, read_bytes};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier};
@@ -87,8 +88,12 @@ impl Material {
     }
 }
 
+fn read(flag: &'static str, path: &Path) -> Result<Vec<u8>, Error> {
+    read_bytes(path, Limits::SETTINGS).map_err(|error| Error::file(flag, path, &error))
+}
+
 fn certificates(flag: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let all = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(flag, path)?).collect();
     let all = all.map_err(|error| Error::file(flag, path, &explain::pem(&error, "certificate")))?;
     if all.is_empty() {
         return Err(Error::file(flag, path, &"contains no certificate in PEM format"));
@@ -97,7 +102,7 @@ fn certificates(flag: &'static str, path: &Path) -> Result<Vec<CertificateDer<'s
 }
 
 fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    let key = PrivateKeyDer::from_pem_file(path)
+    let key = PrivateKeyDer::from_pem_slice(&read("tls-key", path)?)
         .map_err(|error| Error::file("tls-key", path, &explain::pem(&error, "private key")))?;
     if std::fs::metadata(path).is_ok_and(|meta| meta.permissions().mode() & 0o007 != 0) {
         // Group access is allowed: in a pod, a Secret belongs to root and is read through the group.

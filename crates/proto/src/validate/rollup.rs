@@ -217,18 +217,18 @@ fn within_aggregate(min_unit: &Resources, aggregate: &Resources) -> Result<(), E
 }
 
 /// Checks a required string.
-fn text(field: &str, text: &str) -> Result<(), Error> {
+pub(super) fn text(field: &str, text: &str) -> Result<(), Error> {
     if text.is_empty() {
         return Err(Error::at(field, Problem::Empty));
     }
     length(field, text, MAX_TEXT_BYTES)
 }
 
-fn length(field: impl std::fmt::Display, text: &str, limit: usize) -> Result<(), Error> {
+pub(super) fn length(field: impl std::fmt::Display, text: &str, limit: usize) -> Result<(), Error> {
     let found = text.len();
     if found > limit { Err(Error::at(field, Problem::TooLong { found, limit })) } else { Ok(()) }
 }
 
-fn limit(field: &str, found: usize, limit: usize) -> Result<(), Error> {
+pub(super) fn limit(field: &str, found: usize, limit: usize) -> Result<(), Error> {
     if found > limit { Err(Error::at(field, Problem::TooMany { found, limit })) } else { Ok(()) }
 }

@@ -5,11 +5,14 @@ use bigfleet_proto::schema::{COMMITTED_FILE, Schema, Subject, check, compare};
 use crate::golden::fixture;
 
 /// Messages, enums and services that the public schema lacks. Everything else must match it field by field.
-const OURS: [&str; 21] = [
+const OURS: [&str; 28] = [
     "bigfleet.v1alpha1.AssignmentSet",
+    "bigfleet.v1alpha1.ClusterOwner",
     "bigfleet.v1alpha1.LabelValues",
     "bigfleet.v1alpha1.MachineComing",
     "bigfleet.v1alpha1.MachineSelector",
+    "bigfleet.v1alpha1.NamespaceUsage",
+    "bigfleet.v1alpha1.NodeLoad",
     "bigfleet.v1alpha1.NodeObservation",
     "bigfleet.v1alpha1.NodeReport",
     "bigfleet.v1alpha1.NodeUsage",
@@ -17,6 +20,8 @@ const OURS: [&str; 21] = [
     "bigfleet.v1alpha1.OpenTransfer",
     "bigfleet.v1alpha1.OpenTransfer.Role",
     "bigfleet.v1alpha1.OpenTransfer.State",
+    "bigfleet.v1alpha1.PendingPods",
+    "bigfleet.v1alpha1.PendingState",
     "bigfleet.v1alpha1.PlacementUpdate",
     "bigfleet.v1alpha1.PoolCount",
     "bigfleet.v1alpha1.QuotaSlice",
@@ -27,6 +32,8 @@ const OURS: [&str; 21] = [
     "bigfleet.v1alpha1.Unit",
     "bigfleet.v1alpha1.UnitVerdict",
     "bigfleet.v1alpha1.UnitVerdict.Reason",
+    "bigfleet.v1alpha1.WorkloadReport",
+    "bigfleet.v1alpha1.WorkloadUsage",
 ];
 
 /// Public messages are extended from this field number on.
@@ -41,6 +48,7 @@ fn is_public(subject: &Subject) -> bool {
 fn is_in_our_files(owner: &str) -> bool {
     let files = [
         include_str!("../../proto/bigfleet/v1alpha1/shardinspect.proto"),
+        include_str!("../../proto/bigfleet/v1alpha1/workloadinspect.proto"),
         include_str!("../../proto/bigfleet/v1alpha1/coordinatoradmin.proto"),
     ];
     let outer = owner.strip_prefix("bigfleet.v1alpha1.").and_then(|name| name.split('.').next());

@@ -188,6 +188,11 @@ impl Known {
         self.slots[self.find(id.as_str().as_bytes())?].machine.as_ref()
     }
 
+    /// The valid records of the last List, in no particular order.
+    pub fn machines(&self) -> impl Iterator<Item = &Arc<Machine>> {
+        self.slots.iter().filter_map(|slot| slot.machine.as_ref())
+    }
+
     fn find(&self, id: &[u8]) -> Option<usize> {
         let is = |slot: &usize| self.slots[*slot].id.as_str().as_bytes() == id;
         self.by_id.find(self.digests.of(id), is).copied()

@@ -37,3 +37,11 @@ impl OwnIds {
 pub fn other_owner(machine: &Machine) -> Option<&Arc<str>> {
     machine.labels.get(MARK)
 }
+
+/// The machine as one of the reader's own, for a cluster that it has taken over.
+#[must_use]
+pub fn without_owner(machine: &Machine) -> Machine {
+    let mut machine = machine.clone();
+    machine.labels.retain(|key, _| &**key != MARK);
+    machine
+}

@@ -1,0 +1,50 @@
+//! Describes what a pending pod waits for. The operator's message has the details.
+
+use bigfleet_proto::v1alpha1::PendingState;
+
+/// What to do about Pending pods that nothing reports as demand.
+pub const REPORT_PODS: &str = "run the cluster's operator with --pod-demand, or run the pod controller";
+
+/// The state's stable name, such as `no-machine`.
+#[must_use]
+pub fn name(state: PendingState) -> String {
+    match state {
+        PendingState::Unspecified => "undecided".to_owned(),
+        known => crate::names::of_enum(known.as_str_name(), "PENDING_STATE_"),
+    }
+}
+
+/// The state in a few words.
+#[must_use]
+pub fn summary(state: PendingState) -> &'static str {
+    match state {
+        PendingState::Unspecified => "no machine is chosen yet",
+        PendingState::Scheduler => "waiting for the scheduler",
+        PendingState::MachineComing => "a machine is coming",
+        PendingState::MachineDelayed => "the chosen machine is delayed",
+        PendingState::NoMachine => "no machine is available",
+        PendingState::CannotHelp => "a new machine would not help",
+        PendingState::Unreported => "not reported to BigFleet",
+    }
+}
+
+/// The next step for the user.
+#[must_use]
+pub fn remedy(state: PendingState) -> &'static str {
+    match state {
+        PendingState::Unspecified => "ask again in a few seconds; if this lasts, run `bigfleet ctl doctor`",
+        PendingState::Scheduler => {
+            "wait; if this lasts, see the scheduler's Events with `kubectl describe pod`"
+        }
+        PendingState::MachineComing => "wait for the node to join; the scheduler then places the pod",
+        PendingState::MachineDelayed => {
+            "remove the cause of the delay; `bigfleet ctl doctor` checks the shard and the provider"
+        }
+        PendingState::NoMachine => {
+            "change what the pod asks for, or add machines that fit at the provider; `bigfleet ctl explain --cluster` \
+             shows who holds those that do"
+        }
+        PendingState::CannotHelp => "remove the cause in the cluster; see `kubectl describe pod`",
+        PendingState::Unreported => REPORT_PODS,
+    }
+}
