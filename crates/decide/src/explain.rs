@@ -10,7 +10,7 @@ mod units;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_engine::{Decisions, Explanation, Packing, Question};
+use bigfleet_engine::{Decisions, Engine, Explanation, Question};
 use bigfleet_types::ClusterId;
 
 use self::page::Page;
@@ -69,7 +69,7 @@ pub(crate) fn explain_with(input: &Input, placement: &Placement, about: &str) ->
         let (cluster, asked) = (cluster.clone(), asked.clone());
         return Err(NotThere::Need { cluster, asked, known: listed(&known, "it wants nothing") });
     }
-    Ok(page(input, (placement, engine.packings()), &question, cluster, &decisions, &explanation))
+    Ok(page(input, (placement, &engine), &question, cluster, &decisions, &explanation))
 }
 
 /// Parses `about`. A cluster name may contain a slash, so the whole text is tried as a name first.
@@ -106,7 +106,7 @@ fn listed(names: &BTreeSet<String>, nothing: &str) -> String {
 
 fn page(
     input: &Input,
-    (placement, packings): (&Placement, &[Packing]),
+    (placement, engine): (&Placement, &Engine),
     question: &Question,
     cluster: &ClusterId,
     decisions: &Decisions,
@@ -147,10 +147,14 @@ fn page(
     }
     for explained in &explanation.needs {
         page.gap();
-        let key = &decisions.verdicts[explained.verdict].key;
+        let (key, packings) = (&decisions.verdicts[explained.verdict].key, engine.packings());
         let packing = packings.binary_search_by(|packing| packing.key.cmp(key)).ok().map(|at| &packings[at]);
         let units = placement.units.get(key).map(|demand| (&**demand, packing));
         need::write(&mut page, explained, decisions, units, input.fleet.len());
+        if let Some(restraint) = engine.restraints().get(key) {
+            page.gap();
+            page.line(1, format_args!("held back: {restraint}"));
+        }
         let actions = of_needs.remove(&explained.verdict).unwrap_or_default();
         if !actions.is_empty() {
             page.gap();

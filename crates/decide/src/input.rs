@@ -8,6 +8,7 @@ use bigfleet_types::{ClusterId, UnixNanos};
 use crate::model::{Input, Placement};
 
 mod demand;
+pub(crate) mod fleet_policy;
 mod machine;
 mod placement;
 mod policy;
@@ -23,10 +24,13 @@ const FORMAT: &str = "bigfleet.decide/v1";
 /// Reads a file without units or node reports. [`crate::State::read`] accepts those too.
 ///
 /// # Errors
-/// The first field that is unknown, repeated or breaks a rule of the format, or the file has units or node
-/// reports.
+/// The first field that is unknown, repeated or breaks a rule of the format, or the file has units, node
+/// reports or a fleet policy.
 pub fn read(bytes: &[u8]) -> Result<Input, Refused> {
     let (input, placement) = read_all(bytes)?;
+    if placement.fleet_policy.is_some() {
+        return Err(Refused::at("fleetPolicy", "is not supported here; read the file with State::read"));
+    }
     if placement != Placement::default() {
         return Err(Refused::at("demand", "has units or node reports; read the file with State::read"));
     }
@@ -49,9 +53,10 @@ fn file(root: Node<'_>) -> Result<(Input, Placement), Refused> {
     let demand = object.take("demand", |node| node.each(|_, entry| demand::read(entry, &mut clusters)));
     let ready = object.take("readyClusters", ready_clusters);
     let policy = object.take("policy", PolicyFile::read).unwrap_or_default();
+    let fleet_policy = object.take("fleetPolicy", fleet_policy::member);
     object.finish()?;
 
-    let mut placement = Placement::default();
+    let mut placement = Placement { fleet_policy, ..Placement::default() };
     let split = |rollup: Rollup| {
         placement.units.extend(rollup.placement.units);
         placement.reports.extend(rollup.placement.reports);

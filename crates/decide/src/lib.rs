@@ -5,7 +5,7 @@
 //! `bigfleet.decision/v1`. The output does not depend on the order of the entries in the file. [`explain`]
 //! gives the reasons as text. [`Input::write`] writes an input as a file, and returns the data that the
 //! format cannot express. These functions handle plain rows; [`State`] has the same four for files that may
-//! also have units and node reports.
+//! also have units, node reports and a fleet policy. [`policy`] reads the fleet policy's own file.
 //!
 //! Other file formats reuse the strict reader in [`json`] and the readers [`of_format`], [`record`],
 //! [`Rollup`] and [`PolicyFile`].
@@ -15,6 +15,7 @@ mod explain;
 mod input;
 pub mod json;
 mod model;
+pub mod policy;
 mod print;
 mod report;
 mod run;

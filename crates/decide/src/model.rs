@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bigfleet_engine::fleet_policy::FleetPolicy;
 use bigfleet_engine::{Engine, Event, Facts, Policy, Snapshot};
 use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ClusterId, Machine, Need, NeedKey, UnixNanos};
@@ -26,7 +27,7 @@ pub struct Input {
     pub reclaim_cap: Option<ReclaimCap>,
 }
 
-/// The units and node reports of a file. Empty for a file with plain rows only.
+/// The units, node reports and fleet policy of a file. Empty for a file with plain rows only and no fleet policy.
 #[derive(Debug, Clone, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Placement {
@@ -34,13 +35,16 @@ pub struct Placement {
     pub units: BTreeMap<NeedKey, Arc<UnitDemand>>,
     /// The node report of each cluster that has one.
     pub reports: BTreeMap<ClusterId, Arc<NodeReport>>,
+    /// The fleet policy, with the shard's share of the fleet's limits.
+    pub fleet_policy: Option<Arc<FleetPolicy>>,
 }
 
 impl Placement {
-    /// Copies the units and node reports from an engine's snapshot.
+    /// Copies the units, node reports and fleet policy from an engine's snapshot.
     #[must_use]
     pub fn of(content: &Snapshot) -> Self {
-        Self { units: content.units().clone(), reports: content.reports().clone() }
+        let fleet_policy = content.fleet_policy().cloned();
+        Self { units: content.units().clone(), reports: content.reports().clone(), fleet_policy }
     }
 
     /// Replaces a cluster's demand in `engine` with `rows` and their units. Rows with equal keys are merged.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_engine::fleet_policy::Restraint;
 use bigfleet_engine::{MatchingSupply, Packing, SameVerdict, Shortfall, UnmetReason, Unserved, Verdict};
 use bigfleet_types::NeedKey;
 use serde::Serialize;
@@ -26,12 +27,21 @@ impl Report {
     /// # Errors
     /// As [`Self::to_json`].
     pub fn to_json_with(&self, packings: &[Packing]) -> Result<String, serde_json::Error> {
+        self.to_json_in_full(packings, &BTreeMap::new())
+    }
+
+    pub(crate) fn to_json_in_full(
+        &self,
+        packings: &[Packing],
+        restraints: &BTreeMap<NeedKey, Restraint>,
+    ) -> Result<String, serde_json::Error> {
         let file = File {
             format: "bigfleet.decision/v1",
             actions: self.actions.iter().map(action).collect(),
             deferred: self.deferred.iter().map(action).collect(),
             needs: self.needs.iter().map(|verdict| need(verdict)).collect(),
             shortfalls: self.shortfalls.iter().map(shortfall).collect(),
+            restraints: restraints.iter().map(restraint).collect(),
             packings: packings.iter().map(packing).collect(),
             claimed_machine_ids: self.claimed_machine_ids.iter().map(|id| id.as_str()).collect(),
         };
@@ -52,6 +62,8 @@ struct File<'a> {
     deferred: Vec<ActionView<'a>>,
     needs: Vec<NeedView<'a>>,
     shortfalls: Vec<ShortfallView<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    restraints: Vec<RestraintView<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     packings: Vec<PackingView<'a>>,
     claimed_machine_ids: Vec<&'a str>,
@@ -149,6 +161,14 @@ struct ShortfallView<'a> {
 }
 
 #[derive(Serialize)]
+struct RestraintView<'a> {
+    #[serde(flatten)]
+    key: KeyView<'a>,
+    rule: &'static str,
+    message: String,
+}
+
+#[derive(Serialize)]
 struct PackingView<'a> {
     #[serde(flatten)]
     key: KeyView<'a>,
@@ -173,6 +193,10 @@ struct PlacedView<'a> {
     machine_id: &'a str,
     pods: u64,
     preempted: bool,
+}
+
+fn restraint<'a>((need, restraint): (&'a NeedKey, &Restraint)) -> RestraintView<'a> {
+    RestraintView { key: key(need), rule: restraint.name(), message: restraint.to_string() }
 }
 
 fn packing(packing: &Packing) -> PackingView<'_> {

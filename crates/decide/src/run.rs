@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::{Engine, Event, Packing};
+use bigfleet_engine::fleet_policy::Usage;
+use bigfleet_engine::{Engine, Event};
 
 use crate::model::{Input, Placement};
 use crate::report::Report;
@@ -13,10 +14,11 @@ pub fn decide(input: &Input) -> Report {
     decide_with(input, &Placement::default()).0
 }
 
-pub(crate) fn decide_with(input: &Input, placement: &Placement) -> (Report, Vec<Packing>) {
+/// Also returns the engine, which has the packings and restraints of the decision.
+pub(crate) fn decide_with(input: &Input, placement: &Placement) -> (Report, Engine) {
     let mut engine = engine(input, placement);
     let decisions = engine.decide(input.now);
-    (Report::new(input, decisions, engine.claimed().collect()), engine.packings().to_vec())
+    (Report::new(input, decisions, engine.claimed().collect()), engine)
 }
 
 /// Builds an engine and loads the file's content into it.
@@ -33,6 +35,10 @@ pub(crate) fn engine(input: &Input, placement: &Placement) -> Engine {
     }
     for cluster in &input.ready {
         engine.apply(Event::Heard(cluster.clone()));
+    }
+    if placement.fleet_policy.is_some() {
+        engine.set_fleet_policy(placement.fleet_policy.clone());
+        engine.apply_usage(&mut Usage::of(input.fleet.iter().map(|(machine, facts)| (machine, facts))));
     }
     engine
 }

@@ -13,15 +13,17 @@ use crate::{Beside, NotThere, Refused, Report, explain, input, run};
 pub struct State {
     /// Fleet, rows and policy.
     pub input: Input,
-    /// Units and node reports.
+    /// Units, node reports and the fleet policy.
     pub placement: Placement,
+    /// The shard's id, which selects its share in another fleet policy. It is not part of the file.
+    pub shard: Option<String>,
 }
 
 impl State {
     /// Combines an input with its units and node reports.
     #[must_use]
     pub fn new(input: Input, placement: Placement) -> Self {
-        Self { input, placement }
+        Self { input, placement, shard: None }
     }
 
     /// Reads a file in YAML or JSON.
@@ -29,13 +31,23 @@ impl State {
     /// # Errors
     /// The first field that is unknown, repeated or breaks a rule of the format.
     pub fn read(bytes: &[u8]) -> Result<Self, Refused> {
-        input::read_all(bytes).map(|(input, placement)| Self { input, placement })
+        input::read_all(bytes).map(|(input, placement)| Self::new(input, placement))
     }
 
     /// Runs the engine once. [`Report::to_json_with`] prints the result.
     #[must_use]
     pub fn decide(&self) -> (Report, Vec<Packing>) {
-        run::decide_with(&self.input, &self.placement)
+        let (report, engine) = run::decide_with(&self.input, &self.placement);
+        (report, engine.packings().to_vec())
+    }
+
+    /// Runs the engine once, and returns the whole `bigfleet.decision/v1` file, with the fleet policy's restraints.
+    ///
+    /// # Errors
+    /// As [`Report::to_json`].
+    pub fn decide_to_json(&self) -> Result<String, serde_json::Error> {
+        let (report, engine) = run::decide_with(&self.input, &self.placement);
+        report.to_json_in_full(engine.packings(), engine.restraints())
     }
 
     /// As [`crate::explain`].

@@ -15,6 +15,7 @@ use bigfleet_types::{
 };
 use serde::Serialize;
 
+mod fleet_policy;
 pub(crate) mod placement;
 mod views;
 
@@ -101,6 +102,9 @@ impl Input {
         writeln!(to, "{{\n\"format\": \"bigfleet.decide/v1\",\n\"nowUnixNanos\": {},", self.now.0)?;
         write!(to, "\"policy\": ")?;
         serde_json::to_writer(&mut *to, &self.policy_view(&mut beside))?;
+        if let Some(policy) = &placement.fleet_policy {
+            write!(to, ",\n\"fleetPolicy\": {}", fleet_policy::member(policy, &mut beside.other))?;
+        }
         write!(to, ",\n\"readyClusters\": ")?;
         let ready: Vec<&str> = self.ready.iter().map(ClusterId::as_str).collect();
         serde_json::to_writer(&mut *to, &ready)?;

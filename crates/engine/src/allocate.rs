@@ -8,7 +8,9 @@
 mod acquire;
 mod checks;
 mod credit;
+mod floors;
 mod gang;
+mod limited_gang;
 mod min_unit;
 mod outcome;
 mod priority_queue;

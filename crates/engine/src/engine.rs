@@ -3,6 +3,7 @@
 mod audit;
 mod decide;
 mod deprecated;
+mod policy;
 mod query;
 mod snapshot;
 mod snapshot_builder;

@@ -13,6 +13,7 @@
 //! |---|---|
 //! | `base` | Index types, hash tables, bit sets |
 //! | `model` | Events, decisions, policy, symbols, resource vectors, classes, matching, cost |
+//! | `fleet_policy` | Limits, floors, ceilings and rates, and the usage that they bound |
 //! | `fleet` | Machine records, pools, cluster membership, the change log |
 //! | `demand` | Rows, and the folding of gangs |
 //! | `state` | Claims, cached steps and their invalidation |
@@ -30,6 +31,7 @@ mod base;
 mod demand;
 mod engine;
 mod fleet;
+pub mod fleet_policy;
 mod incremental;
 mod model;
 mod pack;

@@ -11,6 +11,7 @@ mod domains;
 mod gang;
 mod groups;
 mod job;
+mod limited;
 mod offer;
 mod packer;
 mod plan;

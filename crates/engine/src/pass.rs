@@ -1,5 +1,7 @@
 //! The context of one pass, and the queues and indexes that find free machines.
 
+mod allowance;
+mod budgets;
 mod change_log;
 mod context;
 mod domain_capacity;
@@ -9,6 +11,8 @@ mod queue;
 mod supply_cache;
 mod view;
 
+pub(crate) use self::allowance::Allowance;
+pub(crate) use self::budgets::{Budgets, PolicyInput};
 pub(crate) use self::context::{EligibleDomains, Pass, Visit};
 pub(crate) use self::domain_capacity::{DomainCapacityIndex, GangShape};
 pub(crate) use self::offer::{BestDomains, Coverage, Offer, OfferKind};

@@ -2,6 +2,7 @@
 
 pub(crate) mod actions;
 mod explain;
+pub(crate) mod restraints;
 pub(crate) mod unit_verdict;
 pub(crate) mod verdict;
 

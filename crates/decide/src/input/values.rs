@@ -27,14 +27,20 @@ pub(super) fn price(node: Node<'_>) -> Result<NanoDollars, Refused> {
 pub(super) fn amounts(node: Node<'_>, rounding: Rounding) -> Result<Resources, Refused> {
     let mut amounts = Vec::new();
     for (name, text) in node.lenient().text_map()? {
-        let wrong = |reason: String| Refused::here(reason).within(&name);
-        let quantity = Quantity::parse(&text).map_err(|error| wrong(format!("{} {error}", shown(&text))))?;
-        if quantity.is_negative() {
-            return Err(wrong(format!("{} is negative", shown(&text))));
-        }
-        amounts.push((ResourceName::new(&name), Resources::amount(&name, quantity, rounding)));
+        let amount = amount(&name, &text, rounding).map_err(|refused| refused.within(&name))?;
+        amounts.push((ResourceName::new(&name), amount));
     }
     Ok(Resources::from_amounts(amounts))
+}
+
+/// Reads a quantity of one resource. Rejects a negative one.
+pub(super) fn amount(name: &str, text: &str, rounding: Rounding) -> Result<i64, Refused> {
+    let wrong = |error| Refused::here(format_args!("{} {error}", shown(text)));
+    let quantity = Quantity::parse(text).map_err(wrong)?;
+    if quantity.is_negative() {
+        return Err(Refused::here(format_args!("{} is negative", shown(text))));
+    }
+    Ok(Resources::amount(name, quantity, rounding))
 }
 
 pub(super) fn bucket(node: Node<'_>) -> Result<PenaltyBucket, Refused> {

@@ -7,6 +7,7 @@ mod explained;
 mod fuzzed;
 mod oracle;
 mod permutations;
+mod policy;
 mod printed;
 mod refused;
 mod released_api;

@@ -4,7 +4,7 @@ use super::trim;
 use crate::base::index::{PoolIx, Slot};
 use crate::demand::Row;
 use crate::model::resource_vector::ResourceVector;
-use crate::pass::{Domain, GangShape, Pass, Queue, Queues, Tier, Visit};
+use crate::pass::{Allowance, Domain, GangShape, Pass, Queue, Queues, Tier, Visit};
 
 /// The limits of an acquisition.
 #[derive(Debug, Clone, Copy)]
@@ -29,12 +29,12 @@ pub(super) fn acquire(
     pass: &mut Pass<'_>,
     queues: &mut Queues,
     row: &Row,
-    remaining: &mut ResourceVector,
+    (remaining, allowance): (&mut ResourceVector, &mut Allowance),
     within: Within,
 ) -> Vec<Slot> {
     let mut taken = Vec::new();
     let missing = remaining.clone();
-    let visit = fill(row, remaining, &mut taken);
+    let visit = fill(row, (remaining, allowance), &mut taken);
     if let Some(domain) = within.domain {
         let (index, supply) = pass.domain_capacity(GangShape::of(row), domain.key);
         let inside = index.candidates(supply, row, domain.value, within.tiers());
@@ -51,26 +51,27 @@ pub(super) fn acquire(
     // A later, larger machine may have made earlier ones redundant.
     if remaining.is_zero() && taken.len() > 1 {
         for slot in trim::surplus(pass, row, &missing, &mut taken) {
+            allowance.give_back(pass, slot);
             pass.unclaim(slot);
         }
     }
     taken
 }
 
-/// A visitor that claims each machine that covers the row's minimum unit and reduces `remaining`, and appends
-/// it to `taken`.
+/// A visitor that claims each allowed machine that covers the row's minimum unit and reduces `remaining`, and
+/// appends it to `taken`.
 pub(super) fn fill(
     row: &Row,
-    remaining: &mut ResourceVector,
+    (remaining, allowance): (&mut ResourceVector, &mut Allowance),
     taken: &mut Vec<Slot>,
 ) -> impl FnMut(&mut Pass<'_>, Slot, PoolIx) -> Visit {
     move |pass, slot, pool| {
-        if remaining.is_zero() {
+        if remaining.is_zero() || allowance.is_used_up() {
             return Visit::Stop;
         }
         let capacity = pass.fleet.classes.capacity(pass.fleet.class_of(pool));
         let usable = row.usable_capacity(capacity);
-        if !capacity.covers(&row.min_unit) || !usable.reduces(remaining) {
+        if !capacity.covers(&row.min_unit) || !usable.reduces(remaining) || !allowance.take(pass, slot) {
             return Visit::SkipPool;
         }
         remaining.subtract(&usable);

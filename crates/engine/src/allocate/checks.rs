@@ -1,5 +1,7 @@
 //! Post-conditions of allocation, checked in debug builds. They cost time in proportion to the outcomes.
 
+use std::cmp::Reverse;
+
 use bigfleet_types::MachineState;
 
 use super::outcome::Outcome;
@@ -9,7 +11,14 @@ use crate::pass::Pass;
 /// Panics in debug builds if the outcomes are inconsistent with each other or with the claims.
 pub(super) fn check(pass: &Pass<'_>, outcomes: &[Outcome]) {
     debug_assert_eq!(pass.rows.len(), outcomes.len(), "every row of the pass has one outcome");
-    debug_assert!(pass.rows.is_sorted_by_key(|row| row.precedence), "rows are served in precedence order");
+    debug_assert!(
+        pass.budgets.has_policy() || pass.rows.is_sorted_by_key(|row| row.precedence),
+        "rows are served in precedence order"
+    );
+    debug_assert!(
+        pass.rows.iter().filter(|row| !row.precedence.0).is_sorted_by_key(|row| Reverse(pass.priority(row))),
+        "rows are served by the priority that counts between clusters"
+    );
     debug_assert!(are_distinct(outcomes.iter().flat_map(Outcome::claimed)), "no machine serves two rows");
     for (row, outcome) in pass.rows.iter().zip(outcomes) {
         for slot in &outcome.acquired {

@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use smallvec::SmallVec;
 
 use super::credit::{CreditCandidates, Part, View};
+use super::limited_gang;
 use crate::base::bits::has;
 use crate::base::index::{CapacityIx, ClassIx, KeyIx, SharedListIx, ValueIx};
 use crate::demand::Row;
@@ -156,6 +157,7 @@ pub(super) fn is_own_domain(offers: &Offers, row: &Row, domain: Domain) -> bool 
 /// Chooses the domain of a gang from its credit and the machines that are free now.
 pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: KeyIx) -> Choice {
     let (deficit, symbols) = (&row.aggregate, pass.symbols);
+    let credit = pass.budgets.has_policy().then(|| offers.clone());
     let (index, _) = pass.domain_capacity(GangShape::of(row), key);
     for (value, offer) in &mut offers {
         index.free(*value).into_iter().for_each(|free| offer.join(free));
@@ -176,12 +178,19 @@ pub(super) fn choose(pass: &mut Pass<'_>, mut offers: Offers, row: &Row, key: Ke
     let best = all.max_by_key(|(rank, value)| (*rank, Reverse(symbols.value_text(*value))));
 
     let satisfiable = best.is_some_and(|((satisfiable, ..), _)| satisfiable);
-    Choice {
-        domain: best.map(|(_, value)| Domain { key, value }),
-        satisfiable,
-        candidates,
-        shared_list: None,
+    let mut domain = best.map(|(_, value)| Domain { key, value });
+    if let Some((credit, best)) = credit.zip(domain).filter(|_| satisfiable) {
+        let missing = |value| {
+            let mut missing = deficit.clone();
+            credit
+                .iter()
+                .filter(|(at, _)| *at == value)
+                .for_each(|(_, offer)| missing.subtract(&offer.total));
+            missing
+        };
+        domain = limited_gang::other_domain(pass, row, best, missing).or(domain);
     }
+    Choice { domain, satisfiable, candidates, shared_list: None }
 }
 
 /// Merges the best domains by `free` capacity with those where the gang has credit. Credit only adds to free

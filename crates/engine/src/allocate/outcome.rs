@@ -6,6 +6,7 @@ use super::gang::Choice;
 use crate::base::index::{RowIx, SharedListIx, Slot};
 use crate::model::resource_vector::ResourceVector;
 use crate::model::step::RowHandle;
+use crate::pack::Packer;
 use crate::pass::{BestDomains, Pass};
 use crate::state::{AcquisitionRequest, Shortage, Unclaimed};
 
@@ -88,6 +89,11 @@ impl Outcome {
     /// Whether credit leaves the row uncovered, so that its outcome depends on shared machines.
     pub(crate) fn is_open(&self) -> bool {
         self.request.shortage.is_any()
+    }
+
+    /// Whether allocation left the row short of machines that preemption could find.
+    pub(crate) fn is_unmet(&self, packer: &Packer<'_>) -> bool {
+        if self.is_packed { packer.is_unmet(self.request.handle) } else { !self.residual.is_zero() }
     }
 
     /// The number of acquired machines in a state.

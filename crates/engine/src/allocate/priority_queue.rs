@@ -3,21 +3,37 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{PenaltyBucket, UnixNanos};
 
 use super::gang::Choice;
 use crate::base::index::ClusterIx;
 use crate::demand::{Precedence, Row};
-use crate::model::step::{Round, Step};
-use crate::model::symbols::Symbols;
+use crate::model::step::{Round, RowHandle, Step};
+use crate::pass::Pass;
 use crate::state::{AcquisitionRequest, ClusterState};
 
 /// The fleet-wide order of steps: precedence, round, arrival, cluster rank, position within the cluster.
 type Time = (Precedence, Round, UnixNanos, u32, u32);
 
 /// The fleet-wide position of a step.
-pub(super) fn time(symbols: &Symbols, state: &ClusterState, row: &Row, step: Step) -> Time {
-    (row.precedence, step.round(), row.arrival, symbols.rank(row.cluster), state.position(step))
+pub(super) fn time(pass: &Pass<'_>, state: &ClusterState, row: &Row, step: Step) -> Time {
+    let (precedence, round, arrival) =
+        at_ceiling(pass, state, row).unwrap_or((row.precedence, step.round(), row.arrival));
+    (precedence, round, arrival, pass.symbols.rank(row.cluster), state.position(step))
+}
+
+/// In a cluster with a priority above its ceiling, the rows at or above the ceiling share one place: after the other
+/// clusters' rows of that priority. Their positions then keep the order within the cluster.
+fn at_ceiling(pass: &Pass<'_>, state: &ClusterState, row: &Row) -> Option<(Precedence, Round, UnixNanos)> {
+    let ceiling = pass.budgets.rules(row.cluster)?.max_priority?;
+    let first = pass.demand.row(state.row_states[state.steps.first()?.row()? as usize].ix)?;
+    let (is_replacement, Reverse(priority), ..) = row.precedence;
+    let lowest = Reverse(PenaltyBucket::ZERO);
+    (!is_replacement && priority >= ceiling && first.need.profile.priority() > ceiling).then_some((
+        (false, Reverse(ceiling), lowest, lowest),
+        Round::Second,
+        first.arrival,
+    ))
 }
 
 /// One piece of deferred work.
@@ -28,6 +44,19 @@ pub(super) enum Item {
     RepeatedRequest(AcquisitionRequest),
     /// Resume the walk of a cluster at a deferred step.
     Resume(ClusterIx, Step),
+}
+
+impl Item {
+    /// The row that may take shared machines.
+    pub(super) fn row(&self) -> Option<RowHandle> {
+        match self {
+            Self::Request(request, _) | Self::RepeatedRequest(request) => Some(request.handle),
+            Self::Resume(cluster, step) => step
+                .row()
+                .filter(|_| step.round() == Round::Second)
+                .map(|at| RowHandle { cluster: *cluster, at }),
+        }
+    }
 }
 
 /// Deferred work, the earliest first.

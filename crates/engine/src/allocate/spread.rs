@@ -12,7 +12,9 @@ use crate::demand::Row;
 use crate::model::cost::AcquireKey;
 use crate::model::matching::SpreadRule;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
-use crate::pass::{EligibleDomains, Matched, Order, Pass, Queue, Queues, Skipped, SpreadKey, Tier};
+use crate::pass::{
+    Allowance, EligibleDomains, Matched, Order, Pass, Queue, Queues, Skipped, SpreadKey, Tier,
+};
 
 /// The number of a Need's machines in each domain of each spread rule.
 #[derive(Debug)]
@@ -137,7 +139,7 @@ pub(super) fn acquire(
     queues: &mut Queues,
     row: &Row,
     credited: &[Slot],
-    remaining: &mut ResourceVector,
+    (remaining, allowance): (&mut ResourceVector, &mut Allowance),
 ) -> Vec<Slot> {
     let mut taken = Vec::new();
     let mut spread = Spread::of(pass, row, credited.iter().copied());
@@ -151,11 +153,13 @@ pub(super) fn acquire(
         Some((tier, (cost, texts(pass, row, pass.fleet.class_of(pool)))))
     });
     let mut skipped = Skipped::default();
-    while !remaining.is_zero() {
+    while !remaining.is_zero() && !allowance.is_used_up() {
         let allows = |pass: &Pass<'_>, class: ClassIx| spread.allows(pass, class);
-        let helps = |pass: &Pass<'_>, class: ClassIx| {
-            let capacity = pass.fleet.classes.capacity(class);
-            capacity.covers(&row.min_unit) && row.usable_capacity(capacity).reduces(remaining)
+        let helps = |pass: &Pass<'_>, slot: Slot| {
+            let capacity = pass.fleet.capacity(slot);
+            capacity.covers(&row.min_unit)
+                && row.usable_capacity(capacity).reduces(remaining)
+                && allowance.take(pass, slot)
         };
         let Some((slot, pool)) = candidates.first(pass, allows, helps, &mut skipped) else { break };
         let class = pass.fleet.class_of(pool);

@@ -11,7 +11,7 @@ use super::gang::Choice;
 use crate::base::index::{PoolIx, Slot};
 use crate::demand::Row;
 use crate::model::resource_vector::ResourceVector;
-use crate::pass::{Domain, GangShape, Order, Pass, Queue, Queues, Tier, Visit};
+use crate::pass::{Allowance, Domain, GangShape, Order, Pass, Queue, Queues, Tier, Visit};
 use crate::state::Shortage;
 
 /// Claims the unowned machines that reduce a row's shortage or, failing that, one for its minimum unit, and
@@ -22,17 +22,24 @@ pub(super) fn count_on(
     row: &Row,
     choice: Option<&Choice>,
     shortage: &Shortage,
-    credited: &mut Vec<Slot>,
+    (credited, allowance): (&mut Vec<Slot>, &mut Allowance),
 ) -> ResourceVector {
     let (mut missing, before) = (shortage.amounts.clone(), credited.len());
     if pass.fleet.pools.has_unowned()
         && shortage.is_any()
         && choice.is_none_or(|choice| choice.domain.is_some())
     {
-        walk(pass, queues, row, choice.and_then(|choice| choice.domain), fill(row, &mut missing, credited));
+        walk(
+            pass,
+            queues,
+            row,
+            choice.and_then(|choice| choice.domain),
+            fill(row, (&mut missing, allowance), credited),
+        );
         if shortage.min_unit
             && credited.len() == before
             && let Some(slot) = first(pass, queues, row, |_| true)
+            && allowance.take(pass, slot)
         {
             pass.claim(slot);
             credited.push(slot);

@@ -77,9 +77,7 @@ impl<'a> Walker<'a, '_> {
             let current = CurrentStep { handle, step, row, own_machines, is_in_order: resumed == Some(step) };
             if let Err(Deferred) = self.run_step(state, current) {
                 state.row_states[handle.at as usize].repeats_request = false;
-                return self
-                    .pending
-                    .push(time(self.pass.symbols, state, row, step), Item::Resume(cluster, step));
+                return self.pending.push(time(self.pass, state, row, step), Item::Resume(cluster, step));
             }
         }
         state.changes = ChangeSet::default();
@@ -285,7 +283,7 @@ impl<'a> Walker<'a, '_> {
             let shortage = Shortage { amounts: deficit.missing(), min_unit: lacks_min_unit };
             let credited = picks.iter().map(|member| member.slot).collect();
             let request = AcquisitionRequest { handle, ix: row_state.ix, credited, shortage };
-            let time = time(self.pass.symbols, state, row, Step::of(handle.at, Round::Second));
+            let time = time(self.pass, state, row, Step::of(handle.at, Round::Second));
             self.pending.push(time, Item::Request(request, choice.map(Box::new)));
         }
     }

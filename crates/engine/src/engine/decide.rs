@@ -1,10 +1,10 @@
 //! [`Engine`]: applies events and runs the phases of a decision.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_types::placement::{NodeReport, UnitDemand};
-use bigfleet_types::{ClusterId, Fingerprint, Group, MachineId, Need, UnixNanos};
+use bigfleet_types::{ClusterId, Fingerprint, Group, MachineId, Need, NeedKey, UnixNanos};
 
 use super::snapshot_builder::SnapshotBuilder;
 use crate::allocate;
@@ -12,6 +12,7 @@ use crate::base::index::ClusterIx;
 use crate::base::sorted::are_distinct;
 use crate::demand::{Demand, FoldTemplates};
 use crate::fleet::{Fleet, Handle, Transitions};
+use crate::fleet_policy::Restraint;
 use crate::incremental::IncrementalState;
 use crate::model::decision::{Action, Decisions, Packing, Shared, Shortfall};
 use crate::model::event::Event;
@@ -20,15 +21,20 @@ use crate::model::policy::Policy;
 use crate::model::stats::{DecisionStats, Phase};
 use crate::model::symbols::Symbols;
 use crate::pack::Packer;
-use crate::pass::Pass;
+use crate::pass::{Budgets, Pass, PolicyInput};
 use crate::preempt;
 use crate::reclaim;
-use crate::report::{Explainer, Explanation, Question, actions, unit_verdict, verdict};
+use crate::report::{Explainer, Explanation, Question, actions, restraints, unit_verdict, verdict};
 
 /// Holds the fleet and the demand of one shard, and decides which machine serves which cluster.
 #[derive(Debug)]
 pub struct Engine {
     pub(super) policy: Policy,
+    pub(super) policy_input: Option<PolicyInput>,
+    /// Of the last decision.
+    pub(super) restraints: BTreeMap<NeedKey, Restraint>,
+    /// A preemption rate restricted the last decision, so time alone can change the next one.
+    awaits_refill: bool,
     pub(super) symbols: Symbols,
     pub(super) fleet: Fleet,
     pub(super) demand: Demand,
@@ -67,6 +73,9 @@ impl Engine {
     pub fn new(policy: Policy) -> Self {
         Self {
             policy,
+            policy_input: None,
+            restraints: BTreeMap::new(),
+            awaits_refill: false,
             symbols: Symbols::default(),
             fleet: Fleet::default(),
             demand: Demand::default(),
@@ -137,6 +146,16 @@ impl Engine {
     /// Configured or Configuring in that cluster, whichever of the two was applied first.
     pub fn apply_report(&mut self, cluster: ClusterId, report: Option<Arc<NodeReport>>) {
         self.fleet.report(&cluster, report, &mut self.symbols);
+    }
+
+    /// Forgets a cluster's demand and node report, and that it has reported.
+    pub fn forget_cluster(&mut self, cluster: &ClusterId) {
+        self.apply(Event::Demand { cluster: cluster.clone(), rows: Vec::new(), at: UnixNanos(0) });
+        self.apply_report(cluster.clone(), None);
+        if self.reported.remove(cluster) {
+            self.reported_by_cluster.clear();
+            self.invalidate();
+        }
     }
 
     /// What the last decision planned for every row that has units, sorted by key.
@@ -230,7 +249,7 @@ impl Engine {
         }
         self.rebuilt_early = false;
         // Nothing was applied, so only the passing of time can change the result.
-        if self.fleet.changes.none {
+        if self.fleet.changes.none && !self.awaits_refill {
             self.stats = DecisionStats::default();
             let decisions = self.repeat(now, ended);
             return (decisions, Explanation::default());
@@ -238,11 +257,13 @@ impl Engine {
         let dirty = self.settle(ended);
         self.live_symbols.get_or_insert(self.symbols.size() + self.fleet.places());
         self.update_reported();
+        self.policy_input.iter_mut().for_each(|input| input.settle(&self.symbols));
         let Self { fleet, demand, symbols, matching, incremental, policy, reported_by_cluster, .. } = self;
+        let budgets = Budgets::new(self.policy_input.as_ref(), symbols, now);
         // The pass owns the claims and the supply cache while it runs, and returns them below.
-        let (claims, supply_cache) =
+        let carried =
             (std::mem::take(&mut incremental.claims), std::mem::take(&mut incremental.supply_cache));
-        let mut pass = Pass::new(fleet, demand, symbols, matching, claims, supply_cache);
+        let mut pass = Pass::new(fleet, demand, symbols, matching, carried, budgets);
         let mut packer = Packer::new(std::mem::take(&mut incremental.plan_cache));
         let (carried, _) = incremental.for_allocation();
         let mut allocation = allocate::run(&mut pass, &mut packer, carried, &dirty, explainer.is_some());
@@ -255,6 +276,8 @@ impl Engine {
         ended(Phase::Phase2);
 
         let actions = actions::of(&pass, &allocation.outcomes, &incremental.taken);
+        self.restraints = restraints::of(&pass, &packer, &allocation.outcomes);
+        self.awaits_refill = pass.budgets.awaits_refill;
         let packed = packer.results(&pass);
         let of_units =
             |packed| unit_verdict::write(&mut incremental.verdicts, &pass, &allocation.outcomes, packed);

@@ -55,7 +55,9 @@ impl Engine {
     #[must_use]
     pub fn victim_rank(&self, machine: &MachineId, preemptor: (i32, PenaltyBucket)) -> Option<VictimRank> {
         let slot = self.fleet.ids.find(machine.as_str())?;
-        VictimRank::of(&self.fleet, slot, self.claiming_row(slot), &self.policy.victims, preemptor)
+        let cluster = self.symbols.name(self.fleet.cluster(slot)?);
+        let rules = self.fleet_policy().map(|policy| &**policy.rules(cluster));
+        VictimRank::of(&self.fleet, slot, self.claiming_row(slot), (&self.policy.victims, rules), preemptor)
     }
 
     fn claiming_row(&self, slot: Slot) -> Option<&Row> {

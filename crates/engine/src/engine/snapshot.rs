@@ -10,14 +10,17 @@ use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ClusterId, Machine, Need, NeedKey};
 
 use crate::fleet::{Columns, Mark, Marks};
+use crate::fleet_policy::FleetPolicy;
 use crate::model::event::Facts;
 use crate::model::policy::Policy;
 use crate::model::symbols::Texts;
+use crate::pass::PolicyInput;
 
 /// All inputs of an engine at one moment.
 #[derive(Debug)]
 pub struct Snapshot {
     pub(crate) policy: Policy,
+    pub(crate) policy_input: Option<PolicyInput>,
     pub(crate) texts: Texts,
     pub(crate) fleet: Columns,
     pub(crate) demand: Vec<(ClusterId, Vec<Arc<Need>>)>,
@@ -31,6 +34,12 @@ impl Snapshot {
     #[must_use]
     pub fn policy(&self) -> &Policy {
         &self.policy
+    }
+
+    /// The fleet policy, if there is one.
+    #[must_use]
+    pub fn fleet_policy(&self) -> Option<&Arc<FleetPolicy>> {
+        self.policy_input.as_ref().map(|input| &input.policy)
     }
 
     /// All machines, in no particular order.

@@ -15,11 +15,13 @@ use crate::demand::Demand;
 use crate::fleet::{Columns, Fleet};
 use crate::model::policy::Policy;
 use crate::model::symbols::Symbols;
+use crate::pass::PolicyInput;
 
 /// The parts of an engine that a snapshot copies.
 #[derive(Clone, Copy)]
 pub(super) struct Inputs<'e> {
     pub(super) policy: &'e Policy,
+    pub(super) policy_input: Option<&'e PolicyInput>,
     pub(super) symbols: &'e Symbols,
     pub(super) fleet: &'e Fleet,
     pub(super) demand: &'e Demand,
@@ -84,6 +86,7 @@ impl SnapshotBuilder {
         let reports = inputs.fleet.reports.iter();
         Snapshot {
             policy: inputs.policy.clone(),
+            policy_input: inputs.policy_input.map(PolicyInput::detached),
             texts: inputs.symbols.texts_with(self.attributions),
             fleet: self.machines,
             demand: self.demand.into_iter().collect(),

@@ -10,10 +10,9 @@ type Entry = ((i32, ClusterIx), u32);
 pub(crate) struct PreemptibleIndex(Vec<Vec<Entry>>);
 
 impl PreemptibleIndex {
-    /// The clusters that have a machine of a class with a lower priority, with duplicates.
-    pub(crate) fn below(&self, class: ClassIx, priority: i32) -> impl Iterator<Item = ClusterIx> {
-        let entries = self.0.get(class.at()).into_iter().flatten();
-        entries.map_while(move |((own, cluster), _)| (*own < priority).then_some(*cluster))
+    /// The priorities and clusters of the machines of a class, the lowest priority first.
+    pub(crate) fn of(&self, class: ClassIx) -> impl Iterator<Item = (i32, ClusterIx)> {
+        self.0.get(class.at()).into_iter().flatten().map(|(entry, _)| *entry)
     }
 
     /// Adds `change` to the count of a class, priority and cluster.

@@ -41,6 +41,10 @@ impl Dimensions {
         self.numbers.get(name).copied()
     }
 
+    pub(crate) fn name(&self, dimension: usize) -> &ResourceName {
+        &self.names[dimension].0
+    }
+
     /// Converts a vector back to named resources.
     pub(crate) fn resources(&self, vector: &ResourceVector) -> Resources {
         Resources::from_amounts(

@@ -40,7 +40,7 @@ impl Cluster<'_> {
                 return;
             }
         }
-        self.bins.iter().filter(|bin| is_purchase(bin)).for_each(|bin| pass.unclaim(bin.slot));
+        pass.cancel(self.jobs[0].row, self.bins.iter().filter(|bin| is_purchase(bin)).map(|bin| bin.slot));
         self.bins.retain(|bin| !is_purchase(bin) && !is_target(bin));
         for mut bin in targets {
             let Some(first) = bin.loads.iter().map(|load| load.job).min() else { continue };

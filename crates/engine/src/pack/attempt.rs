@@ -8,11 +8,13 @@ use smallvec::SmallVec;
 use super::bin::Bin;
 use super::cache::PlanCache;
 use super::job::Job;
+use super::limited::{Limited, Stock};
 use super::offer::Offers;
 use super::plan::{Plan, Pods};
 use super::source::{Availability, Source};
-use super::tiers::{Inventory, Tier};
+use super::tiers::{self, Inventory, Tier};
 use crate::base::index::Slot;
+use crate::pass::Allowance;
 
 /// The machines to pack into, and the result so far.
 #[derive(Default)]
@@ -26,6 +28,8 @@ pub(super) struct Attempt<'s> {
     pub(super) ranks: Vec<usize>,
     /// Whether room on machines that are preempted for earlier jobs may be used. Set only during preemption.
     pub(super) may_wait: bool,
+    /// What the fleet policy allows beyond the new bins.
+    pub(super) allowance: Allowance,
 }
 
 /// A machine and the index of its source.
@@ -82,7 +86,7 @@ impl Attempt<'_> {
             return pods.clone();
         }
         let kinds = job.catalog.kinds.len();
-        let (mut inventory, mut usable) = (Inventory::default(), SmallVec::<[_; 8]>::new());
+        let mut usable = SmallVec::<[_; 8]>::new();
         for (at, source) in self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)) {
             let Some(kind) = job.kind(source.class) else { continue };
             let limit = job
@@ -90,11 +94,13 @@ impl Attempt<'_> {
                 .max_effective_cost
                 .filter(|_| matches!(source.tier, Tier::Idle | Tier::Speculative));
             if limit.is_none_or(|limit| job.catalog.kinds[kind].cost.is_within(limit.nano())) {
-                let inventory = &mut inventory[source.tier as usize];
-                inventory.resize(kinds, 0);
-                inventory[kind] += source.free;
                 usable.push((kind, at));
             }
+        }
+        let withheld = self.withhold_forbidden(availability, plan_cache, (job, pods), &usable);
+        let mut inventory = Inventory::default();
+        for (kind, source) in usable.iter().map(|(kind, at)| (*kind, &self.sources[*at])) {
+            tiers::stock(&mut inventory, &job.catalog, (source.tier, kind), source.free);
         }
         let plan = plan_cache.plan(&job.catalog, inventory, pods);
         let used = plan.used(kinds);
@@ -103,10 +109,39 @@ impl Attempt<'_> {
         for equals in usable.chunk_by(|a, b| a.0 == b.0) {
             let kind = equals[0].0;
             let mut queue = self.queue(availability, equals.iter().map(|(_, at)| *at));
-            let picks = (0..used[kind]).map_while(|_| self.pop(availability, &mut queue)).collect();
+            let picks: Vec<Pick> =
+                (0..used[kind]).map_while(|_| self.pop(availability, &mut queue)).collect();
+            picks.iter().for_each(|(slot, _)| self.allowance.spend(availability.pass, *slot));
             self.open(availability, offers, (number, job), (&plan, kind), picks);
         }
+        withheld.into_iter().for_each(|(at, machines)| self.sources[at].free += machines);
         plan.left.clone()
+    }
+
+    /// Takes the machines that the allowance has no room for out of the `usable` sources, each given with its kind.
+    /// Returns their numbers by source.
+    fn withhold_forbidden(
+        &mut self,
+        availability: Availability<'_, '_>,
+        plan_cache: &mut PlanCache,
+        (job, pods): (&Job<'_>, &Pods),
+        usable: &[(usize, usize)],
+    ) -> Vec<(usize, u64)> {
+        if !self.allowance.restricts_acquisition() {
+            return Vec::new();
+        }
+        let stock = |(kind, at): &(usize, usize)| {
+            let source = &mut self.sources[*at];
+            let Source { tier, rank, free, .. } = *source;
+            Some(Stock { kind: *kind, tier, rank, slot: source.peek(availability)?, source: *at, free })
+        };
+        let mut stocks: Vec<Stock> = usable.iter().filter_map(stock).collect();
+        Limited { pass: availability.pass, catalog: &job.catalog, plan_cache, pods }
+            .restrict(&mut stocks, &mut self.allowance);
+        let withhold = |Stock { source, free, .. }| {
+            (source, std::mem::replace(&mut self.sources[source].free, free) - free)
+        };
+        stocks.into_iter().map(withhold).collect()
     }
 
     /// Packs pods into victims, the least harmful first, and returns those that remain.
@@ -129,11 +164,12 @@ impl Attempt<'_> {
                 |source: &Source<'_>| kind_of(source).is_some_and(|kind| catalog.holds_any(kind, &left));
             let useful: Vec<usize> = (0..self.sources.len()).filter(|at| helps(&self.sources[*at])).collect();
             let mut queue = self.queue(availability, useful.into_iter());
-            while let Some(Reverse((.., at))) = queue.peek().copied()
+            while let Some(Reverse((.., slot, at))) = queue.peek().copied()
                 && left.iter().any(|pods| *pods > 0)
             {
-                let Some(kind) = kind_of(&self.sources[at]).filter(|kind| catalog.holds_any(*kind, &left))
-                else {
+                let Some(kind) = kind_of(&self.sources[at]).filter(|kind| {
+                    catalog.holds_any(*kind, &left) && self.allowance.take(availability.pass, slot)
+                }) else {
                     queue.pop();
                     continue;
                 };
@@ -155,6 +191,7 @@ impl Attempt<'_> {
             self.open(availability, offers, (number, job), (&plan, kind), picks);
             // Victims that the others made superfluous remain for the next job of the gang.
             for (slot, at) in of_kind {
+                self.allowance.give_back(availability.pass, slot);
                 let Source { class, tier, rank, .. } = self.sources[at];
                 self.sources.push(Source::new(class, tier, rank, vec![slot].into()));
             }

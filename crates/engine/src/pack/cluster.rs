@@ -9,7 +9,7 @@ use super::offer::Offers;
 use super::shared_supply::SharedSupply;
 use super::tiers::{Inventory, Tier};
 use crate::base::hash::{KeyedMap, Map, Set};
-use crate::base::index::{AttributionIx, ClusterIx, Slot};
+use crate::base::index::{AttributionIx, ClusterIx, RowIx, Slot};
 use crate::demand::Mode;
 use crate::fleet::Member;
 use crate::model::step::{Round, RowHandle};
@@ -99,6 +99,12 @@ impl<'a> Cluster<'a> {
             bins: Vec::new(),
         };
         Self { surplus: cluster.find_surplus(&mut shared_supply.plan_cache), ..cluster }
+    }
+
+    /// The rows that a job packs and whose pods still wait.
+    pub(super) fn unmet(&self, leader: usize) -> impl Iterator<Item = RowIx> {
+        let jobs = self.members[leader].iter().map(|job| &self.jobs[*job]);
+        jobs.filter(|job| !job.is_served() && !job.is_replacement()).map(|job| job.ix)
     }
 
     /// The joining machine of a slot.

@@ -12,6 +12,7 @@ use super::shared_supply::SharedSupply;
 use super::source::{Availability, Source};
 use super::tiers::{TIERS, Tier};
 use crate::base::index::{ClassIx, KeyIx};
+use crate::pass::Allowance;
 
 /// Lower is better: the most harmful victim and the number of victims, the cost in each tier from the last
 /// one on, and how many joining machines were acquired for other rows.
@@ -61,11 +62,14 @@ struct Search<'g, 'a, 's> {
     /// `None`: a domain is a single host.
     key: Option<KeyIx>,
     may_wait: bool,
+    /// Unspent. It records why domains were refused.
+    allowance: Allowance,
     best: Option<Choice<'a, 's>>,
 }
 
 impl<'a> Cluster<'a> {
-    /// Packs a gang if some domain holds it. With `may_wait` it also uses the victims among the sources.
+    /// Packs a gang if some domain holds it. With `may_wait` it also uses the victims among the sources. Returns
+    /// what is left of its allowance.
     pub(super) fn pack_gang<'s>(
         &mut self,
         availability: Availability<'_, 'a>,
@@ -73,11 +77,13 @@ impl<'a> Cluster<'a> {
         jobs: &[usize],
         sources: Vec<Source<'s>>,
         may_wait: bool,
-    ) where
+    ) -> Allowance
+    where
         'a: 's,
     {
         let key = self.jobs[jobs[0]].domain_key(availability.pass);
-        let mut search = Search { availability, jobs: jobs.into(), key, may_wait, best: None };
+        let allowance = availability.pass.allowance(self.jobs[jobs[0]].row);
+        let mut search = Search { availability, jobs: jobs.into(), key, may_wait, allowance, best: None };
         // Pods without devices could otherwise fill the only machines that have some.
         search.jobs.sort_by_key(|job| {
             !(0..self.jobs[*job].left.len()).any(|unit| self.jobs[*job].needs_device(unit))
@@ -92,7 +98,10 @@ impl<'a> Cluster<'a> {
                 sources.into_iter().filter_map(|source| source.first(availability)).collect();
             self.compare(&mut search, &mut shared_supply.plan_cache, &bins, &firsts);
         }
-        let Some(Choice { name: (_, name), attempt, places, .. }) = search.best else { return };
+        let Some(Choice { name: (_, name), mut attempt, places, .. }) = search.best else {
+            return search.allowance;
+        };
+        attempt.allowance.learn_from(&search.allowance);
         let (name, mut bins) = (Arc::<str>::from(name), attempt.bins.into_iter());
         places.iter().zip(bins.by_ref()).for_each(|(at, bin)| self.bins[*at] = bin);
         self.bins.extend(bins);
@@ -100,6 +109,7 @@ impl<'a> Cluster<'a> {
             self.jobs[*job].left.fill(0);
             self.jobs[*job].domain = Some(name.clone());
         }
+        attempt.allowance
     }
 
     /// Compares the domains of the given bins and sources one by one, and then one domain of each distinct
@@ -192,8 +202,11 @@ impl<'a> Cluster<'a> {
                 }
             }
             (attempt.inherited, attempt.may_wait) = (attempt.bins.len(), search.may_wait);
-            if !search.jobs.iter().all(|number| self.serves(availability, plan_cache, &mut attempt, *number))
-            {
+            attempt.allowance = search.allowance.clone();
+            let is_served =
+                search.jobs.iter().all(|job| self.serves(availability, plan_cache, &mut attempt, *job));
+            search.allowance.learn_from(&attempt.allowance);
+            if !is_served {
                 continue;
             }
             let rank = self.rank(&attempt);

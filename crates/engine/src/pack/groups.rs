@@ -20,7 +20,7 @@ pub(super) const SHARED: [(Tier, PlaceIx); 3] = [
 ];
 
 /// The populated classes that match some profiles. The classes of a group match the same profiles, and have
-/// one instance type, capacity and cost.
+/// one instance type, capacity type, capacity and cost.
 #[derive(Debug, Default)]
 pub(super) struct Groups {
     pub(super) of_class: Map<ClassIx, usize>,
@@ -38,8 +38,15 @@ impl Groups {
             }
             let matched: Profiles =
                 profiles.iter().copied().filter(|profile| pass.matching.matches(*profile, ix)).collect();
-            let key =
-                (class.traits.instance_type, class.capacity, class.price, class.traits.probability, matched);
+            let traits = &class.traits;
+            let key = (
+                traits.instance_type,
+                traits.capacity_type,
+                class.capacity,
+                class.price,
+                traits.probability,
+                matched,
+            );
             let group = *numbers.entry(key).or_insert_with(|| {
                 groups.classes.push(Vec::new());
                 groups.classes.len() - 1

@@ -50,6 +50,22 @@ impl<'a> Packer<'a> {
         self.shared_supply.plan_cache
     }
 
+    /// Forgets all packings, for [`Pass::restart`].
+    pub(crate) fn restart(&mut self) {
+        *self = Self::new(std::mem::take(&mut self.shared_supply.plan_cache));
+    }
+
+    /// Makes machines available whose claims were released.
+    pub(crate) fn rewind(&mut self) {
+        self.shared_supply.rewind();
+    }
+
+    /// The row that packs the gang of a packed row, or that row itself.
+    pub(crate) fn leader(&self, handle: RowHandle) -> RowHandle {
+        let cluster = &self.clusters[&handle.cluster];
+        cluster.jobs[cluster.jobs[cluster.numbers[&handle.at]].leader].handle
+    }
+
     /// Packs a row, and its whole gang if it is the leader. Claims pooled machines itself, and returns the
     /// cluster's own machines for the step to claim. `outcome` is the index of the row's outcome.
     pub(crate) fn pack(
@@ -72,16 +88,19 @@ impl<'a> Packer<'a> {
         let availability = Availability { pass, taken: &PreemptionSet::default() };
         let (mut sources, is_open) = (Vec::new(), state.open_to(Step::of(handle.at, Round::Second)));
         cluster.add_sources(availability, &mut self.shared_supply, &jobs, is_open, &mut sources);
-        if cluster.jobs[number].is_gang() {
-            cluster.pack_gang(availability, &mut self.shared_supply, &jobs, sources, false);
+        let allowance = if cluster.jobs[number].is_gang() {
+            cluster.pack_gang(availability, &mut self.shared_supply, &jobs, sources, false)
         } else {
-            let mut attempt = Attempt { sources, inherited: before, ..Attempt::default() };
+            let allowance = pass.allowance(cluster.jobs[number].row);
+            let mut attempt = Attempt { sources, inherited: before, allowance, ..Attempt::default() };
             attempt.bins = std::mem::take(&mut cluster.bins);
             let job = (number, &cluster.jobs[number]);
             cluster.jobs[number].left =
                 attempt.pack(availability, &mut cluster.offers, &mut self.shared_supply.plan_cache, job);
             cluster.bins = attempt.bins;
-        }
+            attempt.allowance
+        };
+        pass.commit(allowance, cluster.unmet(number));
         for job in &jobs {
             cluster.unserved.remove(&cluster.jobs[*job].row.attribution);
         }
@@ -134,6 +153,13 @@ impl<'a> Packer<'a> {
         }
     }
 
+    /// Whether a row that is not a replacement has pods without a machine.
+    pub(crate) fn has_unserved_pods(&self, handle: RowHandle) -> bool {
+        let cluster = &self.clusters[&handle.cluster];
+        let job = &cluster.jobs[cluster.numbers[&handle.at]];
+        !job.is_replacement() && !job.is_served()
+    }
+
     /// Whether a row has unserved pods that a victim could hold, and may preempt for them.
     pub(crate) fn is_unmet(&self, handle: RowHandle) -> bool {
         let cluster = &self.clusters[&handle.cluster];
@@ -143,12 +169,11 @@ impl<'a> Packer<'a> {
 
     /// The priority with which a row preempts: the lowest in the gang that it leads, or its own. `None` if an
     /// earlier row preempts for it.
-    pub(crate) fn preemptor(&self, handle: RowHandle) -> Option<i32> {
+    pub(crate) fn preemptor(&self, pass: &Pass<'_>, handle: RowHandle) -> Option<i32> {
         let cluster = self.clusters.get(&handle.cluster)?;
         let jobs = cluster.members[*cluster.numbers.get(&handle.at)?].iter().map(|job| &cluster.jobs[*job]);
         // An empty node has the lowest priority, and taking it displaces nobody.
-        jobs.map(|job| if job.demand.never_preempts { i32::MIN + 1 } else { job.row.need.profile.priority() })
-            .min()
+        jobs.map(|job| if job.demand.never_preempts { i32::MIN + 1 } else { pass.preemptor(job.row) }).min()
     }
 
     /// Returns a test for whether a class holds an unserved pod of a row or its gang.
@@ -161,7 +186,7 @@ impl<'a> Packer<'a> {
     /// Packs a row's unserved pods into victims; a gang is packed whole or not at all. Claims nothing.
     pub(crate) fn preempt(
         &mut self,
-        pass: &Pass<'a>,
+        pass: &mut Pass<'a>,
         taken: &PreemptionSet,
         handle: RowHandle,
         victims: &[VictimList<'_>],
@@ -173,20 +198,24 @@ impl<'a> Packer<'a> {
             .iter()
             .map(|(class, harm, slots)| Source::new(*class, Tier::Victim, *harm, (*slots).into()))
             .collect();
-        if cluster.jobs[number].is_gang() {
+        let allowance = if cluster.jobs[number].is_gang() {
             let jobs = cluster.members[number].clone();
             let is_open = |member: &Member| !pass.is_claimed(member.slot);
             cluster.add_sources(availability, &mut self.shared_supply, &jobs, is_open, &mut sources);
-            cluster.pack_gang(availability, &mut self.shared_supply, &jobs, sources, true);
+            cluster.pack_gang(availability, &mut self.shared_supply, &jobs, sources, true)
         } else {
-            let mut attempt = Attempt { sources, inherited: before, may_wait: true, ..Attempt::default() };
+            let allowance = pass.allowance(cluster.jobs[number].row);
+            let mut attempt =
+                Attempt { sources, inherited: before, may_wait: true, allowance, ..Attempt::default() };
             attempt.bins = std::mem::take(&mut cluster.bins);
             let (job, mut left) = (&cluster.jobs[number], cluster.jobs[number].left.clone());
             attempt.share(number, job, &mut left);
             cluster.jobs[number].left =
                 attempt.preempt(availability, &mut cluster.offers, (number, job), &left);
             cluster.bins = attempt.bins;
-        }
+            attempt.allowance
+        };
+        pass.commit(allowance, cluster.unmet(number));
         let preempted = |bin: &Bin| Preempted {
             outcome: cluster.jobs[bin.owner].outcome,
             slot: bin.slot,

@@ -33,6 +33,18 @@ pub(super) const TIERS: usize = Tier::Victim as usize;
 /// By tier and kind: how many machines are available. An empty list stands for none.
 pub(super) type Inventory = [SmallVec<[u64; 4]>; TIERS];
 
+/// Adds machines of one tier and kind.
+pub(super) fn stock(
+    inventory: &mut Inventory,
+    catalog: &Catalog,
+    (tier, kind): (Tier, usize),
+    machines: u64,
+) {
+    let inventory = &mut inventory[tier as usize];
+    inventory.resize(catalog.kinds.len(), 0);
+    inventory[kind] += machines;
+}
+
 /// How often a set of machines is extended before the attempt to hold all pods is given up.
 const TOP_UPS: usize = 8;
 
@@ -90,7 +102,7 @@ fn extend(catalog: &Catalog, mut plan: Plan, all: &[u64]) -> Plan {
 
 /// Lower is better: unserved pods, then the cost in each tier, the last tier first. Joining machines are
 /// free.
-fn rank(catalog: &Catalog, inventory: &Inventory, plan: &Plan) -> (u128, [Cost; TIERS]) {
+pub(super) fn rank(catalog: &Catalog, inventory: &Inventory, plan: &Plan) -> (u128, [Cost; TIERS]) {
     let mut costs = [Cost::default(); TIERS];
     for (kind, mut used) in plan.used(catalog.kinds.len()).into_iter().enumerate() {
         for (tier, inventory) in inventory.iter().enumerate() {

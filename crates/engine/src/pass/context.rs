@@ -10,6 +10,7 @@ use std::collections::BinaryHeap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::budgets::Budgets;
 use super::domain_capacity::{DomainCapacityIndex, GangShape};
 use super::order::Order;
 use super::supply_cache::SupplyCache;
@@ -33,6 +34,7 @@ pub(crate) struct Pass<'a> {
     pub(crate) symbols: &'a Symbols,
     pub(crate) matching: &'a mut Matching,
     pub(crate) claims: Claims,
+    pub(crate) budgets: Budgets<'a>,
     /// The claimer of the next claims.
     claimer: Claim,
     /// The number of times that a single machine was examined.
@@ -62,8 +64,8 @@ impl<'a> Pass<'a> {
         demand: &'a Demand,
         symbols: &'a Symbols,
         matching: &'a mut Matching,
-        claims: Claims,
-        supply_cache: SupplyCache,
+        (claims, supply_cache): (Claims, SupplyCache),
+        budgets: Budgets<'a>,
     ) -> Self {
         Self {
             fleet,
@@ -72,6 +74,7 @@ impl<'a> Pass<'a> {
             symbols,
             matching,
             claims,
+            budgets,
             claimer: Claim::NOBODY,
             examined: 0,
             eligible_domains: RefCell::default(),
@@ -82,10 +85,18 @@ impl<'a> Pass<'a> {
 
     /// A pass over the same inputs and rows, without any claims or caches.
     pub(crate) fn without_claims(&mut self) -> Pass<'_> {
-        let (claims, supply_cache) = (Claims::none(self.fleet), SupplyCache::default());
-        let mut pass = Pass::new(self.fleet, self.demand, self.symbols, self.matching, claims, supply_cache);
+        let (carried, budgets) = ((Claims::none(self.fleet), SupplyCache::default()), self.budgets.unspent());
+        let mut pass = Pass::new(self.fleet, self.demand, self.symbols, self.matching, carried, budgets);
         pass.rows.clone_from(&self.rows);
         pass
+    }
+
+    /// Releases all claims on pooled machines and forgets the rows served, so that allocation can run again.
+    pub(crate) fn restart(&mut self) {
+        self.claims.catch_up(self.fleet, |pool| self.supply_cache.pool_changed(&self.fleet.pools, pool));
+        self.budgets = self.budgets.unspent();
+        self.rows.clear();
+        self.released.clear();
     }
 
     /// The parts that outlive the pass.

@@ -216,6 +216,11 @@ impl DomainCapacityIndex {
         self.groups.get(domain.group).map(|group| &group.offer)
     }
 
+    /// Every domain with free capacity.
+    pub(crate) fn offers(&self) -> impl Iterator<Item = (ValueIx, &Offer)> {
+        self.domains.iter().filter_map(|domain| Some((domain.value, &self.groups.get(domain.group)?.offer)))
+    }
+
     /// Updates the cached scores for a deficit.
     fn prepare(&mut self, deficit: &ResourceVector) {
         if self.scores.len() > MAX_DEFICITS {

@@ -122,7 +122,7 @@ impl<K: Ord> Queue<K> {
         &mut self,
         pass: &mut Pass<'_>,
         allows: impl Fn(&Pass<'_>, ClassIx) -> bool,
-        helps: impl Fn(&Pass<'_>, ClassIx) -> bool,
+        mut helps: impl FnMut(&Pass<'_>, Slot) -> bool,
         skipped: &mut Skipped,
     ) -> Option<(Slot, PoolIx)> {
         for (position, ((tier, _), range)) in self.order.groups.iter().enumerate().skip(skipped.exhausted) {
@@ -131,7 +131,7 @@ impl<K: Ord> Queue<K> {
                 let heap =
                     self.heaps.entry(position).or_insert_with(|| PoolHeap::of(pass.fleet, classes, *tier));
                 while let Some((slot, pool)) = heap.first(pass) {
-                    if helps(pass, pass.fleet.class_of(pool)) {
+                    if helps(pass, slot) {
                         return Some((slot, pool));
                     }
                     skipped.pools.extend(heap.0.pop().map(|bound| (position, bound)));

@@ -13,7 +13,8 @@ pub(super) fn check(pass: &Pass<'_>, outcomes: &[Outcome], taken: &PreemptionSet
     for (row, outcome) in pass.rows.iter().zip(outcomes) {
         for slot in outcome.victims() {
             debug_assert!(
-                taken.victims.get(slot).is_some_and(|priority| *priority < row.need.profile.priority()),
+                taken.for_floors.contains(slot)
+                    || taken.victims.get(slot).is_some_and(|priority| *priority < pass.priority(row)),
                 "a victim's priority is lower than its preemptor's"
             );
             debug_assert!(

@@ -4,10 +4,9 @@
 use crate::allocate::Outcome;
 use crate::base::index::{PoolIx, Slot};
 use crate::demand::Row;
-use crate::fleet::Fleet;
 use crate::model::place::{Drain, Place};
 use crate::model::resource_vector::ResourceVector;
-use crate::pass::{Pass, Visit};
+use crate::pass::{Allowance, Pass, Visit};
 
 /// The kinds of pending drains, in the order of use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,13 +19,12 @@ pub(super) enum Part {
 }
 
 /// The kind of pending drain that a pool is for a row; `None` if the row may not count on it.
-pub(super) fn part(row: &Row, is_gang: bool, fleet: &Fleet, pool: PoolIx) -> Option<Part> {
+pub(super) fn part(row: &Row, is_gang: bool, pass: &Pass<'_>, pool: PoolIx) -> Option<Part> {
+    let fleet = pass.fleet;
     let Place::Draining(drain) = fleet.place_of(pool) else { return None };
     match drain {
         Drain::For { .. } if fleet.pools.get(pool).owner == row.owner() => Some(Part::Own),
-        Drain::For { priority } => {
-            (!is_gang && priority >= row.need.profile.priority()).then_some(Part::AsHigh)
-        }
+        Drain::For { priority } => (!is_gang && priority >= pass.priority(row)).then_some(Part::AsHigh),
         Drain::Unknown => Some(Part::Unknown),
     }
 }
@@ -36,7 +34,7 @@ pub(super) fn count_on(
     pass: &mut Pass<'_>,
     row: &Row,
     outcome: &Outcome,
-    deficit: &mut ResourceVector,
+    (deficit, allowance): (&mut ResourceVector, &mut Allowance),
 ) -> Vec<Slot> {
     let is_gang = outcome.choice.is_some();
     let domain = outcome.choice.as_ref().and_then(|choice| choice.domain);
@@ -48,9 +46,7 @@ pub(super) fn count_on(
     for ix in pass.fleet.pools.draining() {
         let pool = pass.fleet.pools.get(*ix);
         let inside = domain.is_none_or(|domain| domain.has(&pass.fleet.classes, pool.class));
-        if let (Some(part), true) =
-            (part(row, is_gang, pass.fleet, *ix), inside && pass.suits(row, pool.class))
-        {
+        if let (Some(part), true) = (part(row, is_gang, pass, *ix), inside && pass.suits(row, pool.class)) {
             pools.push((part, *ix));
         }
     }
@@ -60,7 +56,7 @@ pub(super) fn count_on(
         if deficit.is_zero() {
             return Visit::Stop;
         }
-        if !usable.reduces(deficit) {
+        if !usable.reduces(deficit) || !allowance.take(pass, slot) {
             return Visit::SkipPool;
         }
         deficit.subtract(&usable);

@@ -1,5 +1,7 @@
 //! Preemption for gangs: all or nothing, and in another domain if the chosen one cannot be completed.
 
+use bigfleet_types::MachineState;
+
 use super::drains;
 use super::infeasible::InfeasibleGangs;
 use super::victims::{Pick, Victims};
@@ -10,7 +12,7 @@ use crate::demand::Row;
 use crate::model::place::Place;
 use crate::model::policy::Policy;
 use crate::model::resource_vector::ResourceVector;
-use crate::pass::{Domain, Pass};
+use crate::pass::{Allowance, Domain, Pass};
 use crate::state::PreemptionSet;
 
 /// A domain that preemption would complete.
@@ -19,6 +21,8 @@ struct Move {
     /// The machines that the gang can use there without preempting.
     have: Vec<Slot>,
     victims: Vec<Slot>,
+    /// What is left after taking both.
+    allowance: Allowance,
 }
 
 /// Preempts in the gang's domain if that covers the deficit; otherwise in the domain that needs the fewest
@@ -33,29 +37,34 @@ pub(super) fn preempt(
     policy: &Policy,
 ) {
     let recorded = outcome.choice.as_ref().and_then(|choice| choice.domain);
+    let (ix, mut unspent) = (outcome.request.ix, pass.allowance(row));
     if recorded.is_some() {
-        let Pick { slots, left } = victims.pick(pass, row, recorded, None, deficit.clone(), taken, policy);
+        let pick = Pick::new(deficit.clone(), unspent.clone());
+        let Pick { slots, left, allowance } = victims.pick(pass, row, recorded, None, pick, taken, policy);
         if left.is_zero() {
             victims.take(pass, &slots, taken);
             outcome.preemption_mut().victims = slots;
-            return;
+            return pass.commit(allowance, None);
         }
+        unspent.learn_from(&allowance);
     }
     let Some(key) = pass.matching.same(row.profile) else { return };
     // The failure of an earlier gang applies only if this one had no head start in its own domain.
     let kind = (row.cluster, row.profile, row.min_unit.clone(), recorded.map(|domain| domain.value));
     if deficit == row.aggregate && has_nothing(pass, row) && victims.infeasible.is(&kind, row) {
         outcome.preemption_mut().unresolved = Some(deficit);
-        return;
+        return pass.commit(unspent, Some(ix));
     }
-    match best_move(pass, row, key, recorded, victims, taken, policy) {
-        Some(best) => {
+    match best_move(pass, (row, outcome), key, (victims, &mut unspent), taken, policy) {
+        Some(mut best) => {
             victims.infeasible = InfeasibleGangs::default();
+            best.allowance.learn_from(&unspent);
             carry_out(pass, row, outcome, best, victims, taken);
         }
         None => {
             victims.infeasible.add(kind, row);
             outcome.preemption_mut().unresolved = Some(deficit);
+            pass.commit(unspent, Some(ix));
         }
     }
 }
@@ -68,13 +77,16 @@ fn has_nothing(pass: &Pass<'_>, row: &Row) -> bool {
 
 fn best_move(
     pass: &Pass<'_>,
-    row: &Row,
+    (row, outcome): (&Row, &Outcome),
     key: KeyIx,
-    recorded: Option<Domain>,
-    victims: &mut Victims,
+    (victims, unspent): (&mut Victims, &mut Allowance),
     taken: &PreemptionSet,
     policy: &Policy,
 ) -> Option<Move> {
+    let recorded = outcome.choice.as_ref().and_then(|choice| choice.domain);
+    let was_refused = pass.budgets.restraint(row.cluster, outcome.request.ix).is_some();
+    let mut released = unspent.clone();
+    outcome.acquired.iter().for_each(|slot| released.give_back(pass, *slot));
     let mut available = available(pass, row, key, taken);
     for class in pass.matching.classes(row.profile) {
         // Domains in which the gang has no machine are candidates too.
@@ -84,11 +96,28 @@ fn best_move(
     }
     let others =
         available.into_iter().filter(|(value, _)| Some(*value) != recorded.map(|domain| domain.value));
-    let moves = others.filter_map(|(value, have)| {
-        let mut gap = row.aggregate.clone();
-        have.iter().for_each(|slot| gap.subtract(&row.usable_capacity(pass.fleet.capacity(*slot))));
-        let pick = victims.pick(pass, row, Some(Domain { key, value }), None, gap, taken, policy);
-        pick.left.is_zero().then_some(Move { value, have, victims: pick.slots })
+    let moves = others.filter_map(|(value, mut have)| {
+        let mut pick = Pick::new(row.aggregate.clone(), released.clone());
+        if pick.allowance.restricts_acquisition() {
+            have.sort_unstable_by_key(|slot| {
+                (pass.fleet.state(*slot) == MachineState::Speculative, pass.fleet.rank(*slot))
+            });
+        }
+        have.retain(|slot| {
+            let is_allowed = pick.allowance.take(pass, *slot);
+            if is_allowed {
+                pick.left.subtract(&row.usable_capacity(pass.fleet.capacity(*slot)));
+            }
+            is_allowed
+        });
+        // Without a victim or a drain, nothing would change, and allocation would refuse these machines again.
+        let is_refused = was_refused
+            && pick.left.is_zero()
+            && have.iter().all(|slot| pass.fleet.state(*slot) != MachineState::Draining);
+        let Pick { slots, left, allowance } =
+            victims.pick(pass, row, Some(Domain { key, value }), None, pick, taken, policy);
+        unspent.learn_from(&allowance);
+        (left.is_zero() && !is_refused).then_some(Move { value, have, victims: slots, allowance })
     });
     // Prefer the fewest victims that are in use, then the fewest victims. The name breaks ties.
     moves.min_by_key(|to| {
@@ -131,7 +160,7 @@ fn available(pass: &Pass<'_>, row: &Row, key: KeyIx, taken: &PreemptionSet) -> M
     }
     for ix in fleet.pools.draining() {
         let pool = fleet.pools.get(*ix);
-        if pass.suits(row, pool.class) && drains::part(row, true, fleet, *ix).is_some() {
+        if pass.suits(row, pool.class) && drains::part(row, true, pass, *ix).is_some() {
             collect(pool.class, pool.members(), &unclaimed);
         }
     }
@@ -156,6 +185,7 @@ fn carry_out(
     outcome.preemption_mut().reserved = to.have;
     victims.take(pass, &to.victims, taken);
     outcome.acquired.drain(..).for_each(|slot| pass.unclaim(slot));
+    pass.commit(to.allowance, None);
     outcome.residual = row.aggregate.clone();
     outcome
         .request

@@ -1,5 +1,6 @@
 //! The importance of a bound machine: the priority and penalties that a preemption has to weigh.
 
+use bigfleet_types::StampedPenalty;
 use bigfleet_types::placement::NodeUse;
 
 use crate::base::index::Slot;
@@ -21,14 +22,26 @@ pub(super) fn raised(mut importance: Importance, is_reported: bool, claiming: Op
 }
 
 /// The importance of a bound machine from its node report or attribution, raised to that of the row that
-/// claims it.
+/// claims it, and capped by its cluster's ceiling.
 pub(crate) fn effective_importance(
     pass: &Pass<'_>,
     slot: Slot,
     claiming: Option<&Row>,
 ) -> Option<Importance> {
     let usage = pass.fleet.usage(slot);
-    Some(raised(Importance::of(pass.fleet.binding(slot)?, usage), usage.is_some(), claiming))
+    let importance = raised(Importance::of(pass.fleet.binding(slot)?, usage), usage.is_some(), claiming);
+    let priority = pass.budgets.capped(pass.fleet.owner(slot).cluster, importance.priority);
+    Some(Importance { priority, ..importance })
+}
+
+/// Whether a machine serves pinned pods in a cluster whose policy spares those.
+pub(crate) fn is_spared(pass: &Pass<'_>, slot: Slot) -> bool {
+    let rules = pass.fleet.cluster(slot).and_then(|cluster| pass.budgets.rules(cluster));
+    let binding = pass.fleet.binding(slot).filter(|_| rules.is_some_and(|rules| rules.spare_pinned));
+    binding.is_some_and(|binding| {
+        let importance = raised(Importance::of(binding, pass.fleet.usage(slot)), true, pass.claimant(slot));
+        importance.interruption == StampedPenalty::Infinite
+    })
 }
 
 /// Whether pods are reported on a node.

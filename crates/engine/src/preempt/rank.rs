@@ -11,6 +11,7 @@ use super::score::{grace, score};
 use crate::base::index::Slot;
 use crate::demand::Row;
 use crate::fleet::{Fleet, Importance};
+use crate::fleet_policy::ClusterRules;
 use crate::model::policy::VictimPolicy;
 
 /// A machine that may be preempted. The smallest is the least harmful.
@@ -33,11 +34,12 @@ impl VictimRank {
         fleet: &Fleet,
         slot: Slot,
         claiming: Option<&Row>,
-        policy: &VictimPolicy,
+        (policy, rules): (&VictimPolicy, Option<&ClusterRules>),
         (priority, interruption): (i32, PenaltyBucket),
     ) -> Option<Self> {
         let usage = fleet.usage(slot);
-        let importance = raised(Importance::of(fleet.binding(slot)?, usage), true, claiming);
+        let mut importance = raised(Importance::of(fleet.binding(slot)?, usage), true, claiming);
+        importance.priority = rules.map_or(importance.priority, |rules| rules.capped(importance.priority));
         let in_gang = claiming.is_some_and(|row| row.need.profile.same().is_some());
         let is_lower =
             importance.priority < priority && importance.interruption < StampedPenalty::from(interruption);

@@ -1,11 +1,11 @@
 //! Repeats the victim search of one row, to find the alternatives for an explanation.
 
-use super::victims::Victims;
+use super::victims::{Pick, Victims};
 use super::{drains, score};
 use crate::allocate::Outcome;
 use crate::base::index::Slot;
 use crate::demand::Row;
-use crate::fleet::{Fleet, Importance};
+use crate::fleet::Importance;
 use crate::model::policy::Policy;
 use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Domain, Pass};
@@ -53,7 +53,15 @@ impl Replay {
         self.taken.reserved.extend(&was_free);
         let deficit = self.deficit.clone();
         let pick = if self.domain.is_some() {
-            self.victims.pick(pass, row, self.domain, None, deficit, &self.taken, policy)
+            self.victims.pick(
+                pass,
+                row,
+                self.domain,
+                None,
+                Pick::new(deficit, pass.allowance(row)),
+                &self.taken,
+                policy,
+            )
         } else {
             self.victims.pick_plain(pass, row, outcome, deficit, &self.taken, policy)
         };
@@ -67,12 +75,12 @@ impl Replay {
 }
 
 /// Whether a row may count on a draining machine.
-pub(crate) fn may_count_on(row: &Row, is_gang: bool, fleet: &Fleet, slot: Slot) -> bool {
-    drains::part(row, is_gang, fleet, fleet.pool(slot)).is_some()
+pub(crate) fn may_count_on(row: &Row, is_gang: bool, pass: &Pass<'_>, slot: Slot) -> bool {
+    drains::part(row, is_gang, pass, pass.fleet.pool(slot)).is_some()
 }
 
 /// The victim score of a machine with this effective importance.
-pub(crate) fn score_of(importance: Importance, row: &Row, policy: &Policy) -> i128 {
+pub(crate) fn score_of(importance: Importance, preemptor: i32, policy: &Policy) -> i128 {
     let Importance { priority, interruption, reclamation, .. } = importance;
-    score::score(&policy.victims, row.need.profile.priority(), priority, interruption, reclamation)
+    score::score(&policy.victims, preemptor, priority, interruption, reclamation)
 }

@@ -1,12 +1,14 @@
 //! Runs preemption for the rows that allocation left unmet.
 //!
 //! A row first counts on machines that are already draining, and then picks victims. A plain row takes what
-//! it can get; a gang takes all or nothing.
+//! it can get; a gang takes all or nothing. Clusters below their floor go first, in a round of their own.
 
 use super::victims::Victims;
 use super::{checks, drains, gang, units};
 use crate::allocate::Outcome;
+use crate::demand::Row;
 use crate::model::policy::Policy;
+use crate::model::resource_vector::ResourceVector;
 use crate::pack::Packer;
 use crate::pass::Pass;
 use crate::state::PreemptionSet;
@@ -21,41 +23,65 @@ pub(crate) fn run<'a>(
     policy: &Policy,
 ) -> PreemptionSet {
     let mut taken = PreemptionSet::default();
-    let is_unmet = |outcome: &Outcome| match outcome.is_packed {
-        true => packer.is_unmet(outcome.request.handle),
-        false => !outcome.residual.is_zero(),
-    };
-    let unmet: Vec<usize> = (0..outcomes.len()).filter(|at| is_unmet(&outcomes[*at])).collect();
-    let mut victims = Victims::of(pass, unmet.iter().map(|at| pass.rows[*at]), reported);
+    let unmet: Vec<usize> = (0..outcomes.len()).filter(|at| outcomes[*at].is_unmet(packer)).collect();
+    let is_short = |at: &usize| pass.budgets.is_below_floor(pass.rows[*at].cluster);
+    let short: Vec<usize> = unmet.iter().copied().filter(is_short).collect();
     // From here on, claims only mark the draining machines that some row counts on.
     pass.serve_nobody();
-    for at in unmet {
-        if outcomes[at].is_packed {
-            units::preempt(pass, packer, (outcomes, at), (&mut victims, &mut taken), policy);
-            continue;
+    for (rows, floors_only) in
+        [(&short, true), (&unmet, false)].into_iter().filter(|(rows, _)| !rows.is_empty())
+    {
+        pass.budgets.floors_only = floors_only;
+        let mut victims = Victims::of(pass, rows.iter().map(|at| pass.rows[*at]), reported);
+        for at in rows.iter().copied() {
+            let (row, outcome) = (pass.rows[at], &mut outcomes[at]);
+            if outcome.is_packed {
+                if outcome.is_unmet(packer) {
+                    units::preempt(pass, packer, (outcomes, at), (&mut victims, &mut taken), policy);
+                }
+                continue;
+            }
+            let deficit = match !floors_only && short.binary_search(&at).is_ok() {
+                true => outcome.preemption_mut().unresolved.take().unwrap_or_default(),
+                false => outcome.residual.clone(),
+            };
+            preempt_for(pass, (row, outcome), deficit, (&mut victims, &mut taken), policy);
         }
-        let (row, outcome) = (pass.rows[at], &mut outcomes[at]);
-        let mut deficit = outcome.residual.clone();
-        let drains = drains::count_on(pass, row, outcome, &mut deficit);
-        if !drains.is_empty() {
-            outcome.preemption_mut().drains = drains;
-        }
-        if deficit.is_zero() {
-            continue;
-        }
-        if outcome.choice.is_some() {
-            gang::preempt(pass, row, outcome, deficit, &mut victims, &mut taken, policy);
-        } else {
-            let pick = victims.pick_plain(pass, row, outcome, deficit, &taken, policy);
-            victims.take(pass, &pick.slots, &mut taken);
-            let preemption = outcome.preemption_mut();
-            preemption.victims = pick.slots;
-            preemption.unresolved = (!pick.left.is_zero()).then_some(pick.left);
+        pass.count_examined(victims.examined);
+        if floors_only {
+            taken.for_floors.extend(taken.victims.keys());
         }
     }
-    pass.count_examined(victims.examined);
     if cfg!(debug_assertions) {
         checks::check(pass, outcomes, &taken);
     }
     taken
+}
+
+/// Preempts for a row without units.
+fn preempt_for(
+    pass: &mut Pass<'_>,
+    (row, outcome): (&Row, &mut Outcome),
+    mut deficit: ResourceVector,
+    (victims, taken): (&mut Victims, &mut PreemptionSet),
+    policy: &Policy,
+) {
+    let mut allowance = pass.allowance(row);
+    let drains = drains::count_on(pass, row, outcome, (&mut deficit, &mut allowance));
+    if !drains.is_empty() {
+        outcome.preemption_mut().drains.extend(drains);
+    }
+    pass.commit(allowance, (!deficit.is_zero()).then_some(outcome.request.ix));
+    if deficit.is_zero() {
+        return;
+    }
+    if outcome.choice.is_some() {
+        return gang::preempt(pass, row, outcome, deficit, victims, taken, policy);
+    }
+    let pick = victims.pick_plain(pass, row, outcome, deficit, taken, policy);
+    victims.take(pass, &pick.slots, taken);
+    pass.commit(pick.allowance, (!pick.left.is_zero()).then_some(outcome.request.ix));
+    let preemption = outcome.preemption_mut();
+    preemption.victims.extend(pick.slots);
+    preemption.unresolved = (!pick.left.is_zero()).then_some(pick.left);
 }

@@ -18,7 +18,7 @@ pub(super) fn preempt<'a>(
     policy: &Policy,
 ) {
     let handle = outcomes[at].request.handle;
-    let Some(priority) = packer.preemptor(handle) else { return };
+    let Some(priority) = packer.preemptor(pass, handle) else { return };
     let groups = victims.by_harm(packer.is_useful(handle), handle.cluster, priority, taken, policy);
     for Preempted { outcome, slot, is_victim } in packer.preempt(pass, taken, handle, &groups) {
         let preemption = outcomes[outcome].preemption_mut();

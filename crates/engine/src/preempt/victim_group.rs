@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use bigfleet_types::StampedPenalty;
 
-use super::importance::{has_pods, occupancy, raised};
+use super::importance::{has_pods, is_spared, occupancy, raised};
 use super::score;
 use crate::base::index::{ClassIx, ClusterIx, Slot};
 use crate::fleet::Member;
@@ -34,19 +34,17 @@ impl Kind {
         cluster: ClusterIx,
         has_reported: bool,
     ) -> Option<Self> {
-        let importance = pass
-            .fleet
-            .membership
-            .info(member)
-            .preemptible
-            .filter(|importance| importance.attributed || has_reported)?;
+        let importance =
+            pass.fleet.membership.info(member).preemptible.filter(|importance| {
+                (importance.attributed || has_reported) && !is_spared(pass, member.slot)
+            })?;
         let (claiming, node_use) = (pass.claimant(member.slot), pass.fleet.membership.info(member).node_use);
         let importance = raised(importance, node_use.is_some(), claiming);
         let occupancy = occupancy(node_use);
         Some(Self {
             class: member.class,
             cluster,
-            priority: importance.priority,
+            priority: pass.budgets.capped(cluster, importance.priority),
             interruption: importance.interruption,
             reclamation: importance.reclamation,
             occupancy,

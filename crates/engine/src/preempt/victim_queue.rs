@@ -14,7 +14,7 @@ use crate::base::hash::Map;
 use crate::base::index::{ClassIx, ClusterIx, Slot, ValueIx};
 use crate::demand::Row;
 use crate::model::resource_vector::ResourceVector;
-use crate::pass::Pass;
+use crate::pass::{Allowance, Pass};
 use crate::state::PreemptionSet;
 
 /// The domains of a class, one per spread rule.
@@ -68,6 +68,7 @@ impl VictimQueue {
 pub(super) struct Search<'s, 'a> {
     pass: &'s Pass<'a>,
     row: &'s Row,
+    allowance: &'s mut Allowance,
     taken: &'s PreemptionSet,
     groups: &'s mut [VictimGroup],
     /// The chunks opened so far, by position.
@@ -91,11 +92,11 @@ struct Opened {
 impl<'s, 'a> Search<'s, 'a> {
     pub(super) fn new(
         pass: &'s Pass<'a>,
-        row: &'s Row,
+        (row, allowance): (&'s Row, &'s mut Allowance),
         taken: &'s PreemptionSet,
         groups: &'s mut [VictimGroup],
     ) -> Self {
-        Self { pass, row, taken, groups, open: Map::default(), from: 0, examined: 0 }
+        Self { pass, row, allowance, taken, groups, open: Map::default(), from: 0, examined: 0 }
     }
 
     /// The next victim: the machine with the smallest id in the first chunks of equal order that have one.
@@ -136,7 +137,7 @@ impl<'s, 'a> Search<'s, 'a> {
     /// The rank of the first machine of a chunk that is in another cluster and helps.
     fn head(&mut self, chunk: &mut Chunk, at: usize, left: &ResourceVector) -> Option<u32> {
         let own = chunk.clusters.get(&self.row.cluster).copied().unwrap_or(0);
-        if chunk.by_rank.len() <= own && !self.open.contains_key(&at) {
+        if chunk.by_rank.len() <= own && !self.open.contains_key(&at) || self.allowance.is_used_up() {
             return None;
         }
         let Opened { heads, out } = self.open.entry(at).or_default();
@@ -159,12 +160,14 @@ impl<'s, 'a> Search<'s, 'a> {
                     heads.push(Reverse((self.pass.fleet.rank(*slot), group, *next)));
                 }
             }
-            let Reverse((rank, group, _)) = *heads.peek()?;
+            let Reverse((rank, group, place)) = *heads.peek()?;
             let capacity = self.pass.fleet.classes.capacity(self.groups[group].kind.class);
-            if self.row.usable_capacity(capacity).reduces(left) {
+            if self.row.usable_capacity(capacity).reduces(left)
+                && self.allowance.permits(self.pass, self.groups[group].slots[place])
+            {
                 return Some(rank);
             }
-            // The deficit only shrinks, so this group will not help the row again.
+            // The deficit and the allowance only shrink, so this group will not help the row again.
             self.examined += 1;
             heads.pop();
         }
@@ -180,6 +183,7 @@ impl<'s, 'a> Search<'s, 'a> {
             let next = place + 1 + further;
             heads.push(Reverse((self.pass.fleet.rank(slots[next]), group, next)));
         }
+        self.allowance.spend(self.pass, slots[place]);
         Some((slots[place], kind.class))
     }
 

@@ -7,18 +7,31 @@ use super::infeasible::InfeasibleGangs;
 use super::victim_group::{Kind, Order, VictimGroup};
 use super::victim_queue::{Domains, Search, VictimQueue};
 use crate::allocate::{Outcome, Spread, trim};
-use crate::base::hash::{KeyedMap, Map};
+use crate::base::hash::{KeyedMap, Map, Set};
 use crate::base::index::{ClassIx, ClusterIx, ProfileIx, Slot, ValueIx};
 use crate::demand::Row;
 use crate::model::policy::Policy;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::pack::VictimList;
-use crate::pass::{Domain, Pass};
+use crate::pass::{Allowance, Domain, Pass};
 use crate::state::PreemptionSet;
 
-/// What rows that share a victim queue have in common: profile, minimum unit, missing dimensions, and whether
-/// they are folds.
-type QueueKey = (ProfileIx, ResourceVector, DimensionSet, bool);
+/// What rows that share a victim queue have in common: profile, minimum unit, missing dimensions, whether they
+/// are folds, and the priority with which they preempt.
+type QueueKey = (ProfileIx, ResourceVector, DimensionSet, bool, i32);
+
+/// The clusters that have a machine of a class whose priority counts as lower, with duplicates.
+fn below<'p>(pass: &'p Pass<'_>, class: ClassIx, priority: i32) -> impl Iterator<Item = ClusterIx> + 'p {
+    let has_ceiling = pass.budgets.has_ceiling_below(priority);
+    let entries = pass
+        .fleet
+        .membership
+        .preemptible
+        .of(class)
+        .take_while(move |(own, _)| has_ceiling || *own < priority);
+    entries
+        .filter_map(move |(own, cluster)| (pass.budgets.capped(cluster, own) < priority).then_some(cluster))
+}
 
 /// All possible victims of one pass, the lowest priority first.
 #[derive(Debug)]
@@ -37,19 +50,17 @@ impl Victims {
     /// matching machine of lower priority.
     pub(super) fn of<'r>(pass: &Pass<'_>, rows: impl Iterator<Item = &'r Row>, reported: &[bool]) -> Self {
         let fleet = pass.fleet;
-        let priorities: Map<ProfileIx, i32> =
-            rows.map(|row| (row.profile, row.need.profile.priority())).collect();
+        let priorities: Set<(ProfileIx, i32)> = rows.map(|row| (row.profile, pass.preemptor(row))).collect();
         let mut highest: Map<ClassIx, i32> = Map::default();
         for (profile, priority) in priorities {
-            let has_victims =
-                |class: &&ClassIx| fleet.membership.preemptible.below(**class, priority).next().is_some();
+            let has_victims = |class: &&ClassIx| {
+                pass.budgets.has_ceiling_below(priority) || below(pass, **class, priority).next().is_some()
+            };
             for class in pass.matching.classes(profile).iter().filter(has_victims) {
                 highest.entry(*class).and_modify(|other| *other = priority.max(*other)).or_insert(priority);
             }
         }
-        let preemptible = highest
-            .iter()
-            .flat_map(|(class, priority)| fleet.membership.preemptible.below(*class, *priority));
+        let preemptible = highest.iter().flat_map(|(class, priority)| below(pass, *class, *priority));
         let mut groups: Vec<VictimGroup> = Vec::new();
         for cluster in preemptible.collect::<BTreeSet<_>>() {
             let (mut by_kind, mut by_info) = (KeyedMap::default(), Map::default());
@@ -104,10 +115,15 @@ impl Victims {
     ) -> Pick {
         let spread = (!pass.matching.spread(row.profile).is_empty()).then(|| {
             let mut spread = Spread::of(pass, row, outcome.claimed());
-            outcome.drains().iter().for_each(|slot| spread.add(pass, pass.fleet.class(*slot), true));
+            let earlier = outcome.victims().iter().filter(|slot| taken.for_floors.contains(*slot));
+            outcome
+                .drains()
+                .iter()
+                .chain(earlier)
+                .for_each(|slot| spread.add(pass, pass.fleet.class(*slot), true));
             spread
         });
-        self.pick(pass, row, None, spread, deficit, taken, policy)
+        self.pick(pass, row, None, spread, Pick::new(deficit, pass.allowance(row)), taken, policy)
     }
 
     /// Picks victims in order until they cover the deficit, then drops the redundant ones.
@@ -118,22 +134,23 @@ impl Victims {
         row: &Row,
         domain: Option<Domain>,
         mut spread: Option<Spread>,
-        deficit: ResourceVector,
+        mut pick: Pick,
         taken: &PreemptionSet,
         policy: &Policy,
     ) -> Pick {
-        let mut pick = Pick { slots: Vec::new(), left: deficit.clone() };
+        let deficit = pick.left.clone();
         if deficit.is_zero() {
             return pick;
         }
         let dimensions = deficit.positive().collect();
-        let queue_key = (row.profile, row.min_unit.clone(), dimensions, row.gangs.is_some());
+        let queue_key =
+            (row.profile, row.min_unit.clone(), dimensions, row.gangs.is_some(), pass.preemptor(row));
         let mut queues = match self.queues.remove(&queue_key) {
             Some(queues) => queues,
             None => self.build_queues(pass, row, &deficit, policy),
         };
         if let Some(queue) = queues.get_mut(&domain.map(|domain| domain.value)) {
-            let mut search = Search::new(pass, row, taken, &mut self.groups);
+            let mut search = Search::new(pass, (row, &mut pick.allowance), taken, &mut self.groups);
             while !pick.left.is_zero() {
                 let Some((slot, class)) = search.next(queue, spread.as_ref(), &pick.left) else { break };
                 pick.left.subtract(&row.usable_capacity(pass.fleet.classes.capacity(class)));
@@ -148,7 +165,9 @@ impl Victims {
         self.queues.insert(queue_key, queues);
         // Dropping a victim could break a spread, so rows with one keep all of theirs.
         if pick.left.is_zero() && spread.is_none() {
-            trim::surplus(pass, row, &deficit, &mut pick.slots);
+            for slot in trim::surplus(pass, row, &deficit, &mut pick.slots) {
+                pick.allowance.give_back(pass, slot);
+            }
         }
         pick
     }
@@ -162,7 +181,7 @@ impl Victims {
         deficit: &ResourceVector,
         policy: &Policy,
     ) -> Map<Option<ValueIx>, VictimQueue> {
-        let preemptor = row.need.profile.priority();
+        let preemptor = pass.preemptor(row);
         let classes = &pass.fleet.classes;
         let (same, spread) = (pass.matching.same(row.profile), pass.matching.spread(row.profile));
         let mut found: Map<Option<ValueIx>, Vec<(Order, Domains, usize)>> = Map::default();
@@ -229,8 +248,15 @@ impl Victims {
     }
 }
 
-/// Victims in the order picked, and the deficit that remains.
+/// Victims in the order picked, and the deficit and the allowance that remain.
 pub(super) struct Pick {
     pub(super) slots: Vec<Slot>,
     pub(super) left: ResourceVector,
+    pub(super) allowance: Allowance,
+}
+
+impl Pick {
+    pub(super) fn new(deficit: ResourceVector, allowance: Allowance) -> Self {
+        Self { slots: Vec::new(), left: deficit, allowance }
+    }
 }

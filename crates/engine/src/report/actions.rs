@@ -50,7 +50,7 @@ fn preemptions(
     taken: &PreemptionSet,
     actions: &mut Vec<Action>,
 ) {
-    let preemptor = row.need.profile.priority();
+    let preemptor = pass.priority(row);
     let action = |slot: &Slot| {
         Some(Action {
             kind: ActionKind::Preempt,

@@ -10,6 +10,8 @@ pub(crate) struct PreemptionSet {
     pub(crate) victims: Map<Slot, i32>,
     /// Machines reserved for gangs that move to another domain.
     pub(crate) reserved: Set<Slot>,
+    /// The victims that were taken for clusters below their floor, at any priority.
+    pub(crate) for_floors: Set<Slot>,
 }
 
 impl PreemptionSet {

@@ -17,6 +17,7 @@ mod invariants;
 mod packing;
 mod phase1;
 mod phase3;
+mod policy;
 mod properties;
 mod random;
 mod satisfied_gangs;

@@ -6,5 +6,5 @@ mod gangs;
 mod preemption;
 mod reports;
 mod rows;
-mod scene;
+pub(crate) mod scene;
 mod stability;

@@ -11,8 +11,8 @@ use crate::model::policy::Policy;
 use crate::pack::Packer;
 use crate::pass::Pass;
 
-/// For each row of a pass, the index of its verdict. The orders differ only because replacement rows are
-/// served last.
+/// For each row of a pass, the index of its verdict. The orders differ because replacement rows are served
+/// last, and because of priority ceilings.
 fn places_of_verdicts(pass: &Pass<'_>) -> Vec<usize> {
     let mut order: Vec<usize> = (0..pass.rows.len()).collect();
     order.sort_by_cached_key(|at| {

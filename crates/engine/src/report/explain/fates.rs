@@ -150,7 +150,7 @@ impl<'p, 'a> Fates<'p, 'a> {
                 fates_of.resize_with(classes.len(), BTreeMap::new);
                 (failing, at)
             });
-            let rule = self.rule(*slot, failing);
+            let rule = self.by_policy(*slot, self.rule(*slot, failing));
             if matches!(rule, Rule::Claimed | Rule::PriorityNotLower)
                 && let Some(by) = self.claims[slot.at()]
             {
@@ -224,6 +224,19 @@ impl<'p, 'a> Fates<'p, 'a> {
             interruption_probability: traits.probability,
             labels: self.labels.iter().map(|(key, ix)| (key.clone(), label(*ix))).collect(),
         }
+    }
+
+    /// Under a fleet policy, an unmet row may have left machines that no other rule keeps from it.
+    fn by_policy(&self, slot: Slot, rule: Rule) -> Rule {
+        let is_unmet = !self.left.is_zero()
+            || self
+                .footprint
+                .as_ref()
+                .is_some_and(|footprint| footprint.classes.values().any(|helps| *helps));
+        let is_unexplained = matches!(rule, Rule::Skew | Rule::GangIncomplete | Rule::NotNeeded);
+        let is_forbidden =
+            || !self.pass.allowance(self.row).permits(self.pass, slot) || preempt::is_spared(self.pass, slot);
+        if is_unmet && is_unexplained && is_forbidden() { Rule::Withheld } else { rule }
     }
 
     /// The first rule that applies to a machine. `failing` is the requirement that its class fails.
@@ -316,7 +329,7 @@ impl<'p, 'a> Fates<'p, 'a> {
             Some(Rule::BoundElsewhere)
         } else if !binding.preemptible {
             Some(Rule::Withheld)
-        } else if importance.priority >= self.row.need.profile.priority() {
+        } else if importance.priority >= self.pass.priority(self.row) {
             Some(Rule::PriorityNotLower)
         } else if !importance.attributed && !self.reported[self.pass.fleet.owner(slot).cluster.at()] {
             Some(Rule::ClusterSilent)
@@ -357,7 +370,7 @@ impl<'p, 'a> Fates<'p, 'a> {
     fn draining(&self, slot: Slot) -> Rule {
         let is_gang = self.outcome.choice.is_some();
         let usable = self.row.usable_capacity(self.pass.fleet.capacity(slot));
-        if !preempt::may_count_on(self.row, is_gang, self.pass.fleet, slot) {
+        if !preempt::may_count_on(self.row, is_gang, self.pass, slot) {
             Rule::ForAnotherNeed
         } else if self.left.is_zero() {
             Rule::NotNeeded

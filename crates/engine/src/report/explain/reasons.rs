@@ -160,7 +160,7 @@ fn victim(
         priority: importance.priority,
         claimed_by: claimed_by.map(|by| by.key(pass.symbols)),
         excess: claimed_by.is_none() && has_reported && !preempt::has_pods(pass.fleet.node_use(slot)),
-        score: preempt::score_of(importance, pass.rows[position], policy),
+        score: preempt::score_of(importance, pass.priority(pass.rows[position]), policy),
     })
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bigfleet_engine::fleet_policy::Usage;
 use bigfleet_engine::{Action, Decisions, Engine, Event, Policy, UnitPacking, Unserved};
 use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse, Unit, UnitDemand};
 use bigfleet_types::{Attribution, MachineId, MachineState, NanoDollars, UnixNanos};
@@ -10,77 +11,77 @@ use bigfleet_types::{Attribution, MachineId, MachineState, NanoDollars, UnixNano
 use crate::dsl::{M, N, cluster, lines, machine, need, secs, vector};
 
 /// `count` pods of these requests.
-pub(super) fn pods(count: u64, requests: &str) -> Unit {
+pub(crate) fn pods(count: u64, requests: &str) -> Unit {
     Unit::new(vector(requests), count, 0)
 }
 
-pub(super) fn units(units: &[Unit]) -> UnitDemand {
+pub(crate) fn units(units: &[Unit]) -> UnitDemand {
     let mut demand = UnitDemand::default();
     demand.units = units.to_vec();
     demand
 }
 
 /// The units of a replacement row.
-pub(super) fn within(dollars: f64, unit: Unit) -> UnitDemand {
+pub(crate) fn within(dollars: f64, unit: Unit) -> UnitDemand {
     let mut demand = units(&[unit]);
     demand.max_effective_cost = NanoDollars::from_dollars(dollars);
     demand
 }
 
 /// A row whose aggregate and floor no machine could meet, so a test fails if either is used.
-pub(super) fn row(priority: i32, group: &str) -> N {
+pub(crate) fn row(priority: i32, group: &str) -> N {
     need(priority, "cpu=9999").floor("cpu=999").group(group)
 }
 
 /// A Speculative machine of a type named after its cores.
-pub(super) fn slot(id: &str, cores: u32, price: f64) -> M {
+pub(crate) fn slot(id: &str, cores: u32, price: f64) -> M {
     machine(id).kind(&format!("c{cores}")).has(&format!("cpu={cores}")).price(price).speculative()
 }
 
 /// `count` such machines: `prefix0`, `prefix1`, ...
-pub(super) fn slots(count: usize, prefix: &str, cores: u32, price: f64) -> Vec<M> {
+pub(crate) fn slots(count: usize, prefix: &str, cores: u32, price: f64) -> Vec<M> {
     (0..count).map(|at| slot(&format!("{prefix}{at}"), cores, price)).collect()
 }
 
 /// A node with pods of this priority.
-pub(super) fn used(node_use: NodeUse, priority: i32) -> NodeUsage {
+pub(crate) fn used(node_use: NodeUse, priority: i32) -> NodeUsage {
     let mut usage = NodeUsage::new(node_use);
     usage.priority = priority;
     usage
 }
 
-pub(super) fn report(nodes: &[(&str, NodeUsage)]) -> NodeReport {
+pub(crate) fn report(nodes: &[(&str, NodeUsage)]) -> NodeReport {
     let mut report = NodeReport::default();
     report.nodes = nodes.iter().map(|(id, usage)| (MachineId::trusted(*id), *usage)).collect();
     report
 }
 
-pub(super) struct Scene {
-    pub(super) engine: Engine,
-    pub(super) machines: BTreeMap<MachineId, M>,
-    pub(super) now: UnixNanos,
-    pub(super) last: Decisions,
+pub(crate) struct Scene {
+    pub(crate) engine: Engine,
+    pub(crate) machines: BTreeMap<MachineId, M>,
+    pub(crate) now: UnixNanos,
+    pub(crate) last: Decisions,
 }
 
 impl Scene {
-    pub(super) fn new(machines: &[M]) -> Self {
+    pub(crate) fn new(machines: &[M]) -> Self {
         Self::with(Policy::default(), machines)
     }
 
-    pub(super) fn with(policy: Policy, machines: &[M]) -> Self {
+    pub(crate) fn with(policy: Policy, machines: &[M]) -> Self {
         let engine = Engine::new(policy);
         let mut scene = Self { engine, machines: BTreeMap::new(), now: secs(0), last: Decisions::default() };
         machines.iter().for_each(|m| scene.set(m.clone()));
         scene
     }
 
-    pub(super) fn set(&mut self, m: M) {
+    pub(crate) fn set(&mut self, m: M) {
         self.engine.apply(m.event());
         self.machines.insert(m.machine.id.clone(), m);
     }
 
     /// Adds or changes a row; `None` makes it a plain one.
-    pub(super) fn apply(&mut self, name: &str, row: &N, demand: Option<UnitDemand>) -> &mut Self {
+    pub(crate) fn apply(&mut self, name: &str, row: &N, demand: Option<UnitDemand>) -> &mut Self {
         self.engine.apply_rows(
             cluster(name),
             vec![(Arc::new(row.build()), demand.map(Arc::new))],
@@ -91,32 +92,51 @@ impl Scene {
         self
     }
 
-    pub(super) fn want(&mut self, name: &str, row: &N, wanted: &[Unit]) -> &mut Self {
+    pub(crate) fn want(&mut self, name: &str, row: &N, wanted: &[Unit]) -> &mut Self {
         self.apply(name, row, Some(units(wanted)))
     }
 
-    pub(super) fn report(&mut self, name: &str, report: NodeReport) -> &mut Self {
+    pub(crate) fn report(&mut self, name: &str, report: NodeReport) -> &mut Self {
         self.engine.apply_report(cluster(name), Some(Arc::new(report)));
         self.engine.apply(Event::Heard(cluster(name)));
         self
     }
 
+    /// Sets the fleet policy, written as for [`crate::policy::parse`].
+    pub(crate) fn under(&mut self, policy: &str) -> &mut Self {
+        self.engine.set_fleet_policy(Some(Arc::new(crate::policy::parse(policy))));
+        self
+    }
+
+    pub(crate) fn usage(&self) -> Usage {
+        Usage::of(self.machines.values().map(|m| (&m.machine, &m.facts)))
+    }
+
     /// The actions of a decision.
-    pub(super) fn decide(&mut self) -> Vec<String> {
+    pub(crate) fn decide(&mut self) -> Vec<String> {
+        if self.engine.fleet_policy().is_some() {
+            let mut usage = self.usage();
+            self.engine.apply_usage(&mut usage);
+        }
+        self.decide_on_last_usage()
+    }
+
+    pub(crate) fn decide_on_last_usage(&mut self) -> Vec<String> {
         let mut copy = self.engine.snapshot().engine();
         self.last = self.engine.decide(self.now);
         assert_eq!(self.last, copy.decide(self.now));
         assert_eq!(self.engine.packings(), copy.packings());
+        assert_eq!(self.engine.restraints(), copy.restraints());
         lines(&self.last)
     }
 
-    pub(super) fn decide_at(&mut self, seconds: i64) -> Vec<String> {
+    pub(crate) fn decide_at(&mut self, seconds: i64) -> Vec<String> {
         self.now = secs(seconds);
         self.decide()
     }
 
     /// Simulates an acquisition or a preemption by moving its machine to `state`.
-    pub(super) fn carry_out(&mut self, action: &Action, state: MachineState) {
+    pub(crate) fn carry_out(&mut self, action: &Action, state: MachineState) {
         let mut m = self.machines[&action.machine].clone().state(state);
         (m.machine.cluster, m.machine.attribution, m.facts) = Default::default();
         let key = action.need_key.clone().unwrap();
@@ -136,31 +156,31 @@ impl Scene {
     }
 
     /// The same for all actions of the last decision.
-    pub(super) fn carry_out_all(&mut self, state: MachineState) {
+    pub(crate) fn carry_out_all(&mut self, state: MachineState) {
         self.last.actions.clone().iter().for_each(|action| self.carry_out(action, state));
     }
 
-    pub(super) fn claimed(&self) -> Vec<String> {
+    pub(crate) fn claimed(&self) -> Vec<String> {
         self.engine.claimed().map(|id| id.to_string()).collect()
     }
 
-    pub(super) fn unit(&self, name: &str, row: &N, at: usize) -> &UnitPacking {
+    pub(crate) fn unit(&self, name: &str, row: &N, at: usize) -> &UnitPacking {
         &self.engine.packings().iter().find(|packing| packing.key == row.key(name)).unwrap().units[at]
     }
 
     /// `"m0:3"` for three pods of a unit on `m0`, with a `!` if the machine is preempted.
-    pub(super) fn placed(&self, name: &str, row: &N, at: usize) -> Vec<String> {
+    pub(crate) fn placed(&self, name: &str, row: &N, at: usize) -> Vec<String> {
         let machines = self.unit(name, row, at).machines.iter();
         machines
             .map(|on| format!("{}:{}{}", on.machine, on.pods, if on.preempted { "!" } else { "" }))
             .collect()
     }
 
-    pub(super) fn unserved(&self, name: &str, row: &N, at: usize) -> (u64, Option<Unserved>) {
+    pub(crate) fn unserved(&self, name: &str, row: &N, at: usize) -> (u64, Option<Unserved>) {
         let unit = self.unit(name, row, at);
         (unit.unserved, unit.reason)
     }
 }
 
 /// No action.
-pub(super) const QUIET: [&str; 0] = [];
+pub(crate) const QUIET: [&str; 0] = [];

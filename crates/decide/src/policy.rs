@@ -1,0 +1,90 @@
+//! The fleet policy file, `bigfleet.policy/v1`. `docs/policy.md` describes it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_engine::fleet_policy::{FleetPolicy, Measure};
+use bigfleet_input::{Limits, ParseError, shown};
+
+use crate::input::fleet_policy;
+
+/// The size of the largest policy file.
+pub const MAX_BYTES: usize = Limits::SETTINGS.file_bytes;
+
+/// Why a policy file is invalid. The message names the file, the field and the line.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{name}: {error}")]
+pub struct PolicyError {
+    name: String,
+    error: ParseError,
+}
+
+/// A valid policy file. All shards read the same one.
+#[derive(Debug, Clone, PartialEq)]
+pub struct PolicyFile {
+    /// With the limits of the whole fleet.
+    whole: Arc<FleetPolicy>,
+    /// The positive weights by shard id, in billionths.
+    shares: BTreeMap<String, i64>,
+}
+
+impl PolicyFile {
+    /// The same as [`MAX_BYTES`].
+    pub const MAX_BYTES: usize = MAX_BYTES;
+
+    /// Reads a file in YAML or JSON. `name` is only for the error.
+    ///
+    /// # Errors
+    /// The first field that is unknown, repeated or breaks a rule of the format.
+    pub fn parse(name: &str, content: &[u8]) -> Result<Self, PolicyError> {
+        let text = bigfleet_input::decode(content).map_err(ParseError::from);
+        text.and_then(|text| bigfleet_input::parse(&text, Limits::SETTINGS, fleet_policy::file))
+            .map(|(whole, shares)| Self { whole, shares })
+            .map_err(|error| PolicyError { name: name.to_owned(), error })
+    }
+
+    /// The policy of one shard. Its part of each fleet limit is rounded down, so the parts never exceed the whole.
+    #[must_use]
+    pub fn for_shard(&self, id: &str, has_coordinator: bool) -> Arc<FleetPolicy> {
+        let mut policy = self.whole.clone();
+        if self.lacks_share(id, has_coordinator) {
+            // Limits of zero on price or resources would still allow machines that are free or lack the resource.
+            Arc::make_mut(&mut policy).fleet_limits = [(Measure::Machines, 0)].into();
+        } else if let Some(share) = self.shares.get(id) {
+            let total: i128 = self.shares.values().copied().map(i128::from).sum();
+            for limit in Arc::make_mut(&mut policy).fleet_limits.values_mut() {
+                *limit = i64::try_from(i128::from(*limit) * i128::from(*share) / total).unwrap_or(*limit);
+            }
+        }
+        policy
+    }
+
+    /// The policy for a saved fleet, which does not record its shard. Without shares it gets the whole limits.
+    ///
+    /// # Errors
+    /// The file divides limits between several shards, and `shard` is none of them.
+    pub fn for_saved_fleet(&self, shard: Option<&str>) -> Result<Arc<FleetPolicy>, String> {
+        let is_known = shard.map_or(self.shares.len() == 1, |id| self.shares.contains_key(id));
+        if is_known || self.shares.is_empty() || self.whole.fleet_limits.is_empty() {
+            return Ok(self.for_shard(shard.unwrap_or_default(), false));
+        }
+        let known = Vec::from_iter(self.shares.keys().take(10).map(String::as_str)).join(", ");
+        Err(match shard {
+            Some(id) => format!("fleet.shares has no share for the shard {}; it has: {known}", shown(id)),
+            None => format!("fleet.shares divides the limits; add --shard with one of: {known}"),
+        })
+    }
+
+    /// Whether a shard buys nothing, because other shards may be using all of the fleet's limits.
+    #[must_use]
+    pub fn lacks_share(&self, id: &str, has_coordinator: bool) -> bool {
+        has_coordinator && !self.whole.fleet_limits.is_empty() && !self.shares.contains_key(id)
+    }
+
+    /// Whether the fleet has a limit, or else every cluster does, including those that the file does not name.
+    #[must_use]
+    pub fn is_limited(&self) -> bool {
+        // An entry can change a default limit, but cannot remove it.
+        !self.whole.fleet_limits.is_empty() || !self.whole.defaults.limits.is_empty()
+    }
+}

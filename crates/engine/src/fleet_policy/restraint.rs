@@ -1,0 +1,76 @@
+//! Why a fleet policy leaves a Need unmet.
+
+use std::fmt;
+
+use super::rules::Measure;
+
+/// The rule that keeps machines from a Need. Its text is for users, and names no other cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Restraint {
+    /// A limit of the Need's cluster.
+    ClusterLimit {
+        /// What it counts.
+        measure: Measure,
+        /// Its value.
+        limit: i64,
+        /// The usage once the decision has been carried out.
+        used: i64,
+    },
+    /// A limit of the fleet, or the shard's share of it.
+    FleetLimit {
+        /// What it counts.
+        measure: Measure,
+        /// Its value.
+        limit: i64,
+        /// The usage once the decision has been carried out.
+        used: i64,
+    },
+    /// The preemption rate of a cluster with victims.
+    PreemptionRate,
+    /// The floor of a cluster with victims.
+    Floor,
+    /// The capacity types of the Need's cluster.
+    CapacityTypes,
+    /// The priority ceiling of the Need's cluster, which has this value.
+    PriorityCeiling(i32),
+}
+
+impl Restraint {
+    /// The kind of rule, as `bigfleet decide` prints it.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::ClusterLimit { .. } => "CLUSTER_LIMIT",
+            Self::FleetLimit { .. } => "FLEET_LIMIT",
+            Self::PreemptionRate => "PREEMPTION_RATE",
+            Self::Floor => "FLOOR",
+            Self::CapacityTypes => "CAPACITY_TYPES",
+            Self::PriorityCeiling(_) => "PRIORITY_CEILING",
+        }
+    }
+}
+
+impl fmt::Display for Restraint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the fleet policy ")?;
+        match self {
+            Self::ClusterLimit { measure, limit, used } => {
+                let (limit, used) = (measure.describe(*limit), measure.describe(*used));
+                write!(f, "limits this cluster to {limit}, and it has {used}")
+            }
+            Self::FleetLimit { measure, limit, used } => {
+                let (limit, used) = (measure.describe(*limit), measure.describe(*used));
+                write!(f, "limits this shard's on-demand and spot hosts to {limit}, and it has {used}")
+            }
+            Self::PreemptionRate => f.write_str("limits how fast machines are preempted from other clusters"),
+            Self::Floor => f.write_str("keeps the clusters with matching machines at their floors"),
+            Self::CapacityTypes => {
+                f.write_str("does not allow this cluster the capacity type of the matching machines")
+            }
+            Self::PriorityCeiling(ceiling) => {
+                write!(f, "counts this cluster's priorities as at most {ceiling} against other clusters")
+            }
+        }
+    }
+}

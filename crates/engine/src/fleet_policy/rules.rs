@@ -1,0 +1,156 @@
+//! The rules of a fleet policy.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{CapacityType, ClusterId, Machine, NanoDollars, ResourceName, Resources, UnixNanos};
+
+/// What a limit or a floor counts.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Measure {
+    /// Machines.
+    Machines,
+    /// Their price, in nano-dollars an hour.
+    Dollars,
+    /// Their capacity of one resource, in the units of [`Resources`].
+    Resource(ResourceName),
+}
+
+impl Measure {
+    /// How much one machine counts.
+    #[must_use]
+    pub fn of(&self, machine: &Machine) -> i64 {
+        match self {
+            Self::Machines => 1,
+            Self::Dollars => machine.price.nano(),
+            Self::Resource(name) => machine.capacity().get(name.as_str()),
+        }
+    }
+
+    /// An amount in words, such as `20 machines`, `$1.5 an hour` or `16 nvidia.com/gpu`.
+    #[must_use]
+    pub fn describe(&self, amount: i64) -> String {
+        match self {
+            Self::Machines => format!("{amount} machine{}", if amount == 1 { "" } else { "s" }),
+            Self::Dollars => format!("${} an hour", NanoDollars::from_nano(amount).dollars()),
+            Self::Resource(name) => format!("{} {name}", Resources::quantity(name.as_str(), amount)),
+        }
+    }
+}
+
+/// Limits or floors. A measure without an entry is not bounded.
+pub type Bounds = BTreeMap<Measure, i64>;
+
+/// A token bucket of the machines with pods that a cluster may lose to preemption. Its state is the time at which it
+/// was, or would have been, empty.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PreemptionRate {
+    /// The size of the bucket.
+    pub machines: u32,
+    /// The time in which an empty bucket fills.
+    pub per: Duration,
+}
+
+impl PreemptionRate {
+    /// At most `machines` at once, refilled over `per`.
+    #[must_use]
+    pub fn new(machines: u32, per: Duration) -> Self {
+        Self { machines, per }
+    }
+
+    /// The machines that may be preempted at `now`. Without `empty_at` the bucket is full.
+    #[must_use]
+    pub fn available(self, empty_at: Option<UnixNanos>, now: UnixNanos) -> u32 {
+        let filled = |at| now.since(at).as_nanos() * u128::from(self.machines) / self.per.as_nanos().max(1);
+        empty_at.and_then(|at| u32::try_from(filled(at)).ok()).unwrap_or(u32::MAX).min(self.machines)
+    }
+
+    /// The state after one preemption at `now`.
+    #[must_use]
+    pub fn after_one(self, empty_at: Option<UnixNanos>, now: UnixNanos) -> UnixNanos {
+        let full = UnixNanos(now.0.saturating_sub(i64::try_from(self.per.as_nanos()).unwrap_or(i64::MAX)));
+        empty_at.map_or(full, |at| at.max(full)).after(self.per / self.machines.max(1))
+    }
+}
+
+/// The rules of one cluster. The default restricts nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClusterRules {
+    /// No acquisition takes the cluster above these.
+    pub limits: Bounds,
+    /// No preemption takes the cluster below these, and below them it is served first.
+    pub floor: Bounds,
+    /// Between clusters, its priorities count as at most this.
+    pub max_priority: Option<i32>,
+    /// How fast it may lose machines with pods.
+    pub preemption_rate: Option<PreemptionRate>,
+    /// Its machines with pinned pods are never preempted.
+    pub spare_pinned: bool,
+    /// It acquires only machines of these types.
+    pub capacity_types: Option<Vec<CapacityType>>,
+    /// A replacement may pass a limit by one machine, unless a limit holds back a pod.
+    pub surge: bool,
+}
+
+impl Default for ClusterRules {
+    fn default() -> Self {
+        let (limits, floor, max_priority, preemption_rate, spare_pinned, capacity_types) = Default::default();
+        Self { limits, floor, max_priority, preemption_rate, spare_pinned, capacity_types, surge: true }
+    }
+}
+
+impl ClusterRules {
+    /// What a priority of this cluster counts as between clusters.
+    #[must_use]
+    pub fn capped(&self, priority: i32) -> i32 {
+        self.max_priority.map_or(priority, |ceiling| priority.min(ceiling))
+    }
+
+    /// Whether the cluster may acquire machines of a type.
+    #[must_use]
+    pub fn allows(&self, capacity_type: CapacityType) -> bool {
+        self.capacity_types.as_ref().is_none_or(|types| types.contains(&capacity_type))
+    }
+}
+
+/// The policy of one shard. The default restricts nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FleetPolicy {
+    /// No purchase takes the shard's on-demand and spot hosts above these.
+    pub fleet_limits: Bounds,
+    /// The rules of clusters without an entry.
+    pub defaults: Arc<ClusterRules>,
+    /// The complete rules of the other clusters.
+    pub clusters: BTreeMap<ClusterId, Arc<ClusterRules>>,
+}
+
+impl FleetPolicy {
+    /// The rules of a cluster.
+    #[must_use]
+    pub fn rules(&self, cluster: &ClusterId) -> &Arc<ClusterRules> {
+        self.clusters.get(cluster).unwrap_or(&self.defaults)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bucket_refills_evenly_and_never_holds_more_than_its_size() {
+        let (rate, minute) =
+            (PreemptionRate::new(5, Duration::from_mins(10)), |n: i64| UnixNanos(60_000_000_000 * n));
+        assert_eq!(
+            [0, 1, 2, 9, 10, 999].map(|n| rate.available(Some(minute(0)), minute(n))),
+            [0, 0, 1, 4, 5, 5]
+        );
+        let after = Some((0..5).fold(minute(0), |state, _| rate.after_one(Some(state), minute(999))));
+        assert_eq!([999, 1001].map(|n| rate.available(after, minute(n))), [0, 1]);
+        assert_eq!(PreemptionRate::new(0, Duration::from_secs(1)).available(None, minute(1)), 0);
+    }
+}

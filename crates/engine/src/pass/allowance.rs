@@ -1,0 +1,252 @@
+//! What a fleet policy allows one row. An allowance is a copy of the budgets, so a gang can try several domains and
+//! commit one.
+
+use bigfleet_types::placement::NodeUse;
+use bigfleet_types::{MachineState, NanoDollars};
+use smallvec::SmallVec;
+
+use super::budgets::{Account, Meter, Refusal, Room, Rooms, charge};
+use super::context::Pass;
+use crate::base::index::{CapacityIx, ClusterIx, RowIx, Slot};
+use crate::demand::{Mode, Row};
+use crate::fleet_policy::is_elastic;
+use crate::model::class::Class;
+
+/// The default allows everything, and is what every row gets without a policy.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Allowance(Option<Box<Spending>>);
+
+#[derive(Debug, Clone)]
+struct Spending {
+    cluster: ClusterIx,
+    own: Account,
+    fleet: Rooms,
+    /// The accounts of the clusters that it has taken victims from.
+    victims: SmallVec<[(ClusterIx, Account); 1]>,
+    floors_only: bool,
+    /// Whether it may pass the cluster's limits, and the fleet's, by one machine.
+    surges: (bool, bool),
+    refusal: Option<Refusal>,
+    met_rate: bool,
+}
+
+/// Machines with equal values cost an allowance the same. `None`: nothing.
+pub(crate) type Charge = Option<(NanoDollars, CapacityIx, bool)>;
+
+/// How many machines of a class fit into all rooms, and the index of the room that decides.
+fn fitting(rooms: &[Room], class: &Class, surges: bool) -> Option<(i128, usize)> {
+    let fit = |(at, room): (usize, &Room)| {
+        let whole = room.left.max(0).checked_div(room.amount(class))?;
+        // A limit of zero forbids, so no replacement passes it.
+        Some((whole + i128::from(surges && room.left >= 0 && room.value > 0), at))
+    };
+    rooms.iter().enumerate().filter_map(fit).min()
+}
+
+fn is_purchase(pass: &Pass<'_>, slot: Slot) -> bool {
+    pass.fleet.state(slot) == MachineState::Speculative && is_elastic(pass.fleet.capacity_type(slot))
+}
+
+/// Only a node report shows that a machine runs no pod.
+fn has_pods(pass: &Pass<'_>, slot: Slot) -> bool {
+    !matches!(pass.fleet.node_use(slot), Some(NodeUse::Empty | NodeUse::Drained))
+}
+
+impl Spending {
+    /// The cluster's own machines, and those on their way to it, are in its usage already.
+    fn is_counted(&self, pass: &Pass<'_>, slot: Slot) -> bool {
+        pass.fleet.owner(slot).cluster == self.cluster
+    }
+
+    /// The cluster that would lose a machine, and its account.
+    fn victim(&self, pass: &Pass<'_>, slot: Slot) -> Option<(ClusterIx, Account)> {
+        let cluster =
+            pass.fleet.cluster(slot).filter(|_| pass.fleet.state(slot) == MachineState::Configured)?;
+        let known = self.victims.iter().find(|(known, _)| *known == cluster).cloned();
+        known.or_else(|| Some((cluster, pass.budgets.account(cluster)?)))
+    }
+
+    /// How many of `wanted` machines like this one are allowed. Records the rule that refuses the others.
+    fn allowed(&mut self, pass: &Pass<'_>, slot: Slot, wanted: u64) -> u64 {
+        if self.is_counted(pass, slot) {
+            return wanted;
+        }
+        let class = pass.fleet.classes.get(pass.fleet.class(slot));
+        let mut wanted = i128::from(wanted);
+        if self.floors_only {
+            let lacking =
+                |room: &Room| (room.left.max(0) + room.amount(class) - 1).checked_div(room.amount(class));
+            wanted = wanted.min(self.own.to_floor.iter().filter_map(lacking).max().unwrap_or(0));
+        }
+        let victim = self.victim(pass, slot).map(|(_, account)| account);
+        let bounds = [
+            (!self.own.rules.allows(class.traits.capacity_type)).then_some((0, Refusal::CapacityTypes)),
+            fitting(&self.own.limits, class, self.surges.0)
+                .map(|(most, at)| (most, Refusal::ClusterLimit(at))),
+            (fitting(&self.fleet, class, self.surges.1).filter(|_| is_purchase(pass, slot)))
+                .map(|(most, at)| (most, Refusal::FleetLimit(at))),
+            (victim.as_ref().and_then(|victim| fitting(&victim.above_floor, class, false)))
+                .map(|(most, _)| (most, Refusal::Floor)),
+            (victim.and_then(|victim| victim.may_lose).filter(|_| has_pods(pass, slot)))
+                .map(|most| (most.into(), Refusal::PreemptionRate)),
+        ];
+        let tightest = bounds.into_iter().flatten().min_by_key(|(most, _)| *most);
+        if let Some((most, refusal)) = tightest.filter(|(most, _)| *most < wanted) {
+            self.refuse(refusal);
+            wanted = most;
+        }
+        u64::try_from(wanted).unwrap_or(0)
+    }
+
+    fn refuse(&mut self, refusal: Refusal) {
+        self.refusal = Some(self.refusal.map_or(refusal, |known| known.min(refusal)));
+        self.met_rate |= refusal == Refusal::PreemptionRate;
+    }
+
+    fn spend(&mut self, pass: &Pass<'_>, slot: Slot, machines: i64) {
+        if machines == 0 || self.is_counted(pass, slot) {
+            return;
+        }
+        let class = pass.fleet.classes.get(pass.fleet.class(slot));
+        charge(&mut self.own.limits, class, machines.into());
+        charge(&mut self.own.to_floor, class, machines.into());
+        if is_purchase(pass, slot) {
+            charge(&mut self.fleet, class, machines.into());
+        }
+        if let Some((cluster, mut account)) = self.victim(pass, slot) {
+            charge(&mut account.above_floor, class, machines.into());
+            account.may_lose = account.may_lose.map(|left| left - machines * i64::from(has_pods(pass, slot)));
+            self.victims.retain(|(known, _)| *known != cluster);
+            self.victims.push((cluster, account));
+        }
+    }
+}
+
+impl Allowance {
+    /// Whether it may refuse a free machine.
+    pub(crate) fn restricts_acquisition(&self) -> bool {
+        self.0.as_deref().is_some_and(|Spending { own, fleet, floors_only, .. }| {
+            *floors_only || !own.limits.is_empty() || !fleet.is_empty() || own.rules.capacity_types.is_some()
+        })
+    }
+
+    /// Whether it will refuse every further machine, for a reason that is already recorded.
+    pub(crate) fn is_used_up(&self) -> bool {
+        self.0.as_deref().is_some_and(|Spending { own, floors_only, refusal, .. }| match refusal {
+            _ if *floors_only && !own.is_below_floor() => true,
+            Some(Refusal::ClusterLimit(at)) => {
+                own.limits[*at].meter == Meter::Machines && own.limits[*at].left <= 0
+            }
+            _ => false,
+        })
+    }
+
+    /// Whether it allows one more machine like this one.
+    pub(crate) fn permits(&mut self, pass: &Pass<'_>, slot: Slot) -> bool {
+        self.0.as_mut().is_none_or(|spending| spending.allowed(pass, slot, 1) == 1)
+    }
+
+    /// Spends one machine, if that is allowed.
+    pub(crate) fn take(&mut self, pass: &Pass<'_>, slot: Slot) -> bool {
+        self.take_like(pass, slot, 1) == 1
+    }
+
+    /// Spends up to `wanted` machines like this one, and returns how many.
+    pub(crate) fn take_like(&mut self, pass: &Pass<'_>, slot: Slot, wanted: u64) -> u64 {
+        let Some(spending) = &mut self.0 else { return wanted };
+        let allowed = spending.allowed(pass, slot, wanted);
+        spending.spend(pass, slot, i64::try_from(allowed).unwrap_or(i64::MAX));
+        allowed
+    }
+
+    /// Spends a machine that a copy of this allowance has allowed.
+    pub(crate) fn spend(&mut self, pass: &Pass<'_>, slot: Slot) {
+        self.0.iter_mut().for_each(|spending| spending.spend(pass, slot, 1));
+    }
+
+    /// Undoes the spending of a machine.
+    pub(crate) fn give_back(&mut self, pass: &Pass<'_>, slot: Slot) {
+        self.0.iter_mut().for_each(|spending| spending.spend(pass, slot, -1));
+    }
+
+    /// What a free or draining machine would cost it.
+    pub(crate) fn charge_for(&self, pass: &Pass<'_>, slot: Slot) -> Charge {
+        let class = pass.fleet.classes.get(pass.fleet.class(slot));
+        let is_charged = self.0.as_ref().is_some_and(|spending| !spending.is_counted(pass, slot));
+        is_charged.then(|| (class.price, class.capacity, is_purchase(pass, slot)))
+    }
+
+    /// Keeps the reason for which a discarded copy refused a machine.
+    pub(crate) fn learn_from(&mut self, trial: &Self) {
+        if let (Some(spending), Some(trial)) = (&mut self.0, &trial.0) {
+            trial.refusal.into_iter().for_each(|refusal| spending.refuse(refusal));
+            spending.met_rate |= trial.met_rate;
+        }
+    }
+}
+
+impl Pass<'_> {
+    /// What a row may take now. Only one allowance may be committed of those that exist at once.
+    pub(crate) fn allowance(&self, row: &Row) -> Allowance {
+        let (budgets, is_replacement) = (&self.budgets, row.mode() == Mode::Replacement);
+        Allowance(budgets.account(row.cluster).map(|mut own| {
+            let may_surge = is_replacement && own.rules.surge;
+            let surges = (may_surge && !own.holds_pods, may_surge && !budgets.fleet_holds_pods);
+            if is_replacement {
+                // A floor is for pods that wait.
+                own.to_floor.clear();
+            }
+            let (victims, refusal, met_rate) = Default::default();
+            let (cluster, fleet, floors_only) = (row.cluster, budgets.fleet.clone(), budgets.floors_only);
+            Box::new(Spending { cluster, own, fleet, victims, floors_only, surges, refusal, met_rate })
+        }))
+    }
+
+    /// Writes an allowance back to the budgets. `unmet` are the rows that it was for and that still lack machines.
+    pub(crate) fn commit(&mut self, allowance: Allowance, unmet: impl IntoIterator<Item = RowIx>) {
+        let Some(mut spending) = allowance.0 else { return };
+        let budgets = &mut self.budgets;
+        if let Some(refusal) = spending.refusal {
+            for row in unmet {
+                let known = budgets.refusals.entry(row).or_insert(refusal);
+                *known = refusal.min(*known);
+                spending.own.holds_pods |= matches!(refusal, Refusal::ClusterLimit(_));
+                budgets.fleet_holds_pods |= matches!(refusal, Refusal::FleetLimit(_));
+            }
+        }
+        if spending.own.to_floor.is_empty() {
+            spending.own.to_floor =
+                budgets.account(spending.cluster).map(|own| own.to_floor).unwrap_or_default();
+        }
+        budgets.awaits_refill |= spending.met_rate;
+        budgets.fleet = spending.fleet;
+        budgets.accounts.extend(spending.victims.into_iter().chain([(spending.cluster, spending.own)]));
+    }
+
+    /// Releases free machines that a row has acquired in this pass, and returns them to the budgets.
+    pub(crate) fn cancel(&mut self, row: &Row, slots: impl IntoIterator<Item = Slot>) {
+        let mut allowance = self.allowance(row);
+        for slot in slots {
+            allowance.give_back(self, slot);
+            self.unclaim(slot);
+        }
+        self.commit(allowance, None);
+    }
+
+    /// Takes a purchase out of the fleet's room (`machines` 1), or puts it back (-1).
+    pub(crate) fn charge_fleet(&mut self, slot: Slot, machines: i128) {
+        if is_purchase(self, slot) {
+            charge(&mut self.budgets.fleet, self.fleet.classes.get(self.fleet.class(slot)), machines);
+        }
+    }
+
+    /// The priority with which a row preempts.
+    pub(crate) fn preemptor(&self, row: &Row) -> i32 {
+        if self.budgets.floors_only { i32::MAX } else { self.priority(row) }
+    }
+
+    /// What a row's priority counts as between clusters.
+    pub(crate) fn priority(&self, row: &Row) -> i32 {
+        self.budgets.capped(row.cluster, row.need.profile.priority())
+    }
+}

@@ -1,0 +1,41 @@
+//! Finds the rule of the fleet policy that keeps machines from each unmet row.
+
+use std::collections::BTreeMap;
+
+use bigfleet_types::NeedKey;
+
+use crate::allocate::Outcome;
+use crate::demand::Row;
+use crate::fleet_policy::Restraint;
+use crate::pack::Packer;
+use crate::pass::Pass;
+
+/// `outcomes` is parallel to `pass.rows`.
+pub(crate) fn of(pass: &Pass<'_>, packer: &Packer<'_>, outcomes: &[Outcome]) -> BTreeMap<NeedKey, Restraint> {
+    let rows = pass.rows.iter().zip(outcomes).take_while(|_| pass.budgets.has_policy());
+    let unmet = rows.filter(|(_, outcome)| match outcome.is_packed {
+        true => packer.has_unserved_pods(outcome.request.handle),
+        false => outcome.unresolved().is_some(),
+    });
+    let restraint = |(row, outcome): (&&Row, &Outcome)| {
+        let refused = pass.budgets.restraint(row.cluster, outcome.request.ix);
+        // Without a machine to refuse, a reached limit is still named, so that the shard borrows none for the row.
+        let restraint = refused
+            .or_else(|| pass.budgets.reached_limit(row))
+            .or_else(|| ceiling(pass, row).filter(|_| outcome.is_unmet(packer)))?;
+        Some((row.key(pass.symbols), restraint))
+    };
+    unmet.filter_map(restraint).collect()
+}
+
+/// The ceiling, if the row's own priority would have found more victims.
+fn ceiling(pass: &Pass<'_>, row: &Row) -> Option<Restraint> {
+    let (capped, own) = (pass.priority(row), row.need.profile.priority());
+    let classes = pass.matching.classes(row.profile).iter().take_while(|_| capped < own);
+    let mut machines = classes.flat_map(|class| pass.fleet.membership.preemptible.of(*class));
+    machines
+        .any(|(priority, cluster)| {
+            cluster != row.cluster && (capped..own).contains(&pass.budgets.capped(cluster, priority))
+        })
+        .then_some(Restraint::PriorityCeiling(capped))
+}
