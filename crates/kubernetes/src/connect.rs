@@ -1,5 +1,6 @@
 //! Builds a Kubernetes client from a kubeconfig or the in-cluster configuration.
 
+mod files;
 mod renew;
 
 use std::path::{Path, PathBuf};
@@ -49,10 +50,21 @@ pub enum Error {
 /// [`Error::Kubeconfig`] and [`Error::Nowhere`].
 pub async fn config(kubeconfig: Option<&Path>) -> Result<Config, Error> {
     let (mut config, file) = match kubeconfig {
-        None => (Config::infer().await.map_err(Error::Nowhere)?, Kubeconfig::read().ok()),
+        None => {
+            // A pipe can be read only once, and kube will do that.
+            for path in files::inferred().into_iter().filter(|path| files::is_repeatable(path)) {
+                match files::read(&path) {
+                    Err(source) if files::is_too_large(&source) => {
+                        return Err(Error::Kubeconfig { path, source });
+                    }
+                    _ => {}
+                }
+            }
+            (Config::infer().await.map_err(Error::Nowhere)?, Kubeconfig::read().ok())
+        }
         Some(path) => {
             let wrap = |source| Error::Kubeconfig { path: path.to_owned(), source };
-            let file = Kubeconfig::read_from(path).map_err(wrap)?;
+            let file = files::read(path).map_err(wrap)?;
             (
                 Config::from_custom_kubeconfig(file.clone(), &KubeConfigOptions::default())
                     .await
@@ -66,6 +78,27 @@ pub async fn config(kubeconfig: Option<&Path>) -> Result<Config, Error> {
     }
     config.default_retry = false;
     config.connect_timeout = Some(CONNECT);
+    Ok(config)
+}
+
+/// As [`config`], for a named context of the kubeconfig instead of its current one.
+///
+/// # Errors
+/// [`Error::Kubeconfig`], also for an unknown context.
+pub async fn config_of_context(kubeconfig: Option<&Path>, context: &str) -> Result<Config, Error> {
+    let paths = kubeconfig.map_or_else(files::inferred, |path| vec![path.to_owned()]);
+    let mut file = Kubeconfig::default();
+    // As with kubectl, a file that `$KUBECONFIG` lists may be missing.
+    for path in paths.iter().filter(|path| kubeconfig.is_some() || path.exists()) {
+        let merged = files::read(path).and_then(|next| file.merge(next));
+        file = merged.map_err(|source| Error::Kubeconfig { path: path.clone(), source })?;
+    }
+    file.current_context = Some(context.to_owned());
+    let config = Config::from_custom_kubeconfig(file.clone(), &KubeConfigOptions::default()).await;
+    let path = paths.into_iter().next().unwrap_or_default();
+    let mut config = config.map_err(|source| Error::Kubeconfig { path, source })?;
+    config.proxy_url = proxy(&file, &config.cluster_url, |name| std::env::var(name).ok());
+    (config.default_retry, config.connect_timeout) = (false, Some(CONNECT));
     Ok(config)
 }
 

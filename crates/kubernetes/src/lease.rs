@@ -2,16 +2,20 @@
 //!
 //! * [`record`]: the election rules, without I/O.
 //! * [`Elector`]: runs them against an API server and returns a [`Leadership`].
+//! * [`state`]: a second Lease, in which a leader stores files for its successor.
 //!
 //! A lease has expired when this process has seen no change to it for the lease duration, measured on its own
 //! clock; the timestamps in the Lease are informational. A leader steps down before another replica may take over.
 
 mod elector;
 pub mod record;
+pub mod state;
+mod term;
 
 use std::time::Duration;
 
 pub use elector::{Elector, Leadership};
+pub use term::Term;
 
 /// The settings of a leader election.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,6 +46,12 @@ impl Options {
             renew_deadline: Duration::from_secs(10),
             retry: Duration::from_secs(2),
         }
+    }
+
+    /// Uses the standard timing, scaled to `duration`. A Lease stores its duration in whole seconds.
+    #[must_use]
+    pub fn with_duration(self, duration: Duration) -> Self {
+        Self { duration, renew_deadline: duration * 2 / 3, retry: duration * 2 / 15, ..self }
     }
 }
 

@@ -7,6 +7,7 @@ mod convert;
 pub mod crd;
 mod events;
 pub mod lease;
+pub mod list;
 pub mod observe;
 pub mod operator;
 pub mod pods;

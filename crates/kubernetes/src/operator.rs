@@ -25,6 +25,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::client::{self, Limits};
 use crate::lease::{self, Elector, Leadership};
+use crate::pods::direct::PodDemand;
 use crate::shell::{self, KubernetesShell};
 pub use endpoint::external_endpoint;
 use metrics::Running;
@@ -67,6 +68,8 @@ pub struct Features {
     pub placement: Option<placement::Config>,
     /// Mints bootstrap tokens for `.Token` while this replica is the leader.
     pub tokens: Option<Minting>,
+    /// Takes demand from pods directly. It has no effect without `placement`.
+    pub pod_demand: Option<PodDemand>,
 }
 
 /// The reason that the operator exited without being asked to stop.
@@ -120,7 +123,8 @@ pub async fn run_with_placement(
     listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
     stop: CancellationToken,
 ) -> Result<(), Error> {
-    run_with(client, options, Features { placement: Some(placement), tokens: None }, listening, stop).await
+    run_with(client, options, Features { placement: Some(placement), ..Features::default() }, listening, stop)
+        .await
 }
 
 /// Like [`run`], with more features.
@@ -307,7 +311,13 @@ impl Leader {
         // A separate token, because `Leader::run` ends the session only after writes have stopped.
         let (shell, clock, stop) = (Arc::clone(&self.shell), self.clock.clone(), CancellationToken::new());
         let handle = match self.features.placement.clone() {
-            Some(config) => service::start_with_placement(options, config, render, shell, clock, &stop),
+            Some(mut config) => {
+                if let Some(demand) = &self.features.pod_demand {
+                    demand.configure(&mut config);
+                    shell.take_demand_from_pods(demand.clone());
+                }
+                service::start_with_placement(options, config, render, shell, clock, &stop)
+            }
             None => service::start(options, render, shell, clock, &stop),
         }
         .map_err(|error| End::Error(error.into()))?;

@@ -40,6 +40,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::crd::OPERATOR;
 use crate::events::Reporter;
+use crate::pods::direct::PodDemand;
 use events::Events;
 use metrics::Metrics;
 use sink::Sink;
@@ -107,6 +108,8 @@ struct Inner {
     /// The destination of inputs. Each new reader replaces the previous one.
     sender: Mutex<Option<Sink>>,
     version: watch::Sender<Option<String>>,
+    /// Set if pods are the demand. A change makes the watch of pods list them again.
+    pod_demand: watch::Sender<Option<PodDemand>>,
 }
 
 impl Inner {
@@ -170,6 +173,7 @@ impl KubernetesShell {
             ended: CancellationToken::new(),
             sender: Mutex::default(),
             version: watch::Sender::new(None),
+            pod_demand: watch::Sender::new(None),
         };
         Self {
             inner: Arc::new(inner),
@@ -180,6 +184,12 @@ impl KubernetesShell {
             tasks: Mutex::default(),
             pods: Mutex::default(),
         }
+    }
+
+    /// Adds their demand to the observations of pods. Call it before the operator starts, with placement's settings
+    /// from [`PodDemand::configure`].
+    pub fn take_demand_from_pods(&self, demand: PodDemand) {
+        self.inner.pod_demand.send_replace(Some(demand));
     }
 
     /// Reads the API server's version, the nodes, and BigFleet's `UpcomingNode` and `AvailableCapacity`

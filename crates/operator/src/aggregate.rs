@@ -66,6 +66,8 @@ pub struct Aggregate {
     rows: ShapesByRow,
     /// The part of `rows` that pods own. Empty without placement.
     owned: ShapesByRow,
+    /// How many of `requests` pods own.
+    owned_count: usize,
     spec_cache: SpecCache,
 }
 
@@ -107,19 +109,19 @@ impl Hash for RowKey {
 impl Aggregate {
     /// Adds or updates a request, replacing its previous contribution.
     pub fn apply(&mut self, request: &CapacityRequest) -> Change {
-        self.apply_owned(request, false)
+        self.apply_owned(&request.uid, request, false)
     }
 
-    /// [`Self::apply`] for a request that a pod may own.
-    pub(crate) fn apply_owned(&mut self, request: &CapacityRequest, owned: bool) -> Change {
+    /// [`Self::apply`] for a request that a pod may own, stored under `uid`.
+    pub(crate) fn apply_owned(&mut self, uid: &Uid, request: &CapacityRequest, owned: bool) -> Change {
         let (new, saturated) = match self.read(request, owned) {
             Ok(read) => read,
             Err(skip) => {
-                let changed = self.remove(&request.uid);
+                let changed = self.remove(uid);
                 return Change { changed, grew: false, saturated: false, skip: Some(skip) };
             }
         };
-        let old = self.requests.get(&request.uid);
+        let old = self.requests.get(uid);
         let changed = old != Some(&new);
         let grew = match old {
             Some(old) if old.row == new.row => new.shape.exceeds(&old.shape),
@@ -127,9 +129,9 @@ impl Aggregate {
         };
         if changed {
             if old.is_some() {
-                self.remove(&request.uid);
+                self.remove(uid);
             }
-            self.add(request.uid.clone(), new);
+            self.add(uid.clone(), new);
         }
         Change { changed, grew, saturated, skip: None }
     }
@@ -147,6 +149,7 @@ impl Aggregate {
         for rows in [&mut self.rows].into_iter().chain(new.owned.then_some(&mut self.owned)) {
             *rows.entry_ref(&new.row).or_default().entry_ref(&new.shape).or_default() += 1;
         }
+        self.owned_count += usize::from(new.owned);
         self.requests.insert(uid, new);
         self.spec_cache.sweep(&self.rows);
     }
@@ -160,11 +163,22 @@ impl Aggregate {
         self.add(uid.clone(), known.clone());
     }
 
+    /// Copies the contributions of `before` that pods own.
+    pub(crate) fn adopt_owned(&mut self, before: &Self) {
+        before.requests.iter().filter(|(_, known)| known.owned).for_each(|(uid, _)| self.adopt(before, uid));
+    }
+
+    /// How many of the contributions pods own.
+    pub(crate) fn owned_len(&self) -> usize {
+        self.owned_count
+    }
+
     /// Removes a request's contribution. Returns `false` if it had none.
     pub fn remove(&mut self, uid: &str) -> bool {
         let Some(Contribution { row, shape, owned }) = self.requests.remove(uid) else {
             return false;
         };
+        self.owned_count -= usize::from(owned);
         for rows in [&mut self.rows].into_iter().chain(owned.then_some(&mut self.owned)) {
             let Some(shapes) = rows.get_mut(&row) else { continue };
             if let Some(count) = shapes.get_mut(&shape) {

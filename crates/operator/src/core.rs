@@ -6,6 +6,7 @@
 
 mod acks;
 mod answers;
+mod binding;
 pub mod bootstrap;
 mod cadence;
 mod counters;
@@ -307,7 +308,8 @@ impl Core {
                 self.demand.acks.writing(id, uid);
             }
         }
-        self.counters.requests = u64::try_from(self.demand.aggregate.len()).unwrap_or(u64::MAX);
+        let pods = if self.has_pod_demand() { self.demand.aggregate.owned_len() } else { 0 };
+        self.counters.requests = u64::try_from(self.demand.aggregate.len() - pods).unwrap_or(u64::MAX);
         self.counters.requests_pending = u64::try_from(self.demand.acks.pending()).unwrap_or(u64::MAX);
         self.counters.ack_queue = u64::try_from(self.demand.acks.depth()).unwrap_or(u64::MAX);
         let active = self.drains.values().filter(|drain| drain.is_active()).count();

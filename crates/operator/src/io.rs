@@ -78,7 +78,7 @@ pub type Uid = Arc<str>;
 pub struct WriteId(pub u64);
 
 /// The fields of a `CapacityRequest` that the operator uses.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct CapacityRequest {
     /// Its uid.
     pub uid: Uid,
@@ -107,7 +107,7 @@ pub struct CapacityRequest {
 }
 
 /// Pods that must run within one domain.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct CoLocation {
     /// The node label whose value the pods must share.
     pub topology_key: String,

@@ -12,6 +12,7 @@
 //!
 //! Each of these modules uses only those named before it.
 
+mod binding;
 mod disruption;
 mod model;
 mod plan;
@@ -38,11 +39,13 @@ pub use self::model::objects::{
     StorageClass, Volume,
 };
 use self::model::outages::Outages;
+use self::model::pod_demand::{self, PodDemand};
 use self::model::supply::Supply;
 use self::model::volumes;
 use self::provisioning::pending::Pending;
 use self::report::node_report::Report;
 use self::report::saved::Saved;
+use self::report::workloads::Workloads;
 use crate::io::Uid;
 
 /// The minimum time between two plans.
@@ -56,6 +59,7 @@ const GAP_PER_POD: Duration = Duration::from_micros(20);
 pub(crate) struct Placement {
     config: Config,
     cluster: Cluster,
+    pod_demand: PodDemand,
     machines: Machines,
     outages: Outages,
     types: InstanceTypes,
@@ -63,6 +67,7 @@ pub(crate) struct Placement {
     pending: Pending,
     disruption: DisruptionController,
     report: Report,
+    workloads: Workloads,
     saved: Saved,
     effects: Vec<Effect>,
     stats: Stats,
@@ -79,15 +84,38 @@ impl Placement {
 
     /// Applies an object change to the model. The caller handles all other observations.
     pub(crate) fn observe(&mut self, now: UnixNanos, observation: Observation) {
-        let cluster = &mut self.cluster;
+        let Self { config, cluster, pod_demand, .. } = self;
         let changed = match observation {
             Observation::Request(request, Some(pod)) if !request.deleting => {
-                cluster.requests.put(&request, &pod) && self.touch_pod(&pod)
+                let changed = cluster.requests.put(&request.uid, &request, &pod);
+                if changed {
+                    self.pending.unreported.request_seen(now, cluster.pods.get(&pod));
+                }
+                changed && self.touch_pod(&pod)
             }
             Observation::Request(request, _) => return self.request_gone(&request.uid),
-            Observation::Node(node, status) => cluster.put_node(now, node, status),
-            Observation::Pod(pod) => cluster.put_pod(now, pod),
-            Observation::PodGone(uid) => cluster.remove_pod(now, &uid).is_some(),
+            Observation::Node(node, status) => {
+                let was_unmanaged = pod_demand::is_unmanaged(config, cluster, &node.name);
+                let changed = cluster.put_node(now, node.clone(), status);
+                if was_unmanaged != pod_demand::is_unmanaged(config, cluster, &node.name) {
+                    pod_demand.update_node(now, config, cluster, &node.name);
+                }
+                changed
+            }
+            Observation::Pod(pod) => {
+                let uid = pod.uid.clone();
+                let changed = cluster.put_pod(now, pod);
+                if changed {
+                    pod_demand.update(now, config, cluster, &uid);
+                    self.pending.unreported.pod_seen(cluster, &uid);
+                }
+                changed
+            }
+            Observation::PodGone(uid) => {
+                let changed = cluster.remove_pod(now, &uid).is_some();
+                pod_demand.update(now, config, cluster, &uid);
+                changed
+            }
             Observation::DaemonSet(uid, spec) => cluster.daemon_sets.set(uid, spec),
             Observation::Controller(uid, requests) => {
                 let is_gone = requests.is_none() && cluster.workloads.set_scale(&uid, None);
@@ -123,6 +151,21 @@ impl Placement {
         if changed {
             self.invalidate();
         }
+    }
+
+    pub(crate) fn has_pod_demand(&self) -> bool {
+        self.config.pod_demand
+    }
+
+    /// Removes and returns the changes of the demand that is taken from pods.
+    pub(crate) fn drain_pod_demand(&mut self, now: UnixNanos) -> Vec<pod_demand::Change> {
+        self.pod_demand.expire(now, &self.config, &mut self.cluster);
+        std::mem::take(&mut self.pod_demand.changes)
+    }
+
+    /// The pending pods that the last plan found room for, with the names of their nodes.
+    pub(crate) fn planned_nodes(&self) -> impl Iterator<Item = (&Uid, &str)> {
+        self.pending.outcomes.iter().filter_map(|(uid, outcome)| Some((uid, outcome.node()?)))
     }
 
     fn invalidate(&mut self) {
@@ -171,6 +214,9 @@ impl Placement {
 
     /// Removes the requests that a relist no longer contains.
     pub(crate) fn retain_requests(&mut self, exists: impl Fn(&Uid) -> bool) {
+        if self.config.pod_demand {
+            return;
+        }
         let gone: Vec<Uid> = self.cluster.requests.uids().filter(|uid| !exists(uid)).cloned().collect();
         gone.iter().for_each(|uid| self.request_gone(uid));
     }

@@ -5,6 +5,7 @@
 //!
 //! Sessions are numbered from 1. Queued frames belong to one session and are dropped when it ends.
 
+mod addresses;
 mod connection;
 pub mod delay;
 mod queues;
@@ -22,6 +23,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::io::Input;
+use addresses::Addresses;
 use delay::{Delays, End};
 use queues::Queues;
 
@@ -35,7 +37,7 @@ const EVENTS: usize = 1024;
 pub struct Options {
     /// The cluster ID sent in Hello.
     pub cluster_id: ClusterId,
-    /// The shard, `host:port`.
+    /// The shard as `host:port`, or a comma-separated list of the addresses of a shard and its standby.
     pub shard_addr: String,
     /// Connect time-out and keep-alive. The connect time-out also bounds the wait for the shard's first answer.
     pub channel: channel::Options,
@@ -48,13 +50,26 @@ pub struct Options {
 }
 
 impl Options {
+    /// Checks the shard's addresses without connecting. Must run on a tokio runtime.
+    ///
+    /// # Errors
+    /// Fails if an address is invalid.
+    pub fn validate(&self) -> Result<(), channel::Error> {
+        Addresses::parse(&self.shard_addr, &self.channel).map(drop)
+    }
+
     /// The defaults of the operator's flags.
     #[must_use]
     pub fn new(cluster_id: ClusterId, shard_addr: impl Into<String>) -> Self {
         Self {
             cluster_id,
             shard_addr: shard_addr.into(),
-            channel: channel::Options::default(),
+            // A dead host closes no connection. The operator must notice it about when a standby takes over.
+            channel: channel::Options {
+                keep_alive_interval: Duration::from_secs(10),
+                keep_alive_timeout: Duration::from_secs(10),
+                ..channel::Options::default()
+            },
             initial_backoff: Duration::from_millis(500),
             max_backoff: Duration::from_secs(30),
             max_rollup_bytes: limits::ROLLUP_BYTES,
@@ -219,28 +234,34 @@ pub fn start(
     options: Options,
     stop: CancellationToken,
 ) -> Result<(Handle, mpsc::Receiver<Event>, tokio::task::JoinHandle<()>), channel::Error> {
-    // Only validate the address here. Every session opens its own channel.
-    drop(channel::connect_lazy(&options.shard_addr, &options.channel)?);
+    let addresses = Addresses::parse(&options.shard_addr, &options.channel)?;
     let handle = Handle {
         queues: Arc::new(Queues::default()),
         counters: Arc::new(Counters::default()),
         max_rollup_bytes: options.max_rollup_bytes,
     };
     let (events, reader) = mpsc::channel(EVENTS);
-    let task = tokio::spawn(keep(options, handle.clone(), events, stop));
+    let task = tokio::spawn(keep(options, addresses, handle.clone(), events, stop));
     Ok((handle, reader, task))
 }
 
-async fn keep(options: Options, handle: Handle, events: mpsc::Sender<Event>, stop: CancellationToken) {
+async fn keep(
+    options: Options,
+    mut addresses: Addresses,
+    handle: Handle,
+    events: mpsc::Sender<Event>,
+    stop: CancellationToken,
+) {
     let mut delays = Delays::new(options.initial_backoff, options.max_backoff);
     let mut session = 0;
     while !stop.is_cancelled() && !events.is_closed() {
         session += 1;
         let started = Instant::now();
-        let run = connection::run(&options, &handle, session, &events);
+        let address = addresses.current().to_owned();
+        let run = connection::run(&options, &address, &handle, session, &events);
         let outcome = tokio::select! {
             outcome = Box::pin(run) => outcome,
-            () = stop.cancelled() => connection::Outcome { end: End::Stopped, greeted: false, was_up: true },
+            () = stop.cancelled() => connection::Outcome::new(End::Stopped, true),
         };
         handle.queues.close(session);
         let was_connected = handle.counters.connected.swap(false, Ordering::Relaxed);
@@ -253,14 +274,19 @@ async fn keep(options: Options, handle: Handle, events: mpsc::Sender<Event>, sto
         }
         let chance = bigfleet_net::ids::random_u64().unwrap_or(u64::MAX);
         let lived = started.elapsed();
-        let wait = delays.after(&outcome.end, lived, outcome.greeted, chance);
+        let round_continues = addresses.advance(outcome.greeted, outcome.redirect.clone());
+        let wait = if round_continues && matches!(outcome.end, End::Lost(_)) {
+            delays.before_next_address(lived, outcome.greeted, chance)
+        } else {
+            delays.after(&outcome.end, lived, outcome.greeted, chance)
+        };
         let nanos = u64::try_from(wait.as_nanos()).unwrap_or(u64::MAX);
         handle.counters.delay_nanos.store(nanos, Ordering::Relaxed);
         if let Some(at) = End::REASONS.iter().position(|reason| *reason == outcome.end.reason()) {
             handle.counters.reconnects_by[at].fetch_add(1, Ordering::Relaxed);
         }
         handle.counters.reconnects.fetch_add(1, Ordering::Release);
-        report(&options, &handle, &outcome, wait);
+        report(&options, &address, &handle, &outcome, wait);
         tokio::select! {
             () = tokio::time::sleep(wait) => {}
             () = stop.cancelled() => return,
@@ -269,10 +295,14 @@ async fn keep(options: Options, handle: Handle, events: mpsc::Sender<Event>, sto
     }
 }
 
-fn report(options: &Options, handle: &Handle, outcome: &connection::Outcome, wait: Duration) {
-    let (cluster, shard) = (&options.cluster_id, &options.shard_addr);
+fn report(options: &Options, shard: &str, handle: &Handle, outcome: &connection::Outcome, wait: Duration) {
+    let cluster = &options.cluster_id;
     let end = &outcome.end;
     let retry_in = bigfleet_net::describe::duration(wait);
+    if let Some(redirect) = &outcome.redirect {
+        tracing::warn!(%cluster, shard, redirect, %retry_in, "this cluster belongs to another shard; update --shard-addr: {end}");
+        return;
+    }
     match end {
         End::Refused(_) => {
             tracing::error!(%cluster, shard, %retry_in, "the shard refused this cluster's session: {end}");

@@ -12,7 +12,8 @@ use kube::api::ObjectMeta;
 
 use super::{
     Availability, AvailableCapacity, AvailableCapacitySpec, CapacityRequest, CapacityRequestPhase,
-    Requirement, UpcomingNode, UpcomingNodePhase, UpcomingNodeSpec, UpcomingNodeStatus, names,
+    CapacityRequestSpec, Requirement, UpcomingNode, UpcomingNodePhase, UpcomingNodeSpec, UpcomingNodeStatus,
+    names,
 };
 
 /// The maximum length of `status.lastError`, in characters.
@@ -94,14 +95,21 @@ pub fn capacity_request(object: &CapacityRequest) -> Result<io::CapacityRequest,
     let name = meta.name.clone().unwrap_or_default();
     let uid =
         meta.uid.as_deref().ok_or_else(|| Error::NoUid { kind: "CapacityRequest", name: name.clone() })?;
-    let spec = &object.spec;
     let phase = object.status.as_ref().and_then(|status| status.phase);
-    let text = |penalty: &Option<Quantity>| penalty.as_ref().map(|quantity| quantity.0.clone());
     Ok(io::CapacityRequest {
         uid: uid.into(),
-        namespace: meta.namespace.clone().unwrap_or_default(),
         name,
         deleting: meta.deletion_timestamp.is_some(),
+        acknowledged: phase == Some(CapacityRequestPhase::Acknowledged),
+        ..request_spec(meta.namespace.clone().unwrap_or_default(), &object.spec)
+    })
+}
+
+/// Converts the spec of a `CapacityRequest`. The result has no uid or name.
+pub(crate) fn request_spec(namespace: String, spec: &CapacityRequestSpec) -> io::CapacityRequest {
+    let text = |penalty: &Option<Quantity>| penalty.as_ref().map(|quantity| quantity.0.clone());
+    io::CapacityRequest {
+        namespace,
         requirements: spec.requirements.iter().map(requirement).collect(),
         resources: amounts(&spec.resources),
         priority: spec.priority,
@@ -116,8 +124,8 @@ pub fn capacity_request(object: &CapacityRequest) -> Result<io::CapacityRequest,
             topology_key: one.topology_key.clone(),
             selector: one.label_selector.as_ref().map(selector),
         }),
-        acknowledged: phase == Some(CapacityRequestPhase::Acknowledged),
-    })
+        ..io::CapacityRequest::default()
+    }
 }
 
 /// Builds the `UpcomingNode` object; `None` if `node` has no machine. Its status must be written through the

@@ -12,8 +12,8 @@ use kube::{Client, ResourceExt};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::Options;
 use super::record::{Election, Record, Step};
+use super::{Options, Term};
 use crate::api_error;
 
 /// A candidate in a leader election.
@@ -28,7 +28,7 @@ pub struct Elector {
 /// expires.
 #[derive(Debug)]
 pub struct Leadership {
-    lost: CancellationToken,
+    term: Term,
     stop: CancellationToken,
     transitions: i32,
     renewal: AbortOnDropHandle<()>,
@@ -50,6 +50,15 @@ impl Elector {
         stop: &CancellationToken,
         mut standing_by: impl FnMut(),
     ) -> Option<Leadership> {
+        self.acquire_watching(stop, |_| standing_by()).await
+    }
+
+    /// As [`Self::acquire`], and passes `standing_by` the identity of the last holder seen, which may be empty.
+    pub async fn acquire_watching(
+        &self,
+        stop: &CancellationToken,
+        mut standing_by: impl FnMut(&str),
+    ) -> Option<Leadership> {
         let mut election = Election::new(&self.options);
         let mut logged_holder = String::new();
         loop {
@@ -61,8 +70,8 @@ impl Elector {
             match outcome {
                 Ok(Ok(true)) => return Some(self.lead(election)),
                 Ok(Ok(false)) => {
-                    standing_by();
                     let holder = election.observed().map_or("", |record| record.holder.as_str());
+                    standing_by(holder);
                     if logged_holder != holder {
                         logged_holder = holder.to_owned();
                         tracing::info!(
@@ -92,7 +101,7 @@ impl Elector {
     }
 
     fn lead(&self, mut election: Election) -> Leadership {
-        let (lost, stop) = (CancellationToken::new(), CancellationToken::new());
+        let (term, stop) = (Term::new(self.clock.clone(), election.deadline()), CancellationToken::new());
         let transitions = election.transitions();
         tracing::info!(
             lease = self.options.name,
@@ -100,24 +109,25 @@ impl Elector {
             transitions,
             "acquired the leader lease; leading"
         );
-        let (elector, ended, end) = (self.clone(), lost.clone(), stop.clone());
+        let (elector, kept, end) = (self.clone(), term.clone(), stop.clone());
         let renewal = tokio::spawn(async move {
-            let released = elector.keep(&mut election, &end).await;
+            let released = elector.keep(&mut election, &kept, &end).await;
             if !released {
                 tracing::error!(lease = elector.options.name, "lost the leader lease");
             }
-            ended.cancel();
+            kept.lost.cancel();
         });
-        Leadership { lost, stop, transitions, renewal: AbortOnDropHandle::new(renewal) }
+        Leadership { term, stop, transitions, renewal: AbortOnDropHandle::new(renewal) }
     }
 
     /// Renews the lease until it is lost (returns `false`) or released (returns `true`).
-    async fn keep(&self, election: &mut Election, stop: &CancellationToken) -> bool {
+    async fn keep(&self, election: &mut Election, term: &Term, stop: &CancellationToken) -> bool {
         loop {
             let left = election.remaining(self.clock.now());
             tokio::select! {
                 () = tokio::time::sleep(self.options.retry.min(left)) => {}
                 () = stop.cancelled() => {
+                    term.extend(UnixNanos(0));
                     self.release(election).await;
                     return true;
                 }
@@ -125,7 +135,7 @@ impl Elector {
             let left = election.remaining(self.clock.now());
             let tried = tokio::time::timeout(left, self.attempt(election));
             match tried.await {
-                Ok(Ok(true)) => {}
+                Ok(Ok(true)) => term.extend(election.deadline()),
                 // Another replica holds the lease, so retrying is pointless.
                 Ok(Ok(false)) => return false,
                 Ok(Err(error)) => tracing::warn!(
@@ -148,19 +158,19 @@ impl Elector {
     async fn attempt(&self, election: &mut Election) -> kube::Result<bool> {
         let name = &self.options.name;
         let began = self.clock.now();
-        let found = self.with_timeout(self.api.get_opt(name)).await?;
+        let found = with_timeout(&self.options, self.api.get_opt(name)).await?;
         let step = election.read(self.clock.now(), found.as_ref().map(record));
         let written = match (step, found) {
             (Step::Wait, _) => return Ok(false),
             (Step::Create, _) | (_, None) => {
                 let metadata = ObjectMeta { name: Some(name.clone()), ..ObjectMeta::default() };
                 let lease = Lease { metadata, spec: Some(self.spec(began, None, true)) };
-                self.with_timeout(self.api.create(&PostParams::default(), &lease)).await
+                with_timeout(&self.options, self.api.create(&PostParams::default(), &lease)).await
             }
             (Step::Renew | Step::Take, Some(mut lease)) => {
                 lease.spec = Some(self.spec(began, lease.spec.as_ref(), step == Step::Take));
                 // The update carries the resource version that was read, so only the first writer succeeds.
-                self.with_timeout(self.api.replace(name, &PostParams::default(), &lease)).await
+                with_timeout(&self.options, self.api.replace(name, &PostParams::default(), &lease)).await
             }
         };
         match written {
@@ -172,17 +182,6 @@ impl Elector {
             Err(kube::Error::Api(status)) if status.code == 409 && !election.leads(began) => Ok(false),
             Err(error) => Err(error),
         }
-    }
-
-    /// Limits one request to half the renew deadline, so that a hung request leaves time for another attempt.
-    async fn with_timeout<T>(&self, request: impl Future<Output = kube::Result<T>>) -> kube::Result<T> {
-        let limit = self.options.renew_deadline / 2;
-        tokio::time::timeout(limit, request).await.unwrap_or_else(|_| {
-            Err(kube::Error::Service(
-                format!("the API server has not answered within {}", bigfleet_net::describe::duration(limit))
-                    .into(),
-            ))
-        })
     }
 
     async fn release(&self, election: &mut Election) {
@@ -235,7 +234,13 @@ impl Leadership {
     /// Cancelled when the lease is lost or released. The caller must then stop writing immediately.
     #[must_use]
     pub fn lost(&self) -> &CancellationToken {
-        &self.lost
+        &self.term.lost
+    }
+
+    /// A handle with which any thread can check that the lease is still held.
+    #[must_use]
+    pub fn term(&self) -> Term {
+        self.term.clone()
     }
 
     /// The fencing token, which increases whenever the lease's holder changes.
@@ -250,6 +255,20 @@ impl Leadership {
         // If the renewal task panicked, the lease is left to expire.
         let _ = self.renewal.await;
     }
+}
+
+/// Limits one request to half the renew deadline, so that a hung request leaves time for another attempt.
+pub(super) async fn with_timeout<T>(
+    options: &Options,
+    request: impl Future<Output = kube::Result<T>>,
+) -> kube::Result<T> {
+    let limit = options.renew_deadline / 2;
+    tokio::time::timeout(limit, request).await.unwrap_or_else(|_| {
+        Err(kube::Error::Service(
+            format!("the API server has not answered within {}", bigfleet_net::describe::duration(limit))
+                .into(),
+        ))
+    })
 }
 
 fn record(lease: &Lease) -> Record {

@@ -99,6 +99,11 @@ impl Election {
         self.renew_deadline.saturating_sub(renewed)
     }
 
+    /// When this process must stop leading, unless it renews the lease.
+    pub(super) fn deadline(&self) -> UnixNanos {
+        self.renewed.map_or(UnixNanos(0), |renewed| renewed.after(self.renew_deadline))
+    }
+
     /// Gives up leadership.
     pub fn resign(&mut self) {
         self.renewed = None;

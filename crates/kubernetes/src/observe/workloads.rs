@@ -10,8 +10,9 @@ use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1;
 use kube::api::ObjectMeta;
 
-use super::{constraints, non_empty, protections, unix_nanos};
+use super::{annotation, constraints, non_empty, protections, unix_nanos};
 use crate::convert::{is_daemon, is_mirror};
+use crate::crd::names;
 use crate::pods::request;
 
 /// The only field that `matchFields` can name.
@@ -95,7 +96,7 @@ fn daemon_template(uid: &str, object: &DaemonSet) -> Option<PodSpec> {
     let namespace = object.metadata.namespace.as_deref().unwrap_or_default();
     let mut spec = pod_spec(namespace, &template.metadata.clone().unwrap_or_default(), declared);
     spec.requests = template_requests(template)?;
-    spec.owner = Some(owner(uid, "DaemonSet"));
+    spec.owner = Some(owner(uid, "DaemonSet", object.metadata.name.as_deref().unwrap_or_default()));
     let on_host_network = (declared.host_network == Some(true)).then_some(HOST_NETWORK_TOLERATION);
     spec.tolerations.extend(DAEMON_TOLERATIONS.into_iter().chain(on_host_network).map(|(key, effect)| {
         Toleration {
@@ -177,10 +178,11 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
     let mut spec = PodSpec::default();
     spec.namespace = namespace.to_owned();
     spec.labels = meta.labels.clone().unwrap_or_default();
-    spec.owner = controller.map(|one| owner(&one.uid, &one.kind));
+    spec.owner = controller.map(|one| owner(&one.uid, &one.kind, &one.name));
     spec.mirror = is_mirror(meta);
     spec.priority = declared.priority.unwrap_or(0);
     spec.daemon = is_daemon(meta);
+    spec.ignored = annotation(meta, names::IGNORE) == Some("true");
     spec.runs_once = matches!(declared.restart_policy.as_deref(), Some("Never" | "OnFailure"));
     spec.never_preempts = declared.preemption_policy.as_deref() == Some("Never");
     protections::read(meta, &mut spec);
@@ -201,10 +203,11 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
     spec
 }
 
-fn owner(uid: &str, kind: &str) -> Owner {
+fn owner(uid: &str, kind: &str, name: &str) -> Owner {
     let mut owner = Owner::default();
     owner.uid = uid.into();
     owner.kind = kind.to_owned();
+    owner.name = name.to_owned();
     owner
 }
 

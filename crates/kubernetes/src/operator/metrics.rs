@@ -190,8 +190,11 @@ impl Out<'_> {
         let pairs = |values: &BTreeMap<&'static str, u64>| Vec::from_iter(values.clone());
         let help = "1 if roll-ups list pending pods and report node usage, 0 if they contain only totals";
         self.gauge("placement_active", help, u64::from(stats.active))?;
-        let help = "Unbound pods that have a CapacityRequest, by state";
+        let help = "Unbound pods that count as demand, by state";
         self.gauges("pending_pods", help, "state", &pairs(&stats.pending_pods))?;
+        let help =
+            "Pending pods that nothing reports as demand: there is neither --pod-demand nor a pod controller";
+        self.gauge("unreported_pods", help, stats.unreported_pods)?;
         self.gauges(
             "nodes",
             "The cluster's machines, by how their nodes are used",

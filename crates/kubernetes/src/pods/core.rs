@@ -192,13 +192,7 @@ pub fn decide(
         });
         return decision;
     }
-    let mut spec = CapacityRequestSpec::clone(demand);
-    if spec.resources.is_empty() {
-        spec.resources = rules.default_requests.clone();
-    }
-    let (penalties, problems) = rules.defaults.resolve(&pod.annotated, pod.priority_class.as_deref());
-    spec.interruption_penalty = penalties.interruption.map(Quantity);
-    spec.reclamation_penalty = penalties.reclamation.map(Quantity);
+    let (spec, problems) = complete(demand, pod, rules);
     if !problems.is_empty() {
         let message = problems.join("; ");
         decision.notices.push(Notice { warning: true, reason: "InvalidPenalty", message });
@@ -213,8 +207,9 @@ pub fn decide(
                     warning: false,
                     reason: "CapacityAcknowledged",
                     message: format!(
-                        "CapacityRequest {name} was acknowledged by the fleet; list joining nodes with: \
-                         kubectl get upcomingnodes"
+                        "BigFleet counts this pod (CapacityRequest {name}), which does not mean that a machine fits it; \
+                         see what it waits for with: kubectl bigfleet explain -n {} pod/{}",
+                        pod.namespace, pod.name
                     ),
                 });
             }
@@ -230,7 +225,7 @@ pub fn decide(
                     warning: false,
                     reason: "CapacityRequested",
                     message: format!(
-                        "no node fits; asked the fleet for capacity with CapacityRequest {name}"
+                        "no node fits this pod, so it is reported to BigFleet (CapacityRequest {name})"
                     ),
                 });
             }
@@ -238,6 +233,22 @@ pub fn decide(
         }
     }
     decision
+}
+
+/// Adds the default requests and the penalties to a pod's demand. Also returns the problems of its annotations.
+pub(super) fn complete(
+    demand: &CapacityRequestSpec,
+    pod: &Facts,
+    rules: &Rules,
+) -> (CapacityRequestSpec, Vec<String>) {
+    let mut spec = demand.clone();
+    if spec.resources.is_empty() {
+        spec.resources = rules.default_requests.clone();
+    }
+    let (penalties, problems) = rules.defaults.resolve(&pod.annotated, pod.priority_class.as_deref());
+    spec.interruption_penalty = penalties.interruption.map(Quantity);
+    spec.reclamation_penalty = penalties.reclamation.map(Quantity);
+    (spec, problems)
 }
 
 enum Eligibility {

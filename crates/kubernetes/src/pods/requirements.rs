@@ -65,7 +65,7 @@ pub fn of(pod: &Pod) -> Result<Requirements, Unsupported> {
     Ok(found)
 }
 
-fn needs_placement() -> Requirements {
+pub(super) fn needs_placement() -> Requirements {
     Requirements { all: vec![condition(names::NEEDS_PLACEMENT, "Exists", Vec::new())], narrowed: false }
 }
 

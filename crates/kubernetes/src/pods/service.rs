@@ -1,6 +1,6 @@
 //! The pod controller as a process: election, watches, workers, Events, metrics.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,10 +18,11 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tokio_util::sync::CancellationToken;
 
 use super::core::{Notice, Outcome, Rules};
+use super::defaults_file::{self, DefaultsFile, RELOAD_EVERY};
 use super::feed::{self, Item};
 use super::metrics::{Metrics, PREFIX, kind_label};
 use super::notices::Notices;
-use super::penalties::{self, Defaults};
+use super::penalties;
 use super::table::{Ended, Event, Job, Kind, Orphan, Table};
 use super::writes::{self, Failure};
 use crate::client::{self, Limits};
@@ -35,7 +36,6 @@ const SLICE: usize = 512;
 const SWEEP_EVERY: Duration = Duration::from_secs(3600);
 /// The interval between orphan deletions: 100 per second.
 const ORPHAN_EVERY: Duration = Duration::from_millis(10);
-const RELOAD_EVERY: Duration = Duration::from_secs(10);
 const LOG_WAITING_EVERY: Duration = Duration::from_secs(30);
 
 /// The pod controller's settings.
@@ -131,10 +131,13 @@ impl Handle {
 /// # Errors
 /// [`Error::Unreadable`] and [`Error::Defaults`]; nothing is started then.
 pub fn start(client: Client, mut options: Options) -> Result<Handle, Error> {
-    let mut text = String::new();
-    if let Some(path) = &options.defaults_file {
-        text = read(path)?;
-        options.rules.defaults = parse(path, &text)?;
+    let mut defaults_file = None;
+    if let Some(path) = options.defaults_file.clone() {
+        let (file, defaults) = DefaultsFile::open(&path).map_err(|error| match error {
+            defaults_file::Error::Unreadable(source) => Error::Unreadable { path, source },
+            defaults_file::Error::Invalid(source) => Error::Defaults { path, source },
+        })?;
+        (defaults_file, options.rules.defaults) = (Some(file), defaults);
     }
     let mut registry = Registry::default();
     let build = BuildInfo::this("pod-controller");
@@ -156,20 +159,11 @@ pub fn start(client: Client, mut options: Options) -> Result<Handle, Error> {
         readiness,
         clock: SystemClock::start(),
         stop: stop.clone(),
-        defaults_text: text,
+        defaults_file,
         options,
     };
     let task = tokio::spawn(controller.run());
     Ok(Handle { admin, stop, task })
-}
-
-fn read(path: &Path) -> Result<String, Error> {
-    bigfleet_input::read_text(path, bigfleet_input::Limits::SETTINGS)
-        .map_err(|source| Error::Unreadable { path: path.to_owned(), source })
-}
-
-fn parse(path: &Path, text: &str) -> Result<Defaults, Error> {
-    Defaults::parse(text).map_err(|source| Error::Defaults { path: path.to_owned(), source })
 }
 
 struct Controller {
@@ -179,7 +173,7 @@ struct Controller {
     readiness: Readiness,
     clock: SystemClock,
     stop: CancellationToken,
-    defaults_text: String,
+    defaults_file: Option<DefaultsFile>,
     options: Options,
 }
 
@@ -435,37 +429,11 @@ impl ActiveController {
     }
 
     async fn reload(&mut self) {
-        let Some(path) = self.controller.options.defaults_file.clone() else { return };
-        let (at, text) = match tokio::task::spawn_blocking(move || {
-            let text = read(&path);
-            (path, text)
-        })
-        .await
+        if let Some(file) = &mut self.controller.defaults_file
+            && let Some(defaults) = file.reload().await
         {
-            Ok((path, Ok(text))) => (path, text),
-            Ok((_, Err(error))) => {
-                tracing::warn!(%error, "cannot reload --priority-class-defaults; the previous defaults stay in use");
-                return;
-            }
-            Err(error) => {
-                tracing::warn!(%error, "cannot reload --priority-class-defaults; the previous defaults stay in use");
-                return;
-            }
-        };
-        if text == self.controller.defaults_text {
-            return;
+            self.table.set_rules(Rules { defaults, ..self.table.rules().clone() });
         }
-        match parse(&at, &text) {
-            Ok(defaults) => {
-                tracing::info!("reloaded --priority-class-defaults; reconciling all pods");
-                self.table.set_rules(Rules { defaults, ..self.table.rules().clone() });
-            }
-            Err(error) => {
-                tracing::warn!(%error, "cannot reload --priority-class-defaults; the previous defaults stay in use")
-            }
-        }
-        // Remember invalid text too, so that it is logged only once.
-        self.controller.defaults_text = text;
     }
 
     fn log_waiting(&self) {

@@ -57,6 +57,7 @@ impl PlacementShell for KubernetesShell {
             follow::<Namespace>(inner, &progress, &sink),
         ]);
         watches.push(progress.report(Arc::clone(inner), sink.clone()).map(drop).boxed());
+        watches.push(reload_pod_demand(Arc::clone(inner)).boxed());
 
         // Send the primed nodes first, so that their updates and `Synced` arrive after them.
         let nodes = std::mem::take(&mut *lock(&self.primed_nodes));
@@ -98,4 +99,14 @@ impl PlacementShell for KubernetesShell {
 fn follow<K: Watched>(inner: &Arc<Inner>, progress: &Progress, sink: &Sink) -> BoxFuture<'static, ()> {
     progress.set(inner, K::KIND, Stage::Checking);
     watch::follow::<K>(Arc::clone(inner), progress.clone(), sink.clone()).map(drop).boxed()
+}
+
+/// Publishes each change of the penalty defaults. It never returns.
+async fn reload_pod_demand(inner: Arc<Inner>) {
+    let demand = inner.pod_demand.borrow().clone();
+    let Some(mut demand) = demand else { return std::future::pending().await };
+    loop {
+        demand.reloaded().await;
+        inner.pod_demand.send_replace(Some(demand.clone()));
+    }
 }

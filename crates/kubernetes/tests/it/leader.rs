@@ -1,6 +1,7 @@
 //! Leader election, and the operator that depends on it, against the API server in this process.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use bigfleet_kubernetes::client::{Limits, calls, limited};
@@ -113,6 +114,25 @@ async fn a_lease_that_another_took_is_lost_at_once() {
     timeout(3 * S, first.lost().cancelled()).await.unwrap();
     first.release().await;
     assert_eq!(holder(&fake), "thief");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_suspended_leader_knows_that_its_term_is_over_before_it_tries_to_renew() {
+    struct Jumping(AtomicI64);
+    impl Clock for Jumping {
+        fn now(&self) -> UnixNanos {
+            UnixNanos(self.0.load(Ordering::Relaxed))
+        }
+    }
+    let (fake, clock) = (Fake::default(), Arc::new(Jumping(AtomicI64::new(0))));
+    let elector =
+        Elector::new(fake.client(), Options::new("sys", "op", "a").with_duration(3 * S), clock.clone());
+    let leadership = elector.acquire(&CancellationToken::new(), || {}).await.unwrap();
+    for (nanos, is_held) in [(1_999_999_999, true), (2_000_000_000, false)] {
+        clock.0.store(nanos, Ordering::Relaxed);
+        assert_eq!(leadership.term().is_held(), is_held);
+    }
+    assert!(!leadership.lost().is_cancelled());
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,6 +8,7 @@ mod crd_objects;
 mod fake_api;
 mod kubeconfig;
 mod leader;
+mod leader_state;
 mod observe;
 mod placement_effects;
 mod placement_watch;

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use bigfleet_kubernetes::operator;
+use bigfleet_kubernetes::pods::core::Rules;
+use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_operator::io::Input;
 use bigfleet_operator::placement::{Config, Observation};
 use bigfleet_operator::service::{ClusterShell as _, PlacementShell as _};
@@ -228,6 +230,38 @@ async fn a_saved_state_that_cannot_be_read_does_not_stop_placement() {
     forbid(&fake, "GET", "configmaps", usize::MAX);
     let (_shell, mut observations) = start(&fake).await;
     assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", "synced"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn pods_carry_their_demand_and_get_new_penalties_when_the_file_changes() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "gold: {interruptionPenalty: 64}").unwrap();
+    let rules = Rules { excluded_namespaces: ["theirs".to_owned()].into(), ..Rules::default() };
+    let fake = Fake::default();
+    let container = json!({ "name": "c", "resources": { "requests": { "cpu": "2" } } });
+    let object = json!({ "spec": { "priorityClassName": "gold", "containers": [container] } });
+    for path in ["namespaces/a/pods/counted", "namespaces/theirs/pods/excluded"] {
+        put(&fake, path, object.clone(), false);
+    }
+    let shell = limited_shell(&fake);
+    shell.shell.take_demand_from_pods(PodDemand::new(rules, "", Some(file.path())).unwrap());
+    shell.shell.prime().await;
+    let mut observations = shell.shell.observations();
+    let mut two_pods = async || {
+        let mut pods = Vec::new();
+        while pods.len() < 2 {
+            if let Observation::Pod(pod) = observations.recv().await.unwrap() {
+                let demand = pod.spec.demand.as_ref();
+                pods.push(
+                    demand.map(|one| format!("{} {:?}", one.resources["cpu"], one.interruption_penalty)),
+                );
+            }
+        }
+        pods
+    };
+    assert_eq!(two_pods().await, [Some(r#"2 Some("64")"#.to_owned()), None]);
+    std::fs::write(&file, "gold: {interruptionPenalty: 128}").unwrap();
+    assert_eq!(two_pods().await, [Some(r#"2 Some("128")"#.to_owned()), None]);
 }
 
 /// Real time: the metrics listener is a real socket.

@@ -73,6 +73,8 @@ pub(super) struct Session {
     pub(super) placement: bool,
     /// The version of the node report that the shard has confirmed.
     confirmed_report: Option<u64>,
+    /// The same for the workload report.
+    confirmed_workloads: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -83,6 +85,8 @@ struct Sent {
     written: bool,
     /// The node report version at the time of the roll-up.
     report: Option<u64>,
+    /// The same for the workload report.
+    workloads: Option<u64>,
 }
 
 impl Session {
@@ -98,6 +102,7 @@ impl Session {
             epoch: 0,
             placement: false,
             confirmed_report: None,
+            confirmed_workloads: None,
         }
     }
 }
@@ -110,7 +115,7 @@ impl Core {
             Some(listing) => &mut listing.aggregate,
             None => &mut self.demand.aggregate,
         };
-        let change = target.apply_owned(request, owned);
+        let change = target.apply_owned(&request.uid, request, owned);
         if change.saturated && change.changed {
             self.counters.amounts_saturated += 1;
             tracing::warn!(
@@ -194,8 +199,12 @@ impl Core {
     }
 
     pub(super) fn on_synced(&mut self, now: UnixNanos) {
+        let has_pod_demand = self.has_pod_demand();
         let demand = &mut self.demand;
-        if let Some(listing) = demand.listing.take() {
+        if let Some(mut listing) = demand.listing.take() {
+            if has_pod_demand {
+                listing.aggregate.adopt_owned(&demand.aggregate);
+            }
             let grew = listing.aggregate.grew_over(&demand.aggregate);
             demand.aggregate = listing.aggregate;
             let fresh = &demand.aggregate;
@@ -270,12 +279,13 @@ impl Core {
             );
         }
         let timestamp = now.0.max(self.demand.last_timestamp.saturating_add(1));
-        let rollup = ClusterCapacityNeeds {
+        let mut rollup = ClusterCapacityNeeds {
             cluster_id: self.config.cluster.to_string(),
             timestamp_unix_nanos: timestamp,
             needs: rows.needs,
             placement: report.is_some(),
             node_report,
+            workload_report: None,
         };
         let (bytes, needs, most) = (rollup.encoded_len(), rollup.needs.len(), self.config.max_rollup_bytes);
         self.counters.rollup_bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
@@ -295,14 +305,37 @@ impl Core {
             tracing::warn!(bytes, "the roll-up exceeds 25% of the {most}-byte limit");
         }
         self.demand.last_timestamp = timestamp;
+        let workloads = self.add_workload_report(now, &mut rollup, most - bytes);
         if let Some(session) = &mut self.session {
             if session.sent.len() == REMEMBERED {
                 session.sent.pop_front();
             }
-            session.sent.push_back(Sent { timestamp, counted: self.demand.events, written: false, report });
+            let counted = self.demand.events;
+            session.sent.push_back(Sent { timestamp, counted, written: false, report, workloads });
         }
         self.counters.rollups += 1;
         self.outputs.push(Output::Rollup(Box::new(rollup)));
+    }
+
+    /// Adds the workload report unless the shard has it already, or it needs more than `room` bytes. Returns the
+    /// version that the shard has after this roll-up.
+    fn add_workload_report(
+        &mut self,
+        now: UnixNanos,
+        rollup: &mut ClusterCapacityNeeds,
+        room: usize,
+    ) -> Option<u64> {
+        const FIELD_HEADER_BYTES: usize = 8;
+        let session = self.session.as_ref()?;
+        let (version, report) =
+            self.placement.as_mut().filter(|_| rollup.placement)?.model.workload_report(now);
+        if session.confirmed_workloads != Some(version) {
+            if report.encoded_len() + FIELD_HEADER_BYTES > room {
+                return None;
+            }
+            rollup.workload_report = Some(report.clone());
+        }
+        Some(version)
     }
 
     pub(super) fn on_rollup_written(&mut self, timestamp: i64) {
@@ -334,6 +367,7 @@ impl Core {
             return;
         }
         session.confirmed_report = confirmed.report;
+        session.confirmed_workloads = confirmed.workloads;
         self.counters.rollup_confirmed_unix_nanos = now.0;
         self.demand.acks.confirm(confirmed.counted, now);
     }

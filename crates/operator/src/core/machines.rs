@@ -25,6 +25,9 @@ const UNCONFIRMED: Duration = Duration::from_secs(600);
 const LARGE_SWEEP: usize = 10;
 /// The minimum time between the two resyncs.
 const SECOND_RESYNC: Duration = Duration::from_secs(60);
+/// With pod demand, an UpcomingNode is written once it has not changed for this long. A join or a drain passes through
+/// several phases within seconds, and each would cost a write. Failures and deletions are written at once.
+const DEBOUNCE: Duration = Duration::from_secs(5);
 
 /// The operator's state for one machine.
 #[derive(Debug)]
@@ -210,7 +213,9 @@ impl Core {
             (Some(wanted), _) => Write::PutUpcomingNode(Box::new(wanted)),
             (None, Some(_)) => Write::DeleteUpcomingNode { machine: id.clone() },
         };
-        self.writes.want(now, Key::Machine(id.clone()), write);
+        let may_wait = matches!(&write, Write::PutUpcomingNode(object) if object.phase != Phase::Failed);
+        let at = if may_wait && self.has_pod_demand() { now.after(DEBOUNCE) } else { now };
+        self.writes.want(at, Key::Machine(id.clone()), write);
         true
     }
 

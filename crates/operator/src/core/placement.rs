@@ -9,7 +9,7 @@ use super::Core;
 use super::counters::bump;
 use super::drain::Drain;
 use super::phase::Verdict;
-use crate::io::{Input, Phase};
+use crate::io::{Input, Phase, Uid};
 use crate::placement::{Binding, Command, Config, Effect, MachineView, Observation, Placement, Stats};
 
 /// The state of the watches that placement needs.
@@ -19,7 +19,7 @@ enum Watches {
     Synced,
     /// The objects were never readable, so roll-ups are plain.
     Forbidden,
-    /// Access was lost after a sync, so the model is stale and no roll-up is sent.
+    /// Access was lost after a sync, or pods are the demand and cannot be read. No roll-up is sent.
     Lost,
 }
 
@@ -63,6 +63,10 @@ impl Core {
             return self.handle(now, input);
         }
         match &observation {
+            // The pod itself is the demand, so a pod controller that still runs must not add to it.
+            Observation::Request(request, Some(_)) if self.has_pod_demand() => {
+                return self.on_request_gone(&request.uid);
+            }
             Observation::Request(request, pod) => {
                 self.on_request(now, request, pod.is_some() && self.placement.is_some())
             }
@@ -74,6 +78,33 @@ impl Core {
         if let Some(placement) = &mut self.placement {
             placement.model.observe(now, observation);
         }
+        self.take_pod_demand(now);
+    }
+
+    /// Whether pods count as demand without CapacityRequests.
+    pub(super) fn has_pod_demand(&self) -> bool {
+        self.placement.as_ref().is_some_and(|placement| placement.model.has_pod_demand())
+    }
+
+    fn take_pod_demand(&mut self, now: UnixNanos) {
+        let Some(placement) = &mut self.placement else { return };
+        let (aggregate, mut grew) = (&mut self.demand.aggregate, false);
+        for (uid, request) in placement.model.drain_pod_demand(now) {
+            match request {
+                Some(request) => grew |= aggregate.apply_owned(&uid, &request, true).grew,
+                None => drop(aggregate.remove(&uid)),
+            }
+        }
+        // With placement, a pod needs an early roll-up only if it becomes a unit.
+        if grew && self.active_placement().is_none() {
+            self.grew(now);
+        }
+    }
+
+    /// The pending pods for which the last plan found room, with the names of their nodes. The scheduler may choose
+    /// others.
+    pub fn planned_nodes(&self) -> impl Iterator<Item = (&Uid, &str)> {
+        self.placement.iter().flat_map(|placement| placement.model.planned_nodes())
     }
 
     /// Removes and returns placement's queued writes, which must be executed in order.
@@ -94,6 +125,8 @@ impl Core {
         let before = placement.watches;
         placement.watches = match (before, missing) {
             (_, None) => Watches::Synced,
+            // Without pods, the demand would seem to be zero.
+            (_, Some(_)) if placement.model.has_pod_demand() => Watches::Lost,
             (Watches::Listing | Watches::Forbidden, Some(_)) => Watches::Forbidden,
             (Watches::Synced | Watches::Lost, Some(_)) => Watches::Lost,
         };
@@ -107,8 +140,8 @@ impl Core {
             Watches::Lost => {
                 tracing::error!(
                     missing,
-                    "RBAC permissions were revoked; no roll-up is sent until they are restored, and the \
-                     shard keeps the previous demand"
+                    "RBAC permissions are missing or were revoked; no roll-up is sent until they are granted, and \
+                     the shard keeps the previous demand"
                 );
                 self.end_proposals();
             }
@@ -137,7 +170,8 @@ impl Core {
     /// Whether placement lets a roll-up be sent.
     pub(super) fn placement_is_known(&self) -> bool {
         self.placement.as_ref().is_none_or(|placement| match placement.watches {
-            _ if placement.plain_shard => true,
+            Watches::Synced if placement.plain_shard => true,
+            _ if placement.plain_shard => !placement.model.has_pod_demand(),
             Watches::Forbidden => true,
             Watches::Synced => placement.model.has_planned(),
             Watches::Listing | Watches::Lost => false,
@@ -209,6 +243,7 @@ impl Core {
 
     /// Runs the planner if it is due, and executes its commands.
     pub(super) fn poll_placement(&mut self, now: UnixNanos) {
+        self.take_pod_demand(now);
         self.sync_proposals();
         if self.next_placement_wake(now).is_none_or(|at| now < at) {
             return;

@@ -68,8 +68,8 @@ pub(super) struct Answered {
 }
 
 impl Writes {
-    /// Queues a write, replacing any queued write with the same key.
-    pub(super) fn want(&mut self, now: UnixNanos, key: Key, write: Write) {
+    /// Queues a write that is due `at`, replacing any queued write with the same key.
+    pub(super) fn want(&mut self, at: UnixNanos, key: Key, write: Write) {
         let slot = self.slots.entry(key.clone()).or_default();
         slot.attempts = 0;
         if slot.writing.as_ref() == Some(&write) {
@@ -78,7 +78,7 @@ impl Writes {
             return;
         }
         slot.wanted = Some(write);
-        self.enqueue(key, now);
+        self.enqueue(key, at);
     }
 
     /// Drops all queued writes.

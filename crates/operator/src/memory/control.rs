@@ -23,7 +23,9 @@ impl Store {
         self.make_nodes_ready(now);
         self.run_deployments(now);
         self.bind_pods(now);
-        self.run_pod_controller(now);
+        if self.has_pod_controller {
+            self.run_pod_controller(now);
+        }
         if self.watch.reconnect(now) {
             self.relist(now);
         }
@@ -84,8 +86,15 @@ impl Store {
             for _ in have.len()..want {
                 missing.push((name.clone(), None));
             }
-            // Scale down pending pods first, then the youngest.
-            have.sort_by_key(|uid| (self.pods.get(*uid).is_some_and(|pod| pod.node.is_none()), *uid));
+            // Scale down pending pods first, then those with the most older replicas on their node, then the
+            // youngest.
+            let mut on_node: BTreeMap<Option<&str>, usize> = BTreeMap::new();
+            have.sort_by_cached_key(|uid| {
+                let node = self.pods.get(*uid).and_then(|pod| pod.node.as_deref());
+                let rank = on_node.entry(node).or_default();
+                *rank += usize::from(self.even_scale_down);
+                (node.is_none(), *rank, *uid)
+            });
             surplus.extend(have.drain(have.len().min(want)..).cloned());
         }
         for (name, node) in missing {
@@ -154,7 +163,7 @@ pub(super) fn plain_input(event: Observation) -> Option<Input> {
     }
 }
 
-fn request_of(uid: Uid, pod: &PodRecord) -> CapacityRequest {
+pub(super) fn request_of(uid: Uid, pod: &PodRecord) -> CapacityRequest {
     let spec = &pod.spec;
     let mut requirements = spec.requirements.clone();
     if requirements.is_empty() {

@@ -8,10 +8,14 @@ use std::sync::Arc;
 
 use bigfleet_types::{PenaltyBucket, Quantity, UnixNanos};
 
+use super::control::request_of;
 use super::object::EventNote;
 use super::store::{NodeRecord, PodRecord, Store};
 use crate::io::{CapacityRequest, Input, Node, NodeCondition, NodeTerm, Uid, WriteError};
 use crate::placement::{CANDIDATE_TAINT, Effect, NodePatch, NodeStatus, Observation, Owner, Pod, PodSpec};
+
+/// The suffix of each Deployment's ReplicaSet, by which the operator recognises the Deployment.
+const TEMPLATE_HASH: &str = "6dd6";
 
 impl Store {
     pub(super) fn request_event(&self, pod: &Uid, request: Arc<CapacityRequest>) -> Observation {
@@ -71,11 +75,20 @@ impl PodRecord {
         let conditions = self.spec.requirements.iter().cloned();
         let labels: Vec<_> =
             conditions.map(|(key, operator, values)| NodeCondition { key, operator, values }).collect();
-        let kind = if self.daemon_set { "DaemonSet" } else { "ReplicaSet" };
+        let mut own_labels = BTreeMap::from([("app".to_owned(), self.deployment.clone())]);
+        let (kind, name) = if self.daemon_set {
+            ("DaemonSet", self.deployment.clone())
+        } else {
+            own_labels.insert("pod-template-hash".to_owned(), TEMPLATE_HASH.to_owned());
+            ("ReplicaSet", format!("{}-{TEMPLATE_HASH}", self.deployment))
+        };
+        // Replicas must have equal specs.
+        let demand = CapacityRequest { name: String::new(), ..request_of(Uid::default(), self) };
         let spec = PodSpec {
             namespace: self.namespace.clone(),
-            labels: BTreeMap::from([("app".to_owned(), self.deployment.clone())]),
-            owner: Some(Owner { uid: self.deployment.as_str().into(), kind: kind.to_owned() }),
+            labels: own_labels,
+            owner: Some(Owner { uid: self.deployment.as_str().into(), kind: kind.to_owned(), name }),
+            demand: (!self.daemon_set).then(|| Arc::new(demand)),
             requests: self.requests.clone(),
             priority: self.spec.priority,
             interruption: penalty(self.spec.interruption_penalty.as_deref()),

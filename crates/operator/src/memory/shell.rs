@@ -128,6 +128,18 @@ impl MemoryCluster {
         result
     }
 
+    /// Stops the pod controller, so that new pods get no `CapacityRequest`. Their demand then reaches only an
+    /// operator with [`crate::placement::Config::pod_demand`].
+    pub fn stop_pod_controller(&self) {
+        self.with(|store, _| store.has_pod_controller = false);
+    }
+
+    /// Makes a scale-down start with the nodes that have the most replicas, as a ReplicaSet prefers to, which
+    /// leaves nodes partly used. By default it removes the youngest pods.
+    pub fn scale_down_evenly(&self) {
+        self.with(|store, _| store.even_scale_down = true);
+    }
+
     /// Creates or replaces a deployment.
     ///
     /// # Errors

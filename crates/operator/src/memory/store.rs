@@ -90,6 +90,10 @@ pub struct Store {
     pub(super) watch: Watch,
     /// Whether the watch serves an operator in `pods` mode.
     pub(super) shows_pods: bool,
+    /// Whether each pod gets a `CapacityRequest`.
+    pub(super) has_pod_controller: bool,
+    /// Whether a scale-down removes pods evenly from all nodes, instead of the youngest.
+    pub(super) even_scale_down: bool,
     /// The operator's state ConfigMap.
     pub(super) saved_state: Option<String>,
     /// Nodes whose pods the operator watches.
@@ -118,6 +122,8 @@ impl Store {
             disruptions: VecDeque::new(),
             counts: Disruptions::default(),
             shows_pods: false,
+            has_pod_controller: true,
+            even_scale_down: false,
             saved_state: None,
             watched: BTreeSet::new(),
             writes: 0,

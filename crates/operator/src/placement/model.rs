@@ -10,6 +10,7 @@ pub(super) mod machines;
 pub(crate) mod matching;
 pub(super) mod objects;
 pub(super) mod outages;
+pub(super) mod pod_demand;
 pub(super) mod requests;
 pub(super) mod supply;
 pub(super) mod templates;

@@ -30,6 +30,7 @@ impl Placement {
         }
         self.last_plan = Some(now);
         self.dirty = false;
+        self.workloads.invalidate();
         let settled = self.update_machines(now, tick);
         let mut urgent = false;
         if std::mem::take(&mut self.cluster.daemon_sets.changed) || tick || !settled.is_empty() {
@@ -101,9 +102,18 @@ impl Placement {
         self.dirty |= pending.detect_rejections(now, config, cluster, &outcomes, &moving);
         pending.record(now, cluster, &outcomes).iter().for_each(|node| machines.touch(node));
         self.effects.extend(
-            pending.events(now, builder, &outcomes, &listed.listing).into_iter().map(Effect::PodEvent),
+            pending.events(config, builder, &outcomes, &listed.listing).into_iter().map(Effect::PodEvent),
         );
         self.stats.pending_pods = pending::counts(cluster, &outcomes);
+        let unreported = pending.count_unreported(now, config, cluster, &outcomes);
+        if unreported > 0 && self.stats.unreported_pods == 0 {
+            tracing::warn!(
+                pods = unreported,
+                "pods are Pending and nothing reports them, so no machine is requested; run the operator with \
+                 --pod-demand, or start the pod controller"
+            );
+        }
+        self.stats.unreported_pods = unreported;
 
         let changed = std::mem::take(&mut machines.changed);
         let (assigned, mass_failure) = (&pending.assigned, self.outages.mass_failure);

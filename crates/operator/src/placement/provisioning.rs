@@ -3,8 +3,10 @@
 mod admission;
 pub(super) mod assign;
 pub(super) mod attempts;
+pub(super) mod explanation;
 pub(super) mod losses;
 mod notices;
 pub(super) mod pending;
 mod scale_up;
 mod shapes;
+pub(super) mod unreported;

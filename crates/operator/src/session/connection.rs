@@ -3,10 +3,12 @@
 use std::sync::atomic::Ordering;
 
 use bigfleet_net::{channel, limits};
+use bigfleet_proto::REDIRECT_KEY;
 use bigfleet_proto::v1alpha1::shard_client::ShardClient;
 use bigfleet_proto::v1alpha1::{Hello, OperatorMessage, operator_message, shard_message};
 use futures::{Stream, StreamExt, stream};
 use tokio::sync::mpsc;
+use tonic::Status;
 
 use super::delay::End;
 use super::{Event, Handle, Options, PROTOCOL_VERSION};
@@ -18,17 +20,32 @@ pub(super) struct Outcome {
     pub(super) greeted: bool,
     /// Whether the stream was ever opened.
     pub(super) was_up: bool,
+    /// The address of the cluster's shard, if this one refused the session and named it.
+    pub(super) redirect: Option<String>,
+}
+
+impl Outcome {
+    pub(super) fn new(end: End, was_up: bool) -> Self {
+        Self { end, greeted: false, was_up, redirect: None }
+    }
+
+    fn ended_by(self, status: &Status) -> Self {
+        let redirect = status.metadata().get(REDIRECT_KEY).and_then(|value| value.to_str().ok());
+        let redirect = redirect.filter(|address| !address.is_empty()).map(str::to_owned);
+        Self { end: End::of(status), redirect, ..self }
+    }
 }
 
 /// Runs session number `session` until it ends. Dropping the future drops the stream and the connection.
 pub(super) async fn run(
     options: &Options,
+    address: &str,
     handle: &Handle,
     session: u64,
     events: &mpsc::Sender<Event>,
 ) -> Outcome {
-    let down = |end| Outcome { end, greeted: false, was_up: false };
-    let channel = match channel::connect_lazy(&options.shard_addr, &options.channel) {
+    let down = |end| Outcome::new(end, false);
+    let channel = match channel::connect_lazy(address, &options.channel) {
         Ok(channel) => channel,
         Err(error) => return down(End::Lost(error.to_string())),
     };
@@ -40,7 +57,7 @@ pub(super) async fn run(
     let call = client.session(outgoing(options, handle, session, events));
     let mut frames = match tokio::time::timeout(options.channel.connect_timeout, call).await {
         Ok(Ok(response)) => response.into_inner(),
-        Ok(Err(status)) => return down(End::of(&status)),
+        Ok(Err(status)) => return down(End::Stopped).ended_by(&status),
         Err(_) => {
             let wait = options.channel.connect_timeout;
             return down(End::Lost(format!(
@@ -49,7 +66,7 @@ pub(super) async fn run(
             )));
         }
     };
-    let mut outcome = Outcome { end: End::Stopped, greeted: false, was_up: true };
+    let mut outcome = Outcome::new(End::Stopped, true);
     handle.counters.set_connected_since(Some(tokio::time::Instant::now()));
     handle.counters.connected.store(true, Ordering::Relaxed);
     if events.send(Event { session, input: Input::Connected }).await.is_err() {
@@ -79,10 +96,7 @@ pub(super) async fn run(
                 outcome.end = End::Lost("the shard ended the stream".to_owned());
                 return outcome;
             }
-            Err(status) => {
-                outcome.end = End::of(&status);
-                return outcome;
-            }
+            Err(status) => return outcome.ended_by(&status),
         }
     }
 }

@@ -89,9 +89,7 @@ impl Delays {
     /// exceeded limit waits at least 10 s. A replaced session waits 30 to 60 s whatever the cap, so that two
     /// operators of one cluster do not keep replacing each other.
     pub fn after(&mut self, end: &End, lived: Duration, greeted: bool, chance: u64) -> Duration {
-        if lived >= GOOD && greeted {
-            self.backoff = Backoff::new(self.initial, self.cap);
-        }
+        self.reset_if_good(lived, greeted);
         match end {
             End::Stopped => Duration::ZERO,
             End::Lost(_) => self.backoff.next_delay(chance),
@@ -100,6 +98,18 @@ impl Delays {
                 Backoff::new(TOO_LARGE, TOO_LARGE).next_delay(chance).max(self.backoff.next_delay(chance))
             }
             End::Replaced(_) => Backoff::new(REPLACED, REPLACED).next_delay(chance),
+        }
+    }
+
+    /// The delay before an address that this round has not tried. Only a whole round raises the back-off.
+    pub(super) fn before_next_address(&mut self, lived: Duration, greeted: bool, chance: u64) -> Duration {
+        self.reset_if_good(lived, greeted);
+        Backoff::new(self.initial, self.cap).next_delay(chance)
+    }
+
+    fn reset_if_good(&mut self, lived: Duration, greeted: bool) {
+        if lived >= GOOD && greeted {
+            self.backoff.reset();
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
+use bigfleet_net::tls::Tls;
 use bigfleet_net::{grpc, limits, listen};
 use bigfleet_proto::v1alpha1::shard_server::{Shard, ShardServer};
 use bigfleet_proto::v1alpha1::{
@@ -80,12 +81,16 @@ pub(crate) struct FakeShard {
 
 impl FakeShard {
     pub(crate) async fn start() -> Self {
+        Self::start_with(None).await
+    }
+
+    pub(crate) async fn start_with(tls: Option<Tls>) -> Self {
         let listener = listen::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.dial_addr().to_string();
         let (peers, sessions) = mpsc::channel(8);
         let stop = CancellationToken::new();
         let service = ShardServer::new(Service(peers)).max_decoding_message_size(limits::ROLLUP_BYTES);
-        let server = grpc::Server::new(listener).add_service(service);
+        let server = grpc::Server::new(listener).tls(tls).add_service(service);
         tokio::spawn(server.serve(stop.clone(), Duration::ZERO));
         Self { addr, sessions, _stop: stop.drop_guard() }
     }

@@ -19,6 +19,8 @@ mod fake_shard;
 mod memory_cluster;
 mod memory_store;
 mod placement_kit;
+mod placement_names;
+mod placement_pod_demand;
 mod placement_scale_down;
 mod placement_session;
 mod placement_units;

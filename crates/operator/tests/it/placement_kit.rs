@@ -22,10 +22,22 @@ pub(crate) fn resources(pairs: &[(&str, &str)]) -> Resources {
 pub(crate) fn spec(workload: &str, cpu: &str) -> PodSpec {
     let mut owner = Owner::default();
     (owner.uid, owner.kind) = (workload.into(), "ReplicaSet".to_owned());
+    owner.name = workload.to_owned();
     let mut spec = PodSpec::default();
     (spec.namespace, spec.labels) = ("ns".to_owned(), strings(&[("app", workload)]));
     (spec.owner, spec.requests) = (Some(owner), resources(&[("cpu", cpu)]));
     spec
+}
+
+/// A pod that is bound to `node`, or Unschedulable. It has its demand, for a core that takes that from pods.
+pub(crate) fn pod(name: &str, spec: &PodSpec, node: Option<&str>) -> Pod {
+    let (mut spec, mut demand) = (spec.clone(), request("", &[]));
+    demand.resources = spec.requests.to_strings();
+    spec.demand = Some(Arc::new(demand));
+    let mut pod = Pod::default();
+    (pod.uid, pod.name, pod.spec) = (name.into(), name.into(), Arc::new(spec));
+    (pod.node, pod.unschedulable) = (node.map(Arc::from), node.is_none());
+    pod
 }
 
 impl Rig {
@@ -38,7 +50,13 @@ impl Rig {
 
     /// Synced, and connected to a shard with placement.
     pub(crate) fn placing() -> Self {
-        let mut rig = Self::with_placement();
+        Self::placing_with(|_| {})
+    }
+
+    pub(crate) fn placing_with(change: impl FnOnce(&mut Config)) -> Self {
+        let (mut rig, mut config) = (Self::new(), Config::default());
+        change(&mut config);
+        rig.core.enable_placement(config);
         rig.input(Input::Synced);
         rig.observe(Observation::Synced);
         rig.connect_placing();
@@ -66,9 +84,7 @@ impl Rig {
 
     /// A pod with its request: bound to `node`, or Unschedulable.
     pub(crate) fn add_pod(&mut self, name: &str, spec: &PodSpec, node: Option<&str>) {
-        let mut pod = Pod::default();
-        (pod.uid, pod.name, pod.spec) = (name.into(), name.into(), Arc::new(spec.clone()));
-        (pod.node, pod.unschedulable) = (node.map(Arc::from), node.is_none());
+        let pod = pod(name, spec, node);
         let mut request = request(&format!("request-{name}"), &[]);
         (request.resources, request.acknowledged) = (spec.requests.to_strings(), true);
         self.core.observe(self.now, Observation::Pod(pod));

@@ -1,7 +1,9 @@
 //! Tests of the session over real gRPC: hello, queues, size limits, disconnects and reconnects.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use bigfleet_net::tls::issue::Authority;
+use bigfleet_net::tls::{Expect, Identity, Role, Tls};
 use bigfleet_operator::io::Input;
 use bigfleet_operator::session::delay::{Delays, End};
 use bigfleet_operator::session::{self, Event, Handle, Options, QueueError};
@@ -258,7 +260,87 @@ async fn a_stream_that_never_opens_is_given_up() {
 #[tokio::test]
 async fn a_wrong_address_is_refused_at_the_start() {
     let stop = CancellationToken::new();
-    assert!(session::start(options("nowhere"), stop).is_err());
+    for list in ["nowhere", "127.0.0.1:1,nowhere", "127.0.0.1:1,", ""] {
+        assert!(session::start(options(list), stop.clone()).is_err(), "{list}");
+    }
+}
+
+#[tokio::test]
+async fn a_shard_that_stops_answering_pings_is_left_for_the_next_address() {
+    let (mut first, mut second) = (FakeShard::start().await, FakeShard::start().await);
+    let relay = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut options = options(&format!("{},{}", relay.local_addr().unwrap(), second.addr));
+    options.channel.keep_alive_interval = Duration::from_millis(100);
+    options.channel.keep_alive_timeout = Duration::from_secs(1);
+    let mut client = start(options);
+    let mut near = relay.accept().await.unwrap().0;
+    let mut far = tokio::net::TcpStream::connect(&first.addr).await.unwrap();
+    // Once the session is up, the connections stay open and nothing is copied.
+    let _peer = tokio::select! {
+        ended = tokio::io::copy_bidirectional(&mut near, &mut far) => panic!("{ended:?}"),
+        (peer, _) = async { tokio::join!(first.accept(), client.connected()) } => peer,
+    };
+    assert_eq!(second.accept().await.1, "c1");
+}
+
+fn redirect_to(address: &str) -> Status {
+    let mut status = Status::unavailable("the cluster has moved");
+    status.metadata_mut().insert(bigfleet_proto::REDIRECT_KEY, address.parse().unwrap());
+    status
+}
+
+#[tokio::test]
+async fn a_redirect_is_followed_and_the_configured_address_is_the_fallback() {
+    let (mut old, mut new) = (FakeShard::start().await, FakeShard::start().await);
+    let _client = start(options(&old.addr));
+    old.accept().await.0.fail(redirect_to("no address")).await;
+    old.accept().await.0.fail(redirect_to(&new.addr)).await;
+    new.accept().await.0.fail(Status::unavailable("stopping")).await;
+    assert_eq!(old.accept().await.1, "c1");
+}
+
+#[tokio::test]
+async fn the_target_of_a_redirect_must_have_the_certificate_that_a_configured_address_needs() {
+    let dir = tempfile::tempdir().unwrap();
+    let authority = Authority::open(dir.path()).unwrap();
+    let identity = |role, id: &str| Identity { role, id: id.to_owned() };
+    let tls = |role, id: &str, host: &str| {
+        let (dir, until) = (dir.path().join(id), SystemTime::now() + Duration::from_secs(3600));
+        Tls::load(authority.issue(&dir, &identity(role, id), &[host.to_owned()], until).unwrap()).unwrap()
+    };
+    let (any_shard, only_old) = (Expect::Role(Role::Shard), Expect::Identity(identity(Role::Shard, "old")));
+    for (expect, target, is_accepted) in [
+        (&any_shard, Some(tls(Role::Shard, "new", "127.0.0.1")), true),
+        (&only_old, Some(tls(Role::Shard, "new", "127.0.0.1")), false),
+        (&any_shard, Some(tls(Role::Shard, "new", "localhost")), false),
+        (&any_shard, Some(tls(Role::Provider, "cloud", "127.0.0.1")), false),
+        (&any_shard, None, false),
+    ] {
+        let mut old = FakeShard::start_with(Some(tls(Role::Shard, "old", "127.0.0.1"))).await;
+        let mut new = FakeShard::start_with(target).await;
+        let mut options = options(&old.addr);
+        options.channel.tls = Some(tls(Role::Cluster, "c1", "localhost").expecting(expect.clone()));
+        let _client = start(options);
+        old.accept().await.0.fail(redirect_to(&new.addr)).await;
+        let reached_target = tokio::select! {
+            _ = new.accept() => true,
+            _ = old.accept() => false,
+        };
+        assert_eq!(reached_target, is_accepted, "{expect:?}");
+    }
+}
+
+#[tokio::test]
+async fn shards_that_redirect_to_each_other_raise_the_back_off() {
+    let (mut a, mut b) = (FakeShard::start().await, FakeShard::start().await);
+    let client = start(Options { max_backoff: Duration::from_secs(30), ..options(&a.addr) });
+    for _ in 0..6 {
+        a.accept().await.0.fail(redirect_to(&b.addr)).await;
+        b.accept().await.0.fail(redirect_to(&a.addr)).await;
+    }
+    let _peer = a.accept().await;
+    // Half of the sixth step, which is 32 times the first of 5 ms.
+    assert!(client.handle.stats().delay >= Duration::from_millis(80));
 }
 
 #[test]

@@ -13,6 +13,7 @@ use kube::api::ObjectMeta;
 use serde::de::DeserializeOwned;
 
 use crate::observe::{self, namespaced_name};
+use crate::pods::direct::PodDemand;
 
 /// A kind that placement watches in all namespaces.
 pub(super) trait Watched:
@@ -36,6 +37,9 @@ pub(super) trait Watched:
     fn scale(&self) -> Option<Observation> {
         None
     }
+
+    /// Adds the object's demand to its observation, if it has any.
+    fn attach_demand(&self, _: &PodDemand, _: &mut Observation) {}
 
     fn gone(key: Self::Key) -> Observation;
 }
@@ -66,7 +70,26 @@ macro_rules! watched {
 
 type NamespacedName = (String, String);
 
-watched!(Pod, Uid, uid, observe::pod, Observation::PodGone);
+impl Watched for Pod {
+    type Key = Uid;
+
+    fn key(meta: &ObjectMeta) -> Option<Uid> {
+        uid(meta)
+    }
+
+    fn observe(&self) -> Option<Observation> {
+        observe::pod(self)
+    }
+
+    fn attach_demand(&self, demand: &PodDemand, observation: &mut Observation) {
+        demand.attach(self, observation);
+    }
+
+    fn gone(key: Uid) -> Observation {
+        Observation::PodGone(key)
+    }
+}
+
 watched!(DaemonSet, Uid, uid, observe::daemon_set, |key| Observation::DaemonSet(key, None));
 watched!(
     ReplicaSet,

@@ -120,7 +120,9 @@ impl Progress {
                     Some("placement needs Nodes and CapacityRequests".to_owned())
                 }
                 Reported::Nothing => Some(format!("not read yet for placement: {}", unlisted.join(", "))),
-                Reported::Forbidden(text) if has_synced => Some(text.clone()),
+                Reported::Forbidden(text) if has_synced || inner.pod_demand.borrow().is_some() => {
+                    Some(text.clone())
+                }
                 // Plain roll-ups are working.
                 Reported::Forbidden(_) | Reported::Synced => None,
             });

@@ -30,11 +30,24 @@ pub(super) async fn follow<K: Watched>(
     sink: Sink,
 ) -> Result<Infallible, Closed> {
     let mut known = Known::<K> { seen_in: HashMap::new(), list: 0 };
+    let mut pod_demand = inner.pod_demand.subscribe();
     loop {
         rights::wait_until_granted::<K>(&inner, &progress).await;
         progress.all_granted().await;
-        let mut follower = Watch::<K>::new(K::KIND, Api::all(inner.client.clone()), Config::default());
-        while let Change::Event(event) = follower.next().await {
+        let list = || Watch::<K>::new(K::KIND, Api::all(inner.client.clone()), Config::default());
+        let mut follower = list();
+        loop {
+            let event = tokio::select! {
+                change = follower.next() => match change {
+                    Change::Event(event) => event,
+                    Change::Denied => break,
+                },
+                // Pods are not cached here, so new penalty defaults need a new list.
+                Ok(()) = pod_demand.changed(), if K::KIND == "Pod" => {
+                    follower = list();
+                    continue;
+                }
+            };
             let listed = matches!(event, Event::InitDone);
             for observation in known.update(&inner, event) {
                 sink.send(observation).await?;
@@ -78,7 +91,11 @@ impl<K: Watched> Known<K> {
         let mut observation = match &object.0 {
             Ok(readable) => {
                 inner.unreadable.forget(K::KIND, meta);
-                readable.observe()
+                let mut observation = readable.observe();
+                if let (Some(demand), Some(observation)) = (&*inner.pod_demand.borrow(), &mut observation) {
+                    readable.attach_demand(demand, observation);
+                }
+                observation
             }
             // Placement keeps using the last valid version.
             Err(invalid) => {

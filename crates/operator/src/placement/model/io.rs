@@ -1,6 +1,6 @@
 //! The inputs and outputs of placement, in addition to those in [`crate::io`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use bigfleet_types::Resources;
 use sha2::{Digest as _, Sha256};
 
 use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
-use crate::io::{CapacityRequest, Input, Node, Uid};
+use crate::io::{CapacityRequest, Input, LabelSelector, Node, Uid};
 
 /// A change in the cluster. A `None` value means that the object is gone.
 #[derive(Debug, Clone)]
@@ -46,7 +46,8 @@ pub enum Observation {
     /// A kind cannot be read. The text names the missing permission.
     ///
     /// Before the first [`Self::Synced`], the operator falls back to plain roll-ups. After it, the operator
-    /// sends none until the next sync, because plain roll-ups could evict pods.
+    /// sends none until the next sync, because plain roll-ups could evict pods. With [`Config::pod_demand`] it
+    /// never falls back.
     Forbidden(String),
     /// A ReplicaSet or StatefulSet by uid: its size. [`Self::Controller`] with `None` removes it, so send this
     /// after that.
@@ -125,6 +126,17 @@ pub struct Config {
     /// Identifies the bootstrap template and taints. When it differs from that of the saved state, what was learned
     /// about new nodes is discarded.
     pub bootstrap_fingerprint: String,
+    /// Whether pods count as demand by their [`PodSpec::demand`]. CapacityRequests that pods own are then ignored, and
+    /// no roll-up is sent while pods cannot be read.
+    pub pod_demand: bool,
+    /// With `pod_demand`, pods on these nodes do not count. `None` selects no node.
+    pub unmanaged_nodes: Option<LabelSelector>,
+    /// With `pod_demand`, how long a terminating pod still counts after its grace period.
+    pub terminating_grace: Duration,
+    /// Namespaces whose pods are known not to count, so that the lack of their demand is no fault.
+    pub excluded_namespaces: BTreeSet<String>,
+    /// Whether the shard is sent the names of namespaces, workloads and pods, for display.
+    pub report_names: bool,
 }
 
 impl Config {
@@ -144,6 +156,11 @@ impl Default for Config {
             drain_stall_timeout: Duration::from_secs(120),
             replace_after: Duration::from_secs(60),
             bootstrap_fingerprint: String::new(),
+            pod_demand: false,
+            unmanaged_nodes: None,
+            terminating_grace: Duration::from_secs(300),
+            excluded_namespaces: BTreeSet::new(),
+            report_names: true,
         }
     }
 }
@@ -154,7 +171,7 @@ impl Default for Config {
 pub struct Stats {
     /// Gauge: whether roll-ups carry units and node reports.
     pub active: bool,
-    /// Gauge: unbound pods with a CapacityRequest, by state: `waiting`, `assigned`, `listed`, `unserved`, `blocked`.
+    /// Gauge: unbound pods that count as demand, by state: `waiting`, `assigned`, `listed`, `unserved`, `blocked`.
     pub pending_pods: BTreeMap<&'static str, u64>,
     /// Gauge: the cluster's machines by use, and `joining`.
     pub nodes: BTreeMap<&'static str, u64>,
@@ -162,4 +179,6 @@ pub struct Stats {
     pub mass_failure: bool,
     /// Counter: reclaim proposals by result: `accepted`, `refused`, `cancelled`.
     pub proposals: BTreeMap<&'static str, u64>,
+    /// Gauge: Unschedulable pods that nothing reports as demand.
+    pub unreported_pods: u64,
 }

@@ -90,6 +90,11 @@ impl Machine {
         self.health == Health::Joining || self.joined_at.is_some_and(|at| now.since(at) < time)
     }
 
+    /// Its hourly price, or `None` until the shard has sent it.
+    pub(crate) fn price(&self) -> Option<NanoDollars> {
+        self.cost.map(|(price, _)| price)
+    }
+
     /// The hourly effective cost for pods with this interruption penalty, or `None` if it is unknown or
     /// infinite.
     pub(crate) fn effective_cost(&self, penalty: PenaltyBucket) -> Option<NanoDollars> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bigfleet_types::{PenaltyBucket, Resources, UnixNanos};
 
-use crate::io::{LabelSelector, NodeTerm, Toleration, Uid};
+use crate::io::{CapacityRequest, LabelSelector, NodeTerm, Toleration, Uid};
 
 /// Labels by key.
 pub type Labels = BTreeMap<String, String>;
@@ -107,6 +107,11 @@ pub struct PodSpec {
     pub never_preempts: bool,
     /// Whether an annotation says that it belongs to its node like a DaemonSet's pod.
     pub daemon: bool,
+    /// Whether it is annotated `bigfleet.lucy.sh/ignore: "true"`.
+    pub ignored: bool,
+    /// What it adds to the cluster's demand under [`super::io::Config::pod_demand`]; `None` if it never counts. The
+    /// request's uid and name are not read.
+    pub demand: Option<Arc<CapacityRequest>>,
 }
 
 /// How many pods a ReplicaSet or StatefulSet should have.
@@ -129,6 +134,8 @@ pub struct Owner {
     pub uid: Uid,
     /// Its kind, such as `ReplicaSet`, `Job` or `DaemonSet`.
     pub kind: String,
+    /// Its name, for display only.
+    pub name: String,
 }
 
 /// A port that a pod opens on its node.

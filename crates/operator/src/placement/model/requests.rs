@@ -53,8 +53,8 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    /// Inserts or updates a pod's request. Returns `false` if its UID and penalties are unchanged.
-    pub(crate) fn put(&mut self, request: &CapacityRequest, pod: &Uid) -> bool {
+    /// Inserts or updates a pod's request, whose UID is `uid`. Returns `false` if that and its penalties are unchanged.
+    pub(crate) fn put(&mut self, uid: &Uid, request: &CapacityRequest, pod: &Uid) -> bool {
         let bucket = |dollars: &Option<String>| {
             let dollars = dollars.as_deref().and_then(|text| Quantity::parse(text).ok());
             dollars.map_or(PenaltyBucket::ZERO, PenaltyBucket::from_dollars)
@@ -63,8 +63,8 @@ impl Requests {
             interruption: bucket(&request.interruption_penalty),
             reclamation: bucket(&request.reclamation_penalty),
         };
-        let entry = (request.uid.clone(), penalties);
-        self.owners.insert(request.uid.clone(), pod.clone());
+        let entry = (uid.clone(), penalties);
+        self.owners.insert(uid.clone(), pod.clone());
         self.by_pod.insert(pod.clone(), entry.clone()) != Some(entry)
     }
 

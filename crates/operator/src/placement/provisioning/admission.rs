@@ -16,7 +16,7 @@ const LONGEST: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
-    /// Unschedulable pods with a CapacityRequest, and whether their batch has closed.
+    /// Unschedulable pods that count as demand, and whether their batch has closed.
     pods: HashMap<Uid, bool>,
     /// When the first and the last pod joined the open batch.
     batch: Option<(UnixNanos, UnixNanos)>,

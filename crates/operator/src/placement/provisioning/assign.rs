@@ -38,6 +38,13 @@ pub(crate) enum Outcome {
     Blocked(Arc<str>),
 }
 
+impl Outcome {
+    /// The node that the pod is assigned to.
+    pub(crate) fn node(&self) -> Option<&str> {
+        if let Self::Assigned(node) = self { Some(node) } else { None }
+    }
+}
+
 /// Pending pods with their outcomes, highest priority first, then largest first.
 pub(crate) type Outcomes<'a> = Vec<(&'a PodState, Outcome)>;
 

@@ -11,9 +11,11 @@ use hashbrown::HashSet;
 use super::admission::Admission;
 use super::assign::{self, Offered, Outcome, Outcomes, Scope};
 use super::attempts::Attempts;
+use super::explanation::Explainer;
 use super::losses::Losses;
 use super::notices::{self, Notices};
 use super::scale_up::{self, Inputs, Listed};
+use super::unreported::{Absence, Unreported};
 use crate::io::Uid;
 use crate::placement::model::cluster::{ByNode, Cluster};
 use crate::placement::model::io::{Config, PodEvent};
@@ -33,7 +35,7 @@ const MAX_EXTENSION: u32 = 10;
 const MASS_FAILURE_DIVISOR: usize = 20;
 const MASS_FAILURE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A pending pod with a CapacityRequest, as a roll-up shows it.
+/// A pending pod that counts as demand, as a roll-up shows it.
 #[derive(Debug)]
 pub(crate) struct PendingPod {
     pub(crate) uid: Uid,
@@ -47,6 +49,7 @@ pub(crate) struct PendingPod {
 pub(crate) struct Pending {
     pub(crate) attempts: Attempts,
     pub(crate) losses: Losses,
+    pub(crate) unreported: Unreported,
     admission: Admission,
     /// Since when pods have needed machines during a mass failure.
     rationed_since: Option<UnixNanos>,
@@ -54,6 +57,8 @@ pub(crate) struct Pending {
     // The results of the last plan:
     pub(crate) listing: Listing,
     pub(crate) requests: Vec<PendingPod>,
+    /// By the pod's uid, with replicas next to each other.
+    pub(crate) outcomes: Vec<(Uid, Outcome)>,
     pub(crate) assigned: ByNode<Importance>,
 }
 
@@ -231,12 +236,29 @@ impl Pending {
     /// The Events on pending pods that are due.
     pub(crate) fn events(
         &mut self,
-        now: UnixNanos,
+        config: &Config,
         builder: RequirementBuilder<'_>,
         outcomes: &Outcomes<'_>,
         listing: &Listing,
     ) -> Vec<PodEvent> {
-        self.notices.due(now, builder.cluster, outcomes, (listing, builder.supply))
+        let RequirementBuilder { now, cluster, supply, .. } = builder;
+        let unreported = &self.unreported;
+        self.notices.due(Explainer { now, config, cluster, unreported, listing, supply }, outcomes)
+    }
+
+    /// How many pods fit on no node and are reported by nothing.
+    pub(crate) fn count_unreported(
+        &self,
+        now: UnixNanos,
+        config: &Config,
+        cluster: &Cluster,
+        outcomes: &Outcomes<'_>,
+    ) -> u64 {
+        let absent = outcomes
+            .iter()
+            .filter(|(pod, outcome)| outcome.node().is_none() && cluster.requests.of(&pod.pod).is_none());
+        absent.filter(|(pod, _)| self.unreported.classify(now, config, pod) == Absence::Unreported).count()
+            as u64
     }
 
     /// Stores the outcomes that a roll-up needs. Returns the nodes whose assigned pods changed.
@@ -248,6 +270,8 @@ impl Pending {
     ) -> Vec<Arc<str>> {
         let mut assigned = ByNode::new();
         self.requests.clear();
+        self.outcomes.clear();
+        self.outcomes.extend(outcomes.iter().map(|(pod, outcome)| (pod.pod.uid.clone(), outcome.clone())));
         for (pod, outcome) in outcomes {
             let (mut row, mut blocked) = (None, None);
             match outcome {
@@ -287,7 +311,7 @@ fn mass_failure_budget(cluster: &Cluster, machines: &Machines, elapsed: Duration
     largest.scale(i64::try_from(count).unwrap_or(i64::MAX))
 }
 
-/// How many pending pods with a CapacityRequest are in each state.
+/// How many pending pods that count as demand are in each state.
 pub(crate) fn counts(cluster: &Cluster, outcomes: &Outcomes<'_>) -> BTreeMap<&'static str, u64> {
     let mut counts =
         BTreeMap::from(["waiting", "assigned", "listed", "unserved", "blocked"].map(|state| (state, 0)));

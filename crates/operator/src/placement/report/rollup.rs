@@ -1,10 +1,13 @@
-//! The rows and the node report of a roll-up with placement.
+//! The rows and the reports of a roll-up with placement.
 
-use bigfleet_proto::v1alpha1::NodeReport;
+use bigfleet_proto::v1alpha1::{NodeReport, WorkloadReport};
+use bigfleet_types::UnixNanos;
 use hashbrown::HashMap;
 
+use super::names::redact;
 use crate::aggregate::{Aggregate, Raise, Rows};
 use crate::placement::Placement;
+use crate::placement::provisioning::explanation::Explainer;
 
 /// Reasons are truncated to this many bytes.
 const MAX_REASON_BYTES: usize = 1024;
@@ -33,7 +36,8 @@ impl Placement {
         let mut rows = split.finish(|at, need| {
             if let Some((pods, blocked, reason)) = pending.get(&at) {
                 (need.pending_pods, need.blocked_pods) = (*pods, *blocked);
-                (*reason).clone_into(&mut need.blocked_reason);
+                need.blocked_reason =
+                    if self.config.report_names { (*reason).to_owned() } else { redact(reason) };
             }
             parts.extend(listed.get(&at).into_iter().flat_map(|row| listing.fill(*row, need)));
         });
@@ -47,6 +51,18 @@ impl Placement {
     }
 
     pub(crate) fn node_report(&self) -> NodeReport {
-        self.report.message(&self.supply.asked)
+        let mut report = self.report.message(&self.supply.asked);
+        if !self.config.report_names {
+            report.nodes.iter_mut().for_each(|node| node.reason = redact(&node.reason));
+        }
+        report
+    }
+
+    /// The workload report, rebuilt if that is due, and a version that changes whenever it does.
+    pub(crate) fn workload_report(&mut self, now: UnixNanos) -> (u64, &WorkloadReport) {
+        let Self { config, cluster, machines, pending, supply, workloads, .. } = self;
+        let (unreported, listing) = (&pending.unreported, &pending.listing);
+        let explainer = Explainer { now, config, cluster, unreported, listing, supply };
+        workloads.refresh(explainer, machines, &pending.outcomes)
     }
 }

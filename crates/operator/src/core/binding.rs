@@ -1,0 +1,29 @@
+//! What a driver without a scheduler and a DaemonSet controller needs to bind pods itself. Every answer is empty without
+//! [`Core::enable_placement`].
+
+use std::sync::Arc;
+
+use super::Core;
+use crate::io::Uid;
+use crate::placement::PodSpec;
+
+impl Core {
+    /// The uid and node name of each pending pod that fits on a node now. Nothing changes until the driver observes the
+    /// pods as bound. Unlike a plan, it counts on no machine that is still to come.
+    pub fn choose_nodes(&mut self) -> Vec<(Uid, Arc<str>)> {
+        self.placement.as_mut().map(|placement| placement.model.choose_nodes()).unwrap_or_default()
+    }
+
+    /// The pod templates of the DaemonSets that run on a node.
+    #[must_use]
+    pub fn daemon_sets_on(&self, node: &str) -> Vec<PodSpec> {
+        self.placement.as_ref().map(|placement| placement.model.daemon_sets_on(node)).unwrap_or_default()
+    }
+
+    /// The uids of the pending pods' requests for which the last plan asks for no machine, with the cause and the remedy
+    /// if a machine cannot help.
+    #[must_use]
+    pub fn unlisted_requests(&self) -> Vec<(Uid, Option<Arc<str>>)> {
+        self.placement.as_ref().map(|placement| placement.model.unlisted_requests()).unwrap_or_default()
+    }
+}

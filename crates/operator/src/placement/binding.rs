@@ -1,0 +1,96 @@
+//! Chooses nodes for pending pods, for a driver that has no scheduler, such as `what-if`.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use bigfleet_types::keys;
+
+use super::model::cluster::{Cluster, PodState};
+use super::model::templates::is_exclusive;
+use super::provisioning::assign::{are_alike, by_size};
+use super::scheduling::search::Search;
+use super::scheduling::simulation::Simulation;
+use super::scheduling::topology::{is_anchor, is_follower};
+use super::{Placement, PodSpec, matching};
+use crate::io::Uid;
+
+/// Finding the emptiest node visits every node for every pod, so it is skipped above this many pairs.
+const MAX_PAIRS: usize = 1_000_000;
+
+type Choices<'a> = Vec<(&'a PodState, Arc<str>)>;
+
+impl Placement {
+    /// The machines were chosen for one way to pack the pods, and a single order can miss it. So up to three orders
+    /// are tried, and the one that places the most wins.
+    pub(crate) fn choose_nodes(&mut self) -> Vec<(Uid, Arc<str>)> {
+        // The next plan must still see these nodes as changed.
+        self.cluster.settle().iter().for_each(|node| self.cluster.touch_node(node));
+        let cluster = &self.cluster;
+        if cluster.room[0].is_empty() {
+            return Vec::new();
+        }
+        let mut pods = Vec::from_iter(cluster.pending_pods());
+        pods.sort_by_cached_key(|pod| (Reverse(pod.pod.spec.priority), by_size(pod)));
+        let mut best = place(cluster, &pods, |_| false);
+        if (1..pods.len()).contains(&best.len()) {
+            let specs = pods.chunk_by(|a, b| are_alike(a, b)).map(|replicas| &*replicas[0].pod.spec);
+            let followers = Vec::from_iter(specs.filter(|spec| follows_by_host(cluster, spec)));
+            let is_followed = |spec: &PodSpec| followers.iter().any(|other| is_anchor(cluster, other, spec));
+            pods.sort_by_cached_key(|pod| {
+                let spec = &*pod.pod.spec;
+                let is_limited = is_exclusive(spec) || !spec.spread.is_empty();
+                let rank = (is_followed(spec), !spec.affinity.is_empty(), is_limited, selects_nodes(spec));
+                Reverse((spec.priority, rank))
+            });
+            let is_small = pods.len().saturating_mul(cluster.nodes.len()) <= MAX_PAIRS;
+            let packed = place(cluster, &pods, |spec| is_small && is_followed(spec));
+            let spread = if is_small { place(cluster, &pods, |_| true) } else { Vec::new() };
+            for other in [packed, spread] {
+                if score(&other) > score(&best) {
+                    best = other;
+                }
+            }
+        }
+        best.into_iter().map(|(pod, node)| (pod.pod.uid.clone(), node)).collect()
+    }
+
+    pub(crate) fn daemon_sets_on(&self, node: &str) -> Vec<PodSpec> {
+        let Some((_, node)) = self.cluster.node(node) else { return Vec::new() };
+        self.cluster.daemon_sets.templates().filter(|set| matching::allows(set, node)).cloned().collect()
+    }
+
+    pub(crate) fn unlisted_requests(&self) -> Vec<(Uid, Option<Arc<str>>)> {
+        let unlisted = self.pending.requests.iter().filter(|pod| pod.row.is_none());
+        unlisted.map(|pod| (pod.uid.clone(), pod.blocked.clone())).collect()
+    }
+}
+
+/// Pods for which `spreads` is true go to the emptiest node, as with the scheduler, and the others to the fullest.
+fn place<'a>(cluster: &'a Cluster, pods: &[&'a PodState], spreads: impl Fn(&PodSpec) -> bool) -> Choices<'a> {
+    let (mut simulation, mut choices) = (Simulation::new(cluster), Vec::new());
+    for replicas in pods.chunk_by(|a, b| are_alike(a, b)) {
+        let template = &replicas[0].template;
+        let Ok(mut search) = Search::new(&simulation, template, template.size.clone()) else { continue };
+        let spreads = spreads(&template.spec);
+        choices.extend(replicas.iter().map_while(|pod| {
+            let node = match spreads {
+                true => search.place_like_scheduler(&mut simulation, &|_| true, None),
+                false => search.place(&mut simulation, &|_| true),
+            };
+            Some((*pod, node?.name.clone()))
+        }));
+    }
+    choices
+}
+
+fn score(choices: &Choices<'_>) -> (i128, usize) {
+    (choices.iter().map(|(pod, _)| i128::from(pod.template.size.get("cpu"))).sum(), choices.len())
+}
+
+fn follows_by_host(cluster: &Cluster, spec: &PodSpec) -> bool {
+    spec.affinity.iter().any(|term| term.topology_key == keys::HOSTNAME) && is_follower(cluster, spec)
+}
+
+fn selects_nodes(spec: &PodSpec) -> bool {
+    !spec.node_selector.is_empty() || spec.node_terms.is_some() || !spec.claims.is_empty()
+}

@@ -1,0 +1,203 @@
+//! What a pending pod waits for, in the words of its Events and of the workload report.
+
+use bigfleet_proto::v1alpha1::unit_verdict::Reason;
+use bigfleet_proto::v1alpha1::{MachineComing, PendingState};
+use bigfleet_types::{Operator, Profile, Requirement, UnixNanos, keys};
+
+use super::assign::Outcome;
+use super::unreported::{Absence, Unreported};
+use crate::placement::model::cluster::{Cluster, PodState};
+use crate::placement::model::io::Config;
+use crate::placement::model::listing::{Listing, Row, UnitKey};
+use crate::placement::model::supply::{Supply, Verdict};
+
+/// Messages are truncated to this many bytes.
+const MAX_MESSAGE_BYTES: usize = 1024;
+
+/// What a pending pod waits for.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Wait<'a> {
+    Undecided,
+    /// An existing node has room.
+    Scheduler,
+    Coming(&'a MachineComing, &'a Verdict),
+    /// A machine was chosen, and the verdict's note says what holds it up.
+    Delayed(Option<&'a MachineComing>, &'a Verdict),
+    NoMachine(&'a Row, &'a UnitKey, &'a Verdict),
+    CannotHelp(&'a str),
+    Unreported,
+    /// It is left out of the demand on purpose.
+    Excluded,
+}
+
+/// The state that explains an outcome.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Explainer<'a> {
+    pub(crate) now: UnixNanos,
+    pub(crate) config: &'a Config,
+    pub(crate) cluster: &'a Cluster,
+    pub(crate) unreported: &'a Unreported,
+    pub(crate) listing: &'a Listing,
+    pub(crate) supply: &'a Supply,
+}
+
+impl<'a> Explainer<'a> {
+    pub(crate) fn wait(self, pod: &PodState, outcome: &'a Outcome) -> Wait<'a> {
+        if self.cluster.requests.of(&pod.pod).is_none() && outcome.node().is_none() {
+            return match self.unreported.classify(self.now, self.config, pod) {
+                Absence::Expected => Wait::Undecided,
+                Absence::Excluded => Wait::Excluded,
+                Absence::Unreported => Wait::Unreported,
+            };
+        }
+        match outcome {
+            Outcome::Waiting => Wait::Undecided,
+            Outcome::Assigned(_) => Wait::Scheduler,
+            Outcome::Blocked(why) => Wait::CannotHelp(why),
+            Outcome::Listed { key, row, position, short } => {
+                let Some(verdict) = self.supply.verdict(key) else { return Wait::Undecided };
+                if *short && verdict.unserved > 0 {
+                    return Wait::NoMachine(self.listing.row(*row), key, verdict);
+                }
+                let machine = machine_at(&verdict.machines, *position);
+                if !verdict.note.is_empty() && (machine.is_some() || *position < verdict.served) {
+                    return Wait::Delayed(machine, verdict);
+                }
+                machine.map_or(Wait::Undecided, |machine| Wait::Coming(machine, verdict))
+            }
+        }
+    }
+}
+
+impl<'a> Wait<'a> {
+    pub(crate) fn state(self) -> PendingState {
+        match self {
+            Self::Undecided => PendingState::Unspecified,
+            Self::Scheduler => PendingState::Scheduler,
+            Self::Coming(..) => PendingState::MachineComing,
+            Self::Delayed(..) => PendingState::MachineDelayed,
+            Self::NoMachine(..) => PendingState::NoMachine,
+            Self::CannotHelp(_) | Self::Excluded => PendingState::CannotHelp,
+            Self::Unreported => PendingState::Unreported,
+        }
+    }
+
+    /// The machine that was chosen for the pod.
+    pub(crate) fn machine(self) -> Option<&'a MachineComing> {
+        match self {
+            Self::Coming(machine, _) => Some(machine),
+            Self::Delayed(machine, _) => machine,
+            _ => None,
+        }
+    }
+
+    /// The cause and the remedy. With `name_machine` it has the id of a coming machine, and so differs among replicas.
+    pub(crate) fn message(self, name_machine: bool) -> String {
+        let mut message = match self {
+            Self::Undecided => {
+                "The scheduler has not tried this pod yet, or its machine is being chosen.".to_owned()
+            }
+            Self::Scheduler => {
+                "A node has room for this pod, and the scheduler has not bound it yet.".to_owned()
+            }
+            Self::Coming(machine, _) => coming(machine, name_machine),
+            Self::Delayed(_, verdict) => {
+                format!("A machine was chosen for this pod, but it is not being delivered: {}.", verdict.note)
+            }
+            Self::NoMachine(row, key, verdict) => match (verdict.reason, &verdict.note) {
+                (_, note) if note.is_empty() => unserved(row, key, verdict),
+                // An offering that is withheld looks to the engine as if the fleet had no such machine.
+                (Reason::NoMatchingMachine, note) => format!("No machine is coming for this pod: {note}."),
+                // More machines or a higher priority would not help.
+                (Reason::OutOfCapacity | Reason::NoDomain, note) if note.starts_with("the fleet policy ") => {
+                    format!("No machine is coming for this pod: {note}.")
+                }
+                (_, note) => format!("{} In addition, {note}.", unserved(row, key, verdict)),
+            },
+            Self::CannotHelp(why) => format!("No machine is requested for this pod: {why}."),
+            Self::Unreported => {
+                "No machine is requested for this pod, because nothing reports it to BigFleet. Run the \
+                                 operator with --pod-demand, or start the pod controller."
+                    .to_owned()
+            }
+            Self::Excluded => {
+                "No machine is requested for this pod: it is in an excluded namespace, is annotated \
+                               bigfleet.lucy.sh/ignore, or names its node."
+                    .to_owned()
+            }
+        };
+        message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
+        message
+    }
+}
+
+fn coming(machine: &MachineComing, name_it: bool) -> String {
+    let details: Vec<&str> =
+        [&*machine.instance_type, &machine.zone].into_iter().filter(|text| !text.is_empty()).collect();
+    let details = if details.is_empty() { String::new() } else { format!(" ({})", details.join(", ")) };
+    let first = if machine.preempted { ", once it has left another cluster" } else { "" };
+    let subject = if name_it { format!("Machine {}", machine.machine_id) } else { "A machine".to_owned() };
+    format!("{subject}{details} is joining the cluster for this pod{first}.")
+}
+
+fn machine_at(machines: &[MachineComing], position: u64) -> Option<&MachineComing> {
+    let mut pods = 0_u64;
+    machines.iter().find(|machine| {
+        pods = pods.saturating_add(u64::try_from(machine.pods).unwrap_or(0));
+        position < pods
+    })
+}
+
+fn unserved(row: &Row, key: &UnitKey, verdict: &Verdict) -> String {
+    let profile = &row.profile;
+    let excludes_types =
+        |one: &Requirement| one.operator == Operator::NotIn && &*one.key == keys::INSTANCE_TYPE;
+    let relearn = if profile.requirements().iter().any(excludes_types) {
+        " If new nodes no longer have those taints or labels, delete the ConfigMap bigfleet-operator-state and \
+         restart the operator."
+    } else {
+        ""
+    };
+    let preempt = if row.never_preempts { "" } else { " or raise its priority" };
+    let (requests, constraints) = (&key.resources, constraints(profile));
+    let matching = if constraints.is_empty() { String::new() } else { format!(" with {constraints}") };
+    match verdict.reason {
+        Reason::NoMatchingMachine => format!(
+            "The fleet has no machine{matching}. Relax the pod's node selector, affinity or tolerations, or add such machines \
+             to the provider.{relearn}"
+        ),
+        Reason::TooLarge => format!(
+            "The pod requests {requests}, and no machine{matching} holds that: after DaemonSets the largest offers {}. Lower \
+             the requests, or add larger machines to the provider.",
+            verdict.largest
+        ),
+        Reason::NoDomain => format!(
+            "The pod's group must share one {}, and none has machines for all of its pods. Make the group smaller, or add \
+             machines to one domain.",
+            profile.same().map_or("domain", |same| &same.key)
+        ),
+        Reason::OutOfCapacity | Reason::TooExpensive | Reason::Unspecified => format!(
+            "Every machine{matching} that would hold this pod ({requests}) is in use or unavailable. It gets the next free \
+             one; to run it sooner, add machines to the provider{preempt}."
+        ),
+    }
+}
+
+/// The requirements of a row in the syntax of a label selector.
+fn constraints(profile: &Profile) -> String {
+    let terms = profile.requirements().iter().filter_map(|requirement| {
+        let (key, values) = (&requirement.key, requirement.values.join(", "));
+        match requirement.operator {
+            Operator::In => Some(format!("{key} in ({values})")),
+            Operator::NotIn if &**key == keys::INSTANCE_TYPE => Some(format!(
+                "a type other than {values} (excluded by the pod, or by their nodes' taints, labels or DaemonSet ports)"
+            )),
+            Operator::NotIn => Some(format!("{key} notin ({values})")),
+            Operator::Exists if &**key == keys::INSTANCE_TYPE => None,
+            Operator::Exists => Some(key.to_string()),
+            Operator::DoesNotExist => Some(format!("!{key}")),
+            Operator::Same => None,
+        }
+    });
+    terms.collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,199 @@
+//! The workload report: pods, requests and cost by name, for display. Nothing that decides reads it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bigfleet_proto::names::{DEFAULT_KIND, pod_hash};
+use bigfleet_proto::v1alpha1::{NodeLoad, PendingState, WorkloadReport};
+use bigfleet_types::{NanoDollars, Resources, UnixNanos};
+use hashbrown::HashMap;
+
+use super::budget::{self, Group, Key, Workload};
+use super::names;
+use crate::io::Uid;
+use crate::placement::model::cluster::{Cluster, PodState};
+use crate::placement::model::machines::Machines;
+use crate::placement::provisioning::assign::Outcome;
+use crate::placement::provisioning::explanation::{Explainer, Wait};
+
+/// The time between two reports grows with the cluster, which bounds their share of CPU time and traffic.
+const GAP_PER_POD: Duration = Duration::from_millis(1);
+const GAPS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+const MAX_GROUPS: usize = 8;
+const MAX_MACHINES: usize = 4;
+const MIB: u64 = 1 << 20;
+/// The relative prices of resources in the large clouds: a core costs as much as 7.5 GiB, and a GPU as 30 cores.
+const BYTES_PER_CORE: f64 = 7.5 * (1_u64 << 30) as f64;
+const CORES_PER_GPU: f64 = 30.0;
+
+const GATED: Wait<'_> = Wait::CannotHelp("it has scheduling gates, and counts once they are removed");
+const PER_NODE: Wait<'_> =
+    Wait::CannotHelp("it belongs to an existing node; see its FailedScheduling events");
+
+/// The last report that was built.
+#[derive(Debug, Default)]
+pub(crate) struct Workloads {
+    report: WorkloadReport,
+    version: u64,
+    built: Option<UnixNanos>,
+    is_stale: bool,
+}
+
+impl Workloads {
+    pub(crate) fn invalidate(&mut self) {
+        self.is_stale = true;
+    }
+
+    /// Rebuilds the report if that is due, and returns it with its version.
+    pub(super) fn refresh(
+        &mut self,
+        explainer: Explainer<'_>,
+        machines: &Machines,
+        outcomes: &[(Uid, Outcome)],
+    ) -> (u64, &WorkloadReport) {
+        let pods = u32::try_from(explainer.cluster.pods.len()).unwrap_or(u32::MAX);
+        let gap = GAP_PER_POD.saturating_mul(pods).clamp(GAPS.0, GAPS.1);
+        if self.is_stale && self.built.is_none_or(|at| explainer.now.since(at) >= gap) {
+            (self.is_stale, self.built) = (false, Some(explainer.now));
+            let report = build(explainer, machines, outcomes);
+            self.version += u64::from(report != self.report);
+            self.report = report;
+        }
+        (self.version, &self.report)
+    }
+}
+
+fn build<'a>(
+    explainer: Explainer<'a>,
+    machines: &Machines,
+    outcomes: &'a [(Uid, Outcome)],
+) -> WorkloadReport {
+    let (cluster, has_names) = (explainer.cluster, explainer.config.report_names);
+    let (mut nodes, rates) = nodes(cluster, machines);
+    let mut tally = Tally::default();
+    let mut unreported_pods = 0_u32;
+    for (uid, outcome) in outcomes {
+        let Some(pod) = cluster.pods.get(uid).filter(|_| cluster.pending.contains(uid)) else { continue };
+        let wait = explainer.wait(pod, outcome);
+        unreported_pods += u32::from(matches!(wait, Wait::Unreported));
+        tally.add_pending(pod, wait);
+    }
+    for pod in cluster.pods.values().filter(|pod| pod.pod.deletion.is_none()) {
+        match &pod.pod.node {
+            Some(node) => tally.add_bound(pod, rates.get(&**node).copied().unwrap_or_default()),
+            None if pod.pod.gated => tally.add_pending(pod, GATED),
+            None if pod.template.is_per_node() => tally.add_pending(pod, PER_NODE),
+            None => {}
+        }
+    }
+    if !has_names {
+        nodes.iter_mut().for_each(|node| node.name.clear());
+    }
+    let report =
+        WorkloadReport { nodes, unreported_pods, names_off: !has_names, ..WorkloadReport::default() };
+    budget::fill(report, tally.workloads)
+}
+
+/// A node's number in the report, counted from 1, and the nano-dollars an hour for each unit of [`weight`].
+type Rate = (u32, f64);
+
+fn nodes<'a>(cluster: &'a Cluster, machines: &Machines) -> (Vec<NodeLoad>, HashMap<&'a str, Rate>) {
+    let (mut loads, mut rates) = (Vec::new(), HashMap::new());
+    for (id, machine) in &machines.all {
+        let Some((node, _)) = machine.node.as_deref().and_then(|name| cluster.node(name)) else { continue };
+        let (used, allocatable) = (&node.used, &node.status.allocatable);
+        loads.push(NodeLoad {
+            machine_id: id.to_string(),
+            name: node.name.to_string(),
+            pods: u32::try_from(node.pods.len()).unwrap_or(u32::MAX),
+            requested_cpu_millis: amount(used, "cpu"),
+            allocatable_cpu_millis: amount(allocatable, "cpu"),
+            requested_memory_mib: amount(used, "memory") / MIB,
+            allocatable_memory_mib: amount(allocatable, "memory") / MIB,
+        });
+        // Pods that were bound without the scheduler can request more than the node has.
+        let whole = weight(allocatable).max(weight(used));
+        let price = machine.price().map_or(0, NanoDollars::nano) as f64;
+        let rate = if whole > 0.0 { price / whole } else { 0.0 };
+        rates.insert(&*node.name, (u32::try_from(loads.len()).unwrap_or(0), rate));
+    }
+    (loads, rates)
+}
+
+fn amount(resources: &Resources, name: &str) -> u64 {
+    u64::try_from(resources.get(name)).unwrap_or(0)
+}
+
+/// Resources as the number of cores that would cost the same.
+fn weight(resources: &Resources) -> f64 {
+    let one = |(name, amount): (&str, f64)| match name {
+        "cpu" => amount / 1000.0,
+        "memory" => amount / BYTES_PER_CORE,
+        _ if name.ends_with("/gpu") => amount * CORES_PER_GPU,
+        _ => 0.0,
+    };
+    resources.iter().map(|(name, amount)| one((name.as_str(), amount as f64))).sum()
+}
+
+#[derive(Default)]
+struct Tally<'a> {
+    workloads: Vec<(Key<'a>, Workload<'a>)>,
+    by_key: BTreeMap<Key<'a>, usize>,
+    /// Saves looking up the name of every replica.
+    by_owner: HashMap<&'a Uid, usize>,
+}
+
+impl<'a> Tally<'a> {
+    fn add(&mut self, pod: &'a PodState) -> &mut Workload<'a> {
+        let mut find = || {
+            let (name, kind) = names::workload(&pod.pod);
+            let key = (&*pod.pod.spec.namespace, name, if kind == DEFAULT_KIND { "" } else { kind });
+            *self.by_key.entry(key).or_insert_with(|| {
+                self.workloads.push((key, Workload::default()));
+                self.workloads.len() - 1
+            })
+        };
+        // The mirror pods of a node have one owner, but are different workloads.
+        let at = if pod.pod.spec.mirror {
+            find()
+        } else {
+            *self.by_owner.entry(pod.workload()).or_insert_with(find)
+        };
+        let (workload, requests) = (&mut self.workloads[at].1, &pod.pod.spec.requests);
+        workload.cpu_millis = workload.cpu_millis.saturating_add(amount(requests, "cpu"));
+        workload.memory_bytes = workload.memory_bytes.saturating_add(amount(requests, "memory"));
+        workload
+    }
+
+    fn add_bound(&mut self, pod: &'a PodState, (node, rate): Rate) {
+        let workload = self.add(pod);
+        // Whole nano-dollars add up exactly, so the order of the pods does not change the report.
+        workload.nano_dollars += (rate * weight(&pod.pod.spec.requests)).floor();
+        workload.bound.push((pod_hash(&pod.pod.name), node));
+    }
+
+    fn add_pending(&mut self, pod: &'a PodState, wait: Wait<'a>) {
+        let groups = &mut self.add(pod).pending;
+        let (state, message) = (wait.state(), wait.message(false));
+        let mut at = groups.iter().position(|group| group.state == state && group.message == message);
+        if at.is_none() && groups.len() >= MAX_GROUPS - 1 {
+            // The last group holds all further causes.
+            at = Some(MAX_GROUPS - 1);
+            let message = "This pod waits for another reason; see its Events.".to_owned();
+            groups
+                .resize(MAX_GROUPS, Group { state: PendingState::Unspecified, message, ..Group::default() });
+        }
+        let at = at.unwrap_or_else(|| {
+            groups.push(Group { state, message, ..Group::default() });
+            groups.len() - 1
+        });
+        let group = &mut groups[at];
+        group.pods.push(pod_hash(&pod.pod.name));
+        if let Some(machine) = wait.machine().map(|machine| &*machine.machine_id)
+            && group.machines.len() < MAX_MACHINES
+            && !group.machines.contains(&machine)
+        {
+            group.machines.push(machine);
+        }
+    }
+}
