@@ -47,7 +47,7 @@ pub(crate) struct Node {
     pub(crate) changing_members: tokio::sync::Mutex<()>,
 }
 
-fn members(membership: &StoredMembership) -> Vec<Member> {
+pub(crate) fn members(membership: &StoredMembership) -> Vec<Member> {
     let member = |(id, node): (&u64, &pb::Node)| Member {
         node_id: *id,
         name: node.name.clone(),

@@ -90,6 +90,12 @@ impl<M: StateMachine> Replica<M> {
         self.runner.node.leadership.subscribe()
     }
 
+    /// As [`Status::cluster_id`], without the cost of a whole status.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<crate::ClusterId> {
+        self.runner.node.log.cluster()
+    }
+
     /// This replica's view of the group.
     #[must_use]
     pub fn status(&self) -> Status {

@@ -15,9 +15,17 @@ pub struct ClusterId {
     pub(crate) generation: u64,
 }
 
+impl ClusterId {
+    /// The part of the id that a restore keeps, as 16 hexadecimal digits.
+    #[must_use]
+    pub fn lineage(&self) -> String {
+        format!("{:016x}", self.lineage)
+    }
+}
+
 impl fmt::Display for ClusterId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}-{}", self.lineage, self.generation)
+        write!(f, "{}-{}", self.lineage(), self.generation)
     }
 }
 

@@ -16,6 +16,7 @@ use openraft::LogIdOptionExt as _;
 
 use crate::error::{Fatal, StartError};
 use crate::health::Health;
+use crate::wire::RaftSnapshot;
 use database::Contents;
 use files::{DATABASE, SNAPSHOT, corrupt, io_error};
 use log::Log;
@@ -32,6 +33,18 @@ pub(crate) struct Store {
 /// cannot vote a second time in a term.
 pub(crate) fn random_id() -> Result<u64, Fatal> {
     bigfleet_net::ids::random_u64().map_err(|error| Fatal::Internal(error.to_string()))
+}
+
+/// The snapshot from which the log of `contents` continues; `None` if there is none and the log is whole.
+pub(crate) fn read_snapshot(dir: &Path, contents: &Contents) -> Result<Option<RaftSnapshot>, StartError> {
+    let path = dir.join(SNAPSHOT);
+    let snapshot = snapshot_file::read(&path, contents.node_id)?;
+    let covered = snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
+    if covered.index() < contents.purged.index() {
+        let first = contents.purged.next_index();
+        return Err(corrupt(&path, format!("it is missing or too old for a log from index {first}")));
+    }
+    Ok(snapshot)
 }
 
 impl Store {
@@ -57,19 +70,11 @@ impl Store {
             return Err(StartError::OtherId { dir: dir.to_owned(), stored, given });
         }
         let node_id = contents.node_id;
-        let snapshot = snapshot_file::read(&snapshot_path, node_id)?;
-        let covered = snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
-        if covered.index() < contents.purged.index() {
-            let first = contents.purged.next_index();
-            return Err(corrupt(
-                &snapshot_path,
-                format!("it is missing or too old for a log from index {first}"),
-            ));
-        }
+        let snapshot = read_snapshot(dir, &contents)?;
         if let Some(snapshot) = &snapshot {
             // The checksum matched, so the likely cause is a state of a newer version.
             machine.restore(&snapshot.snapshot).map_err(|error| Fatal::Unsupported {
-                index: covered.index().unwrap_or(0),
+                index: snapshot.meta.last_log_id.index().unwrap_or(0),
                 problem: format!("{}: {error}", snapshot_path.display()),
             })?;
         }

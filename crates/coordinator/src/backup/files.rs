@@ -15,7 +15,7 @@ const STATE: &str = "state";
 pub(super) const LATEST: &str = "latest";
 
 /// Above the size of a state at all its limits. It keeps a wrong file from filling the memory.
-const MAX_FILE_BYTES: u64 = 1 << 30;
+const MAX_FILE_BYTES: usize = 1 << 30;
 const FILE_MODE: u32 = 0o600;
 
 #[derive(Debug)]
@@ -29,7 +29,7 @@ impl Files {
     pub(super) fn read(path: &Path) -> Result<Self, Error> {
         let exists = |path: &Path| path.try_exists().map_err(Error::io("read", path));
         if exists(path)? && !path.is_dir() {
-            let file = File::open(path).map_err(Error::io("read", path))?;
+            let (file, _) = bigfleet_input::open(path).map_err(Error::io("read", path))?;
             return Self::from_archive(BufReader::new(file)).map_err(|error| match error.raw_os_error() {
                 Some(_) => Error::io("read", path)(error),
                 None => Error::corrupt(format!(
@@ -60,7 +60,7 @@ impl Files {
                 Some(name) if name == STATE => &mut state,
                 _ => continue,
             };
-            if slot.replace(read_bounded(entry)?).is_some() {
+            if entry.size() > MAX_FILE_BYTES as u64 || slot.replace(read_bounded(entry)?).is_some() {
                 return Err(io::ErrorKind::InvalidData.into());
             }
         }
@@ -104,12 +104,13 @@ impl Files {
 }
 
 pub(super) fn read_file(path: &Path) -> Result<Bytes, Error> {
-    File::open(path).and_then(read_bounded).map_err(Error::io("read", path))
+    let limits = bigfleet_input::Limits::of_bytes(MAX_FILE_BYTES);
+    bigfleet_input::read_bytes(path, limits).map(Bytes::from).map_err(Error::io("read", path))
 }
 
 fn read_bounded(reader: impl Read) -> io::Result<Bytes> {
     let mut content = Vec::new();
-    reader.take(MAX_FILE_BYTES).read_to_end(&mut content)?;
+    reader.take(MAX_FILE_BYTES as u64).read_to_end(&mut content)?;
     Ok(content.into())
 }
 

@@ -41,6 +41,15 @@ impl Backup {
         Self::verify(Files { meta_json: Bytes::copy_from_slice(meta_json), state: state.into() })
     }
 
+    /// Takes a backup from the data directory of a stopped replica. It needs no quorum, and has every entry of that
+    /// replica's log, committed or not.
+    ///
+    /// # Errors
+    /// When the replica is running, or the directory holds no data of a group or is damaged.
+    pub fn from_data_dir(data_dir: &Path) -> Result<Self, Error> {
+        Self::of_snapshot(bigfleet_consensus::salvage::<Machine>(data_dir)?, SystemClock::start().now())
+    }
+
     fn verify(files: Files) -> Result<Self, Error> {
         let (meta, state) = match Meta::parse(&files.meta_json)? {
             Some(meta) => {

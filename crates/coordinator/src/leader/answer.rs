@@ -1,7 +1,7 @@
 //! Processes a report and answers it. The work depends on the reporting shard alone, not on the size of the fleet.
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::open_transfer::{Role, State as TransferState};
 use bigfleet_proto::v1alpha1::{QuotaSlice, QuotaUsage, ReportAck, ShardReportSnapshot};
@@ -31,7 +31,7 @@ pub enum Freshness {
     Duplicate,
     /// It is older. Only its acknowledgements count.
     OutOfOrder,
-    /// It is from a process that a later one has replaced. Nothing of it counts.
+    /// It is from a process other than the one that may act for the shard. Nothing of it counts.
     Superseded,
 }
 
@@ -61,7 +61,7 @@ impl Leader {
         if self.peers.len() > state.shard_count() {
             self.forget_removed(state);
         }
-        let freshness = self.freshness(state, &id, &report);
+        let freshness = self.freshness(state, now, &id, &report.wire);
         let acknowledged = freshness != Freshness::Superseded;
         let mut ack = ReportAck { coordinator_term: self.epoch, acknowledged, ..ReportAck::default() };
         let mut commands = Vec::new();
@@ -69,11 +69,15 @@ impl Leader {
             for instruction in &std::mem::take(&mut report.wire.instruction_acks) {
                 self.acknowledge(&id, instruction, now);
             }
+        } else {
+            // It tells the process that this refusal ends once the other is silent, which older leaders did not do.
+            ack.want_full = true;
+            ack.raise_epoch_above = self.epoch_to_pass(state, now, &report.wire);
         }
         if matches!(freshness, Freshness::Fresh | Freshness::Duplicate) {
             let seen = report.observation(state);
             let is_behind = report.wire.coordinator_term < self.epoch;
-            let clusters = std::mem::take(&mut report.wire.cluster_ids);
+            let clusters = report.wire.cluster_ids.clone();
             if freshness == Freshness::Fresh {
                 self.record(state, &id, shard, report, now);
             }
@@ -82,45 +86,30 @@ impl Leader {
             if !state.is_held() {
                 self.drop_needless_offers(&id, now);
                 (ack.instructions, ack.more) = self.instructions(state, &id);
+                ack.cluster_owners = self.cluster_owners(state, &id);
             }
             if let Some(peer) = self.peers.get_mut(&id) {
                 complete(&mut ack, state, &id, peer, is_behind);
             }
+            self.assist_recovery(&mut ack, state, now, &id);
         }
         Ok(Answer { ack, commands, freshness })
     }
 
-    fn freshness(&mut self, state: &State, id: &ShardId, report: &Report) -> Freshness {
-        let (shard_epoch, cycle) = (report.wire.shard_epoch, report.wire.cycle);
-        let Some((latest, last_cycle)) = self.peer(state, id.as_str()).map(|peer| peer.position) else {
-            self.forget(id);
-            return Freshness::Fresh;
-        };
-        match (shard_epoch.cmp(&latest), cycle.cmp(&last_cycle)) {
-            (Ordering::Less, _) => {
-                self.events.push(Event::Superseded { shard: id.clone(), shard_epoch, latest });
-                Freshness::Superseded
-            }
-            (Ordering::Greater, _) => {
-                // What the earlier process was sent or had listed says nothing about this one.
-                self.forget(id);
-                Freshness::Fresh
-            }
-            (Ordering::Equal, Ordering::Greater) => Freshness::Fresh,
-            (Ordering::Equal, Ordering::Equal) => Freshness::Duplicate,
-            (Ordering::Equal, Ordering::Less) => Freshness::OutOfOrder,
-        }
-    }
-
     fn record(&mut self, state: &State, id: &ShardId, shard: &Shard, report: Report, now: UnixNanos) {
-        let Report { wire, demands, pools, truncated } = report;
+        let Report { mut wire, demands, pools, truncated } = report;
         if truncated > 0 {
             self.events.push(Event::Truncated { shard: id.clone(), count: truncated });
         }
         if wire.coordinator_term > self.epoch {
             self.events.push(Event::HigherEpoch { shard: id.clone(), seen: wire.coordinator_term });
         }
-        let peer = self.peers.entry(id.clone()).or_default();
+        self.moves.learn(&wire.moved_clusters);
+        let peer =
+            self.peers.entry(id.clone()).or_insert_with(|| Peer { first_seen: now, ..Peer::default() });
+        peer.clusters.update(&mut wire);
+        peer.interval = Duration::from_millis(wire.report_interval_millis.unsigned_abs());
+        (peer.recovering, peer.has_unwritten_changes) = (wire.recovering, wire.has_unwritten_changes);
         peer.registered_at = shard.registered_at;
         peer.position = (wire.shard_epoch, wire.cycle);
         peer.received_at = now;
@@ -158,6 +147,7 @@ impl Leader {
             let key = demand.id();
             if let Some(twin) = new.get_mut(&key) {
                 twin.demand.deficit = twin.demand.deficit.add(&demand.deficit);
+                twin.demand.max_machines = twin.demand.max_machines.saturating_add(demand.max_machines);
                 continue;
             }
             let previous = old.remove(&key);

@@ -45,6 +45,8 @@ pub(super) struct Demand {
     pub(super) age_cycles: i32,
     pub(super) deficit: Resources,
     pub(super) min_unit: Resources,
+    /// The most machines that the fleet policy lets its clusters take.
+    pub(super) max_machines: i32,
     /// Sorted, as are their values.
     requirements: Vec<NodeSelectorRequirement>,
 }
@@ -118,6 +120,7 @@ impl Demand {
             age_cycles: shortfall.age_cycles,
             deficit: resources("shortfalls.deficit", shortfall.deficit.as_ref(), Rounding::Up)?,
             min_unit,
+            max_machines: shortfall.max_machines.unwrap_or(i32::MAX).max(0),
             requirements,
         })
     }

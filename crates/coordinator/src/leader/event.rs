@@ -75,6 +75,10 @@ pub enum Event {
     Skipped { reason: &'static str, count: usize },
     /// After a restore, the set that `shard` holds has this many `differences` from the state.
     Drift { shard: ShardId, differences: usize },
+    /// A process without stored assignments reports as `shard` while another process may still do so.
+    Contested { shard: ShardId, shard_epoch: i64 },
+    /// `shard` has lost its disk, and gets no set until `partner` has listed their transfers.
+    RecoveryWaits { shard: ShardId, partner: ShardId },
 }
 
 impl Event {
@@ -85,7 +89,11 @@ impl Event {
             Self::Superseded { .. } | Self::HigherEpoch { .. } => Severity::Error,
             Self::Acknowledged { outcome: "accepted", .. } | Self::Skipped { .. } => Severity::Debug,
             Self::Acknowledged { outcome: "rejected_stale", .. } => Severity::Error,
-            Self::Truncated { .. } | Self::BindingConflict { .. } | Self::Drift { .. } => Severity::Warn,
+            Self::Truncated { .. }
+            | Self::BindingConflict { .. }
+            | Self::Drift { .. }
+            | Self::Contested { .. }
+            | Self::RecoveryWaits { .. } => Severity::Warn,
             Self::Acknowledged { .. } | Self::Escalated { .. } | Self::Moved { .. } => Severity::Info,
         }
     }
@@ -108,8 +116,8 @@ impl fmt::Display for Event {
             }
             Self::BindingConflict { shard, cluster, owner } => write!(
                 f,
-                "shard {shard} reports cluster {cluster}, which is bound to shard {owner}; if it has \
-                 moved, run `bigfleet ctl unbind-cluster`"
+                "shard {shard} reports cluster {cluster}, which is bound to shard {owner}; unless it is being \
+                 moved, run `bigfleet ctl move-cluster` with the shard that should serve it"
             ),
             Self::Acknowledged { shard, id, outcome, reason, .. } => {
                 let colon = if reason.is_empty() { "" } else { ": " };
@@ -126,6 +134,16 @@ impl fmt::Display for Event {
             Self::Skipped { reason, count } => {
                 write!(f, "the rebalancer moved no capacity for {count} shortfalls: {reason}")
             }
+            Self::Contested { shard, shard_epoch } => write!(
+                f,
+                "a process with epoch {shard_epoch} and an empty data directory reports as shard {shard}; it is \
+                 refused until the previous process has been silent for three report intervals"
+            ),
+            Self::RecoveryWaits { shard, partner } => write!(
+                f,
+                "shard {shard} has lost its assignments and gets them back when shard {partner} has reported \
+                 their loans; if that shard is gone for good, run `bigfleet ctl remove-shard`"
+            ),
             Self::Drift { shard, differences } => write!(
                 f,
                 "the assignments of shard {shard} differ from the restored state in {differences} places; \

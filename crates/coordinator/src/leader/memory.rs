@@ -13,6 +13,7 @@ use super::config::Config;
 use super::demand::{Demand, Pool};
 use super::event::{Event, Tier};
 use super::legacy::DomainSync;
+use super::moves::{Clusters, Moves};
 use super::outcome::Outcome;
 use super::retry::Attempts;
 use super::transfer::{Abort, Side};
@@ -35,6 +36,7 @@ pub struct Leader {
     pub(super) aborts: BTreeMap<String, (Abort, UnixNanos)>,
     /// The moves whose cooldown has not ended.
     pub(super) recent: Vec<RecentMove>,
+    pub(super) moves: Moves,
     pub(super) events: Vec<Event>,
 }
 
@@ -46,6 +48,15 @@ pub(super) struct Peer {
     /// Shard epoch and cycle.
     pub(super) position: (i64, i64),
     pub(super) received_at: UnixNanos,
+    /// When the first report of this process arrived.
+    pub(super) first_seen: UnixNanos,
+    /// The longest time between its reports; zero if it does not say.
+    pub(super) interval: Duration,
+    /// It started without stored assignments, and has not stored a set since.
+    pub(super) recovering: bool,
+    /// It had changes that the report does not show.
+    pub(super) has_unwritten_changes: bool,
+    pub(super) clusters: Clusters,
     pub(super) capabilities: u32,
     pub(super) restricted: bool,
     pub(super) revision: u64,
@@ -160,6 +171,7 @@ impl Leader {
             incoming: BTreeMap::new(),
             aborts: BTreeMap::new(),
             recent: Vec::new(),
+            moves: Moves::default(),
             events: Vec::new(),
         }
     }
@@ -240,7 +252,10 @@ impl Leader {
         if !state.has_shard(shard) {
             return Side::Removed;
         }
-        let Some(peer) = self.peer(state, shard).filter(|peer| peer.current) else { return Side::Unknown };
+        // A shard that lost its disk lists no transfer until its side has been restored.
+        let Some(peer) = self.peer(state, shard).filter(|peer| peer.current && !peer.recovering) else {
+            return Side::Unknown;
+        };
         match peer.transfers.get(id) {
             None => Side::Absent,
             Some((transfer, _)) if transfer.role() == role && transfer.peer_shard_id == other => {

@@ -31,6 +31,7 @@ impl<'a> Pass<'a> {
             request,
             now: self.now,
             missing: demand.deficit.clone(),
+            allowed: demand.max_machines,
             obstacle: None,
             refused: false,
         };

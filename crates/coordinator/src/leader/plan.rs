@@ -64,6 +64,8 @@ pub(super) struct Search<'a> {
     pub(super) request: Request<'a>,
     pub(super) now: UnixNanos,
     pub(super) missing: Resources,
+    /// How many more machines the fleet policy allows it.
+    pub(super) allowed: i32,
     /// Why matching capacity could not be had now. It is worth waiting for, so it rules out a drain.
     pub(super) obstacle: Option<Outcome>,
     pub(super) refused: bool,
@@ -93,7 +95,9 @@ impl Search<'_> {
 
     pub(super) fn cover(&mut self, pool: &Pool, machines: i32) {
         let covered = self.request.shortfall.demand.covered_by_one(pool).scale(machines.into());
-        self.missing = self.missing.saturating_sub(&covered);
+        self.allowed -= machines;
+        self.missing =
+            if self.allowed > 0 { self.missing.saturating_sub(&covered) } else { Resources::EMPTY };
     }
 }
 
@@ -124,7 +128,7 @@ impl<'a> Plan<'a> {
         } else if room == 0 || self.total == MAX_PER_PASS {
             Outcome::PassLimit
         } else {
-            return room.min(MAX_PER_PASS - self.total);
+            return room.min(MAX_PER_PASS - self.total).min(search.allowed);
         };
         search.obstacle.get_or_insert(obstacle);
         0

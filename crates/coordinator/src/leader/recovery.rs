@@ -55,8 +55,16 @@ impl Leader {
         self.peer(state, id.as_str())?.held.as_ref()
     }
 
+    /// The set on a shard's disk, unless that disk was lost or is older than the backup.
+    fn trusted(&self, state: &State, id: &ShardId) -> Option<&AssignmentSet> {
+        let confirmed = state.shard(id.as_str())?.confirmed;
+        let is_blank = |set: &AssignmentSet| set.revision == 0 && set.domains.is_empty();
+        self.held(state, id).filter(|set| set.revision >= confirmed && !is_blank(set))
+    }
+
     /// The commands that end the hold after a restore; none if there is no hold. Commit them in order, and stop at
-    /// the first failure. `source` says whose domains and slices win where they differ.
+    /// the first failure. `source` says whose domains and slices win where they differ. A shard's disk that is
+    /// blank or older than the backup never wins.
     ///
     /// # Errors
     /// `Aborted`, unless `force` is set, while a shard has not sent its set or there are signs of an unknown shard.
@@ -80,6 +88,7 @@ impl Leader {
         if source == Source::Shards {
             commands.extend(self.held_quotas(state).map(Command::SetQuota));
         }
+        commands.extend(self.bindings_of_moved_clusters(state));
         commands.push(Command::AcceptAssignments(AcceptAssignments {}));
         Ok(commands)
     }
@@ -122,8 +131,9 @@ impl Leader {
             ));
         }
         let assigned = state.shards().flat_map(|(_, shard)| shard.granted.union(&shard.withheld)).cloned();
+        let follows_backup = |id| source != Source::Shards || self.trusted(state, id).is_none();
         let regranted =
-            assigned.filter(|d| source != Source::Shards && state.owner(d).is_some_and(|(_, new)| !new));
+            assigned.filter(|d| state.owner(d).is_some_and(|(id, new)| !new && follows_backup(id)));
         let excluded = peers().flat_map(|peer| &peer.held).flat_map(|held| domains(&held.excluded_domains));
         let orphan = regranted.chain(excluded).find(|domain| !holders.contains_key(domain))?;
         Some(format!("no known shard holds domain {orphan}, so one that the backup lacks may have it"))
@@ -138,9 +148,10 @@ impl Leader {
             let recorded = state.owner(domain);
             let owner = match recorded {
                 _ if source != Source::Shards => recorded.map(|(id, _)| id),
-                // An assignment made since the restore is newer than any disk. A silent shard keeps its domains.
+                // An assignment made since the restore is newer than any disk. A shard without a trusted
+                // set keeps its domains.
                 Some((id, new)) if new || holders.iter().any(|(holder, _)| *holder == id) => Some(id),
-                Some((id, _)) if holders.is_empty() && self.held(state, id).is_none() => Some(id),
+                Some((id, _)) if holders.is_empty() && self.trusted(state, id).is_none() => Some(id),
                 _ => holders.first().map(|(id, _)| *id),
             };
             let wanted = owner.map(|id| (id, holders == [(id, true)]));
@@ -162,13 +173,14 @@ impl Leader {
         batches.map(command).collect()
     }
 
-    /// Every allocation, with the slices that the shards hold. A shard that has not sent its set keeps the state's.
+    /// Every allocation, with the slices that the shards hold. A shard without a trusted set keeps the state's.
     fn held_quotas(&self, state: &State) -> impl Iterator<Item = QuotaAllocation> {
         let mut all: BTreeMap<QuotaKey, BTreeMap<String, i32>> =
             state.quotas().map(|old| ((old.provider, old.region), BTreeMap::new())).collect();
         for (id, _) in state.shards() {
-            let slices =
-                self.held(state, id).map_or_else(|| state.slices_of(id.as_str()), |held| held.quotas.clone());
+            let slices = self
+                .trusted(state, id)
+                .map_or_else(|| state.slices_of(id.as_str()), |held| held.quotas.clone());
             for slice in slices {
                 all.entry((slice.provider, slice.region)).or_default().insert(id.to_string(), slice.limit);
             }

@@ -17,13 +17,14 @@ const MAX_BYTES: usize = 16 << 20;
 const MAX_SHORTFALLS: usize = 100;
 const MAX_SUMMARY_ENTRIES: usize = 2_048;
 const MAX_CLUSTERS: usize = 5_000;
-/// Of acknowledgements, of transfers, and of the machines of one transfer.
+/// Of acknowledgements, of transfers, of the machines of one transfer, and of each further list of clusters.
 const MAX_ENTRIES: usize = 10_000;
 
 /// The bits of `ShardReport.capabilities`.
 pub(super) const TAKES_SETS: u32 = 1;
 pub(super) const TRANSFERS: u32 = 2;
 pub(super) const KEEPS_QUOTAS: u32 = 4;
+pub(super) const MOVES_CLUSTERS: u32 = 8;
 
 /// A report that is well formed and within the limits.
 #[derive(Debug, Clone)]
@@ -126,6 +127,8 @@ fn check(report: &ShardReport) -> Result<(), Refusal> {
     report.summary.iter().try_for_each(check_summary)?;
     check_count("cluster_ids", report.cluster_ids.len(), MAX_CLUSTERS)?;
     report.cluster_ids.iter().try_for_each(|id| check_id("cluster_ids", id))?;
+    check_clusters(report)?;
+    not_negative("report_interval_millis", report.report_interval_millis)?;
     check_count("instruction_acks", report.instruction_acks.len(), MAX_ENTRIES)?;
     check_transfers(&report.shard_id, &report.open_transfers)?;
     check_count("quota_usage", report.quota_usage.len(), limits::QUOTAS)?;
@@ -139,6 +142,28 @@ fn check(report: &ShardReport) -> Result<(), Refusal> {
     }
     let mut domains = held.iter().flat_map(|set| set.domains.iter().chain(&set.excluded_domains));
     domains.try_for_each(|domain| Domain::check(&domain.topology_key, &domain.topology_value))
+}
+
+fn check_clusters(report: &ShardReport) -> Result<(), Refusal> {
+    for (field, ids) in
+        [("silent_clusters", &report.silent_clusters), ("unserved_clusters", &report.unserved_clusters)]
+    {
+        check_count(field, ids.len(), MAX_ENTRIES)?;
+        ids.iter().try_for_each(|id| check_id(field, id))?;
+    }
+    for (field, owners) in
+        [("moved_clusters", &report.moved_clusters), ("refused_clusters", &report.refused_clusters)]
+    {
+        check_count(field, owners.len(), MAX_ENTRIES)?;
+        for owner in owners {
+            check_id(field, &owner.cluster_id)?;
+            check_optional(field, &owner.shard_id, limits::ADDRESS_BYTES)?;
+            if owner.generation >= limits::FOREIGN_REVISION {
+                return Err(RefusalKind::Invalid.because(format!("{field}: a generation must be below 2^61")));
+            }
+        }
+    }
+    Ok(())
 }
 
 fn check_summary(summary: &ShardSummary) -> Result<(), Refusal> {

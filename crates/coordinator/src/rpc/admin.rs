@@ -16,14 +16,16 @@ use crate::status;
 /// Separates key and value in a page token. Neither can contain it.
 const TOKEN_SEPARATOR: char = ' ';
 
+const MOVE_ATTEMPTS: usize = 3;
+
 type Reply<T> = Result<Response<T>, Status>;
 
 #[derive(Debug)]
 pub(super) struct Service(pub(super) Arc<Node>);
 
-/// An empty filter matches every shard.
-fn matches(filter: &str, shard: &str) -> bool {
-    filter.is_empty() || filter == shard
+/// An empty filter matches every id.
+fn matches(filter: &str, id: &str) -> bool {
+    filter.is_empty() || filter == id
 }
 
 fn is_waiting(domain: &pb::DomainStatusEntry) -> bool {
@@ -135,16 +137,34 @@ impl CoordinatorAdmin for Service {
     }
 
     async fn bind_cluster(&self, request: Request<pb::BindClusterRequest>) -> Reply<pb::BindClusterResponse> {
-        let pb::BindClusterRequest { cluster_id, shard_id: shard } = request.into_inner();
-        let bind = Command::BindClusters(command::BindClusters { shard, clusters: vec![cluster_id] });
-        if let Applied::Conflicts(conflicts) = self.0.write(bind).await?
-            && let Some((cluster, owner)) = conflicts.first()
-        {
-            return Err(Status::already_exists(format!(
-                "cluster {cluster} is bound to shard {owner}; unbind it first"
-            )));
+        let pb::BindClusterRequest { cluster_id, shard_id: shard, move_cluster } = request.into_inner();
+        let mut conflict = None;
+        // A report can bind the cluster to its old shard again between the two commands of a move.
+        for _ in 0..if move_cluster { MOVE_ATTEMPTS } else { 1 } {
+            let commands = if move_cluster {
+                self.0
+                    .lead(|leader, state, _| leader.move_cluster(state, &cluster_id, &shard))?
+                    .map_err(status::refused)?
+            } else {
+                let (shard, clusters) = (shard.clone(), vec![cluster_id.clone()]);
+                vec![Command::BindClusters(command::BindClusters { shard, clusters })]
+            };
+            conflict = None;
+            for command in commands {
+                if let Applied::Conflicts(mut conflicts) = self.0.write(command).await? {
+                    conflict = conflicts.pop();
+                }
+            }
+            if conflict.is_none() {
+                break;
+            }
         }
-        Ok(Response::new(pb::BindClusterResponse {}))
+        match conflict {
+            Some((cluster, owner)) => Err(Status::already_exists(format!(
+                "cluster {cluster} is bound to shard {owner}; unbind it first, or use move-cluster"
+            ))),
+            None => Ok(Response::new(pb::BindClusterResponse {})),
+        }
     }
 
     async fn unbind_cluster(
@@ -160,15 +180,27 @@ impl CoordinatorAdmin for Service {
         &self,
         request: Request<pb::ListClusterBindingsRequest>,
     ) -> Reply<pb::ListClusterBindingsResponse> {
-        let pb::ListClusterBindingsRequest { shard_id, page_size, page_token } = request.into_inner();
+        let pb::ListClusterBindingsRequest { shard_id, page_size, page_token, cluster_id } =
+            request.into_inner();
         let (bindings, next_page_token) = self.0.lead(|leader, state, _| {
             let conflicts = leader.conflicts(state);
-            let wanted =
-                state.clusters(Some(&page_token)).filter(|(_, shard)| matches(&shard_id, shard.as_str()));
-            let entries = wanted.map(|(cluster, shard)| pb::ClusterBindingEntry {
-                cluster_id: cluster.to_string(),
-                shard_id: shard.to_string(),
-                conflicting_shards: conflicts.get(cluster.as_str()).cloned().unwrap_or_default(),
+            let wanted = state.clusters(Some(&page_token)).filter(|(cluster, shard)| {
+                matches(&shard_id, shard.as_str()) && matches(&cluster_id, cluster.as_str())
+            });
+            let entries = wanted.map(|(cluster, shard)| {
+                let step = if cluster_id.is_empty() {
+                    leader.unfinished_move(state, cluster.as_str())
+                } else {
+                    leader.move_step(state, cluster.as_str())
+                };
+                let (step, waiting_for) = step.unwrap_or_default();
+                pb::ClusterBindingEntry {
+                    cluster_id: cluster.to_string(),
+                    shard_id: shard.to_string(),
+                    conflicting_shards: conflicts.get(cluster.as_str()).cloned().unwrap_or_default(),
+                    move_step: step.to_owned(),
+                    waiting_for,
+                }
             });
             page::take(entries, page_size, |entry| entry.cluster_id.clone())
         })?;

@@ -3,8 +3,10 @@
 mod commands;
 mod fleet;
 mod handover;
+mod identity;
 mod instructions;
 mod market;
+mod moves;
 mod rebalance;
 mod replay;
 mod reports;

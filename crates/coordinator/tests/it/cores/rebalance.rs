@@ -43,6 +43,11 @@ fn the_cheapest_tier_gives_no_more_than_the_deficit() {
         (Shortfall { min_unit: cpus(3), ..shortfall(12) }, vec![pool("m", 10)], "idle a>b 4"),
         (Shortfall { min_unit: cpus(5), ..shortfall(10) }, vec![pool("m", 10)], "no_supply"),
         (shortfall(400), vec![pool("m", 21)], "idle a>b 18"),
+        (
+            Shortfall { max_machines: Some(5), ..shortfall(400) },
+            vec![pool("m", 4), pool("x", 21)],
+            "idle a>b 5",
+        ),
         (shortfall(4000), vec![pool("m", 900)], "idle a>b 100"),
         (shortfall(8), vec![pool("m", 1), slots, victims(0)], "slots a>b 2"),
         (shortfall(8), vec![pool("last", 1), victims(0)], "idle a>b 1"),

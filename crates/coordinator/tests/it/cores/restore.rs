@@ -1,6 +1,7 @@
 //! A coordinator that is restored from a backup which is older than the shards' disks.
 
 use bigfleet_coordinator::state::Refusal;
+use bigfleet_proto::v1alpha1::AssignmentSet;
 use bigfleet_proto::v1alpha1::accept_assignments_request::Source;
 use bigfleet_proto::v1alpha1::open_transfer::State::Released;
 
@@ -70,6 +71,33 @@ fn accepting_the_shards_sets_takes_nothing_from_them() {
         assert_eq!((fleet.holds("a"), fleet.holds("b")), (vec!["r2"], vec!["r1"]));
     }
     assert_eq!(fleet.slices(), [(7, 0), (3, 0)]);
+}
+
+#[test]
+fn a_blank_or_outdated_disk_takes_nothing_from_the_backup() {
+    for is_blank in [true, false] {
+        let mut fleet = Fleet::of(&["a", "b"]);
+        let outdated = fleet.shard("a").set.clone();
+        fleet.commit(assign("a", RACK, &["r1"]));
+        fleet.commit(set_quota(&[("a", 10), ("b", 5)]));
+        fleet.settle();
+        let backup = fleet.state.snapshot();
+        fleet.commit(assign("b", RACK, &["r2"]));
+        fleet.settle();
+        let shard = fleet.shard("a");
+        shard.set = if is_blank { AssignmentSet::default() } else { outdated };
+        shard.report.assignment_revision = shard.set.revision;
+        fleet.restore(&backup);
+        fleet.settle();
+
+        // The domain may have gone to a shard that the backup lacks.
+        let refusal = accept(&mut fleet, Source::Shards, false).unwrap_err().message;
+        assert!(refusal.contains("no known shard holds domain topology.kubernetes.io/rack=r1"), "{refusal}");
+        accept(&mut fleet, Source::Shards, true).unwrap();
+        fleet.settle();
+        assert_eq!((fleet.holds("a"), fleet.holds("b")), (vec!["r1"], vec!["r2"]));
+        assert_eq!(fleet.slices(), [(10, 0), (5, 0)]);
+    }
 }
 
 #[test]

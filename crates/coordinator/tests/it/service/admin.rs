@@ -10,7 +10,7 @@ use tonic::Code;
 use super::group::{Group, PROVIDER_ADDRESS, RACK, assign, eventually, quota, racks, report};
 
 fn bind(cluster: &str, shard: &str) -> pb::BindClusterRequest {
-    pb::BindClusterRequest { cluster_id: cluster.into(), shard_id: shard.into() }
+    pb::BindClusterRequest { cluster_id: cluster.into(), shard_id: shard.into(), move_cluster: false }
 }
 
 #[tokio::test]

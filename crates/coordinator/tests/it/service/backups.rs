@@ -63,7 +63,11 @@ async fn a_saved_archive_restores_three_replicas_with_equal_state() {
     call!(group, public.assign_domain(assign("a", "r1"))).unwrap();
     call!(
         group,
-        admin.bind_cluster(pb::BindClusterRequest { cluster_id: "east".into(), shard_id: "b".into() })
+        admin.bind_cluster(pb::BindClusterRequest {
+            cluster_id: "east".into(),
+            shard_id: "b".into(),
+            move_cluster: false
+        })
     )
     .unwrap();
     call!(group, admin.set_quota(quota(&[("a", 3), ("b", 4)]))).unwrap();

@@ -55,7 +55,11 @@ async fn a_new_leader_has_the_state_a_higher_epoch_and_no_reports() {
     let before = group.report(pb::ShardReport { cluster_ids: vec!["east".into()], ..report("a", 1) }).await;
     call!(
         group,
-        admin.bind_cluster(pb::BindClusterRequest { cluster_id: "east".into(), shard_id: "a".into() })
+        admin.bind_cluster(pb::BindClusterRequest {
+            cluster_id: "east".into(),
+            shard_id: "a".into(),
+            move_cluster: false
+        })
     )
     .unwrap();
     call!(group, public.assign_domain(assign("a", "r1"))).unwrap();
